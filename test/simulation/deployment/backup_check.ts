@@ -4,7 +4,7 @@ import { parseManifestName } from "../../../src/backup/names.ts";
 import { EtcdError } from "../../../src/client/mod.ts";
 import type { Clients } from "./clients.ts";
 import { tokensIn, tokensInBackup, type Write } from "./ledger.ts";
-import { BACKUP_URL, BASE_INTERVAL_MS, RETENTION_MS } from "./machine.ts";
+import { BACKUP_URL, BASE_INTERVAL_MS, type Machine, RETENTION_MS } from "./machine.ts";
 import { timelinesOf, whileStopped } from "./procedures.ts";
 import { AMPLE_SIZE } from "./setup.ts";
 import type { Site } from "./site.ts";
@@ -48,14 +48,15 @@ async function restore(site: Site, target: readonly string[]): Promise<Set<strin
   return code === 0 ? tokensIn([site.laptop.volume.peek(output) as Uint8Array]) : stderr;
 }
 
-/** The newest state comes to have everything that is owed now. */
+/** The newest state comes to have everything that is owed now, and nothing that the cluster has given up. */
 async function catchesUp(site: Site, timeoutMs: number): Promise<boolean> {
   const { owed } = site.ledger;
   let problem = "";
   const hasAll = await site.until(timeoutMs, 10_000, async () => {
     const tokens = await restore(site, []);
     problem = typeof tokens === "string" ? tokens : "";
-    return typeof tokens !== "string" && owed.every(({ token }) => tokens.has(token));
+    if (typeof tokens === "string" || tokens.values().some((token) => site.ledger.isForgiven(token))) return false;
+    return owed.every(({ token }) => tokens.has(token));
   });
   if (!hasAll) site.fail("backup", `it does not catch up ${problem}`);
   return hasAll;
@@ -73,7 +74,9 @@ function isStored(site: Site, { token }: Write): boolean {
 
 function checkTimelines(site: Site): void {
   const timelines = timelinesOf(objectsOf(site).filter((name) => parseManifestName(name)));
-  if (timelines.size > 1 && !site.mayHaveBackupGap) site.fail("backup", `it has timelines ${[...timelines]}`);
+  if (timelines.size > 1 && site.continuousSinceMs === undefined) {
+    site.fail("backup", `it has timelines ${[...timelines]}`);
+  }
 }
 
 /** Earlier generations have other timelines, and a gap is allowed while the store or the disks fail. */
@@ -102,7 +105,7 @@ async function checkTime(site: Site, calmMs: number): Promise<void> {
   const wallMs = site.laptop.time.wallMs() - (site.nowMs - ms);
   const tokens = await restore(site, ["--to-time", `@${(wallMs / 1000).toFixed(3)}`]);
   if (typeof tokens === "string") {
-    if (isCalm && !site.staging) site.fail("backup", `the state at ${ms.toFixed(0)} ms cannot be restored: ${tokens}`);
+    if (isCalm) site.fail("backup", `the state at ${ms.toFixed(0)} ms cannot be restored: ${tokens}`);
     return;
   }
   const slackMs = CLOCK_MS + 0.002 * site.nowMs;
@@ -113,9 +116,15 @@ async function checkTime(site: Site, calmMs: number): Promise<void> {
   site.coverage.count("restores to a time");
 }
 
+async function writeCalmly(site: Site, clients: Clients, machine: Machine): Promise<Write | EtcdError> {
+  const write = await clients.write(machine);
+  if (write instanceof EtcdError && !site.excuses("shortage")) site.fail("refused", `a put fails: ${write.message}`);
+  return write;
+}
+
 /** One archiver stores each write within the interval. */
 async function checkCalm(site: Site, clients: Clients): Promise<void> {
-  const write = await clients.write(site.machines[0]);
+  const write = await writeCalmly(site, clients, site.machines[0]);
   site.cloud.objectWriters.clear();
   await site.sleep(2 * STORED_MS);
   if (write instanceof EtcdError) return;
@@ -133,7 +142,7 @@ async function checkTakeover(site: Site, clients: Clients): Promise<void> {
   const working = site.running.find(({ computer }) => site.cloud.objectWriters.has(computer));
   if (working === undefined || site.size === 1) return;
   for (const { args, time } of working.computer.processes) if (args[1] === "run") time.pauseUntil(Infinity);
-  const write = await clients.write(working);
+  const write = await writeCalmly(site, clients, working);
   if (write instanceof EtcdError) return;
   if (!await site.until(TAKEOVER_MS, 5000, () => Promise.resolve(isStored(site, write)))) {
     site.fail("backup", `no archiver takes over from that of ${working.name}`);

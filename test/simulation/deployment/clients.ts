@@ -1,7 +1,7 @@
-/** The clients that run all the time: the ledger's writer and reader, a bulk writer, a compactor, and a monitor of sizes. */
+/** The clients that run all the time: the ledger's writer and reader, a bulk writer, and a compactor. */
 
 import { latin1, utf8 } from "../../../src/base/bytes.ts";
-import { KV, Maintenance } from "../../../src/client/messages/mod.ts";
+import { KV } from "../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../src/client/mod.ts";
 import type { Random } from "../world/random.ts";
 import { LEDGER_PREFIX, type Write } from "./ledger.ts";
@@ -13,11 +13,6 @@ import type { Site } from "./site.ts";
 export const BULK_PREFIX = "/tenants/bulk/";
 const WRITE_PAUSE_MS = 400;
 const COMPACTION_INTERVAL_MS = 8000;
-/** etcd's alert and the usual defragmentation jobs act on a file of this share of the quota. */
-const FILE_ALERT_SHARE = 0.8;
-/** The file stays below it while the retained data has been below this share for a while. */
-const RETAINED_SHARE = 0.6;
-const RETAINED_MS = 20_000;
 
 export class Clients {
   /** Above 0, the bulk writer rests. */
@@ -26,19 +21,16 @@ export class Clients {
   readonly #random: Random;
   /** For this generation of the data. */
   #revisions = new Map<number, Write>();
-  /** When each member's retained data was last above RETAINED_SHARE, or unknown. */
-  readonly #fullMs = new Map<Machine, number>();
   #isStopped = false;
 
   constructor(site: Site, random: Random) {
     this.#site = site;
     this.#random = random;
-    const { bulk, hasCompactor, features } = site.setup;
+    const { bulk, hasCompactor } = site.setup;
     for (let i = 0; i < 2; i++) this.#repeat(2 * WRITE_PAUSE_MS, () => this.write(this.#anyMachine()));
     this.#repeat(2 * WRITE_PAUSE_MS, () => this.#read());
     if (bulk !== undefined) this.#repeat(bulk.pauseMs, () => this.#writeBulk(bulk));
     if (hasCompactor) this.#compactLikeKubernetes();
-    if (features.has("quota")) this.#repeat(1000, () => this.#checkFileSize(this.#anyMachine()));
   }
 
   stop(): void {
@@ -57,8 +49,7 @@ export class Clients {
     site.tell(() => `${machine.name} acknowledges ${write.token} at revision ${revision}`);
     const other = this.#revisions.get(revision);
     this.#revisions.set(revision, write);
-    const { hadOldDisk, hadStrangeDisk } = site.episode;
-    if (other?.debt === "owed" && !hadOldDisk && !hadStrangeDisk && site.episode.hasIntactQuorum) {
+    if (other?.debt === "owed" && !site.excuses("stale read")) {
       site.fail("revision", `${other.token} and ${write.token} both have revision ${revision}`);
     }
     return write;
@@ -101,12 +92,12 @@ export class Clients {
   }
 
   async #read(): Promise<void> {
-    const site = this.#site, { episode } = site;
-    const write = site.ledger.owed.at(-1), machine = this.#anyMachine();
+    const site = this.#site, wasExcused = site.excuses("stale read");
+    const write = site.ledger.owed.findLast(({ debt }) => debt === "owed"), machine = this.#anyMachine();
     if (write === undefined) return;
     const response = await site.call(machine, KV.range, { key: utf8(LEDGER_PREFIX + write.token) });
     if (response instanceof EtcdError || response.count > 0n || write.debt !== "owed") return;
-    if (episode.mayServeOldData || site.episode.mayServeOldData) return;
+    if (wasExcused || site.excuses("stale read")) return;
     site.fail("stale", `${machine.name} lacks ${write.token} at revision ${response.header!.revision}`);
   }
 
@@ -135,26 +126,6 @@ export class Clients {
       previous = response.header!.revision;
       if (revision > 0n) await site.call(machine, KV.compact, { revision });
     });
-  }
-
-  async #checkFileSize(machine: Machine, isConfirming = false): Promise<void> {
-    const site = this.#site, { quotaSize } = site.setup;
-    const status = await site.call(machine, Maintenance.status, {});
-    // The file holds tombstones, which `dbSizeInUse` leaves out.
-    const isFull = status instanceof EtcdError ||
-      Number(status.dbSizeInUse) + machine.tombstonesSize >= RETAINED_SHARE * quotaSize;
-    // A rewrite needs a disk that works, and space on it.
-    if (isFull || site.episode.hadFault || site.setup.features.has("disk")) {
-      for (const other of site.machines) this.#fullMs.set(other, site.nowMs);
-    }
-    if (status instanceof EtcdError || site.nowMs - (this.#fullMs.get(machine) ?? 0) < RETAINED_MS) return;
-    if (Number(status.dbSize) < FILE_ALERT_SHARE * quotaSize) return;
-    // The data may have grown and been compacted between two samples. The rewrite then follows at once.
-    if (!isConfirming) return await site.sleep(500).then(() => this.#checkFileSize(machine, true));
-    site.fail(
-      "limit",
-      `${machine.name} has a file of ${status.dbSize} bytes for ${status.dbSizeInUse} of ${quotaSize}`,
-    );
   }
 }
 

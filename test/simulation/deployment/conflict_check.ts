@@ -18,9 +18,9 @@ const TICK_MS_MAX = 1000;
 /** `advice` is what `status` says. */
 export async function checkConflict(site: Site, clients: Clients, advice: string): Promise<void> {
   const { episode } = site, groups = await clients.servingGroups();
-  checkIdentities(site);
+  if (episode.hadClone) checkIdentities(site);
   const names = groups.map((group) => group.map(({ name }) => name).join("+")).join(" and ");
-  if (groups.length > 1 && !episode.mayServeOnTwoSides) site.fail("fork", `${names} serve different data`);
+  if (groups.length > 1 && !site.excuses("two sides")) site.fail("fork", `${names} serve different data`);
   const held = site.running.filter((machine) => isHeld(machine, advice));
   const served = groups.length === 1 ? await clients.tokensServedBy(groups[0][0]) : undefined;
   for (const machine of site.running) {
@@ -28,23 +28,17 @@ export async function checkConflict(site: Site, clients: Clients, advice: string
     const written = tokensOn(machine.computer.volume), tokens = site.ledger.acknowledgedAmong(written);
     const lacking = tokens.find((token) => !served.has(token));
     const isRelated = tokens.some((token) => served.has(token));
-    // It is stopped and named, and keeps its data.
-    const isCopy = new RegExp(`directory of ${machine.name} is a copy|${machine.name} at \\S+ has a copy`).test(advice);
-    // Without proof that the two are related, it keeps its data and waits.
-    const isUnproven = episode.hadAnonymousRestore || (site.hasLostAncestors && isWaiting(machine, advice));
-    if (lacking !== undefined && isRelated && !isCopy && !isUnproven && !held.includes(machine)) {
+    if (lacking !== undefined && isRelated && !held.includes(machine)) {
       site.fail("fork", `${machine.name} is not held, although ${names} lacks its write ${lacking}\n${advice}`);
     }
-    const isReplaced = episode.hasOnlyRecovered && groups[0].includes(episode.recovered[0]);
+    const isReplaced = groups[0].includes(episode.recovered!);
     // A member cannot know whether the last writes in its log were acknowledged.
     if ([...written].every((token) => served.has(token)) && held.includes(machine) && isReplaced) {
       site.fail("harm", `${machine.name} is held, although ${names} has all its writes\n${advice}`);
     }
   }
   const waiting = site.running.filter((machine) =>
-    held.includes(machine) ||
-    (episode.restoredBeside.has(machine) && !episode.hadReplacement && groups.length === 1 &&
-      !groups[0].includes(machine))
+    held.includes(machine) || (machine === episode.restoredBeside && !groups.flat().includes(machine))
   );
   if (waiting.length > 0 && site.random.chance(0.7)) await checkHoldsLast(site, waiting);
 }
@@ -53,25 +47,16 @@ export function isHeld({ name }: Machine, advice: string): boolean {
   return new RegExp(`${name} at \\S+ is held`).test(advice);
 }
 
-export function isWaiting({ name }: Machine, advice: string): boolean {
-  return new RegExp(`${name} at \\S+ waits at .* has other data`).test(advice);
-}
-
 /** Two disks that take part under one member ID can vote twice in a term. */
 function checkIdentities(site: Site): void {
   const active = site.running.filter((machine) => isTakingPart(site, machine));
   for (const twins of Map.groupBy(active, ({ process }) => process!.lastTick!.memberId).values()) {
-    // A restore with the same command line derives the same member ID for another incarnation.
-    if (
-      twins.length === 1 || site.episode.hadReplacement || twins.some((one) => site.episode.restoredBeside.has(one))
-    ) continue;
-    site.fail("fork", `${twins.map(({ name }) => name)} take part in Raft under one member ID`);
+    if (twins.length > 1) site.fail("fork", `${twins.map(({ name }) => name)} take part in Raft under one member ID`);
   }
 }
 
 /** The operator is late. Meanwhile the held members restart, and do not see the others. */
 async function checkHoldsLast(site: Site, held: readonly Machine[]): Promise<void> {
-  const { episode } = site, { hadFault } = episode;
   site.coverage.count("holds tested in isolation");
   const isolation = separate(site, [held], ISOLATION_MS);
   await whileStopped(held, () => Promise.resolve());
@@ -79,7 +64,6 @@ async function checkHoldsLast(site: Site, held: readonly Machine[]): Promise<voi
   const active = held.find((machine) => isTakingPart(site, machine));
   if (active !== undefined) site.fail("fork", `${active.name} takes part in Raft once it has lost sight of the others`);
   await site.sleep(REUNION_MS);
-  episode.hadFault = hadFault;
 }
 
 function isTakingPart(site: Site, { process }: Machine): boolean {

@@ -1,42 +1,54 @@
-/** What has truly happened since the cluster was last whole. The judge decides by this what the cluster may fail to do. */
+/** What the simulation has done since the cluster was last whole. `exemptions.ts` says what that excuses. */
 
 import type { Machine } from "./machine.ts";
 
 export class Episode {
-  /** Machines whose data directory was wiped or replaced. */
-  readonly touched = new Set<Machine>();
   /** Checks and clean-ups that need a whole cluster. */
   readonly afterwards: (() => Promise<void> | void)[] = [];
-  /** The fewest voters that the cluster was configured for. */
-  sizeMin: number;
-  hadResize = false;
-  /** Machines were switched off before the cluster had removed their members. */
-  hadAbruptShrink = false;
-  /** A disk went back in time. */
-  hadOldDisk = false;
-  /** A clone, a restored directory or a disk of an earlier cluster was started beside the cluster. */
-  hadStrangeDisk = false;
-  /** An operator has replaced the cluster, by a restore or by `recover`. */
-  hadReplacement = false;
-  /** The machines on which that was by `recover`. */
-  readonly recovered: Machine[] = [];
-  /** Machines on which a snapshot or the backup was restored while the others were left running. */
-  readonly restoredBeside = new Set<Machine>();
-  /** A snapshot was restored as by etcdutl, so that nothing shows where its data came from. */
-  hadAnonymousRestore = false;
-  /** The operator has done so once already, on the advice of `status`. */
-  hadOperatorRecovery = false;
-  /** A process, the network or DNS failed, so that members may not have seen each other. */
-  hadFault = false;
-  hadStoreFault = false;
-  mayHaveForkedBackup = false;
-  hadWriteBurst = false;
-  /** Machines whose free space another program has taken, or whose memory limit was lowered. It lasts. */
-  readonly squeezed = new Set<Machine>();
   /** The names of the remedies that the operator has tried. */
   readonly followed = new Set<string>();
-  /** A client or an operator has compacted the history. */
-  hadCompaction = false;
+
+  /** A process, the network or DNS failed, so that members may not have seen each other. */
+  hadFault = false;
+  hadWrongDns = false;
+  hadStoreFault = false;
+  hadWriteBurst = false;
+  hadRollback = false;
+  /** Machines whose free space another program has taken, or whose memory limit was lowered. It lasts. */
+  readonly squeezed = new Set<Machine>();
+
+  hadResize = false;
+  /** The fewest voters that the cluster was configured for. */
+  sizeMin: number;
+  /** Machines were switched off before the cluster had removed their members. */
+  hadAbruptShrink = false;
+
+  /** Machines whose data directory was wiped or replaced. */
+  readonly touched = new Set<Machine>();
+  /** A disk went back in time, or returned. */
+  hadOldDisk = false;
+  /** Data was started that can contradict the cluster's: more than a minority of its own old disks. */
+  hadConflict = false;
+  hadClone = false;
+  /** Old disks that are a quorum were started while they could not reach the intact ones. */
+  hadUnseenQuorum = false;
+  /** The disks are of two clusters, each of which may have writes in the backup. */
+  hadTwoClusters = false;
+  /** A quorum of the disks is from before a restore, a `recover` or a reverted quorum. */
+  hadGivenUpQuorum = false;
+  /** Members ran on empty directories, and then only some got their volumes back. */
+  hadPartialReturn = false;
+  /** Where `recover` was run, although the other members were only off. */
+  recovered: Machine | undefined;
+  /** Where a snapshot or the backup was restored while the others were left running. */
+  restoredBeside: Machine | undefined;
+
+  /** An operator has replaced the cluster, by a restore or by `recover`. */
+  hadReplacement = false;
+  /** The operator has done so once already, on the advice of `status`. */
+  hadOperatorRecovery = false;
+  /** An operator has moved data away, or has decided against the backup. */
+  hasGivenUpData = false;
 
   constructor(size: number) {
     this.sizeMin = size;
@@ -48,28 +60,13 @@ export class Episode {
     return !this.hadReplacement && !isShort;
   }
 
+  /** A member may have been out of reach, if only while its disk was replaced. */
+  get hadAbsence(): boolean {
+    return this.hadFault || this.hadResize || this.touched.size > 0;
+  }
+
   /** No disk lost anything, and no other data was started. */
   get isWhole(): boolean {
     return !this.hadReplacement && this.touched.size === 0;
-  }
-
-  /** The data may be in conflict or without a quorum, which only an operator can resolve. */
-  get mayNeedOperator(): boolean {
-    return !this.hasIntactQuorum || this.hadStrangeDisk || (this.hadOldDisk && (this.hadFault || this.hadResize));
-  }
-
-  /** All data in conflict is that of one `recover`, and of the cluster that it has replaced. */
-  get hasOnlyRecovered(): boolean {
-    return this.recovered.length === 1 && this.touched.size === 0;
-  }
-
-  /** Each of two sides may have begun to serve without seeing the other, and neither has to yield. */
-  get mayServeOnTwoSides(): boolean {
-    return this.hadAnonymousRestore || (this.hadFault && !this.hasOnlyRecovered);
-  }
-
-  /** Members may have served data that lacks acknowledged writes, without any means to know it. */
-  get mayServeOldData(): boolean {
-    return !this.hasIntactQuorum || ((this.hadOldDisk || this.hadStrangeDisk) && (this.hadFault || this.hadResize));
   }
 }

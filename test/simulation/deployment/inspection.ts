@@ -25,8 +25,8 @@ export interface Inspection {
   readonly advice: string;
   /** The machines that should be members, and whose write failed. */
   readonly errors: ReadonlyMap<Machine, EtcdError>;
-  /** The errors of tenants' writes, if the others succeeded. */
-  readonly tenantErrors: readonly EtcdError[];
+  /** The errors of tenants' writes, by prefix, if the others succeeded. */
+  readonly tenantErrors: ReadonlyMap<string, EtcdError>;
 }
 
 /** A put that lacks space waits for 5 s before it is refused. */
@@ -37,12 +37,12 @@ export async function inspect(site: Site, clients: Clients): Promise<Inspection>
   const members = site.machines.slice(0, site.size);
   const results = await Promise.all(members.map((machine) => clients.write(machine, timeoutMs)));
   const errors = new Map(results.flatMap((result, i) => result instanceof EtcdError ? [[members[i], result]] : []));
-  const tenantErrors: EtcdError[] = [];
+  const tenantErrors = new Map<string, EtcdError>();
   for (const prefix of errors.size === 0 && site.setup.features.has("tenants") ? [APP_PREFIX, LIMITED_PREFIX] : []) {
     // Beside the application's keys, which a rollback compares.
     const key = utf8(`${prefix.replace(APP_PREFIX, "/tenants/probe/")}key`);
     const response = await site.call(members[0], KV.put, { key, value: new Uint8Array(2000) }, timeoutMs);
-    if (response instanceof EtcdError) tenantErrors.push(response);
+    if (response instanceof EtcdError) tenantErrors.set(prefix, response);
   }
   const { code, stdout, stderr } = await site.run(["status", "-w", "json", ...site.endpoints]);
   const report = stdout === "" ? undefined : JSON.parse(stdout) as StatusReport;
@@ -58,13 +58,13 @@ export function textOf({ report, isFailing, advice, errors, tenantErrors }: Insp
     `status ${isFailing ? "fails" : "succeeds"}: ${report?.summary ?? ""}`,
     advice.trim(),
     ...[...errors].map(([{ name }, { code }]) => `a put to ${name}: ${code}`),
-    ...tenantErrors.map(({ message }) => `a tenant's put: ${message}`),
+    ...tenantErrors.values().map(({ message }) => `a tenant's put: ${message}`),
   ].filter((line) => line !== "").join("\n    ");
 }
 
 /** Every request succeeds, and the voters are the machines that should be. */
 export function isWhole(site: Site, { report, isFailing, errors, tenantErrors }: Inspection): boolean {
-  if (report === undefined || isFailing || errors.size + tenantErrors.length > 0) return false;
+  if (report === undefined || isFailing || errors.size + tenantErrors.size > 0) return false;
   const names = report.members.filter(({ isUp, isLearner }) => isUp && !isLearner).map(({ name }) => name);
   return report.state === "healthy" && report.members.length === site.size &&
     names.join() === site.machines.slice(0, site.size).map(({ name }) => name).join();

@@ -3,13 +3,14 @@
 import { Maintenance } from "../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../src/client/mod.ts";
 import type { Clients } from "./clients.ts";
-import { checkConflict, isWaiting } from "./conflict_check.ts";
+import { checkConflict } from "./conflict_check.ts";
 import { inspect, type Inspection, isWhole, textOf } from "./inspection.ts";
 import { STAGING_MARK } from "./ledger.ts";
-import { remediesIn, type Remedy, UNDO_SHRINK } from "./operator.ts";
-import { hasOneTimeline, SNAPSHOT_PATH } from "./procedures.ts";
+import { remediesIn, type Remedy } from "./operator.ts";
+import { SNAPSHOT_PATH } from "./procedures.ts";
 import { checkRequests } from "./request_check.ts";
 import type { Site } from "./site.ts";
+import { APP_PREFIX } from "./tenants.ts";
 
 /** How long a cluster gets to heal by itself: where it should, and where it probably cannot. */
 const HEALING_MS = 70_000;
@@ -74,14 +75,12 @@ export class Judge {
   async #heal(): Promise<Inspection | undefined> {
     const site = this.#site, { episode } = site;
     for (let count = 0; site.violation === undefined; count++) {
-      const isDoubtful = episode.mayNeedOperator || episode.squeezed.size > 0;
+      const isDoubtful = site.excuses("operator") || episode.squeezed.size > 0;
       const isPrompt = count === 0 && !episode.hadFault && !episode.hadStoreFault && site.setup.bulk === undefined;
       const healingMs = isPrompt ? PROMPT_HEALING_MS : HEALING_MS;
       const inspection = await this.#watch(isDoubtful && count < 2 ? PATIENCE_MS : healingMs);
       if (isWhole(site, inspection)) return inspection;
-      if (episode.mayNeedOperator && count === 0 && site.setup.bulk === undefined) {
-        await checkConflict(site, this.#clients, inspection.advice);
-      }
+      if (episode.hadConflict && count === 0) await checkConflict(site, this.#clients, inspection.advice);
       const remedy = await this.#remedyFor(inspection, count);
       if (remedy === undefined) continue;
       site.tell(() => `the operator follows the advice: ${remedy.name}`);
@@ -121,53 +120,31 @@ export class Judge {
     const { errors, tenantErrors, isFailing, advice } = inspection;
     const fail = (rule: Parameters<Site["fail"]>[0], text: string): undefined =>
       void site.fail(rule, `${text}\n    ${textOf(inspection)}`);
-    if (episode.mayHaveForkedBackup && advice.includes("forked from the backup")) episode.hadReplacement = true;
-    // A restore that starts while its source is down replaces it.
-    if (episode.hadStrangeDisk && episode.hadFault && advice.includes("has replaced its")) {
-      episode.hadReplacement = true;
-    }
-    // `status` examines one cluster, so a conflict between several comes first.
-    const isRefusing = !advice.includes("serves another cluster") &&
-      [...errors.values(), ...tenantErrors].some(({ status }) => status === "RESOURCE_EXHAUSTED");
-    const isDown = errors.size === site.size;
-    const isShort = setup.bulk !== undefined || tenantErrors.length > 0;
-    // A member that has lost its disk can be replaced only while the others have space.
-    const hasSpareSpace = episode.squeezed.size === 0 ||
-      2 * episode.squeezed.union(episode.touched).size < episode.sizeMin;
+    const isRefusing = [...errors.values(), ...tenantErrors.values()].some(({ status }) =>
+      status === "RESOURCE_EXHAUSTED"
+    );
+    const isDown = errors.size === site.size, mayNeedOperator = site.excuses("operator");
+    const isShort = setup.bulk !== undefined || tenantErrors.size > 0;
     if (count === REMEDY_COUNT_MAX) return fail("advice", "the cluster is not whole after the operator's attempts");
-    // The member that was to stay lists only itself, so after the loss of its disk it cannot find the others.
-    const isAlone = setup.discovery === "list" && site.size === 1 && site.replicas > 1;
-    if (isAlone && episode.touched.has(site.machines[0])) return UNDO_SHRINK;
-    if (advice.includes("all members are empty, but") && hasOneTimeline(site)) {
-      if (setup.restoresIfEmpty) return fail("harm", "empty members do not restore the only timeline of their backup");
-      if (advice.includes("To choose")) return fail("advice", "the operator is to choose, but there is one timeline");
+    if (advice.includes("all members are empty, but") && !site.excuses("choice of backup")) {
+      if (setup.restoresIfEmpty) return fail("harm", "empty members do not restore the only cluster in their backup");
+      if (advice.includes("To choose")) return fail("advice", "the operator is to choose, but there is one cluster");
     }
     if (isDown && !isFailing) return fail("silent", "no member takes a write");
-    // A tenant's own limit starts no compaction, and is no fault of the cluster.
-    const isOnlyLimited = errors.size === 0 && tenantErrors.every(({ message }) => message.includes("of history"));
-    const isReported = /refuse|alarm/.test(advice) && (isFailing || isOnlyLimited);
-    if (isRefusing && !isReported) return fail("silent", "writes are refused");
-    // No compaction reaches a member that has no space for the entries before it.
-    const isOnlySqueezed = errors.size > 0 && [...errors.keys()].every((machine) => episode.squeezed.has(machine));
-    if (
-      isRefusing && !isOnlySqueezed && !isOnlyLimited && setup.hasAutoCompaction && !setup.bulk?.isHeavy &&
-      hasSpareSpace
-    ) {
-      return fail("refused", "writes stay refused, although a compaction would admit them");
-    }
-    // The old disk of a smaller cluster is a quorum too. If both start together, nothing shows which one is wanted.
-    const isContested = episode.hadOldDisk && episode.hadStrangeDisk && episode.hadFault &&
-      site.running.every((machine) => isWaiting(machine, advice));
-    const isIntact = episode.hasIntactQuorum && !episode.hadResize && !isContested;
-    if (isDown && count === 0 && isIntact && !isRefusing && hasSpareSpace) {
+    if (isRefusing) {
+      const isOnlyLimited = errors.size === 0 && !tenantErrors.has(APP_PREFIX) && site.excuses("tenant refused");
+      if (!/refuse|alarm/.test(advice) || !(isFailing || isOnlyLimited)) return fail("silent", "writes are refused");
+      const failing = errors.size > 0 ? [...errors.keys()] : [undefined];
+      if (!isOnlyLimited && !failing.every((machine) => site.excuses("lasting refusal", machine?.computer))) {
+        return fail("refused", "writes stay refused, although a compaction would admit them");
+      }
+      if (episode.isWhole) await this.#saveSnapshot();
+    } else if (isDown && count === 0 && !site.excuses("outage")) {
       return fail("harm", "a quorum with intact disks takes no write");
     }
-    if (isRefusing && episode.isWhole) await this.#saveSnapshot();
-    // Space is freed on one side of a fork only, so the other keeps refusing until it is given up.
-    const isOnlyOneSideRefusing = !isDown && advice.includes("other data is served by");
     const remedies = remediesIn(advice).filter(({ name, concerns }) => {
-      if (concerns === "stranger") return episode.mayNeedOperator && !isDown;
-      if (concerns === "data") return episode.mayNeedOperator && isFailing && (!isRefusing || isOnlyOneSideRefusing);
+      if (concerns === "stranger") return mayNeedOperator && !isDown;
+      if (concerns === "data") return mayNeedOperator && isFailing && !isRefusing;
       // A compaction needs a quorum, and does not free what another program has taken.
       const mayCompact = (!isDown || isRefusing) && (episode.squeezed.size === 0 || count > 0);
       return isShort && (name !== "delete and compact" || mayCompact);
@@ -178,8 +155,8 @@ export class Judge {
     const untried = choices.filter((remedy) => !episode.followed.has(remedy.name));
     if (choices.includes(first)) return site.random.pick(untried.length > 0 ? untried : choices);
     if (first !== undefined) return first;
-    if (count < 2 && (episode.mayNeedOperator || episode.squeezed.size > 0)) return undefined;
-    return episode.mayNeedOperator || isRefusing
+    if (count < 2 && (mayNeedOperator || episode.squeezed.size > 0)) return undefined;
+    return mayNeedOperator || isRefusing
       ? fail("advice", "the cluster is not whole, and `status` advises nothing that applies")
       : fail("harm", "the cluster does not heal by itself");
   }
@@ -188,7 +165,7 @@ export class Judge {
   #checkIdentities({ report }: Inspection): void {
     const site = this.#site, { episode } = site, before = this.#memberIds;
     this.#memberIds = new Map(report!.members.map(({ name, id }) => [name, id]));
-    if (episode.mayNeedOperator) return;
+    if (site.excuses("operator")) return;
     for (const machine of site.machines.slice(0, episode.sizeMin)) {
       const [old, now] = [before, this.#memberIds].map((ids) => ids.get(machine.name));
       if (old === undefined || old === now || episode.touched.has(machine)) continue;
@@ -198,8 +175,7 @@ export class Judge {
 
   async #checkData(): Promise<void> {
     const site = this.#site, members = site.machines.slice(0, site.size);
-    if (site.episode.hadStoreFault || site.hadSecondFounding) site.ledger.forgiveBackup();
-    if (!site.episode.mayNeedOperator) site.ledger.oweDoubted();
+    if (site.excuses("archived writes lost")) site.ledger.forgiveBackup();
     const askedMs = site.nowMs;
     const served = await this.#clients.tokensServedBy(members[0]);
     if (served === undefined) return site.fail("refused", `a read of ${members[0].name} fails in a whole cluster`);
@@ -216,7 +192,9 @@ export class Judge {
     const request = { revision: BigInt(write.acknowledged!.revision) };
     const hashes = await Promise.all(members.map((machine) => site.call(machine, Maintenance.hashKv, request)));
     // A compaction may have passed the revision, and a member that is short of space may not have reached it.
-    const failed = hashes.find((one) => one instanceof EtcdError && !/compacted|future revision/.test(one.message));
+    const failed = hashes.find((one) =>
+      one instanceof EtcdError && !(one.status === "OUT_OF_RANGE" && site.excuses("shortage"))
+    );
     if (failed instanceof EtcdError) site.fail("refused", `HashKV fails in a whole cluster: ${failed.message}`);
     const known = hashes.flatMap((one) => one instanceof EtcdError ? [] : one);
     for (const same of Map.groupBy(known, ({ compact_revision: revision }) => revision).values()) {
@@ -226,7 +204,7 @@ export class Judge {
 
   async #checkLeader(): Promise<void> {
     const site = this.#site, preferred = site.machines.slice(0, site.size)[site.setup.preferredLeader ?? -1];
-    if (preferred === undefined || site.episode.squeezed.has(preferred)) return;
+    if (preferred === undefined || site.excuses("leadership withheld", preferred.computer)) return;
     const isLeading = async (): Promise<boolean> => {
       const status = await site.call(preferred, Maintenance.status, {});
       return !(status instanceof EtcdError) && status.leader === status.header!.member_id;

@@ -29,8 +29,8 @@ export interface Write {
 
 export class Ledger {
   readonly #writes = new Map<string, Write>();
-  /** Those that may have lost their last copy since the last `settle`. */
-  readonly #doubted = new Set<Write>();
+  /** The tokens on disks that were destroyed since the last `settle`. */
+  readonly #lost = new Set<string>();
 
   get count(): number {
     return this.#writes.size;
@@ -56,34 +56,35 @@ export class Ledger {
     return this.#committedAmong(backup, ARCHIVED_MS);
   }
 
-  /** `lost` were on a disk that is gone. `disks` are the tokens of those that remain, `backup` those of the backup. */
-  onDestroyed(lost: ReadonlySet<string>, disks: readonly ReadonlySet<string>[], backup: ReadonlySet<string>): void {
+  /** They stay owed while a quorum has kept its disks. */
+  noteDestroyed(tokens: ReadonlySet<string>): void {
+    for (const token of tokens) this.#lost.add(token);
+  }
+
+  /** Forgives the writes of destroyed disks, unless the bytes of the remaining `disks` or the `backup` show them as committed. */
+  forgiveDestroyed(disks: readonly ReadonlySet<string>[], backup: ReadonlySet<string>): void {
     const onDisks = new Set(disks.flatMap((tokens) => this.#committedAmong(tokens, COMMIT_KNOWN_MS)));
     const inBackup = new Set(this.archivedAmong(backup));
     for (const write of this.#writes.values()) {
-      if (write.debt === "forgiven" || !lost.has(write.token) || onDisks.has(write)) continue;
+      if (write.debt === "forgiven" || !this.#lost.has(write.token) || onDisks.has(write)) continue;
       write.debt = inBackup.has(write) ? "backup" : "forgiven";
-      this.#doubted.add(write);
     }
+    this.#lost.clear();
   }
 
-  /** A quorum has kept its disks, so it owes even the newest writes, which their bytes did not show as committed. */
-  oweDoubted(): void {
-    for (const write of this.#doubted) write.debt = "owed";
+  forgiveBackup(): void {
+    for (const write of this.#writes.values()) if (write.debt === "backup") write.debt = "forgiven";
   }
 
-  /** The backup was out of reach when it mattered, or an operator has decided against it. */
-  forgiveBackup(only?: ReadonlySet<string>): void {
-    for (const write of this.#writes.values()) {
-      if (write.debt === "backup" && (only?.has(write.token) ?? true)) write.debt = "forgiven";
-    }
+  isForgiven(token: string): boolean {
+    return this.#writes.get(token)?.debt === "forgiven";
   }
 
   /** `served` was read at `askedMs`, and is owed from now on. Returns the writes that it should have had. */
   settle(served: ReadonlySet<string>, askedMs: number): Write[] {
     const missing = this.owed.filter(({ token, acknowledged }) => acknowledged!.ms < askedMs && !served.has(token));
     for (const write of this.#writes.values()) if (served.has(write.token)) write.debt = "owed";
-    this.#doubted.clear();
+    this.#lost.clear();
     return missing;
   }
 

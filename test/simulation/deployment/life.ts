@@ -1,4 +1,4 @@
-/** The life of one deployment: episodes of overlapping events, each followed by the judge, a last restart, and trials. */
+/** The life of one deployment: episodes of overlapping events or of one disaster, each followed by the judge, a last restart, and trials. */
 
 import type { SeedOptions, SeedResult } from "../seed_result.ts";
 import { Random } from "../world/random.ts";
@@ -23,7 +23,6 @@ const EVENTS = [...FAULTS, ...MEMBERSHIP, ...OLD_DISKS, ...RESTORES, ...CAPACITY
 const EPISODE_COUNT = 3;
 const EVENTS_PER_EPISODE_MAX = 5;
 const DURATION_MS = 3500;
-const STORE_RETRY_MS = 15_000;
 /** Far more than the episodes and the operator's attempts can take. */
 const LIFE_MS_MAX = 3_600_000;
 
@@ -88,7 +87,7 @@ class Life {
     site.episode.hadFault = true;
     await whileStopped(site.running, () => Promise.resolve());
     await this.#judge.settle();
-    if (site.setup.bulk === undefined) await this.#judge.checkRest();
+    if (!site.excuses("shortage")) await this.#judge.checkRest();
     if (site.setup.features.has("backup")) await checkBackup(site, this.#clients);
     for (const machine of [...site.machines, site.staging]) machine?.disable();
     this.#clients.stop();
@@ -99,38 +98,38 @@ class Life {
     const site = this.#site, random = this.#random, { episode } = site;
     const running: Promise<void>[] = [];
     if (events === this.#events) this.#clients.restCount--;
-    for (let count = events.length === 0 ? 0 : random.within(1, EVENTS_PER_EPISODE_MAX); count > 0; count--) {
+    this.#oldDisks.keep();
+    for (const event of this.#draw(events)) {
       // A founding takes less than two seconds.
       await site.sleep(random.exponential(random.pick(events === this.#events ? [200, 2000, 6000] : [1, 300, 1000])));
-      running.push(this.#begin(random.pick(events)));
+      running.push(this.#begin(event));
     }
     await Promise.all(running);
     if (events === this.#events) this.#clients.restCount++;
     site.tell(() => "the faults have ended");
-    // Old disks are judged by the backup only once it can be read again.
-    if (episode.hadStoreFault && !episode.isWhole) await site.sleep(STORE_RETRY_MS);
     await this.#judge.settle();
     for (const work of episode.afterwards) await work();
-    if (episode.mayNeedOperator) site.generation++;
-    site.hadStrangeDisk ||= episode.hadStrangeDisk || episode.followed.has("resolve a conflict");
-    // After a burst, a power loss may take the archiver's links to segments that the member has purged.
-    // A member that was away may have caught up by a snapshot, and then lacks the entries that the backup needs.
-    // A burst may write more segments between two polls of the archiver than the member keeps.
-    const mayLackEntries = episode.hadWriteBurst ||
-      (episode.hadFault && (site.size > 1 || site.setup.features.has("bursts")));
-    if (!episode.isWhole || mayLackEntries || episode.hadResize || site.setup.bulk) {
-      site.mayHaveBackupGap = true;
-      site.continuousSinceMs = site.nowMs + 30_000;
+    if (episode.hadOldDisk) {
+      site.coverage.count(`old disks, stale reads ${site.excuses("stale read") ? "excused" : "checked"}`);
     }
+    if (site.excuses("new timeline")) site.continuousSinceMs = site.nowMs + 30_000;
+    if (!episode.hasIntactQuorum) {
+      site.generation++;
+      for (const { computer } of site.machines.slice(site.replicas)) computer.mount(computer.newVolume());
+    }
+    const mayLackNamespaces = events !== this.#events || site.excuses("operator");
     site.episode = new Episode(site.size);
-    // Its disks may come back.
-    site.episode.hadAnonymousRestore = episode.hadAnonymousRestore && site.setup.features.has("old-disks");
-    // Without space for a base, the backup stays on the branch that old disks have left, and holds them at their next start.
-    const { features } = site.setup;
-    site.episode.mayHaveForkedBackup = features.has("backup") && features.has("disk") && site.generation > 0;
-    if (features.has("tenants") && (events !== this.#events || !episode.isWhole)) {
-      await createNamespaces(site);
-    }
+    if (site.setup.features.has("tenants") && mayLackNamespaces) await createNamespaces(site);
+  }
+
+  /** The events of one episode: a disaster, or some others. */
+  #draw(events: readonly Event[]): Event[] {
+    const random = this.#random,
+      possible = events.filter((event) => event.isPossible?.(this.#site, this.#oldDisks) ?? true);
+    if (possible.length === 0) return [];
+    const first = random.pick(possible), ordinary = possible.filter(({ isDisaster }) => !isDisaster);
+    if (first.isDisaster) return [first];
+    return [first, ...Array.from({ length: random.below(EVENTS_PER_EPISODE_MAX) }, () => random.pick(ordinary))];
   }
 
   async #begin(event: Event): Promise<void> {

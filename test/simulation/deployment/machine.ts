@@ -1,6 +1,6 @@
 /** A computer with a member on it, and the supervisor that starts that member again whenever it ends. */
 
-import { latin1, utf8 } from "../../../src/base/bytes.ts";
+import { utf8 } from "../../../src/base/bytes.ts";
 import { type CommandResult, Computer, type Process, resultOf, startCommand } from "../os/mod.ts";
 import type { Site } from "./site.ts";
 
@@ -46,11 +46,6 @@ export class Machine {
     return this.#process?.exit === undefined ? this.#process : undefined;
   }
 
-  get tombstonesSize(): number {
-    const store = this.process?.store;
-    return store === undefined ? 0 : store.storedSize - store.chargedSize;
-  }
-
   /** The name or address that it advertises. */
   get host(): string {
     return this.#site.setup.discovery === "addresses" && !this.isStaging ? this.computer.address : this.name;
@@ -62,19 +57,6 @@ export class Machine {
 
   get hasData(): boolean {
     return this.computer.volume.peek(`${DATA_DIRECTORY}/member/wal`) !== undefined;
-  }
-
-  /** Of its data, in hexadecimal. */
-  get clusterId(): string | undefined {
-    const history = this.computer.volume.peek(`${DATA_DIRECTORY}/member/history`);
-    return history instanceof Uint8Array ? /"clusterId":"(\w+)"/.exec(latin1(history))?.[1] : undefined;
-  }
-
-  /** It has agreed to found a cluster, and has not started as its member yet. */
-  get isFounding(): boolean {
-    const { volume } = this.computer;
-    return volume.peek(`${DATA_DIRECTORY}/autopilot.json`) !== undefined &&
-      volume.peek(`${DATA_DIRECTORY}/member/history`) === undefined;
   }
 
   configureSize(size: number): void {
@@ -110,12 +92,8 @@ export class Machine {
     clearTimeout(timer);
   }
 
-  /** Runs a tool on it, again if the power fails meanwhile. */
-  async run(args: readonly string[]): Promise<CommandResult & { readonly wasInterrupted: boolean }> {
-    for (let wasInterrupted = false;; wasInterrupted = true) {
-      const result = await this.#site.run(args, this.computer);
-      if (result.code !== undefined) return { ...result, wasInterrupted };
-    }
+  run(args: readonly string[]): Promise<CommandResult> {
+    return this.#site.run(args, this.computer);
   }
 
   #start(): void {

@@ -7,7 +7,7 @@ import { KV, Maintenance } from "../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../src/client/mod.ts";
 import { BULK_PREFIX, type Clients, prefixRange } from "./clients.ts";
 import { isHeld } from "./conflict_check.ts";
-import { scale, undoShrink } from "./events/membership.ts";
+import { scale } from "./events/membership.ts";
 import type { Inspection } from "./inspection.ts";
 import { bestSurvivor, discardHeld, keepHeld, moveAway, recover, restore, whileStopped } from "./procedures.ts";
 import type { Site } from "./site.ts";
@@ -49,14 +49,6 @@ const REMEDIES: readonly Remedy[] = [
   { name: "read the log", words: /check its log|no member is listening/, concerns: "capacity", follow: giveSpace },
 ];
 
-/** From docs/clustering.md#resize. */
-export const UNDO_SHRINK: Remedy = {
-  name: "undo the shrink",
-  words: /does not serve/,
-  concerns: "data",
-  follow: ({ site }) => undoShrink(site),
-};
-
 /** The remedies that the advice names. */
 export function remediesIn(advice: string): Remedy[] {
   return REMEDIES.filter(({ words }) => words.test(advice));
@@ -91,7 +83,6 @@ function giveSpace(situation: Situation): void {
 }
 
 async function deleteAndCompact({ site }: Situation): Promise<void> {
-  site.episode.hadCompaction = true;
   for (const machine of site.running) {
     if (site.setup.bulk?.isHeavy) await site.call(machine, KV.deleteRange, prefixRange(BULK_PREFIX), 10_000);
     const status = await site.call(machine, Maintenance.status, {});
@@ -108,9 +99,6 @@ async function resolveConflict(situation: Situation): Promise<void> {
   const [serving = []] = await situation.clients.servingGroups();
   const others = site.running.filter((machine) => !serving.includes(machine) && machine.hasData);
   if (serving.length === 0) return await replaceCluster(situation);
-  // A disk from the second of its founding draws a new mark, and so seems to be another side of the same Raft group.
-  const named = /other data is served by (\S+)/.exec(advice)?.[1];
-  if (others.length === 0) others.push(...site.running.filter(({ name }) => name === named));
   if (others.length > 0 && site.random.chance(0.2)) {
     const kept = site.random.pick(others);
     const isRecovered = await whileStopped(site.running, async () => {
@@ -138,7 +126,6 @@ function replaceCluster(situation: Situation): Promise<void> {
       if (isSecondAttempt) { for (const machine of running) if (machine !== survivor) moveAway(site, machine); }
       return;
     }
-    episode.hadReplacement = true;
     // An only voter needs no recovery: it serves once the others are gone.
     const withData = running.filter(({ hasData }) => hasData);
     const kept = withData.length > 1 && !isSecondAttempt ? site.random.pick(withData) : undefined;
@@ -146,11 +133,17 @@ function replaceCluster(situation: Situation): Promise<void> {
       if (machine.hasData && machine !== kept) moveAway(site, machine);
       else if (machine !== kept) site.replaceVolume(machine);
     }
-    if (kept !== undefined || !site.setup.features.has("backup") || await restore(site, running[0], "backup")) return;
-    // The command may have asked for space.
-    enlargeVolumes(situation);
-    if (await restore(site, running[0], "backup")) return;
-    site.tell(() => "the operator gives up the backup");
-    site.cloud.objects.clear();
+    if (kept === undefined && site.setup.features.has("backup")) await restoreOrGiveUp(situation);
+    episode.hadReplacement = true;
   });
+}
+
+async function restoreOrGiveUp(situation: Situation): Promise<void> {
+  const { site } = situation;
+  if (await restore(site, site.running[0], "backup")) return;
+  // The command may have asked for space.
+  giveSpace(situation);
+  if (await restore(site, site.running[0], "backup")) return;
+  site.tell(() => "the operator gives up the backup");
+  site.cloud.objects.clear();
 }

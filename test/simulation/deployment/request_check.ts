@@ -13,7 +13,6 @@ const TTL = 60n;
 const EVENTS_MS = 2000;
 
 export async function checkRequests(site: Site, clients: Clients): Promise<void> {
-  const startMs = site.nowMs;
   await Promise.all(
     site.machines.slice(0, site.size).map(async (machine) => {
       // Unlike `site.call`, it retries nothing.
@@ -22,12 +21,10 @@ export async function checkRequests(site: Site, clients: Clients): Promise<void>
         await useLeasedKey(site, machine, connection);
       } catch (error) {
         if (!(error instanceof Error && error.cause instanceof EtcdError)) throw error;
-        // The ledger's writers may have taken the last space meanwhile. Then a put is refused too.
-        const mayBeFull = site.setup.bulk !== undefined && error.cause.status === "RESOURCE_EXHAUSTED";
-        if (mayBeFull && await clients.write(machine) instanceof EtcdError) return;
-        // Or they have exhausted a member that was already full, beside a quorum with space.
-        const mayBeBehind = site.setup.bulk !== undefined && error.cause.status === "UNAVAILABLE";
-        if (mayBeBehind && (site.fellBehindMs.get(machine) ?? -1) >= startMs) return;
+        // The ledger's writers may have exhausted this member meanwhile, or taken the last space. Then a put is refused too.
+        const { status } = error.cause, mayBeFull = site.excuses("shortage");
+        if (mayBeFull && status === "UNAVAILABLE") return;
+        if (mayBeFull && status === "RESOURCE_EXHAUSTED" && await clients.write(machine) instanceof EtcdError) return;
         site.fail("refused", `${error.message} fails in a whole cluster: ${error.cause.message}`);
       } finally {
         connection.close();

@@ -11,6 +11,7 @@ import { Coverage } from "../world/coverage.ts";
 import type { Random } from "../world/random.ts";
 import { Story } from "../world/story.ts";
 import { Episode } from "./episode.ts";
+import { EXEMPTIONS, type Lapse } from "./exemptions.ts";
 import { Ledger, tokensInBackup, tokensOn } from "./ledger.ts";
 import { Machine, SERVICE_NAME } from "./machine.ts";
 import type { Setup } from "./setup.ts";
@@ -20,6 +21,12 @@ const MACHINE_COUNT = 5;
 const CALL_TIMEOUT_MS = 3000;
 /** No command of a run needs longer. */
 const COMMAND_MS_MAX = 120_000;
+/** The errors with which a member may end by itself, if that is excused. */
+const EXITS: readonly [RegExp, Lapse][] = [
+  [/no space left|ENOSPC/i, "exit for disk space"],
+  [/raise the memory limit/, "exit for memory"],
+  [/cannot restore/, "failed restore"],
+];
 
 export class Site {
   readonly setup: Setup;
@@ -39,26 +46,16 @@ export class Site {
   replicas: number;
   /** Counts the times that the cluster's data may have taken another course. */
   generation = 0;
-  /** A disk went back to a founding, or to one before the last: to an incarnation that has no timeline in the backup. */
-  hadSecondFounding = false;
-  /** In an earlier episode, a second cluster may have run beside the first, and written to the same backup. */
-  hadStrangeDisk = false;
-  /** A snapshot of a later generation was restored. It names its own members, but not the clusters before them. */
-  hasLostAncestors = false;
   /** In hexadecimal, when the cluster was last whole. */
   clusterId = "";
-  /** From then on, nothing has given the backup a reason for a gap. Undefined: since its first base. */
+  /** From then on, nothing has given the backup a reason for a new timeline. Undefined: nothing ever has. */
   continuousSinceMs: number | undefined;
-  /** Something has happened after which the archiver may begin another timeline. */
-  mayHaveBackupGap = false;
   /** Of the autopilots of `machines`, by their logs. */
   actionCount = 0;
-  /** When each of `machines` last fell behind for lack of space, and so closed its connections. */
-  readonly fellBehindMs = new Map<Machine, number>();
+  /** The highest limit under which a member of `machines` has run. */
+  memoryLimitMax = 0;
   violation: Violation | undefined;
   readonly #callers = new Map<string, Caller>();
-  /** The highest limit under which a member of `machines` has run. */
-  #memoryLimitMax = 0;
 
   constructor(setup: Setup, random: Random, tellsStory: boolean) {
     this.setup = setup;
@@ -88,6 +85,15 @@ export class Site {
   /** The flag that makes a command ask all of them. */
   get endpoints(): string[] {
     return ["--endpoints", this.running.map(({ endpoint }) => endpoint).join()];
+  }
+
+  /** Another cluster than that of `clusterId` may have written to the backup. */
+  get mayHaveSeveralClusters(): boolean {
+    return this.generation > 0 || this.staging !== undefined || this.episode.hadConflict || this.episode.hadReplacement;
+  }
+
+  excuses(lapse: Lapse, computer?: Computer): boolean {
+    return EXEMPTIONS.some(({ excuses, applies }) => excuses.includes(lapse) && applies(this, computer));
   }
 
   tell(text: () => string): void {
@@ -161,18 +167,19 @@ export class Site {
     }
   }
 
-  /** Gives a machine another volume. What only the old one held is no longer owed. */
+  /** Cuts a machine's power, and gives it another volume. */
   replaceVolume(machine: Machine, volume: SimulatedDisk = machine.computer.newVolume()): void {
     const lost = tokensOn(machine.computer.volume);
     machine.computer.mount(volume);
     this.episode.touched.add(machine);
-    this.episode.restoredBeside.delete(machine);
     this.onDestroyed(lost);
   }
 
   onDestroyed(lost: ReadonlySet<string>): void {
+    this.ledger.noteDestroyed(lost);
+    if (!this.excuses("operator")) return;
     const disks = this.running.map(({ computer }) => tokensOn(computer.volume));
-    this.ledger.onDestroyed(lost, disks, tokensInBackup(this.cloud.objects));
+    this.ledger.forgiveDestroyed(disks, tokensInBackup(this.cloud.objects));
   }
 
   #onLog({ computer, args }: Process, { level, message, fields }: LogLine): void {
@@ -182,45 +189,26 @@ export class Site {
     }
     if (fields?.action && computer !== this.staging?.computer) this.actionCount++;
     const machine = this.machines.find((one) => one.computer === computer);
-    if (machine !== undefined) this.#memoryLimitMax = Math.max(this.#memoryLimitMax, computer.memoryLimit);
-    if (machine !== undefined && `${fields?.reason}`.includes("falling behind")) {
-      this.fellBehindMs.set(machine, this.nowMs);
-    }
+    if (machine !== undefined) this.memoryLimitMax = Math.max(this.memoryLimitMax, computer.memoryLimit);
     const text = (): string => `${computer.name}: ${level} ${message} ${fieldsText(fields)}`;
     this.tell(text);
     // The archiver and the autopilot log an error and retry, whatever it is.
     if (fields !== undefined && level !== "info" && FAULT_TEXT.test(text())) this.fail("crash", text());
     // No event damages data, and a member that repairs itself has still served wrong data.
     if (QUARANTINE_TEXT.test(message)) this.fail("diverged", text());
-    if (machine !== undefined && / is held\b/.test(`${fields?.reason}`) && !this.#mayHaveOldDisk) {
-      this.fail("harm", `a member is held, although no disk was reverted, cloned or restored: ${text()}`);
+    if (machine !== undefined && / is held\b/.test(`${fields?.reason}`) && !this.excuses("operator")) {
+      this.fail("harm", `a member is held, although no data is in conflict: ${text()}`);
     }
-    if (level !== "fatal" || this.#lacksResource(computer, text())) return;
-    // The supervisor starts the member again, which restores anew.
-    if (this.episode.hadStoreFault && text().includes("cannot restore")) return;
-    // A disk that was cloned in the second of its founding. The operator does as the error says.
-    if (this.episode.hadStrangeDisk && /or with an empty data directory \(the WAL holds no entr/.test(text())) {
-      this.lab.time.after(0, () => this.replaceVolume(machine!));
-    } else this.fail("crash", `${text()} (${args[0]})`);
-  }
-
-  get #mayHaveOldDisk(): boolean {
-    const { hadOldDisk, hadStrangeDisk, hadReplacement, hasIntactQuorum } = this.episode;
-    const mayHaveRestoredItself = this.setup.restoresIfEmpty && !hasIntactQuorum;
-    return this.generation > 0 || hadOldDisk || hadStrangeDisk || hadReplacement || mayHaveRestoredItself;
-  }
-
-  /** Why a member may end by itself. A state must fit again into the memory limit under which it was reached. */
-  #lacksResource({ foreignSize, memoryLimit }: Computer, error: string): boolean {
-    if (/no space left|ENOSPC/i.test(error)) return foreignSize > 0;
-    return error.includes("raise the memory limit") && memoryLimit < this.#memoryLimitMax;
+    if (level !== "fatal") return;
+    const lapse = EXITS.find(([error]) => error.test(text()))?.[1];
+    if (lapse === undefined || !this.excuses(lapse, computer)) this.fail("crash", `${text()} (${args[0]})`);
   }
 
   #onExit({ computer, args, stderr }: Process, { code, signal }: Exit): void {
     const command = args[0]?.startsWith("--") ? "the member" : `keelson ${args.slice(0, 2).join(" ")}`;
     if (command === "the member") this.tell(() => `${computer.name} ends: ${signal ?? code}`);
     // A restore keeps all keys in memory, and they may have been written under a higher limit.
-    const mayNotFit = command === "keelson backup restore" && computer.memoryLimit < this.#memoryLimitMax;
+    const mayNotFit = command === "keelson backup restore" && this.excuses("exit for memory", computer);
     if (signal === "out of memory" && !mayNotFit) {
       this.fail("memory", `${command} on ${computer.name} exceeds its limit of ${computer.memoryLimit} bytes`);
     }

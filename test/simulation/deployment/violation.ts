@@ -1,9 +1,9 @@
-/** What must never happen in a deployment. The first violation ends a run. */
+/** What must never happen in a deployment. The first violation ends a run. `exemptions.ts` has the exceptions. */
 
 export const RULES = {
   "loss": "an acknowledged write is gone, although a disk or the backup kept it and no operator gave it up",
   "stale": "a linearizable read misses an acknowledged write",
-  "revision": "two writes got one revision, although no disk went back in time",
+  "revision": "two writes that are both owed got one revision",
   "response": "a lease, a watch or a transaction gives a wrong result in a whole cluster",
   "foreign": "the cluster serves a write that was made to its staging copy",
   "diverged": "members that serve together hold different data",
@@ -16,9 +16,8 @@ export const RULES = {
     "a request within the limits fails in a calm cluster, or a write stays refused although a remedy is automatic",
   "silent": "requests fail, and `status` does not say so",
   "advice": "`status` gives no advice, or its advice does not help",
-  "limit": "a tenant exceeds its limit, or the database file its share of the quota",
+  "limit": "a tenant exceeds its limit",
   "promise": "a limit of the manual takes effect too early, too late, after the wrong wait, or is shown wrongly",
-  "history": "history is compacted although nothing needs its space",
   "command": "a command does not do what it prints",
   "backup": "the backup cannot restore what it should have",
 } as const;

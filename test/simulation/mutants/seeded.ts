@@ -17,7 +17,7 @@ const OLD_DISKS: readonly Feature[] = ["network", "membership", "old-disks", "re
 /** Fewer features for the rows that seeds with all of them seldom need. */
 const ROW_FEATURES: Readonly<Record<string, readonly Feature[]>> = {
   outdatedByBackup: ["old-disks", "backup"],
-  onlyVoterReverted: ["old-disks", "backup"],
+  onlyVoterReverted: ["old-disks", "membership"],
   restoredBesideServing: ["restores"],
   replaced: ["restores"],
 };

@@ -10,36 +10,14 @@ import { type Event, exclusively, type Scene } from "./event.ts";
 /** Twice the reserve of an idle member. Below it the reserve shrinks, and is no longer sure to cover the runtime. */
 const MEMORY_LIMIT_MIN = 500_000;
 
-/** An operator notices a mistake within this time, and needs the history from before it. */
-const NOTICE_MS = 70_000;
-/** Below this share of the quota, a member has no reason to drop recent history. */
-const ROOMY_SHARE = 0.9;
-
-async function deleteBulk({ site, clients, machine, random }: Scene): Promise<void> {
-  const { episode, setup } = site;
+async function deleteBulk({ site, clients, machine }: Scene): Promise<void> {
   clients.restCount++;
   await site.sleep(1500);
-  const deleted = await site.call(machine, KV.deleteRange, prefixRange(BULK_PREFIX), 8000);
-  const isOnlyQuota = !setup.features.has("disk") && !setup.features.has("memory") && !setup.features.has("tenants");
-  if (!(deleted instanceof EtcdError) && isOnlyQuota && !setup.hasCompactor && random.chance(0.5)) {
-    const status = await site.call(machine, Maintenance.status, {}), { tombstonesSize } = machine;
-    const revision = deleted.header!.revision - 1n;
-    const readOld = () => site.call(machine, KV.range, { ...prefixRange(BULK_PREFIX), revision, count_only: true });
-    const before = await readOld();
-    await site.sleep(NOTICE_MS);
-    const after = await readOld();
-    const isRoomy = !(status instanceof EtcdError) &&
-      Number(status.dbSizeInUse) + tombstonesSize < ROOMY_SHARE * setup.quotaSize;
-    const isCompacted = after instanceof EtcdError && after.code.includes("compacted");
-    if (isCompacted && isRoomy && !(before instanceof EtcdError) && episode.isWhole && !episode.hadCompaction) {
-      site.fail("history", `the revision before a delete is gone after a minute, at ${status.dbSizeInUse} bytes`);
-    }
-  }
+  await site.call(machine, KV.deleteRange, prefixRange(BULK_PREFIX), 8000);
   clients.restCount--;
 }
 
 async function compact({ site, machine, random }: Scene): Promise<void> {
-  site.episode.hadCompaction = true;
   const status = await site.call(machine, Maintenance.status, {});
   if (!(status instanceof EtcdError)) await site.call(machine, KV.compact, { revision: status.header!.revision });
   if (random.chance(0.5)) await site.call(machine, Maintenance.defragment, {}, 10_000);

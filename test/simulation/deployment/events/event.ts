@@ -22,8 +22,29 @@ export interface Event {
   readonly name: string;
   /** It happens only in deployments with all of these. */
   readonly needs: readonly Feature[];
+  /** Nothing else happens in its episode: the manual promises little for a disaster beside a second fault. */
+  readonly isDisaster?: boolean;
+  /** Asked before each episode. Default: always. */
+  isPossible?(site: Site, oldDisks: OldDisks): boolean;
   /** Resolves when the event is over. */
   run(scene: Scene): Promise<void> | void;
+}
+
+/** A disaster that starts data which can contradict the cluster's. It spares deployments that may run out of space. */
+export function conflict(event: Event): Event {
+  return {
+    ...event,
+    isDisaster: true,
+    isPossible: (site, oldDisks) => site.setup.bulk === undefined && (event.isPossible?.(site, oldDisks) ?? true),
+    run(scene) {
+      scene.site.episode.hadConflict = true;
+      return event.run(scene);
+    },
+  };
+}
+
+export function hasPeers({ size }: Site): boolean {
+  return size > 1;
 }
 
 /** Runs `work` unless another event is working on the data directory of one of the machines. */

@@ -38,6 +38,7 @@ export async function separate(site: Site, groups: readonly (readonly Machine[])
 
 /** Some resolvers keep the records of now, and lack a part of them. */
 async function freezeDns({ site, random, machine, durationMs }: Scene): Promise<void> {
+  site.episode.hadWrongDns = true;
   const askers = site.running.filter((other) => other === machine || random.chance(0.5));
   for (const { computer } of askers) {
     const share = random.pick([0, 0.5, 1]);

@@ -12,8 +12,9 @@ const SHRINK_MS = 20_000;
 
 async function resize({ site, random }: Scene): Promise<void> {
   const { episode, machines } = site;
-  if (episode.hadResize) return;
-  const size = site.size = site.size === 3 ? random.pick([1, 5]) : 3;
+  if (episode.hadResize || episode.hadOldDisk) return;
+  const mayShrinkToOne = site.setup.discovery !== "list" || !episode.touched.has(machines[0]);
+  const size = site.size = site.size !== 3 ? 3 : mayShrinkToOne ? random.pick([1, 5]) : 5;
   site.tell(() => `the size becomes ${size}`);
   episode.hadResize = true;
   episode.sizeMin = Math.min(episode.sizeMin, size);
@@ -35,31 +36,19 @@ async function resize({ site, random }: Scene): Promise<void> {
   } else await scale(site, size);
 }
 
-/** Returns to the size from before a shrink whose machines still run. */
-export async function undoShrink(site: Site): Promise<void> {
-  site.tell(() => `the size becomes ${site.replicas} again`);
-  site.size = site.replicas;
-  for (const machine of site.machines) machine.configureSize(site.size);
-  await applyList(site, site.replicas);
-}
-
 export async function scale(site: Site, replicas: number): Promise<void> {
   const { machines, episode } = site, before = site.replicas;
   site.tell(() => `${replicas} machines run`);
   site.replicas = replicas;
   for (const machine of machines.slice(replicas, before)) {
     machine.disable();
-    const lost = tokensOn(machine.computer.volume);
-    site.onDestroyed(lost);
-    // It may have served a cluster of its own, which the operator gives up with it.
-    if (episode.hadStrangeDisk) site.ledger.forgiveBackup(lost);
+    site.onDestroyed(tokensOn(machine.computer.volume));
     // Its volume is kept only if the cluster is sure to stay the one that it belongs to.
     episode.afterwards.push(() => {
       if (!episode.isWhole || site.random.chance(0.5)) machine.computer.mount(machine.computer.newVolume());
     });
   }
   for (const machine of machines.slice(before, replicas)) {
-    episode.hadStrangeDisk ||= machine.hasData && site.generation > 0;
     machine.computer.move();
     machine.enable();
   }
@@ -82,27 +71,21 @@ export function moveSome(site: Site, machine: Machine, share: number): void {
   for (const other of site.running) if (other === machine || site.random.chance(share)) other.computer.move();
 }
 
+function loseDisks({ site, random }: Scene, machines: readonly Machine[]): Promise<void> {
+  const { episode, setup } = site;
+  // docs/clustering.md#resize forbids it for a member that is to stay alone, and lists only itself.
+  const isAlone = setup.discovery === "list" && site.size === 1 && site.replicas > 1;
+  return exclusively(machines, () => {
+    if (episode.touched.size >= episode.sizeMin || (isAlone && machines.includes(site.machines[0]))) return;
+    for (const machine of machines) site.replaceVolume(machine);
+    if (machines.length === 1 && random.chance(0.5)) machines[0].computer.move();
+  });
+}
+
 export const MEMBERSHIP: readonly Event[] = [
   { name: "resize", needs: ["membership"], run: resize },
-  {
-    name: "disk lost",
-    needs: ["membership"],
-    run: ({ site, random, machine, oldDisks }) =>
-      exclusively([machine], () => {
-        oldDisks.keep(machine);
-        site.replaceVolume(machine);
-        if (random.chance(0.5)) machine.computer.move();
-      }),
-  },
-  {
-    name: "all disks lost",
-    needs: ["membership", "backup"],
-    run: ({ site, oldDisks }) =>
-      exclusively(site.running, () => {
-        for (const machine of site.running) oldDisks.keep(machine);
-        for (const machine of site.running) site.replaceVolume(machine);
-      }),
-  },
+  { name: "disk lost", needs: ["membership"], run: (scene) => loseDisks(scene, [scene.machine]) },
+  { name: "all disks lost", needs: ["membership", "backup"], run: (scene) => loseDisks(scene, scene.site.running) },
   {
     name: "new addresses",
     needs: ["membership"],

@@ -2,14 +2,14 @@
 
 import type { SimulatedDisk } from "../../../harness/simulated_disk.ts";
 import type { Random } from "../../world/random.ts";
+import { tokensOn } from "../ledger.ts";
 import type { Machine } from "../machine.ts";
-import { hasBase } from "../procedures.ts";
 import type { Site } from "../site.ts";
-import { type Event, exclusively, type Scene } from "./event.ts";
+import { conflict, type Event, exclusively, hasPeers, type Scene } from "./event.ts";
 import { separate } from "./faults.ts";
 import { moveSome } from "./membership.ts";
 
-/** The volumes of some machines at one moment. */
+/** The volumes of all members at one moment. */
 interface Moment {
   readonly ms: number;
   readonly generation: number;
@@ -32,107 +32,143 @@ export class OldDisks {
     if (site.setup.features.has("old-disks")) void this.#takeSnapshots();
   }
 
-  /** Keeps the volumes of these machines as they are now. */
-  keep(...machines: readonly Machine[]): void {
-    const { nowMs: ms, generation, setup, episode } = this.#site;
-    if (!setup.features.has("old-disks")) return;
-    const volumes = new Map(machines.map((machine) => [machine, machine.computer.snapshot()]));
-    // While the course of the data is open, the snapshot may be of a branch that will be given up.
-    this.#moments.push({ ms, volumes, generation: episode.mayNeedOperator ? -1 : generation });
-    if (this.#moments.length > MOMENTS_MAX) this.#moments.splice(this.#random.below(MOMENTS_MAX), 1);
+  /** Those of the cluster as it is now, of which a minority can outvote no member. */
+  get current(): Moment[] {
+    const { generation, size } = this.#site;
+    return this.#moments.filter((moment) => moment.generation === generation && moment.volumes.size === size);
   }
 
-  /** Puts the machines back to one moment. Returns those that had a volume then. */
-  revert(machines: readonly Machine[]): Machine[] {
-    const site = this.#site;
-    const moments = this.#moments.filter(({ volumes }) => volumes.has(machines[0]));
-    if (moments.length === 0) return [];
-    const { ms, generation, volumes } = this.#random.pick(moments);
-    const reverted = machines.filter((machine) => volumes.has(machine));
-    site.tell(() => `${reverted.map(({ name }) => name)} go back to ${ms.toFixed(0)} ms`);
-    site.episode.hadOldDisk = true;
-    site.episode.hadStrangeDisk ||= generation !== site.generation;
-    for (const machine of reverted) site.replaceVolume(machine, machine.computer.snapshot(volumes.get(machine)));
-    if (reverted.some(({ isFounding }) => isFounding)) site.hadSecondFounding = site.episode.hadStrangeDisk = true;
-    const isUnarchived = ({ clusterId }: Machine): boolean =>
-      clusterId !== undefined && clusterId !== site.clusterId && !hasBase(site, clusterId);
-    site.hadSecondFounding ||= site.running.every((machine) => reverted.includes(machine) && isUnarchived(machine));
-    return reverted;
+  /** Those of another size, or of the generation before. A restore need not know its ancestors beyond that one. */
+  get earlier(): Moment[] {
+    const { current } = this;
+    return this.#moments.filter((moment) =>
+      !current.includes(moment) && moment.generation >= this.#site.generation - 1
+    );
+  }
+
+  /** Keeps the volumes as they are now, unless the membership is changing. */
+  keep(): void {
+    const { nowMs: ms, generation, setup, episode, running, clusterId } = this.#site;
+    if (!setup.features.has("old-disks") || clusterId === "" || !episode.isWhole || episode.hadResize) return;
+    const volumes = new Map(running.map((machine) => [machine, machine.computer.snapshot()]));
+    if (this.#moments.length === MOMENTS_MAX) this.#moments.splice(this.#random.below(MOMENTS_MAX), 1);
+    this.#moments.push({ ms, volumes, generation });
   }
 
   async #takeSnapshots(): Promise<never> {
-    // The first one may catch the founding.
-    for (let pauseMs = this.#random.between(0, 3000);; pauseMs = this.#random.exponential(SNAPSHOT_INTERVAL_MS)) {
-      await this.#site.sleep(pauseMs);
-      this.keep(...this.#site.running);
+    for (;;) {
+      await this.#site.sleep(this.#random.exponential(SNAPSHOT_INTERVAL_MS));
+      this.keep();
     }
   }
 }
 
+/**
+ * Whether an old disk on this machine is a minority. It is not if it can make a quorum with members that lack an
+ * acknowledged write, or with those of another size.
+ */
+function isMinority({ episode, running, size, ledger: { owed } }: Site, machine: Machine): boolean {
+  if (episode.hadResize || !episode.hasIntactQuorum) return false;
+  const intact = running.filter((other) => other !== machine && !episode.touched.has(other));
+  const disks = intact.map(({ computer }) => tokensOn(computer.volume));
+  return 2 * disks.filter((tokens) => owed.every(({ token }) => tokens.has(token))).length > size;
+}
+
 /** Machines that boot from a snapshot often have no network at first, and the others may be off meanwhile. */
-async function revert({ site, random, oldDisks, durationMs }: Scene, machines: readonly Machine[]): Promise<void> {
-  let reverted: Machine[] = [];
-  await exclusively(machines, () => void (reverted = oldDisks.revert(machines)));
+async function revert(
+  { site, random, durationMs }: Scene,
+  moment: Moment,
+  machines: readonly Machine[],
+): Promise<void> {
+  const { episode } = site, reverted = machines.filter((machine) => moment.volumes.has(machine));
   const others = site.running.filter((machine) => !reverted.includes(machine));
-  const circumstance = reverted.length === 0 ? "none" : random.pick(["none", "no network", "others off"]);
+  const circumstance = random.pick(["none", "none", "no network", "others off"]);
+  const isQuorum = 2 * reverted.length > moment.volumes.size;
+  site.tell(() => `${reverted.map(({ name }) => name)} go back to ${moment.ms.toFixed(0)} ms: ${circumstance}`);
+  episode.hadOldDisk = true;
+  episode.hadTwoClusters = moment.generation !== site.generation;
+  episode.hadGivenUpQuorum = isQuorum && episode.hadTwoClusters;
+  episode.hadUnseenQuorum = isQuorum && others.length > 0 && circumstance !== "none";
+  for (const machine of reverted) site.replaceVolume(machine, machine.computer.snapshot(moment.volumes.get(machine)));
   if (circumstance === "no network") await separate(site, reverted.map((machine) => [machine]), 2 * durationMs);
   if (circumstance !== "others off") return;
-  site.episode.hadFault = true;
+  episode.hadFault = true;
   for (const { computer } of others) computer.losePower();
   await Promise.all(others.map((machine) => machine.whileDown(() => site.sleep(3000 + 2 * durationMs))));
 }
 
-/** Members start on empty directories meanwhile, and may found a cluster or restore the backup there. */
-function unmount({ site, random, machine, durationMs }: Scene): Promise<void> {
-  const share = random.pick([0, 1, 1]);
-  const machines = site.running.filter((other) => other === machine || random.chance(share));
-  return exclusively(machines, async () => {
-    const volumes = machines.map(({ computer }) => computer.snapshot());
-    site.episode.hadOldDisk = site.episode.hadStrangeDisk = true;
-    for (const other of machines) site.replaceVolume(other);
-    await site.sleep(4000 + 2 * durationMs);
-    for (const [i, other] of machines.entries()) {
-      if (i === 0 || random.chance(0.7)) site.replaceVolume(other, volumes[i]);
-    }
-  });
+function revertToAnyMoment(scene: Scene, machines: readonly Machine[]): Promise<void> {
+  const { current, earlier } = scene.oldDisks;
+  const moments = [...current, ...earlier].filter(({ volumes }) => volumes.has(machines[0]));
+  return revert(scene, scene.random.pick(moments), machines);
 }
 
-/** The member is removed meanwhile. All addresses may change too. */
-function replaceAndReturn({ site, machine }: Scene): Promise<void> {
+/** Members start on empty directories meanwhile, and may found a cluster or restore the backup there. */
+async function unmountAll({ site, random, durationMs }: Scene): Promise<void> {
+  const { episode, running } = site, volumes = running.map(({ computer }) => computer.snapshot());
+  episode.hadOldDisk = episode.hadTwoClusters = true;
+  for (const machine of running) site.replaceVolume(machine);
+  await site.sleep(4000 + 2 * durationMs);
+  for (const [i, machine] of running.entries()) {
+    if (i === 0 || random.chance(0.7)) site.replaceVolume(machine, volumes[i]);
+    else episode.hadPartialReturn = true;
+  }
+}
+
+/** The member may be removed meanwhile. All addresses may change too. */
+function unmountOne({ site, random, machine, durationMs }: Scene): Promise<void> {
   return exclusively([machine], async () => {
+    if (!isMinority(site, machine)) return;
     const volume = machine.computer.snapshot();
     site.episode.hadOldDisk = true;
     site.replaceVolume(machine);
-    await site.sleep(REPLACEMENT_MS);
-    site.replaceVolume(machine, volume);
-    if (site.random.chance(0.5)) moveSome(site, machine, 1);
+    await site.sleep(random.pick([durationMs, REPLACEMENT_MS]));
+    if (isMinority(site, machine)) site.replaceVolume(machine, volume);
+    if (random.chance(0.3)) moveSome(site, machine, 1);
   });
 }
 
 export const OLD_DISKS: readonly Event[] = [
-  { name: "one disk reverted", needs: ["old-disks"], run: (scene) => revert(scene, [scene.machine]) },
   {
+    name: "one disk reverted",
+    needs: ["old-disks"],
+    isPossible: hasPeers,
+    async run(scene) {
+      const { site, random, machine, oldDisks } = scene;
+      if (!machine.isBusy && isMinority(site, machine)) await revert(scene, random.pick(oldDisks.current), [machine]);
+    },
+  },
+  { name: "one volume fails to mount, and returns", needs: ["old-disks"], isPossible: hasPeers, run: unmountOne },
+  conflict({
     name: "all disks but one reverted",
     needs: ["old-disks"],
+    isPossible: hasPeers,
+    run: (scene) => revertToAnyMoment(scene, scene.site.running.filter((machine) => machine !== scene.machine)),
+  }),
+  conflict({
+    name: "all disks reverted",
+    needs: ["old-disks"],
+    run: (scene) => revertToAnyMoment(scene, scene.site.running),
+  }),
+  conflict({
+    name: "disk of an earlier cluster or size returns",
+    needs: ["old-disks"],
+    isPossible: (_, { earlier }) => earlier.length > 0,
     run(scene) {
-      const others = scene.site.running.filter((machine) => machine !== scene.machine);
-      return revert(scene, others.length > 0 ? others : [scene.machine]);
+      const { site, random, oldDisks } = scene, moment = random.pick(oldDisks.earlier);
+      return revert(scene, moment, [random.pick(site.running.filter((machine) => moment.volumes.has(machine)))]);
     },
-  },
-  { name: "all disks reverted", needs: ["old-disks"], run: (scene) => revert(scene, scene.site.running) },
-  { name: "volumes fail to mount, and return", needs: ["old-disks"], run: unmount },
-  { name: "replaced disk returns", needs: ["old-disks"], run: replaceAndReturn },
-  {
+  }),
+  conflict({ name: "all volumes fail to mount, and return", needs: ["old-disks"], run: unmountAll }),
+  conflict({
     name: "disk cloned",
     needs: ["old-disks"],
+    isPossible: hasPeers,
     run({ site, random, machine }) {
-      const original = random.pick(site.running);
-      if (original === machine) return;
-      return exclusively([machine, original], () => {
-        site.tell(() => `${machine.name} gets a copy of the disk of ${original.name}`);
-        site.episode.hadStrangeDisk = true;
-        site.replaceVolume(machine, original.computer.snapshot());
-      });
+      const original = random.pick(site.running.filter((other) => other !== machine));
+      site.tell(() => `${machine.name} gets a copy of the disk of ${original.name}`);
+      site.episode.hadClone = true;
+      site.replaceVolume(machine, original.computer.snapshot());
     },
-  },
+  }),
 ];

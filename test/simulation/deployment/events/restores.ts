@@ -3,9 +3,9 @@
 import { utf8 } from "../../../../src/base/bytes.ts";
 import { KV } from "../../../../src/client/messages/mod.ts";
 import { LEDGER_PREFIX, STAGING_MARK } from "../ledger.ts";
-import { Machine } from "../machine.ts";
+import { DATA_DIRECTORY, Machine } from "../machine.ts";
 import { moveAway, recover, restore, whileStopped } from "../procedures.ts";
-import { type Event, exclusively, type Scene } from "./event.ts";
+import { conflict, type Event, hasPeers, type Scene } from "./event.ts";
 import { separate } from "./faults.ts";
 
 function sourceOf({ site, random }: Scene): "snapshot" | "backup" {
@@ -32,63 +32,63 @@ async function startStaging({ site, random }: Scene): Promise<void> {
   await site.sleep(8000);
 }
 
+function restoreCluster(scene: Scene): Promise<void> {
+  const { site, random, machine } = scene, source = sourceOf(scene);
+  return whileStopped(site.running, async () => {
+    for (const other of site.running) moveAway(site, other);
+    const isRestored = await restore(site, machine, source);
+    site.episode.hadReplacement = true;
+    // As etcdutl leaves it, which records no ancestors. Nothing would then tie an old disk to it.
+    if (!isRestored || source === "backup" || site.setup.features.has("old-disks") || random.chance(0.5)) return;
+    const disk = machine.computer.volume.attach({ seed: 0 });
+    await disk.remove(`${DATA_DIRECTORY}/member/history`);
+    await disk.syncDirectory(`${DATA_DIRECTORY}/member`);
+  });
+}
+
+/** The survivor may lack the last writes, and the others may return without seeing it. */
+async function recoverBeside({ site, random, machine, durationMs }: Scene): Promise<void> {
+  const others = site.running.filter((other) => other !== machine);
+  if (random.chance(0.3)) await separate(site, [[machine]], durationMs);
+  site.episode.hadFault = true;
+  site.episode.recovered = machine;
+  for (const { computer } of others) computer.losePower();
+  await whileStopped(others, async () => {
+    if (!await whileStopped([machine], () => recover(site, machine))) {
+      site.fail("command", "recover refuses a survivor");
+    }
+    if (random.chance(0.5)) await site.sleep(2 * durationMs);
+  });
+  if (random.chance(0.4)) await separate(site, [others], 2 * durationMs);
+}
+
 export const RESTORES: readonly Event[] = [
-  {
+  { name: "cluster restored", needs: ["restores"], isDisaster: true, run: restoreCluster },
+  conflict({
     name: "one member restored beside the cluster",
     needs: ["restores"],
+    isPossible: hasPeers,
     run(scene) {
       const { site, machine } = scene;
-      return exclusively([machine], () =>
-        whileStopped([machine], async () => {
-          site.episode.hadStrangeDisk = true;
-          moveAway(site, machine);
-          if (await restore(site, machine, sourceOf(scene))) site.episode.restoredBeside.add(machine);
-        }));
-    },
-  },
-  {
-    name: "cluster restored",
-    needs: ["restores"],
-    run(scene) {
-      const { site, machine, oldDisks } = scene, machines = site.running;
-      return exclusively(machines, () =>
-        whileStopped(machines, async () => {
-          site.episode.hadReplacement = true;
-          oldDisks.keep(...machines);
-          for (const other of machines) moveAway(site, other);
-          await restore(site, machine, sourceOf(scene));
-        }));
-    },
-  },
-  {
-    name: "each member restored as a cluster of its own",
-    needs: ["restores"],
-    run(scene) {
-      const { site } = scene, machines = site.running;
-      return exclusively(machines, () =>
-        whileStopped(machines, async () => {
-          site.episode.hadReplacement = site.episode.hadStrangeDisk = true;
-          const source = sourceOf(scene);
-          for (const machine of machines) moveAway(site, machine);
-          for (const machine of machines) await restore(site, machine, source);
-        }));
-    },
-  },
-  {
-    name: "recover while the others are off",
-    needs: ["restores"],
-    run({ site, random, machine, durationMs }) {
-      const machines = site.running, others = machines.filter((other) => other !== machine);
-      site.episode.hadFault = true;
-      return exclusively(machines, async () => {
-        for (const { computer } of others) computer.losePower();
-        await whileStopped(others, async () => {
-          await whileStopped([machine], () => recover(site, machine));
-          if (random.chance(0.5)) await site.sleep(2 * durationMs);
-        });
-        if (random.chance(0.4)) await separate(site, [others], 2 * durationMs);
+      return whileStopped([machine], async () => {
+        moveAway(site, machine);
+        if (await restore(site, machine, sourceOf(scene))) site.episode.restoredBeside = machine;
       });
     },
-  },
+  }),
+  conflict({
+    name: "each member restored as a cluster of its own",
+    needs: ["restores"],
+    isPossible: hasPeers,
+    run(scene) {
+      const { site } = scene, source = sourceOf(scene);
+      return whileStopped(site.running, async () => {
+        for (const machine of site.running) moveAway(site, machine);
+        for (const machine of site.running) await restore(site, machine, source);
+        site.episode.hadReplacement = true;
+      });
+    },
+  }),
+  conflict({ name: "recover while the others are off", needs: ["restores"], isPossible: hasPeers, run: recoverBeside }),
   { name: "staging copy", needs: ["restores", "backup"], run: startStaging },
 ];

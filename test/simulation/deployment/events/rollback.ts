@@ -15,13 +15,11 @@ type State = ReadonlyMap<string, string | undefined>;
 const KEYS = Array.from({ length: 20 }, (_, i) => `${APP_PREFIX}${i}`);
 const PREVIEW_MS = 1000;
 
-const rollingBack = new WeakSet<Site["episode"]>();
-
 /** Whatever stops a rollback, its plan file leads to the wanted state or back to the one before. Concurrent writes win. */
 export async function rollBack(scene: Scene): Promise<void> {
   const { site, random } = scene, { episode, setup } = site;
-  if (rollingBack.has(episode)) return;
-  rollingBack.add(episode);
+  if (episode.hadRollback) return;
+  episode.hadRollback = true;
   const anyValue = () => random.chance(0.4) ? undefined : `${random.within(1, 9)}`.repeat(random.within(1, 1500));
   const good = await write(scene, new Map(KEYS.map((key) => [key, anyValue()])));
   const mistake = good && await write(scene, new Map(KEYS.map((key) => [key, anyValue()])));
@@ -41,9 +39,7 @@ export async function rollBack(scene: Scene): Promise<void> {
   });
   const { code, stdout, stderr } = result, isFinished = code !== undefined && stdout.includes("Finished in");
   site.coverage.count(`rollback: ${code === undefined ? "killed" : `exit code ${code}`}`);
-  // With small limits, a refusal or a compaction may stop it.
-  const isCalm = !episode.hadFault && !episode.hadResize && episode.isWhole && setup.bulk === undefined;
-  if (code !== undefined && !isFinished && isCalm) {
+  if (code !== undefined && !isFinished && !site.excuses("failed request")) {
     site.fail("command", `a rollback fails in a calm cluster: ${stderr}`);
   }
   const found = (await rivalWrite)?.before;
@@ -60,7 +56,7 @@ export async function rollBack(scene: Scene): Promise<void> {
     if (wrong !== undefined) site.fail("command", `${what} left ${wrong} as "${now.get(wrong)?.slice(0, 9)}"`);
   };
   episode.afterwards.push(async () => {
-    if (!episode.isWhole) return;
+    if (site.excuses("operator")) return;
     if (isFinished) {
       await expect("a rollback", wanted);
       checkConflicts(site, result, overtaken, [...rival.keys()]);

@@ -12,7 +12,6 @@ const BURST_MS = 20_000;
 
 /** Each member checks limits before the WAL, so those that write at the same time may each add one request. */
 async function exceedLimits({ site, random, machine }: Scene): Promise<void> {
-  const { episode } = site;
   const value = new Uint8Array(random.pick([10, 3000])).fill(1);
   for (let i = 0; i < 2 * SMALL_LIMITS.keys; i++) {
     const response = await site.call(machine, KV.put, { key: utf8(`${SMALL_PREFIX}${i}`), value });
@@ -20,7 +19,8 @@ async function exceedLimits({ site, random, machine }: Scene): Promise<void> {
   }
   const found = await site.call(machine, KV.range, prefixRange(SMALL_PREFIX));
   await site.call(machine, KV.deleteRange, prefixRange(SMALL_PREFIX));
-  if (found instanceof EtcdError || !episode.isWhole) return;
+  // The namespace is lost with the data.
+  if (found instanceof EtcdError || site.excuses("operator")) return;
   const size = found.kvs.reduce((sum, { value }) => sum + value.length, 0), slack = site.replicas;
   if (found.kvs.length > SMALL_LIMITS.keys + slack || size > SMALL_LIMITS.bytes + slack * 3000) {
     site.fail("limit", `a tenant has ${found.kvs.length} keys with ${size} bytes`);
@@ -52,11 +52,10 @@ async function burst({ site, random, machine }: Scene): Promise<void> {
   }));
   await site.call(machine, KV.deleteRange, { key });
   const error = responses.find((response) => response instanceof EtcdError);
-  const isCalm = !episode.hadFault && !episode.hadResize && episode.isWhole && episode.squeezed.size === 0 &&
-    !site.running.some(({ isBusy }) => isBusy);
-  if (error !== undefined && (isCalm || error.status === "RESOURCE_EXHAUSTED") && setup.bulk === undefined) {
-    site.fail("refused", `a call of a burst to ${machine.name} fails: ${error.message}`);
+  if (error === undefined || site.excuses(error.status === "RESOURCE_EXHAUSTED" ? "shortage" : "failed request")) {
+    return;
   }
+  site.fail("refused", `a call of a burst to ${machine.name} fails: ${error.message}`);
 }
 
 export const TENANTS: readonly Event[] = [

@@ -22,7 +22,7 @@ import { namespaceLimits } from "./namespace_limits.ts";
 import { drawResource, type Resource } from "./resources.ts";
 import { Rig } from "./rig.ts";
 import { smallMembers } from "./small_members.ts";
-import { steadyUpdates } from "./steady_updates.ts";
+import { mistakenDelete, steadyUpdates } from "./steady_updates.ts";
 import { awaitedCompaction, shortStall, slowRewrite } from "./waiting_puts.ts";
 
 interface Trial {
@@ -64,6 +64,7 @@ const TRIALS: readonly Trial[] = [
   { name: "stalled neighbor", needs: "bursts", share: 0.5, run: stalledNeighbor },
   { name: "damaged backup", needs: "backup", share: 0.3, run: damagedBackup },
   { name: "reverted member", needs: "backup", share: 0.4, run: revertedMember },
+  { name: "mistaken delete", needs: "quota", share: 0.3, run: mistakenDelete },
 ];
 
 export async function runTrials(site: Site, random: Random): Promise<void> {

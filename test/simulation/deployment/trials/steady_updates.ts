@@ -75,6 +75,19 @@ export async function steadyUpdates(rig: Rig, resource?: Resource): Promise<void
   await exceedQuota(rig, live);
 }
 
+/** A delete starts no compaction, so an operator who notices it a minute later can roll it back. */
+export async function mistakenDelete(rig: Rig): Promise<void> {
+  await rig.start({ "quota-backend-bytes": QUOTA, "quota-auto-compaction": true });
+  const { admin } = rig, store = rig.members[0].process.store!, share = rig.random.pick([0.5, 0.78, 0.85]);
+  for (let group = 0; store.storedSize < share * QUOTA; group++) {
+    await rig.served("a put that fits", writeGroup(admin, QUOTA_ROWS, group), WAIT_MS);
+  }
+  const { header } = await rig.served("a delete", admin.call(KV.deleteRange, prefixRange(LOAD_PREFIX)));
+  await rig.site.sleep(70_000);
+  const read = { ...prefixRange(LOAD_PREFIX), revision: header!.revision - 1n, count_only: true };
+  await rig.served("a read of the revision before a delete", admin.call(KV.range, read));
+}
+
 /** The sizes of the database file, as `status` shows them. */
 class FileWatch {
   rewrittenSize = 0;

@@ -1,0 +1,159 @@
+/**
+ * Every reason for which a check may let the product fail. Each is a limit that the manual states, and applies by what the
+ * simulation has done: never by what the product prints or stores, or a wrong product would excuse itself.
+ *
+ * A minority of old disks is not among them. Before you add one, narrow the event that needs it.
+ */
+
+import type { Computer } from "../os/mod.ts";
+import type { Site } from "./site.ts";
+
+/** What the product otherwise must not do. */
+export type Lapse =
+  /** A linearizable read misses an acknowledged write, or two writes get one revision. */
+  | "stale read"
+  /** Two groups of members still serve different data when they can see each other. */
+  | "two sides"
+  /** It needs an operator, holds a member or changes its ID, or drops the last second's writes. */
+  | "operator"
+  /** No member takes a write until the operator acts. */
+  | "outage"
+  /** Writes that only the backup has do not come back. */
+  | "archived writes lost"
+  /** Empty members ask which cluster to restore. */
+  | "choice of backup"
+  | "new timeline"
+  | "failed restore"
+  /** A request or a command fails, other than by a refusal. */
+  | "failed request"
+  /** A request or a command fails for lack of space, or `status` warns of that. */
+  | "shortage"
+  /** Puts stay refused until the operator acts. */
+  | "lasting refusal"
+  /** The same for one tenant, which is no failure of the cluster. */
+  | "tenant refused"
+  | "leadership withheld"
+  | "exit for disk space"
+  | "exit for memory";
+
+export interface Exemption {
+  /** In `docs`. */
+  readonly section: string;
+  readonly limit: string;
+  readonly excuses: readonly Lapse[];
+  /** `computer` is where the lapse has happened, if it concerns only one. */
+  applies(site: Site, computer: Computer | undefined): boolean;
+}
+
+export const EXEMPTIONS: readonly Exemption[] = [
+  {
+    section: "disaster-recovery.md#lost-quorum",
+    limit: "A cluster that has lost a quorum of its disks needs `recover` or a restore.",
+    excuses: ["operator", "outage", "new timeline"],
+    applies: ({ episode }) => !episode.hasIntactQuorum,
+  },
+  {
+    section: "disaster-recovery.md#held-members",
+    limit: "The operator decides between data in conflict.",
+    excuses: ["operator"],
+    applies: ({ episode }) => episode.hadConflict,
+  },
+  {
+    section: "failures.md#reverted-disks",
+    limit: "A reverted quorum that reaches no intact member serves.",
+    excuses: ["stale read", "two sides"],
+    applies: ({ episode }) => episode.hadUnseenQuorum,
+  },
+  {
+    section: "failures.md#reverted-disks",
+    limit: "Disks that were given up must be removed, since nothing may show that they were replaced.",
+    excuses: ["stale read", "archived writes lost"],
+    applies: ({ episode }) => episode.hadGivenUpQuorum,
+  },
+  {
+    section: "disaster-recovery.md#lost-quorum",
+    limit: "Members that were taken for lost make a second cluster if they return.",
+    excuses: ["stale read"],
+    applies: ({ episode }) => episode.recovered !== undefined || episode.hadPartialReturn,
+  },
+  {
+    section: "clustering.md#the-autopilot",
+    limit: "Empty members may found a second cluster if DNS does not list the others.",
+    excuses: ["stale read"],
+    applies: ({ episode }) => episode.hadWrongDns && episode.hadResize && episode.touched.size >= episode.sizeMin,
+  },
+  {
+    section: "disaster-recovery.md#held-members",
+    limit: "The cluster continues from one side, and the operator gives up the other.",
+    excuses: ["archived writes lost"],
+    applies: ({ episode }) => episode.hasGivenUpData,
+  },
+  {
+    section: "disaster-recovery.md#restore-empty-members",
+    limit: "If several clusters have written to the backup, empty members may wait for a choice.",
+    excuses: ["choice of backup"],
+    applies: (site) => site.mayHaveSeveralClusters,
+  },
+  {
+    section: "disaster-recovery.md#restore-empty-members",
+    limit: "A restore ends with an error if the object store fails.",
+    excuses: ["failed restore"],
+    applies: ({ episode }) => episode.hadStoreFault,
+  },
+  {
+    section: "backup.md#timelines",
+    limit: "A gap follows if a member catches up by a snapshot, or purges WAL that its archiver has not kept.",
+    excuses: ["new timeline"],
+    applies: ({ episode, size, setup }) =>
+      episode.hadWriteBurst || (episode.hadAbsence && (size > 1 || episode.hadResize || setup.features.has("bursts"))),
+  },
+  {
+    section: "consistency.md#what-a-timeout-means",
+    limit: "A call fails if its member or the quorum is away, or the leader changes.",
+    excuses: ["failed request"],
+    applies: ({ episode }) => episode.hadAbsence,
+  },
+  {
+    section: "capacity.md#levels",
+    limit: "Near its quota, disk or memory a member warns, compacts, gives up the backup's WAL, and refuses.",
+    excuses: ["shortage", "failed request", "new timeline"],
+    applies: ({ setup }) => setup.bulk !== undefined,
+  },
+  {
+    section: "capacity.md#a-quorum-is-full",
+    limit: "Puts are refused while the live keys do not fit, or nothing compacts.",
+    excuses: ["lasting refusal"],
+    applies: ({ setup: { bulk, hasAutoCompaction } }) => bulk !== undefined && (bulk.isHeavy || !hasAutoCompaction),
+  },
+  {
+    section: "capacity.md#a-quorum-is-full",
+    limit: "Puts need a quorum of members that have their data, and space.",
+    excuses: ["lasting refusal", "outage"],
+    applies: ({ episode: { squeezed, touched, sizeMin } }) =>
+      squeezed.size > 0 && 2 * squeezed.union(touched).size >= sizeMin,
+  },
+  {
+    section: "capacity.md#one-member-is-full-and-the-others-are-not",
+    limit: "A full member does not lead, and no compaction helps it once it is behind.",
+    excuses: ["lasting refusal", "leadership withheld"],
+    applies: ({ episode }, computer) => episode.squeezed.values().some((machine) => machine.computer === computer),
+  },
+  {
+    section: "capacity.md#the-wal-cannot-be-written",
+    limit: "A member exits if another program fills its disk.",
+    excuses: ["exit for disk space"],
+    applies: (_, computer) => computer!.foreignSize > 0,
+  },
+  {
+    section: "capacity.md#lower-a-memory-limit",
+    limit: "Data may not fit under a lower memory limit than it was written with.",
+    excuses: ["exit for memory"],
+    applies: ({ memoryLimitMax }, computer) => computer!.memoryLimit < memoryLimitMax,
+  },
+  {
+    section: "multi-tenancy.md#limits",
+    limit: "A tenant at its `--history-bytes` is refused until the next compaction.",
+    excuses: ["tenant refused"],
+    applies: ({ setup }) => setup.features.has("tenants"),
+  },
+];
