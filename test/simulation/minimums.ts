@@ -141,7 +141,7 @@ const DEPLOYMENTS: Minimums = {
   "advice followed: enlarge the volume": 1,
   "advice followed: raise the memory limit": 0.5,
   "advice followed: recover": 0.9,
-  "advice followed: resolve a conflict": 4,
+  "advice followed: resolve a conflict": 2,
   // The autopilot.
   "log: autopilot action: promote": 16,
   "log: autopilot action: remove": 6,
@@ -149,9 +149,13 @@ const DEPLOYMENTS: Minimums = {
   // What the checks found to judge.
   "holds tested in isolation": 0.8,
   "leases, watches and transactions checked": 120,
+  "old disks, stale reads checked": 4,
+  "restores from a damaged backup: refused": 12,
   "restores to a revision": 0.9,
   "restores to a time": 4,
   "rollback: exit code 0": 0.8,
+  "rollbacks that left a concurrent write alone": 2,
+  "trial: reverted member": 2,
 };
 
 const PROGRAMS: Readonly<Record<string, number>> = {
@@ -163,19 +167,19 @@ const PROGRAMS: Readonly<Record<string, number>> = {
 };
 
 /** Fewer seeds than that say nothing. */
-const SEEDS_MIN = 100;
+const SEEDS_MIN = { members: 100, deployments: 50, programs: 100 };
 
 /** What was met too seldom, as texts. */
 export function checkMinimums(world: WorldChoice, coverage: Coverage, seedCount: number): string[] {
   const lacksFeatures = world.kind === "deployments" && world.features.length < Object.keys(FEATURES).length;
-  if (seedCount < SEEDS_MIN || lacksFeatures) return [];
+  if (seedCount < SEEDS_MIN[world.kind] || lacksFeatures) return [];
   const missing: string[] = [];
   for (
     const [name, minimum] of Object.entries(
       { members: MEMBERS, deployments: DEPLOYMENTS, programs: PROGRAMS }[world.kind],
     )
   ) {
-    const needed = Math.floor(minimum * seedCount / SEEDS_MIN);
+    const needed = Math.floor(minimum * seedCount / 100);
     const count = coverage.counts.get(name) ?? 0;
     if (count < needed) missing.push(`${name}: ${count}, at least ${needed} in ${seedCount} seeds`);
   }

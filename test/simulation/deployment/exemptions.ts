@@ -145,7 +145,7 @@ export const EXEMPTIONS: readonly Exemption[] = [
     applies: (_, computer) => computer!.foreignSize > 0,
   },
   {
-    section: "capacity.md#lower-a-memory-limit",
+    section: "sizing.md#at-the-memory-limit",
     limit: "Data may not fit under a lower memory limit than it was written with.",
     excuses: ["exit for memory"],
     applies: ({ memoryLimitMax }, computer) => computer!.memoryLimit < memoryLimitMax,

@@ -71,7 +71,7 @@ class Life {
     const possible = EVENTS.filter(({ needs }) => needs.every((feature) => site.setup.features.has(feature)));
     // Half of them are left out. The weight of a feature does not depend on how many events it has.
     this.#events = [...Map.groupBy(possible, ({ needs }) => needs[0]).values()].flatMap((events) => {
-      const chosen = events.filter(() => random.chance(0.5));
+      const chosen = events.filter(({ isAlwaysOn }) => random.chance(0.5) || isAlwaysOn);
       return Array.from({ length: random.within(4, 12) }, () => random.pick(chosen.length > 0 ? chosen : events));
     });
   }

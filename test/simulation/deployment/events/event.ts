@@ -24,6 +24,8 @@ export interface Event {
   readonly needs: readonly Feature[];
   /** Nothing else happens in its episode: the manual promises little for a disaster beside a second fault. */
   readonly isDisaster?: boolean;
+  /** No seed that has its features leaves it out. */
+  readonly isAlwaysOn?: boolean;
   /** Asked before each episode. Default: always. */
   isPossible?(site: Site, oldDisks: OldDisks): boolean;
   /** Resolves when the event is over. */

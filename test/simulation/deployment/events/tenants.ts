@@ -61,6 +61,6 @@ async function burst({ site, random, machine }: Scene): Promise<void> {
 export const TENANTS: readonly Event[] = [
   { name: "a tenant exceeds its limits", needs: ["tenants"], run: exceedLimits },
   { name: "a tenant fills its history", needs: ["tenants"], run: churn },
-  { name: "rollback", needs: ["tenants"], run: rollBack },
+  { name: "rollback", needs: ["tenants"], isAlwaysOn: true, run: rollBack },
   { name: "burst", needs: ["bursts"], run: burst },
 ];
