@@ -26,6 +26,8 @@ export interface ToolOptions {
   readonly isInputTerminal?: boolean;
   /** What stands on standard input. */
   readonly input?: string;
+  /** Gets each piece of its standard output. */
+  readonly onOutput?: (text: string) => unknown;
   /** Asks the tool to end after so many milliseconds, as SIGINT does. */
   readonly interruptAfterMs?: number;
   /** Asks it to end when the promise resolves. `output` returns what it has printed so far. */
@@ -51,7 +53,11 @@ export async function runTool(args: readonly string[], options: ToolOptions = {}
   };
   const console: Console = {
     program,
-    out: (text) => void (out += typeof text === "string" ? text : new TextDecoder().decode(text)),
+    out(piece) {
+      const text = typeof piece === "string" ? piece : new TextDecoder().decode(piece);
+      out += text;
+      options.onOutput?.(text);
+    },
     error: (text) => void (error += text),
     input: async function* () {
       yield new TextEncoder().encode(options.input ?? "");

@@ -50,6 +50,12 @@ export class SmallDisk {
     await this.run(["mount", "-o", `remount,size=${size}`, this.path]);
   }
 
+  /** While `during` runs, whatever writes to the disk blocks, and cannot be killed. Not for a tmpfs. */
+  async frozen<T>(during: () => Promise<T>): Promise<T> {
+    await this.run(["fsfreeze", "--freeze", this.path]);
+    return await during().finally(() => this.run(["fsfreeze", "--unfreeze", this.path]));
+  }
+
   /** Runs a command where the disk is seen; resolves with its output. */
   async run(command: readonly string[]): Promise<string> {
     const [program, ...args] = [...this.wrapper, ...command];

@@ -39,7 +39,6 @@ test("a leader that is told to stop hands over first, and exits, whatever its cl
   const work = Array.from({ length: 8 }, async (_, i) => {
     while (isBusy) await leader.put(`busy${i}`, "value").catch(() => isBusy = false);
   });
-  // How long it takes is measured by the case cluster_handover of test/robustness.
   expect((await leader.stop("SIGTERM")).signal).toBe("SIGTERM");
   expect(leader.entries().map(({ msg }) => msg)).toContain("leadership transfer starting");
   expect(others).toContain(await processes.leader());

@@ -53,6 +53,14 @@ test("a lease, a lock and an election come and go", async () => {
   expect((await ctl(["get", "", "--prefix", "--keys-only"])).out).not.toMatch(/door|office/);
 });
 
+test("a keep-alive renews its lease until that has ended", async () => {
+  const id = /lease ([0-9a-f]{16}) granted/.exec((await ctl(["lease", "grant", "3"])).out)![1];
+  const { code, out } = await ctl(["lease", "keep-alive", id], {
+    onOutput: (text) => text.includes("keepalived") && ctl(["lease", "revoke", id]),
+  });
+  expect([code, out]).toEqual([0, expect.stringMatching(/^(.* keepalived with TTL\(3\)\n)+.* expired or revoked.\n$/)]);
+});
+
 test("a watch of what is forgotten says so and ends", async () => {
   const { header: { revision } } = JSON.parse((await ctl(["put", "old", "1", "-w", "json"])).out);
   await ctl(["compaction", String(revision)]);

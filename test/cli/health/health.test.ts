@@ -74,18 +74,23 @@ test("status and doctor give the codes of a member that does not serve, also if 
   }
 });
 
-test("status names the quarantine of a member that closes its connections, and does not blame TLS", async () => {
+test.each(
+  [
+    ["QUARANTINED", "in quarantine"],
+    ["FALLING_BEHIND", "falling behind for lack of space"],
+  ] as const,
+)("status names why a member closes its connections, and does not blame TLS: %s", async (condition, state) => {
   const closing = await startServer({
     isServing: () => false,
-    status: { ...HEALTHY, conditions: () => [conditionOf("QUARANTINED")] },
+    status: { ...HEALTHY, conditions: () => [conditionOf(condition)] },
   });
   try {
     const { out } = await at(`127.0.0.1:${server.port},127.0.0.1:${closing.port}`, "status");
-    expect(out).toContain("its data is in quarantine");
+    expect(out).toContain(`is ${state}`);
     expect(out).not.toContain("TLS");
     for (const command of [["status"], ["get", "key"]]) {
       const { code, out, error } = await at(`127.0.0.1:${closing.port}`, ...command, "--command-timeout", "1s");
-      expect([code, out + error]).toEqual([1, expect.stringContaining("is in quarantine, and serves no clients")]);
+      expect([code, out + error]).toEqual([1, expect.stringContaining(`is ${state}, and serves no clients`)]);
     }
   } finally {
     await closing.stop();

@@ -30,28 +30,6 @@ export const damagedValue: Case = {
   },
 };
 
-export const damagedEntry: Case = {
-  name: "damaged_entry",
-  about: "a committed put keeps a value that is damaged on one member of three: that member repairs itself",
-  nightly: "test/member/integrity has the same rule",
-  async run(context) {
-    const cluster = new Cluster(context, new LocalNetwork(context, CLUSTER_SIZE), {
-      flags: [TINY_CACHE, "--scrub-interval=0"],
-    });
-    await cluster.start();
-    const leader = await cluster.untilLeader();
-    const [bad, good] = [cluster.members[leader]!, cluster.members[(leader + 1) % CLUSTER_SIZE]!];
-    await fill(bad, CLUSTER_KEY_COUNT);
-    flipBit(bad);
-    await withClient(good, (client) => client.call(KV.method.put, { key: bytes(keyOf(DAMAGED)), ignoreValue: true }));
-    await untilRepaired(bad);
-    check(bad.logLines().some((line) => line.includes("a committed entry needs")), "the log does not name the cause");
-    const { kvs } = await withClient(bad, (client) => client.call(KV.method.range, { key: bytes(keyOf(DAMAGED)) }));
-    check(kvs[0]!.version === 2n, "the put was lost");
-    return "";
-  },
-};
-
 async function underThree(context: Context): Promise<void> {
   const cluster = new Cluster(context, new LocalNetwork(context, CLUSTER_SIZE), {
     flags: [TINY_CACHE, "--scrub-interval=200ms"],
@@ -60,12 +38,6 @@ async function underThree(context: Context): Promise<void> {
   const bad = cluster.members[await cluster.untilLeader()]!;
   await fill(bad, CLUSTER_KEY_COUNT);
   flipBit(bad);
-  await untilRepaired(bad);
-  await cluster.kill(0, 1, 2);
-  new Tool(context, ["snapshot", "status", databaseOf(bad)]).succeeds();
-}
-
-async function untilRepaired(bad: Server): Promise<void> {
   await until(async () => {
     const metrics = await bad.metrics();
     return metrics.keelson_data_rebuilds_total === 1 && metrics.keelson_data_damaged === 0;
@@ -73,6 +45,8 @@ async function untilRepaired(bad: Server): Promise<void> {
   check(bad.logLines().some((line) => line.includes("is damaged") && line.includes(keyOf(DAMAGED))), "no key is named");
   await bad.ready();
   for (let i = 0; i < CLUSTER_KEY_COUNT; i++) check(await get(bad, i) === valueOf(i), `${keyOf(i)} is wrong`);
+  await cluster.kill(0, 1, 2);
+  new Tool(context, ["snapshot", "status", databaseOf(bad)]).succeeds();
 }
 
 async function underOne(context: Context): Promise<void> {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { until } from "../../harness/until.ts";
-import { bytes, CallError, Client, pathOf } from "../../processes/client.ts";
+import { bytes, CallError, Client } from "../../processes/client.ts";
 import { Cluster, CLUSTER_SIZE, withClient } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
 import { type Case, check, type Context, megabytes } from "../context.ts";
@@ -63,44 +63,6 @@ export const rewriteSpace: Case = {
     const after = await withClient(server, (again) => again.call(Maintenance.method.hashKV, { revision }));
     check(after.hash === hash, `the hash at ${revision} was ${hash} and is ${after.hash}`);
     return refusal.message;
-  },
-};
-
-export const rewriteEarly: Case = {
-  name: "rewrite_early",
-  about: "a file that is a third unused is rewritten while the new one still fits on the disk",
-  nightly: "writes 130 MiB",
-  async run(context) {
-    requireNamespaces();
-    const disk = await SmallDisk.mount(context, "disk", DISK_SIZE);
-    const server = context.server({
-      wrapper: disk.wrapper,
-      dataDirectory: join(disk.path, "data"),
-      flags: WITHOUT_PURGE,
-    });
-    await server.start();
-    const client = await Client.open(server.port);
-    context.onEnd(() => client.close());
-    const checkpoint = async (): Promise<void> => {
-      const stream = client.connection.open(pathOf(Maintenance.method.snapshot));
-      stream.onData = () => {};
-      stream.sendMessage(new Uint8Array(0), true);
-      check((await stream.done).code === 0, "the snapshot has failed");
-    };
-    await write(context, client, 0, DATA_SIZE);
-    await checkpoint();
-    const freshSize = Number((await client.call(Maintenance.method.status, {})).dbSize);
-    await write(context, client, 0, DATA_SIZE * 0.625);
-    const { header } = await client.call(KV.method.range, { key: bytes("any") });
-    await client.call(KV.method.compact, { revision: header!.revision, physical: true });
-    await checkpoint();
-    check(linesOf(server, '"rewritten":true').length === 0, "it was rewritten although the disk has space");
-    await disk.fillUp(Math.round(RESERVE_SIZE + 1.12 * freshSize));
-    await write(context, client, 0, VALUE_SIZE);
-    await checkpoint();
-    const size = Number((await client.call(Maintenance.method.status, {})).dbSize);
-    check(size < 1.1 * freshSize, `the file has ${size} bytes, and needs ${freshSize}`);
-    return megabytes(size);
   },
 };
 

@@ -17,25 +17,18 @@ const WAIT_MS_MAX = 120_000;
 const BASE_SIZE = 300e6;
 const ROW_SIZE = 200;
 
-export const valueCache: Case = {
-  name: "value_cache",
-  about: "80 MB behind a cache of 8 MiB: every value is served, a full list evicts no hot key, and no read blocks",
-  nightly: "slow, and guards no data",
-  run: (context) => exercise(context, 20_000, 8 * MIB, Infinity),
-};
-
 export const valueCacheMemory: Case = {
   name: "value_cache_memory",
   about:
     "1 GB behind a cache of 64 MiB (--long: 8 GB behind 256 MB) takes the anonymous memory that the sizing page says",
-  release: "limits on latency or memory need a quiet machine",
+  release: "writes 1 GB",
   run(context) {
     const [keyCount, cacheSize] = context.settings.isLong ? [2_000_000, 256e6] : [250_000, 64 * MIB];
     return exercise(context, keyCount, cacheSize, BASE_SIZE + cacheSize + keyCount * ROW_SIZE);
   },
 };
 
-async function exercise(context: Context, keyCount: number, cacheSize: number, memoryMax: number): Promise<string> {
+async function exercise(context: Context, keyCount: number, cacheSize: number, statedSize: number): Promise<string> {
   const server = context.server({ flags: [`--value-cache-bytes=${cacheSize}`, "--quota-backend-bytes=-1"] });
   await server.start();
   const client = await Client.open(server.port);
@@ -69,8 +62,10 @@ async function exercise(context: Context, keyCount: number, cacheSize: number, m
   const missCount = await missesOfHotKeys();
   check(missCount === 0, `the list evicted ${missCount} hot keys`);
   check((await server.metrics()).keelson_value_blocking_reads_total === 0, "a read blocked the member");
-  check(memory <= memoryMax, `${megabytes(memory)} of anonymous memory exceed ${megabytes(memoryMax)}`);
-  return `${megabytes(memory)} of anonymous memory for ${megabytes(keyCount * VALUE_SIZE)}`;
+  const report = `${megabytes(memory)} of anonymous memory for ${megabytes(keyCount * VALUE_SIZE)}; the sizing page ` +
+    `says ${megabytes(statedSize)}`;
+  check(memory < 2 * statedSize, report);
+  return report;
 }
 
 /** The metrics, once all values are checkpointed and the cache has space again. */

@@ -25,8 +25,6 @@ export interface ClusterOptions {
   /** Below the case's directory, and before the members' numbers. */
   readonly name?: string;
   readonly flags?: readonly string[];
-  /** More for single members. */
-  readonly flagsOf?: (member: number) => readonly string[];
   /** Where a member has its data; what runs before its command, to get there. */
   readonly placeOf?: (member: number) => { dataDirectory: string; wrapper: readonly string[] } | undefined;
 }
@@ -50,7 +48,6 @@ export class Cluster extends ProcessCluster<Server> {
           ...["--initial-advertise-peer-urls", network.peerUrlOf(i)],
           ...LOG_FLAGS,
           ...(options.flags ?? []),
-          ...(options.flagsOf?.(i) ?? []),
         ],
       })
     ));

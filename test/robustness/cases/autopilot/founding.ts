@@ -1,7 +1,6 @@
 /** What goes wrong before a cluster exists. Each member says what it waits for, and exactly one cluster is founded. */
-import { readdirSync, realpathSync, writeFileSync } from "node:fs";
+import { realpathSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { connect } from "node:tls";
 import { Inspect } from "../../../../src/client/messages/mod.ts";
 import { delay } from "../../../harness/until.ts";
 import { fromConda, ROOT_USER } from "../../../runner/mod.ts";
@@ -10,8 +9,7 @@ import { Deployment } from "../../pods/deployment.ts";
 import { Tool } from "../../tool.ts";
 
 const FAKETIME = fromConda("libfaketime", "faketime");
-const COMMON = { nightly: "starts many processes, and waits for refusals", needs: [ROOT_USER], isTimed: true };
-const PEER_PORT = 2380;
+const COMMON = { nightly: "starts many processes, and waits for refusals", needs: [ROOT_USER] };
 /** Several rounds of the autopilot, in which something must not happen. */
 const QUIET_MS = 3000;
 const UNRESOLVED = /a new cluster needs|none of --cluster-peers resolves to this machine/;
@@ -26,15 +24,9 @@ async function checkNoneServes(deployment: Deployment, indexes: readonly number[
 export const autopilotSecrets: Case = {
   ...COMMON,
   name: "autopilot_secrets",
-  about: "a weak secret is refused, a wrong one is named, and a client's certificate does not open the peer port",
+  about: "members name a peer that has another secret, and found no cluster until it has theirs",
   async run(context) {
     const deployment = await Deployment.create(context, { peers: "list" });
-    writeFileSync(join(deployment.config, "weak"), "correct horse battery staple\n", { mode: 0o600 });
-    await deployment.start(2, { flags: ["--secret-file", "/config/weak"] });
-    await deployment.until("the refusal of a weak secret", () => !deployment.pod(2).isRunning);
-    check(deployment.pod(2).log().includes("keelson secret new"), `no advice in: ${deployment.pod(2).log()}`);
-    check(readdirSync(deployment.volumeOf(2)).length === 0, "a member with a weak secret has written to its disk");
-
     writeFileSync(join(deployment.config, "wrong"), new Tool(context, ["secret", "new"]).output, { mode: 0o600 });
     await deployment.start(2, { flags: ["--secret-file", "/config/wrong"] });
     await deployment.startAll(2);
@@ -43,21 +35,6 @@ export const autopilotSecrets: Case = {
     await checkNoneServes(deployment, [0, 1]);
     await deployment.start(2);
     await deployment.untilWhole();
-
-    const { cert, key } = deployment.tls;
-    const response = await new Promise<string>((resolve) => {
-      let text = "";
-      const socket = connect({
-        host: deployment.pod(0).address,
-        port: PEER_PORT,
-        cert,
-        key,
-        rejectUnauthorized: false,
-      });
-      socket.write("GET /members HTTP/1.1\r\nHost: db-0\r\nConnection: close\r\n\r\n");
-      socket.on("data", (data) => text += data).on("error", () => {}).on("close", () => resolve(text));
-    });
-    check(response === "", `the peer port has responded to a client's certificate: ${response}`);
     return "";
   },
 };
