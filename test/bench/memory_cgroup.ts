@@ -75,4 +75,6 @@ function placeOf(name: string): { path: string; version: typeof V1 } {
   return { path: join(version.root, parentV1 ?? /^0::(.*)$/m.exec(own)?.[1] ?? "", name), version };
 }
 
-export const MEMORY_CGROUP: Requirement = { provide: () => new MemoryCgroup(2 ** 30)[Symbol.dispose]() };
+export const MEMORY_CGROUP: Requirement = {
+  provide: () => new MemoryCgroup(2 ** 30, `keelson-probe-${process.pid}`)[Symbol.dispose](),
+};

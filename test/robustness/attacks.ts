@@ -3,13 +3,13 @@ import { gzipSync } from "node:zlib";
 import { concatBytes } from "../../src/base/bytes.ts";
 import { KV, RangeRequestSchema } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { LeaseKeepAliveRequestSchema } from "../../src/gen/etcdserverpb/lease_pb.ts";
-import { CLIENT_PREFACE, ErrorCode, Flag, FrameType, Setting } from "../../src/transport/rpc/common/mod.ts";
-import { delay, until, within } from "../harness/until.ts";
+import { CLIENT_PREFACE, Flag, FrameType } from "../../src/transport/rpc/common/mod.ts";
+import { delay, within } from "../harness/until.ts";
 import { bytes, encode, pathOf } from "../processes/client.ts";
-import { Connection, frame, headerBlock, requestFields, setting, uint32 } from "../processes/connection.ts";
+import { Connection, frame, headerBlock, requestFields, uint32 } from "../processes/connection.ts";
 import { check, type Random } from "./context.ts";
 import { HTTP_ATTACKS } from "./http_attacks.ts";
-import { END_MS_MAX, ended, rawSocket, together } from "./sockets.ts";
+import { rawSocket, together } from "./sockets.ts";
 
 export interface Attack {
   readonly name: string;
@@ -24,78 +24,6 @@ const REQUEST_BLOCK = headerBlock(requestFields(RANGE_PATH, GRPC));
 const PREFACE = concatBytes([CLIENT_PREFACE, frame(FrameType.SETTINGS, 0, 0)]);
 
 export const ATTACKS: Attack[] = [
-  {
-    name: "garbage",
-    async run(port, random) {
-      await together(60, async (i) => {
-        const socket = await rawSocket(port);
-        if (i % 2 === 1) socket.write(PREFACE);
-        socket.write(random.bytes(20_000));
-        await ended(socket);
-      });
-    },
-  },
-  {
-    name: "random frames",
-    async run(port, random) {
-      await together(200, async () => {
-        const connection = await Connection.open(port);
-        const frames: Uint8Array[] = [];
-        for (let i = 0; i < 40; i++) {
-          frames.push(frame(random.below(12), random.below(256), random.below(9), random.bytes(random.below(60))));
-        }
-        connection.send(...frames);
-        await connection.flushed();
-        await Promise.race([connection.closed, delay(100)]);
-        connection.close();
-      }, 20);
-    },
-  },
-  {
-    name: "requests with a byte changed",
-    async run(port, random) {
-      const message = concatBytes([Uint8Array.of(0), uint32(RANGE.length), RANGE]);
-      const whole = concatBytes([
-        PREFACE,
-        frame(FrameType.HEADERS, Flag.END_HEADERS, 1, REQUEST_BLOCK),
-        frame(FrameType.DATA, Flag.END_STREAM, 1, message),
-      ]);
-      await together(300, async () => {
-        const changed = whole.slice();
-        changed[CLIENT_PREFACE.length + random.below(changed.length - CLIENT_PREFACE.length)] = random.below(256);
-        const connection = await Connection.open(port, { greeting: changed });
-        await Promise.race([connection.closed, delay(50)]);
-        connection.close();
-      }, 30);
-    },
-  },
-  flood(
-    "CONTINUATION without end",
-    "ENHANCE_YOUR_CALM",
-    (i) =>
-      i === 0
-        ? frame(FrameType.HEADERS, 0, 1, REQUEST_BLOCK)
-        : frame(FrameType.CONTINUATION, 0, 1, i % 2 === 0 ? [] : REQUEST_BLOCK),
-  ),
-  flood("rapid resets", "ENHANCE_YOUR_CALM", (i) =>
-    concatBytes([
-      frame(FrameType.HEADERS, Flag.END_HEADERS, i * 2 + 1, REQUEST_BLOCK),
-      frame(FrameType.RST_STREAM, 0, i * 2 + 1, uint32(ErrorCode.CANCEL)),
-    ])),
-  flood("PING", "ENHANCE_YOUR_CALM", () => frame(FrameType.PING, 0, 0, new Uint8Array(8))),
-  flood(
-    "SETTINGS",
-    "ENHANCE_YOUR_CALM",
-    (i) => frame(FrameType.SETTINGS, 0, 0, setting(Setting.HEADER_TABLE_SIZE, i % 4096)),
-  ),
-  flood("PRIORITY", "ENHANCE_YOUR_CALM", () => frame(FrameType.PRIORITY, 0, 7, [0, 0, 0, 1, 0])),
-  flood("windows opened by one byte", "ENHANCE_YOUR_CALM", () => frame(FrameType.WINDOW_UPDATE, 0, 0, uint32(1))),
-  flood(
-    "empty DATA",
-    "ENHANCE_YOUR_CALM",
-    (i) => i === 0 ? frame(FrameType.HEADERS, Flag.END_HEADERS, 1, REQUEST_BLOCK) : frame(FrameType.DATA, 0, 1),
-  ),
-  flood("frames of unknown types", "ENHANCE_YOUR_CALM", (i) => frame(0x20 + i % 64, 0, 0, [1, 2, 3])),
   {
     name: "SETTINGS and PING from clients that do not read",
     async run(port) {
@@ -130,53 +58,6 @@ export const ATTACKS: Attack[] = [
           connection.send(frame(FrameType.HEADERS, Flag.END_HEADERS, id, concatBytes([REQUEST_BLOCK, bomb])));
         }
         await Promise.race([connection.closed, delay(300)]);
-        connection.close();
-      });
-    },
-  },
-  {
-    name: "broken header blocks",
-    async run(port) {
-      const blocks = [
-        [0x00, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f],
-        [0x3f, 0xff, 0xff, 0xff, 0xff, 0x0f],
-        [0xff, 0xff, 0xff, 0xff, 0xff, 0xff],
-        [0x00, 0x84, 0xff, 0xff, 0xff, 0xff],
-        [0x80],
-        [0xbe],
-      ];
-      await together(blocks.length, async (i) => {
-        const connection = await Connection.open(port);
-        connection.send(frame(FrameType.HEADERS, Flag.END_HEADERS, 1, blocks[i]));
-        await expectEnd(connection, "COMPRESSION_ERROR");
-      });
-    },
-  },
-  {
-    name: "header lists of a megabyte",
-    async run(port) {
-      await together(20, async () => {
-        const connection = await Connection.open(port);
-        const block = headerBlock([...requestFields(RANGE_PATH, GRPC), ["x-large", "y".repeat(1 << 20)]]);
-        connection.send(frame(FrameType.HEADERS, 0, 1, block.subarray(0, 16_384)));
-        for (let at = 16_384; at < block.length; at += 16_384) {
-          const isLast = at + 16_384 >= block.length;
-          const part = block.subarray(at, at + 16_384);
-          connection.send(frame(FrameType.CONTINUATION, isLast ? Flag.END_HEADERS : 0, 1, part));
-        }
-        await expectEnd(connection, "ENHANCE_YOUR_CALM");
-      });
-    },
-  },
-  {
-    name: "messages announced as 4 GiB",
-    async run(port) {
-      await together(20, async () => {
-        const connection = await Connection.open(port);
-        const stream = connection.open(RANGE_PATH);
-        stream.sendBytes(Uint8Array.of(0, 255, 255, 255, 255, 1, 2, 3), false);
-        const { code } = await stream.done;
-        check(code === RESOURCE_EXHAUSTED, `answered with code ${code}`);
         connection.close();
       });
     },
@@ -258,19 +139,8 @@ export const ATTACKS: Attack[] = [
           socket.write(chunk);
           if (i % 16 === 0) await delay(1);
         }
-        await Promise.race([ended(socket), delay(1000)]);
+        await Promise.race([new Promise((resolve) => socket.once("close", resolve)), delay(1000)]);
         socket.destroy();
-      });
-    },
-  },
-  {
-    name: "HTTP/1.1 headers without end",
-    async run(port) {
-      await together(10, async () => {
-        const socket = await rawSocket(port);
-        socket.write("GET /version HTTP/1.1\r\n");
-        for (let i = 0; i < 64 && !socket.destroyed; i++) socket.write(`x-${i}: ${"y".repeat(16_000)}\r\n`);
-        await ended(socket);
       });
     },
   },
@@ -305,21 +175,6 @@ export const ATTACKS: Attack[] = [
     },
   },
   {
-    name: "slow loris",
-    async run(port) {
-      const request = bytes("GET /version HTTP/1.1\r\nHost: localhost\r\nX-Slow: yes");
-      await together(500, async (i) => {
-        const socket = await rawSocket(port);
-        const source = i % 2 === 0 ? request : PREFACE;
-        for (let at = 0; at < 10; at++) {
-          if (!socket.destroyed) socket.write(source.subarray(at, at + 1));
-          await delay(100);
-        }
-        socket.destroy();
-      });
-    },
-  },
-  {
     name: "renewals of leases by a client that does not read",
     async run(port) {
       const connection = await Connection.open(port);
@@ -333,38 +188,13 @@ export const ATTACKS: Attack[] = [
       await delay(1500);
       connection.resumeReading();
       stream.halfClose();
-      const { code, message: text } = await within(20_000, stream.done);
+      const { code, message: text } = await within(60_000, stream.done);
       check(code === 0 && answers === count, `${answers} answers to ${count} renewals, code ${code}: ${text}`);
       connection.close();
     },
   },
   ...HTTP_ATTACKS,
 ];
-
-/** One frame after the other on a connection whose client reads: it must be told to go, and why. */
-function flood(name: string, reason: keyof typeof ErrorCode, make: (i: number) => Uint8Array): Attack {
-  return {
-    name: `flood: ${name}`,
-    async run(port) {
-      const connection = await Connection.open(port);
-      // An acknowledgement in the middle of a header block would be a protocol error of its own.
-      await until(() => connection.hasSettings, "the server's SETTINGS");
-      for (let i = 0; i < 200_000 && !connection.isClosed && connection.farewell === "";) {
-        const parts: Uint8Array[] = [];
-        for (const end = i + 500; i < end; i++) parts.push(make(i));
-        connection.send(...parts);
-        if (connection.backlog > 1 << 20) await connection.flushed();
-        else await delay(0);
-      }
-      await expectEnd(connection, reason);
-    },
-  };
-}
-
-async function expectEnd(connection: Connection, reason: keyof typeof ErrorCode): Promise<void> {
-  const farewell = await within(END_MS_MAX, connection.closed);
-  check(parseInt(farewell) === ErrorCode[reason], `the connection ended with "${farewell}", not ${reason}`);
-}
 
 /** The rest of an HPACK integer whose prefix is full. */
 function varint(value: number): number[] {

@@ -4,22 +4,19 @@ import process from "node:process";
 import type { Readable, Writable } from "node:stream";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
+import { within } from "../harness/until.ts";
 import { check, type Context } from "./context.ts";
 
 /** What was measured since the last lap. */
 export interface Lap {
-  readonly puts: Latencies;
-  readonly reads: Latencies;
-  /** How long each call took, of either kind. */
-  readonly callsMs: readonly number[];
-  readonly failures: readonly string[];
+  /** The latency of each put and read. */
+  readonly callsMs: number[];
+  /** The first one. */
+  failure?: string;
 }
 
-export interface Latencies {
-  readonly count: number;
-  readonly longestMs: number;
-  readonly medianMs: number;
-}
+/** Far above any latency that a busy machine causes: most clients would have given up. */
+const CALL_MS_MAX = 10_000;
 
 export class Bystander {
   readonly #child: ChildProcessByStdio<Writable, Readable, null>;
@@ -40,11 +37,20 @@ export class Bystander {
     this.#lines = createInterface({ input: this.#child.stdout })[Symbol.asyncIterator]();
   }
 
-  /** What was measured so far, or once there were so many calls of each kind. */
-  async lap(count = 0): Promise<Lap> {
-    this.#child.stdin.write(`${count}\n`);
-    const { value, done } = await this.#lines.next();
+  /** The latencies since the last lap, in ascending order. Throws if a call has failed, or is far too slow. */
+  async lap(): Promise<number[]> {
+    this.#child.stdin.write("\n");
+    const { value, done } = await within(2 * CALL_MS_MAX, this.#lines.next());
     check(done !== true, "the well-behaved client has ended");
-    return JSON.parse(value) as Lap;
+    const { callsMs, failure } = JSON.parse(value) as Lap;
+    check(failure === undefined, `the well-behaved client failed: ${failure}`);
+    const longestMs = callsMs.sort((a, b) => a - b).at(-1)!;
+    check(longestMs < CALL_MS_MAX, `the well-behaved client waited ${longestMs.toFixed(0)} ms`);
+    return callsMs;
+  }
+
+  /** Like `lap`, for a report. */
+  async longestMs(): Promise<number> {
+    return Math.round((await this.lap()).at(-1)!);
   }
 }

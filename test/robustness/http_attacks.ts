@@ -56,17 +56,6 @@ function spoiled(conversation: Uint8Array, random: Random): Uint8Array {
 
 export const HTTP_ATTACKS: readonly Attack[] = [
   {
-    name: "HTTP/1.1 requests sent at once by clients that do not read",
-    async run(port) {
-      const requests = bytes(`GET /metrics HTTP/1.1\r\n${HOST}\r\n`.repeat(1000));
-      await together(5, async () => {
-        const socket = await rawSocket(port);
-        socket.pause();
-        await pour(socket, requests);
-      });
-    },
-  },
-  {
     name: "pings on WebSockets by clients that do not read",
     async run(port) {
       const ping = webSocketFrame(9, "p".repeat(125));

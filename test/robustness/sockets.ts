@@ -1,9 +1,5 @@
 /** Sockets of clients that speak no protocol properly. */
 import { createConnection, type Socket } from "node:net";
-import { within } from "../harness/until.ts";
-
-/** How long a server may take to end a connection that it must end. */
-export const END_MS_MAX = 10_000;
 
 /** Runs `count` times, at most `limit` at once. */
 export async function together(count: number, run: (i: number) => Promise<void>, limit = count): Promise<void> {
@@ -23,8 +19,4 @@ export async function rawSocket(port: number): Promise<Socket> {
   socket.on("error", () => {});
   socket.resume();
   return socket;
-}
-
-export async function ended(socket: Socket): Promise<void> {
-  await within(END_MS_MAX, new Promise<void>((resolve) => socket.once("close", () => resolve())));
 }

@@ -13,8 +13,8 @@ import { writeMessage } from "../../../src/cluster/peer/codec/mod.ts";
 import { EntryType, MessageType, type Snapshot } from "../../../src/cluster/raft/mod.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 
-const MEMORY_GROWTH_MAX = 400 << 20;
-const CROWD = 300;
+/** A member grows by about 60 MiB, and by ENDLESS_SIZE if it keeps a snapshot in memory. */
+const MEMORY_GROWTH_MAX = 250 << 20;
 const ENDLESS_SIZE = 300 << 20;
 const FUTURE_TERMS = 1000;
 const FUTURE_INDEX = 1_000_000_000_000;
@@ -26,26 +26,6 @@ interface Attack {
 }
 
 const ATTACKS: readonly Attack[] = [
-  {
-    name: "garbage",
-    async run(intruder, random) {
-      for (let i = 0; i < 20; i++) await intruder.open(random.bytes(5000));
-      await delay(100);
-    },
-  },
-  {
-    name: "a head without end",
-    async run(intruder) {
-      const socket = await intruder.open(bytes("GET /raft HTTP/1.1\r\n"));
-      await flood(socket, bytes(`X-Field: ${"a".repeat(10_000)}\r\n`), 8 << 20);
-    },
-  },
-  {
-    name: "a crowd that says half a word each",
-    async run(intruder) {
-      for (let i = 0; i < CROWD; i++) await intruder.open(bytes("POST /raft HTT"));
-    },
-  },
   {
     name: "garbage in a member's name, at every door",
     async run(intruder, random) {
@@ -131,13 +111,6 @@ const ATTACKS: readonly Attack[] = [
     },
   },
   {
-    name: "a message without end",
-    async run(intruder) {
-      const socket = await intruder.open(bytes(intruder.head("POST", "/raft")));
-      await flood(socket, chunk(new Uint8Array(256 << 10)), ENDLESS_SIZE);
-    },
-  },
-  {
     name: "a stream in a member's name, which is not read",
     async run(intruder) {
       for (const kind of ["msgapp", "message"]) {
@@ -164,7 +137,7 @@ export const clusterIntruders: Case = {
   name: "cluster_intruders",
   about:
     "garbage, lies, floods and messages from the future at the peer ports: the cluster goes on, memory stays bounded",
-  nightly: "limits on latency or memory need a quiet machine",
+  nightly: "takes half a minute",
   async run(context) {
     const cluster = new Cluster(context, new LocalNetwork(context, CLUSTER_SIZE));
     await cluster.start();

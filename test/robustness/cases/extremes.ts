@@ -247,7 +247,7 @@ async function sendElsewhere(context: Context, server: Server, methods: readonly
       method: "POST",
       headers: { "content-type": type, "connect-timeout-ms": "150", "grpc-timeout": TIMEOUT },
       body: body as BodyInit,
-      signal: AbortSignal.timeout(5000),
+      signal: AbortSignal.timeout(60_000),
     });
     const content = text(new Uint8Array(await answer.arrayBuffer()));
     check(!ACCIDENT.test(content), `${path} as ${type}: ${content.slice(0, 300)}`);

@@ -22,7 +22,8 @@ const ATTACK_MS = 3000;
 export const hostileTable: Case = {
   name: "hostile_table",
   about: "clients that flood, never read, trickle or stay silent, over every protocol: one table",
-  nightly: "takes four to five minutes",
+  nightly: "takes two to three minutes",
+  // The member runs at a higher priority, which would starve another case.
   isTimed: true,
   async run(context) {
     const { isLong } = context.settings;
@@ -49,11 +50,9 @@ async function measure(subjects: Subjects, scenario: Scenario, quietCallsMs: num
   const { server, tlsPort, bystander } = await subjects.start();
   const callsWithin = async (ms: number): Promise<readonly number[]> => {
     await delay(ms);
-    // At least one more call: the one in flight may be the slowest.
-    const laps = [await bystander.lap(), await bystander.lap(1)];
-    const [failure] = laps.flatMap(({ failures }) => failures);
-    check(failure === undefined, `${nameOf(scenario)}: the well-behaved client failed: ${failure}`);
-    return laps.flatMap(({ callsMs }) => callsMs);
+    return await bystander.lap().catch((error: Error) => {
+      throw new Error(`${nameOf(scenario)}: ${error.message}`);
+    });
   };
   await callsWithin(WARM_UP_MS);
   quietCallsMs.push(...await callsWithin(QUIET_MS));

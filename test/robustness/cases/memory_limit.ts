@@ -17,7 +17,7 @@ export const memoryLimit: Case = {
   nightly: "needs a memory cgroup, and writes 400 MB",
   needs: [MEMORY_CGROUP],
   async run(context) {
-    const cgroup = new MemoryCgroup(LIMIT, "keelson-memory-limit");
+    const cgroup = new MemoryCgroup(LIMIT, `keelson-memory-limit-${context.settings.port}`);
     const server = context.server({ wrapper: cgroup.entering });
     context.onEnd(async () => {
       await server.stop("SIGKILL");

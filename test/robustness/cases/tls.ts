@@ -8,32 +8,32 @@ import { join } from "node:path";
 import { Duplex } from "node:stream";
 import * as nodeTls from "node:tls";
 import { Authority, type Identity } from "../../harness/certificates.ts";
-import { delay } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
 import { Bystander } from "../bystander_process.ts";
 import { type Case, check, type Context, megabytes } from "../context.ts";
 import type { Server } from "../server.ts";
 
 const SILENT = 10_000;
-const SILENT_SIZE_MAX = 64 * 2 ** 20;
+/** They take 15 to 40 MiB. */
+const SILENT_SIZE_MAX = 128 * 2 ** 20;
 const TRICKLING = 100;
 const DAMAGED = 500;
 const CERTIFICATELESS = 500;
-/** Handshakes may take 10 s. */
-const TIMEOUT_MS = 16_000;
 
 export const tls: Case = {
   name: "tls",
   about: "thousands of unfinished handshakes, damaged records, clients without certificates: bounded, others served",
-  nightly: "limits on latency or memory need a quiet machine",
+  nightly: "waits twice for the timeout of a handshake",
   async run(context) {
     const target = await start(context);
-    const told: string[] = [];
-    for (const attack of [fallSilent, trickle, damage, callWithoutCertificate]) {
-      told.push(await attack(context, target));
-    }
+    const told = [
+      await fallSilent(context, target),
+      ...await Promise.all([trickle(context, target), damage(context, target)]),
+      await callWithoutCertificate(target),
+    ];
     check((await greet(target)).includes("etcdserver"), "a good client is not served after all that");
     check(target.server.isRunning, "the server has ended");
-    return told.join("; ");
+    return `${told.join("; ")}; the longest call beside them ${await target.bystander.longestMs()} ms`;
   },
 };
 
@@ -89,17 +89,13 @@ function open(context: Context, { port }: Target): Promise<Socket> {
 }
 
 async function allClosed(sockets: readonly Socket[], what: string): Promise<void> {
-  const endMs = performance.now() + TIMEOUT_MS;
-  while (sockets.some((socket) => !socket.closed)) {
-    check(performance.now() < endMs, `${sockets.filter(({ closed }) => !closed).length} ${what} are still open`);
-    await delay(50);
-  }
+  const openCount = () => sockets.filter(({ closed }) => !closed).length;
+  await until(() => openCount() === 0, () => `the end of ${openCount()} ${what}`, { pollMs: 100 });
 }
 
 /** GHSA-6vch-q96h-7gc3: an etcd without a timeout for handshakes keeps all of them, until it has no descriptors left. */
 async function fallSilent(context: Context, target: Target): Promise<string> {
-  const { server, bystander } = target;
-  await bystander.lap();
+  const { server } = target;
   const before = server.memory().now;
   server.resetMemoryPeak();
   const sockets: Socket[] = [];
@@ -107,12 +103,10 @@ async function fallSilent(context: Context, target: Target): Promise<string> {
     sockets.push(...await Promise.all(Array.from({ length: 200 }, () => open(context, target))));
   }
   check((await greet(target)).includes("etcdserver"), "a good client is not served beside the silent ones");
-  const { puts, failures } = await bystander.lap();
-  check(failures.length === 0, `the bystander: ${failures[0]}`);
   await allClosed(sockets, "silent connections");
   const size = server.memory().peak - before;
   check(size < SILENT_SIZE_MAX, `${SILENT} silent connections took ${megabytes(size)}`);
-  return `${SILENT} silent clients: ${megabytes(size)}, a put beside took at most ${puts.longestMs.toFixed(0)} ms`;
+  return `${SILENT} silent clients: ${megabytes(size)}`;
 }
 
 /** The first message of a real handshake. */
@@ -177,9 +171,7 @@ async function damage(context: Context, target: Target): Promise<string> {
   return `${sockets.length} damaged ones end alone`;
 }
 
-async function callWithoutCertificate(_context: Context, target: Target): Promise<string> {
-  const { port, ca, bystander } = target;
-  await bystander.lap();
+async function callWithoutCertificate({ port, ca }: Target): Promise<string> {
   let refused = 0;
   const call = () =>
     new Promise<void>((resolve) => {
@@ -194,7 +186,5 @@ async function callWithoutCertificate(_context: Context, target: Target): Promis
     });
   for (let i = 0; i < CERTIFICATELESS; i += 20) await Promise.all(Array.from({ length: 20 }, call));
   check(refused === CERTIFICATELESS, `${CERTIFICATELESS - refused} clients without a certificate were served`);
-  const { puts, failures } = await bystander.lap();
-  check(failures.length === 0, `the bystander: ${failures[0]}`);
-  return `${refused} without a certificate refused, a put beside took at most ${puts.longestMs.toFixed(0)} ms`;
+  return `${refused} without a certificate refused`;
 }

@@ -36,7 +36,7 @@ async function compare(context: Context, round: number): Promise<string> {
   const plan = choosePlan(random);
   // etcd's file may grow to the quota, and a defragmentation copies it.
   const diskSize = 2 * plan.quotaSize;
-  const cgroup = new MemoryCgroup(MEMORY_LIMIT + diskSize, `keelson-twin-${round}`);
+  const cgroup = new MemoryCgroup(MEMORY_LIMIT + diskSize, `keelson-twin-${context.settings.port}-${round}`);
   context.onEnd(() => cgroup[Symbol.dispose]());
   const disk = await SmallDisk.mount(context, `disk-${round}`, diskSize);
   const serverOf = (name: string, data: string, command?: string[]): Server =>

@@ -28,9 +28,9 @@ export const stalledClients: Case = {
   name: "stalled_clients",
   about:
     "clients that stop reading or sending are cut off once others wait for their memory, and a paused watcher is not",
-  nightly: "waits for three stalls of 10 s, twice",
+  nightly: "waits for three stalls of 10 s",
   async run(context) {
-    for (const frontCount of [0, 2]) await stall(context, frontCount);
+    await Promise.all([0, 2].map((frontCount) => stall(context, frontCount)));
     return "the others were served";
   },
 };

@@ -4,9 +4,9 @@ import { WireWriter } from "../../../src/base/varint.ts";
 import { ETCD_VERSION } from "../../../src/base/version.ts";
 import { writeFramedMessage, writeMessage } from "../../../src/cluster/peer/codec/mod.ts";
 import { type Draft, type MessageType, newMessage } from "../../../src/cluster/raft/mod.ts";
+import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { within } from "../../harness/until.ts";
-import { check } from "../context.ts";
-import { type Cluster, statusOf } from "./cluster.ts";
+import { type Cluster, withClient } from "./cluster.ts";
 
 const RESPONSE_MS_MAX = 5000;
 
@@ -19,13 +19,14 @@ export interface Knowledge {
 }
 
 export async function learn(cluster: Cluster): Promise<Knowledge> {
-  const states = await Promise.all(cluster.members.map((member) => statusOf(member)));
-  for (const status of states) check(status !== undefined, "a member does not tell its status");
+  const states = await Promise.all(
+    cluster.members.map((member) => withClient(member, (client) => client.call(Maintenance.method.status, {}))),
+  );
   return {
     clusterId: states[0]!.header!.clusterId,
-    memberIds: states.map((status) => status!.header!.memberId),
-    term: Math.max(...states.map((status) => Number(status!.raftTerm))),
-    index: Math.max(...states.map((status) => Number(status!.raftIndex))),
+    memberIds: states.map((status) => status.header!.memberId),
+    term: Math.max(...states.map((status) => Number(status.raftTerm))),
+    index: Math.max(...states.map((status) => Number(status.raftIndex))),
   };
 }
 

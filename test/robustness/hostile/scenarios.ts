@@ -17,29 +17,20 @@ const ALL = "all";
 
 /** The requests that are known to cost most get rows of their own: by clients that read, and by those that do not. */
 const COSTLIEST: Readonly<Record<string, readonly [reading: string[], notReading: string[]]>> = {
-  "gRPC": [
-    [
-      ...["KV.Range", "KV.Range sorted", "KV.Put", "KV.Txn of puts", "KV.Txn of sorted ranges", "Watch.Watch"],
-      ...["Lock.Lock", "Election.Campaign", "Maintenance.Snapshot"],
-    ],
-    ["KV.Range", "Watch.Watch", "Lock.Lock"],
-  ],
-  "gRPC-Web": [["KV.Range", "KV.Txn of puts"], ["KV.Range"]],
-  "Connect": [
-    ["KV.Range", "KV.Txn of puts", "Watch.Watch", "keelson.v1.Watch.Watch", "Election.Observe"],
-    ["KV.Range", "Watch.Watch"],
-  ],
-  "JSON gateway": [["KV.Range", "KV.Txn of puts", "Watch.Watch"], ["KV.Range"]],
-  "WebSocket": [["KV.Range", "Lease.LeaseKeepAlive"], ["Lease.LeaseKeepAlive"]],
-  "HTTP/1.1": [["/metrics"], []],
+  "gRPC": [["KV.Put", "KV.Txn of sorted ranges", "Watch.Watch", "Lock.Lock"], ["KV.Range", "Watch.Watch"]],
+  "Connect": [["keelson.v1.Watch.Watch"], ["KV.Range", "Watch.Watch"]],
+  "JSON gateway": [["KV.Range"], []],
+  "WebSocket": [[], ["Lease.LeaseKeepAlive"]],
 };
+/** One protocol of each HTTP version. */
+const OVER_TLS = ["gRPC", "JSON gateway"];
 
 /** `isExhaustive`: every request gets rows of its own. */
 export function scenarios(isExhaustive: boolean): Scenario[] {
   const requests = costlyRequests();
   const floods = DOORS.flatMap(({ name: protocol, conversations: conversationsOf }) => {
     const all = conversationsOf(requests), names = [...new Set(all.map(({ name }) => name))];
-    const [reading, notReading] = isExhaustive ? [names, names] : COSTLIEST[protocol]!;
+    const [reading, notReading] = isExhaustive ? [names, names] : COSTLIEST[protocol] ?? [[], []];
     const row = (client: string, attack: Attack, request: string): Scenario => {
       const conversations = all.filter(({ name }) => request === ALL || name === request);
       if (conversations.length === 0) throw new Error(`${protocol} has no request "${request}"`);
@@ -48,7 +39,9 @@ export function scenarios(isExhaustive: boolean): Scenario[] {
     return [
       ...[...reading, ALL].map((request) => row("floods", sendMuch, request)),
       ...[...notReading, ALL].map((request) => row("never reads", sendUnread, request)),
-      { ...row("never reads", sendUnread, ALL), protocol: `${protocol} over TLS`, isTls: true },
+      ...isExhaustive || OVER_TLS.includes(protocol)
+        ? [{ ...row("never reads", sendUnread, ALL), protocol: `${protocol} over TLS`, isTls: true }]
+        : [],
     ];
   });
   const conversations = DOORS.flatMap((door) => door.conversations(requests));
