@@ -15,6 +15,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -101,7 +102,7 @@ func (w *watcher) followJSON(m *member) {
 	for message := []byte{}; ; {
 		chunk, err := readChunk(reader)
 		if err != nil {
-			go w.failUnlessEnded(m, memberID, err)
+			go w.failUnlessEnded(m, memberID, w.reached.Load()+1, err)
 			return
 		}
 		var envelope struct{ Result, Error json.RawMessage }
@@ -134,8 +135,16 @@ func (w *watcher) followJSON(m *member) {
 	}
 }
 
-// failUnlessEnded excuses a member that has exited, stopped serving, or joined again under another ID.
-func (w *watcher) failUnlessEnded(m *member, id uint64, cause error) {
+// failUnlessEnded excuses a member that has exited, stopped serving, or joined again under another ID. It also excuses one that
+// has compacted the watcher's next revision: no message can follow a response that was partly sent (docs/limits.md).
+func (w *watcher) failUnlessEnded(m *member, id uint64, next int64, cause error) {
+	// At once, since every revision is compacted soon.
+	ctx, cancel := context.WithTimeout(m.life, callTimeout)
+	defer cancel()
+	_, err := m.client(w.name).Get(ctx, w.prefix, clientv3.WithRev(next), clientv3.WithSerializable())
+	if errors.Is(err, rpctypes.ErrCompacted) || ctx.Err() != nil {
+		return
+	}
 	if time.Sleep(exitNotice); m.life.Err() != nil || m.IsGuest {
 		return
 	}
