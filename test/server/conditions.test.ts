@@ -2,9 +2,10 @@ import { expect, test } from "bun:test";
 import { condition, conditionOf, obstacleText } from "../../src/base/conditions/condition.ts";
 import { type ClusterMember, parseUrls } from "../../src/cluster/membership/mod.ts";
 import { PeerStatistics } from "../../src/cluster/peer/mod.ts";
+import type { Config } from "../../src/config/mod.ts";
 import { Level, type Member } from "../../src/member/mod.ts";
 import { warnIfMoved } from "../../src/server/moved_member.ts";
-import { awaitQuorum, processConditions, publicConditions } from "../../src/server/conditions.ts";
+import { awaitQuorum, processConditions, publicConditions, recoverCommand } from "../../src/server/conditions.ts";
 import { RecordingLog } from "../harness/recording_log.ts";
 import { SimulatedClock } from "../harness/simulated_clock.ts";
 
@@ -109,4 +110,9 @@ test("a member whose peer URL has changed is told how to update it; another name
   }]);
   expect(await warnings("http://a.example:2380")).toEqual([]);
   expect(await warnings("http://localhost:2380", false)).toEqual([]);
+});
+
+test("the advice to recover names the member's WAL directory and backup", () => {
+  const config = { dataDir: "/d", walDir: "/w", isWalDirDedicated: true, backup: { address: "s3://b" } } as Config;
+  expect(recoverCommand(config)).toBe("keelson recover --data-dir /d --wal-dir /w --archive s3://b");
 });

@@ -233,7 +233,7 @@ test("a held member is told to stop the others, not to start as before", async (
   expect(lost()).toEqual([]);
 });
 
-test("it says if the backup has later data that it does not recover", async () => {
+test("it says if the backup has later data that it does not recover, and reuses none of its revisions", async () => {
   const [archive, early] = [`file://${join(directory, "store")}`, `${data}.db`];
   const target = ["--to-revision", String(revision - 1), "--bump-revision", "0"];
   expect((await keelson("backup", "restore", "--from", archive, "--output", early, ...target)).error).toBe("");
@@ -241,6 +241,7 @@ test("it says if the backup has later data that it does not recover", async () =
   const path = join(data, "member/history");
   writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, "utf8")), supersededBy: "b is held" }));
   expect((await recover(["--archive", archive])).out).toContain(`also has other data, up to revision ${revision}:`);
+  expect((await recover(["--archive", archive, "--yes"])).out).toContain(`at revision ${revision + 1_000_000}.`);
 });
 
 test.each([0, 1_000_000_000])("--bump-revision %d raises the revision by that much", async (bump) => {

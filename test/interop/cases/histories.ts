@@ -1,11 +1,14 @@
-/** Disks that come back from the past, mostly to members with --cluster-peers. */
+/**
+ * Old disks and restores, where etcd, an earlier release or a separate WAL directory has a part, or the timing of the
+ * backup's reader. test/cluster/autopilot has the decisions, and the simulated deployments their combinations.
+ */
 
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { builtCheckoutOf } from "../../drill/site/programs.ts";
 import { until } from "../../harness/until.ts";
-import { execute, executeOrThrow, type Execution } from "../../processes/execute.ts";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
+import { RELEASE_0_3 } from "../cluster/releases.ts";
 import { Trio } from "../cluster/trio.ts";
 import type { Case } from "../context.ts";
 import { programPath } from "../tools.ts";
@@ -13,19 +16,13 @@ import { programPath } from "../tools.ts";
 const ALL = [0, 1, 2];
 const NIGHTLY = "restarts members many times";
 const SINGLE = ["--cluster-size", "1"];
+/** Each look starts a process, which takes CPU time from the members. */
+const BY_COMMAND = { pollMs: 500 };
 
 async function succeeds(trio: Trio, ...words: string[]): Promise<string> {
   const { code, stdout, stderr } = await trio.keelson(...words);
   assert.equal(code, 0, stderr);
   return stdout;
-}
-
-function hasSetAside(trio: Trio, n: number): boolean {
-  return readdirSync(trio.directory(n)).some((name) => name.startsWith("removed-"));
-}
-
-function status(trio: Trio): Promise<Execution> {
-  return trio.keelson("status", "--endpoints", ALL.map((n) => trio.endpoint(n)).join());
 }
 
 /** m0 and m1 go back in time, and serve "other". Then m2 returns with "paid". */
@@ -45,198 +42,78 @@ async function fork(trio: Trio, start: (n: number) => void): Promise<void> {
   start(2);
 }
 
-export const historiesStatic: Case = {
-  name: "histories_static",
-  about: "with etcd's flags, `status` and a metric show a fork until the forked member is removed",
-  nightly: NIGHTLY,
-  async run(context) {
-    const trio = new Trio(context);
-    await fork(trio, (n) => trio.startStatic(n));
-    await until(async () => /^keelson_forked_peers 1$/m.test(await trio.page(0, "/metrics")), "m0 reports it");
-    const { code, stdout } = await status(trio);
-    assert.equal(code, 1, stdout);
-    assert.match(stdout, /^Unhealthy: the logs of members have forked/);
-    assert.match(
-      stdout,
-      /forked from that of m2 at http.*revision \d+.*revision \d+\n.*member remove.*recover.*--archive/,
-    );
-    await trio.hasKey(0, "other");
+/** Waits until `status` of both releases fails, and these members have these codes. The first endpoint is the oldest program. */
+async function shows(trio: Trio, codes: Record<number, string>, text: RegExp): Promise<void> {
+  const endpoints = ["--endpoints", [2, 1, 0].map((n) => trio.endpoint(n)).join()];
+  await until(
+    async () => {
+      const { code, stdout } = await trio.keelson("status", "-w", "json", ...endpoints);
+      const { members = [] } = JSON.parse(stdout || "{}");
+      return code === 1 &&
+        Object.entries(codes).every(([n, wanted]) =>
+          members[n]?.conditions.some(({ code }: { code: string }) => code === wanted)
+        );
+    },
+    `status shows ${Object.values(codes)}`,
+    BY_COMMAND,
+  );
+  const { code, stdout } = await execute(RELEASE_0_3.path, ["status", ...endpoints]);
+  assert.equal(code, 1, stdout);
+  assert.match(stdout, text);
+}
 
-    const { m2 } = await trio.voters("m0,m1,m2");
-    await trio.stop(2, "SIGKILL");
-    await until(async () => (await trio.etcdctl(0, "member", "remove", m2)).code === 0, "m2 is removed");
-    assert.equal((await status(trio)).code, 0);
-  },
-};
+async function sets(trio: Trio, gauge: string): Promise<void> {
+  await until(async () => (await trio.page(0, "/metrics")).includes(`\n${gauge} 1\n`), `m0 sets ${gauge}`);
+}
 
 export const historiesMixed: Case = {
   name: "histories_mixed",
-  about: "`status` of this release and of 0.3.0 see the conditions of both, and of etcd; each reads the other's hold",
+  about: "`status` of this release and of 0.3.0 show etcd's alarm, and a fork until its member is removed",
   nightly: NIGHTLY,
+  needs: [RELEASE_0_3],
   async run(context) {
-    const released = [join(builtCheckoutOf("0a9b5ff9"), "dist", "keelson")];
-    /** Waits until both commands fail, and these members have these codes. The first endpoint is the oldest program. */
-    const shows = async (trio: Trio, codes: Record<number, string>, text: RegExp) => {
-      const endpoints = ["--endpoints", [2, 1, 0].map((n) => trio.endpoint(n)).join()];
-      await until(async () => {
-        const { code, stdout } = await trio.keelson("status", "-w", "json", ...endpoints);
-        const { members = [] } = JSON.parse(stdout || "{}");
-        return code === 1 &&
-          Object.entries(codes).every(([n, wanted]) =>
-            members[n]?.conditions.some(({ code }: { code: string }) => code === wanted)
-          );
-      }, `status shows ${Object.values(codes)}`);
-      const { code, stdout } = await execute(released[0], ["status", ...endpoints]);
-      assert.equal(code, 1, stdout);
-      assert.match(stdout, text);
-    };
-    const renew = async (trio: Trio) => {
-      for (const n of ALL) await trio.stop(n, "SIGKILL");
-      for (const n of ALL) rmSync(trio.directory(n), { recursive: true });
-    };
+    const released = [RELEASE_0_3.path];
     const trio = new Trio(context);
+    const status = () => trio.keelson("status", "--endpoints", ALL.map((n) => trio.endpoint(n)).join());
     const programs = [context.settings.subject.split(/\s+/), released, [programPath("server")]];
     for (const n of ALL) trio.startStatic(n, [...programs[n], "--quota-backend-bytes", "200000"]);
     await trio.put();
     await until(async () => (await trio.etcdctl(0, "put", "big", "x".repeat(100_000))).code !== 0, "the quota is full");
     await shows(trio, { 0: "ALARM_NOSPACE", 1: "ALARM_NOSPACE", 2: "ALARM_NOSPACE" }, /alarm NOSPACE/);
 
-    await renew(trio);
+    for (const n of ALL) await trio.stop(n, "SIGKILL");
+    for (const n of ALL) rmSync(trio.directory(n), { recursive: true });
     await fork(trio, (n) => trio.startStatic(n, n === 1 ? released : undefined));
     await shows(trio, { 0: "FORKED", 1: "FORKED", 2: "FORKED" }, /logs of members have forked/);
-
-    await renew(trio);
-    await fork(trio, (n) => trio.startPiloted(n, [], n === 1 ? released : undefined));
-    await shows(trio, { 0: "PEER_HELD", 1: "EARLIER_CONFLICT", 2: "HELD_FORKED" }, /m2 at .* is held/);
+    await sets(trio, "keelson_forked_peers");
+    assert.match((await status()).stdout, /forked from that of m2 at http.*\n.*member remove.*recover.*--archive/);
+    const { m2 } = await trio.voters("m0,m1,m2");
     await trio.stop(2, "SIGKILL");
-    trio.startPiloted(2, [], released);
+    await until(async () => (await trio.etcdctl(0, "member", "remove", m2)).code === 0, "m2 is removed");
+    await until(async () => (await status()).code === 0, "the fork ends with the member", BY_COMMAND);
+  },
+};
+
+export const historiesHeld: Case = {
+  name: "histories_held",
+  about: "an intact disk is held beside a reverted quorum; this release and 0.3.0 read each other's hold",
+  nightly: NIGHTLY,
+  needs: [RELEASE_0_3],
+  async run(context) {
+    const released = [RELEASE_0_3.path];
+    const trio = new Trio(context);
+    await fork(trio, (n) => trio.startPiloted(n, [], n === 0 ? undefined : released));
     await shows(trio, { 0: "PEER_HELD", 2: "EARLIER_CONFLICT" }, /m2 at .* is held/);
-    // This time 0.3.0 imposes the hold, and writes the file.
+    await sets(trio, "keelson_autopilot_conflict");
+    // Only a hold that was read from the file is lifted at the start. This release then imposes it again.
+    await trio.stop(2, "SIGKILL");
     await succeeds(trio, "resolve", "--data-dir", trio.directory(2), "--keep");
-    await until(() => !readdirSync(join(trio.directory(2), "member")).includes("resolve-keep"), "m2 takes it");
-    await trio.waitsFor(2, /is held/);
-    for (const n of ALL) await trio.stop(n, "SIGKILL");
     trio.startPiloted(2);
+    await trio.process(2).logs("an operator has lifted the hold");
+    await shows(trio, { 0: "PEER_HELD", 1: "EARLIER_CONFLICT", 2: "HELD_FORKED" }, /m2 at .* is held/);
+    for (const n of ALL) await trio.stop(n, "SIGKILL");
+    trio.startPiloted(2, [], released);
     await trio.waitsFor(2, /conflict: m2 at .* is held at revision .* --discard/);
-  },
-};
-
-export const historiesResolve: Case = {
-  name: "histories_resolve",
-  about: "`resolve` refuses bad input; a hold outlasts --keep beside a serving cluster, and 0.2.0; --discard ends it",
-  nightly: NIGHTLY,
-  async run(context) {
-    const trio = new Trio(context);
-    const resolve = (n: number, ...flags: string[]) => ["resolve", "--data-dir", trio.directory(n), ...flags];
-    const held = /m2 at .* is held at revision/;
-    await fork(trio, (n) => trio.startPiloted(n));
-    await trio.waitsFor(2, held);
-    for (
-      const [words, message] of [
-        [resolve(2), /either --discard or --keep/],
-        [resolve(2, "--keep", "--discard"), /either --discard or --keep/],
-        [resolve(0, "--discard"), /is not held/],
-        [resolve(3, "--discard"), /there is no member in/],
-        [["resolve", "--discard"], /data-dir/],
-      ] as const
-    ) {
-      const { code, stderr } = await trio.keelson(...words);
-      assert.notEqual(code, 0);
-      assert.match(stderr, message);
-    }
-
-    await succeeds(trio, ...resolve(2, "--keep"));
-    await until(() => !readdirSync(join(trio.directory(2), "member")).includes("resolve-keep"), "m2 takes it");
-    await trio.waitsFor(2, held);
-    await trio.hasKey(0, "other");
-
-    for (const n of ALL) await trio.stop(n, "SIGTERM");
-    trio.startPiloted(2, [], [join(builtCheckoutOf("39dba083"), "dist", "keelson")]);
-    await trio.waitsFor(2, held);
-    await trio.stop(2, "SIGKILL");
-
-    // The last decision counts, at the next start.
-    for (const flag of ["--keep", "--discard"]) await succeeds(trio, ...resolve(2, flag));
-    assert.ok(!hasSetAside(trio, 2));
-    for (const n of ALL) trio.startPiloted(n);
-    await trio.hasKey(2, "other");
-    assert.ok(hasSetAside(trio, 2));
-    await until(async () => (await status(trio)).code === 0, "the conflict ends");
-  },
-};
-
-export const historiesReplaced: Case = {
-  name: "histories_replaced",
-  about: "`status` reports no conflict while members are replaced, or while a replaced disk returns",
-  nightly: NIGHTLY,
-  async run(context) {
-    const trio = new Trio(context);
-    const old = join(context.directory, "old");
-    for (const n of ALL) trio.startPiloted(n);
-    await trio.put();
-    const screens: string[] = [];
-    let isOver = false;
-    const watching = (async () => {
-      while (!isOver) screens.push((await status(trio)).stdout);
-    })();
-    const replace = async (n: number, change: () => void): Promise<void> => {
-      const before = await trio.voters("m0,m1,m2");
-      await trio.stop(n, "SIGKILL");
-      change();
-      trio.startPiloted(n);
-      await trio.voters("m0,m1,m2", before[`m${n}`]);
-    };
-    try {
-      await replace(1, () => renameSync(trio.directory(1), old));
-      await replace(0, () => rmSync(trio.directory(0), { recursive: true }));
-      await replace(1, () => trio.copy(old, trio.directory(1)));
-    } finally {
-      isOver = true;
-      await watching;
-    }
-    assert.deepEqual(screens.filter((screen) => screen.includes("conflict")), []);
-    return `${screens.length} screens`;
-  },
-};
-
-export const historiesRecover: Case = {
-  name: "histories_recover",
-  about: "after `recover` an old disk without later writes joins, and one with a later write is held",
-  async run(context) {
-    const trio = new Trio(context);
-    for (const n of ALL) trio.startPiloted(n);
-    await trio.put("before");
-    for (const n of ALL) await trio.hasKey(n, "before");
-    await trio.stop(0, "SIGTERM");
-    await trio.stop(1, "SIGKILL");
-    trio.copy(trio.directory(1), `${trio.directory(1)}-volume`);
-    trio.startPiloted(1);
-    await trio.put("unrecovered", 2);
-    for (const n of [1, 2]) await trio.stop(n, "SIGKILL");
-    trio.copy(`${trio.directory(1)}-volume`, trio.directory(1));
-
-    await succeeds(trio, "recover", "--data-dir", trio.directory(0), "--yes");
-    trio.startPiloted(0);
-    await trio.put("after");
-    for (const n of [1, 2]) trio.startPiloted(n);
-    await trio.hasKey(1, "after");
-    assert.ok(hasSetAside(trio, 1));
-    await trio.waitsFor(2, /m2 at .* is held.* has replaced its cluster, and may lack its writes: m0/);
-    const { code, stdout } = await status(trio);
-    assert.equal(code, 1, stdout);
-    assert.match(stdout, /^Unhealthy: two clusters[^]*delete nothing/);
-
-    // It remembers, and so does not take over while the others are down.
-    for (const n of ALL) await trio.stop(n, "SIGKILL");
-    trio.startPiloted(2);
-    await trio.waitsFor(2, /has replaced its cluster/);
-    assert.ok(!hasSetAside(trio, 2));
-
-    // The operator decides for its data, as the message advises.
-    await trio.stop(2, "SIGKILL");
-    await succeeds(trio, "recover", "--data-dir", trio.directory(2), "--yes");
-    trio.startPiloted(2);
-    await trio.hasKey(2, "unrecovered");
   },
 };
 
@@ -288,8 +165,10 @@ export const historiesTakenOver: Case = {
         ...["--backup-to", `file://${backup}`, "--backup-interval", "1s"],
       ]);
       await trio.hasKey(0, value);
-      await until(async () =>
-        /^keelson_backup_restorable_timestamp_seconds [1-9]/m.test(await trio.page(0, "/metrics"))
+      await until(
+        async () => /^keelson_backup_restorable_timestamp_seconds [1-9]/m.test(await trio.page(0, "/metrics")),
+        "a backup",
+        BY_COMMAND,
       );
     };
     const wipe = async () => {
@@ -317,111 +196,6 @@ export const historiesTakenOver: Case = {
   },
 };
 
-export const historiesReverted: Case = {
-  name: "histories_reverted",
-  about:
-    "a reverted follower and a founder from before the growth rejoin; after it has served alone, `resolve` decides",
-  nightly: NIGHTLY,
-  async run(context) {
-    const trio = new Trio(context);
-    const [sizeFile, founder, follower] = ["size", "founder", "follower"].map((name) => join(context.directory, name));
-    const start = (n: number) => trio.startPiloted(n, ["--cluster-size-file", sizeFile, `--leader-priority=${n % 2}`]);
-    writeFileSync(sizeFile, "1");
-    ALL.forEach(start);
-    await trio.put("old");
-    await trio.stop(0, "SIGTERM");
-    trio.copy(trio.directory(0), founder);
-    start(0);
-    writeFileSync(sizeFile, "3");
-    await trio.voters("m0,m1,m2");
-    await until(async () => /^etcd_server_is_leader 1$/m.test(await trio.page(1, "/metrics")), "m1 leads");
-
-    await trio.stop(2, "SIGKILL");
-    trio.copy(trio.directory(2), follower);
-    start(2);
-    await trio.put("new", 2);
-    for (const [n, snapshot] of [[2, follower], [0, founder]] as const) {
-      const before = await trio.voters("m0,m1,m2");
-      await trio.stop(n, "SIGKILL");
-      trio.copy(snapshot, trio.directory(n));
-      start(n);
-      let value = "";
-      await until(async () => (value = (await trio.etcdctl(n, "get", "kept")).stdout) !== "", `m${n} serves`);
-      assert.equal(value, "kept\nnew\n");
-      await trio.voters("m0,m1,m2", before[`m${n}`]);
-    }
-
-    // With its peers out of reach it cannot know better.
-    for (const n of ALL) await trio.stop(n, "SIGKILL");
-    trio.copy(founder, trio.directory(0));
-    start(0);
-    await trio.put("alone");
-    [1, 2].forEach(start);
-    for (const n of [1, 2]) await trio.waitsFor(n, /has forked from the cluster that serves/);
-    await until(async () => /^keelson_autopilot_conflict 1$/m.test(await trio.page(0, "/metrics")), "m0 reports it");
-    await trio.hasKey(0, "alone");
-    await trio.stop(0, "SIGTERM");
-    for (const n of [1, 2]) await succeeds(trio, "resolve", "--data-dir", trio.directory(n), "--keep");
-    await trio.hasKey(1, "new");
-    start(0);
-    await trio.waitsFor(0, /has forked from the cluster that serves/);
-    assert.ok(!hasSetAside(trio, 0));
-  },
-};
-
-export const historiesForked: Case = {
-  name: "histories_forked",
-  about: "an intact disk is held beside a reverted quorum; `recover --archive` keeps it, and reuses no revision",
-  nightly: NIGHTLY,
-  async run(context) {
-    const trio = new Trio(context);
-    const store = join(context.directory, "store"), from = `file://${store}`;
-    const start = (n: number) => trio.startPiloted(n, ["--backup-to", from, "--backup-interval", "200ms"]);
-    const isArchived = async (revision: number) =>
-      (await trio.keelson("backup", "list", "--from", from)).stdout.includes(`to ${revision} `);
-    const revert = async () => {
-      for (const n of ALL) await trio.stop(n, "SIGTERM");
-      for (const n of [0, 1]) trio.copy(`${trio.directory(n)}-image`, trio.directory(n));
-    };
-    mkdirSync(store);
-    ALL.forEach(start);
-    await trio.put("old");
-    for (const n of ALL) await trio.stop(n, "SIGTERM");
-    for (const n of [0, 1]) trio.copy(trio.directory(n), `${trio.directory(n)}-image`);
-    ALL.forEach(start);
-    await trio.put("paid", 2);
-    await until(() => isArchived(3), "the backup has the write");
-
-    // The backup is a floor, and the intact disk then leads.
-    await revert();
-    [0, 1].forEach(start);
-    await trio.waitsFor(0, /elect no leader at revision 2.*the backup has, up to revision 3.*recover .*--archive/);
-    start(2);
-    await trio.hasKey(0, "paid");
-
-    // Without a witness they fork.
-    await revert();
-    renameSync(store, `${store}-away`);
-    [0, 1].forEach(start);
-    for (let count = 0; count < 5; count++) await trio.put("other");
-    renameSync(`${store}-away`, store);
-    await until(() => isArchived(7), "the backup has the fork");
-    start(2);
-    await trio.waitsFor(2, /m2 at .* is held at revision 3.*revision 7/);
-    const { code, stdout } = await trio.keelson("status", "--endpoints", trio.endpoint(0));
-    assert.equal(code, 1, stdout);
-    assert.match(stdout, /resolve .*--discard[^]*recover .*--archive/);
-
-    for (const n of ALL) await trio.stop(n, "SIGTERM");
-    const said = await succeeds(trio, "recover", "--data-dir", trio.directory(2), "--archive", from, "--yes");
-    assert.match(said, /at revision 1000007/);
-    start(2);
-    await trio.hasKey(2, "paid");
-    [0, 1].forEach(start);
-    for (const n of [0, 1]) await trio.waitsFor(n, /may lack its writes/);
-  },
-};
-
 export const historiesLateNetwork: Case = {
   name: "histories_late_network",
   about: "reverted disks elect no leader if their peers and the backup become reachable only after their start",
@@ -442,6 +216,7 @@ export const historiesLateNetwork: Case = {
     await until(
       async () => (await trio.keelson("backup", "list", "--from", from)).stdout.includes("to 3 "),
       "the backup has the write",
+      BY_COMMAND,
     );
     await stopAll();
 
@@ -461,40 +236,6 @@ export const historiesLateNetwork: Case = {
     for (const n of [0, 1]) await trio.waitsFor(n, /elect no leader at revision 2.*the backup has, up to revision 3/);
     start(2);
     await trio.hasKey(0, "paid");
-  },
-};
-
-export const historiesCopy: Case = {
-  name: "histories_copy",
-  about: "--restore-from starts a copy that never writes to the backup, and waits while that holds none",
-  nightly: NIGHTLY,
-  async run(context) {
-    const trio = new Trio(context);
-    const [production, staging] = ["production", "staging"].map((name) => join(context.directory, name));
-    const start = (n: number, store: string, ...flags: string[]) =>
-      trio.start(n, [
-        ...["--cluster-peers", trio.address(n), ...SINGLE, "--restore-if-empty"],
-        ...["--backup-to", `file://${store}`, "--backup-interval", "200ms", ...flags],
-      ]);
-    const startCopy = () => start(1, staging, "--restore-from", `file://${production}`);
-    const list = async (store: string) => (await trio.keelson("backup", "list", "--from", `file://${store}`)).stdout;
-    for (const store of [production, staging]) mkdirSync(store);
-    startCopy();
-    await trio.waitsFor(1, /--restore-from: .* holds no backup/);
-    await trio.stop(1, "SIGTERM");
-    start(0, production);
-    await trio.put("production");
-    await until(async () => (await list(production)).includes("to 2 "), "production has a backup");
-
-    startCopy();
-    await trio.hasKey(1, "production");
-    await trio.put("staging", 1);
-    await until(async () => (await list(staging)).includes("to 1000003 "), "the copy has its own backup");
-    assert.equal((await list(production)).match(/^cluster/gm)!.length, 1);
-    await trio.stop(1, "SIGKILL");
-    rmSync(trio.directory(1), { recursive: true });
-    startCopy();
-    await trio.hasKey(1, "staging");
   },
 };
 
@@ -522,63 +263,33 @@ export const historiesWalVolume: Case = {
 
 export const historiesSingle: Case = {
   name: "histories_single",
-  about: "a single member waits for its WAL volume, notices a reverted disk by its backup, and reuses no revision",
+  about: "a single member waits for its WAL volume; --restore-from makes a copy that has one too, and its own backup",
   nightly: NIGHTLY,
   async run(context) {
     const trio = new Trio(context);
-    const [store, volume, past] = ["store", "volume", "past"].map((name) => join(context.directory, name));
-    const [data, wal, from] = [trio.directory(0), join(volume, "wal"), `file://${store}`];
-    const start = (...flags: string[]) =>
-      trio.start(0, [
-        ...["--cluster-peers", trio.address(0), ...SINGLE, "--wal-dir", wal],
-        ...["--backup-to", from, "--backup-interval", "200ms", ...flags],
+    const pathOf = (name: string, n: number) => join(context.directory, `${name}${n}`);
+    const storeOf = (n: number) => `file://${pathOf("store", n)}`;
+    const start = (n: number, ...flags: string[]) =>
+      trio.start(n, [
+        ...["--cluster-peers", trio.address(n), ...SINGLE, "--wal-dir", join(pathOf("volume", n), "wal")],
+        ...["--backup-to", storeOf(n), "--backup-interval", "200ms", ...flags],
       ]);
-    /** Returns the revision, once the backup has it. */
-    const put = async (value: string): Promise<number> => {
-      await trio.put(value);
-      const { revision } = JSON.parse((await trio.etcdctl(0, "get", "kept", "-w", "json")).stdout).header;
-      await until(async () =>
-        (await trio.keelson("backup", "list", "--from", from)).stdout.includes(`to ${revision} `)
-      );
-      return revision;
-    };
-    mkdirSync(store);
-    start();
-    await put("first");
+    const list = async (n: number) => (await trio.keelson("backup", "list", "--from", storeOf(n))).stdout;
+    for (const n of [0, 1]) mkdirSync(pathOf("store", n));
+    start(0);
+    await trio.put("production");
+    await until(async () => (await list(0)).includes("to 2 "), "production has a backup", BY_COMMAND);
     await trio.stop(0, "SIGTERM");
-    trio.copy(data, join(past, "data"));
-    renameSync(volume, `${volume}-unmounted`);
-    trio.copy(`${volume}-unmounted`, join(past, "volume"));
-    start();
+    renameSync(pathOf("volume", 0), pathOf("unmounted", 0));
+    start(0);
     await trio.waitsFor(0, /the WAL is missing/);
-    renameSync(`${volume}-unmounted`, volume);
-    await trio.hasKey(0, "first");
-    await put("second");
+    renameSync(pathOf("unmounted", 0), pathOf("volume", 0));
+    await trio.hasKey(0, "production");
 
-    const revert = async () => {
-      await trio.stop(0, "SIGKILL");
-      trio.copy(join(past, "data"), data);
-      trio.copy(join(past, "volume"), volume);
-      start();
-    };
-    await revert();
-    await trio.waitsFor(0, /its disk has lost entries that the backup has.*recover .*--wal-dir .*--archive file:/);
-    await trio.stop(0, "SIGKILL");
-    await succeeds(trio, "recover", "--data-dir", data, "--wal-dir", wal, "--archive", from, "--yes");
-    start();
-    await trio.hasKey(0, "second");
-    const highest = await put("third");
-    await revert();
-    await trio.waitsFor(0, /the backup .* has replaced it/);
-
-    const [, firstCluster] = /^cluster (\w+)/.exec(await succeeds(trio, "backup", "list", "--from", from))!;
-    const output = ["--cluster", firstCluster, "--output", join(past, "state.db")];
-    const said = await succeeds(trio, "backup", "restore", "--from", from, ...output);
-    assert.ok(Number(/continues at revision (\d+)/.exec(said)![1]) > highest + 999_999, said);
-
-    await trio.stop(0, "SIGKILL");
-    for (const path of [data, volume]) rmSync(path, { recursive: true });
-    start("--restore-if-empty");
-    await trio.hasKey(0, "third");
+    start(1, "--restore-from", storeOf(0));
+    await trio.hasKey(1, "production");
+    await trio.put("staging", 1);
+    await until(async () => (await list(1)).includes("to 1000003 "), "the copy has its own backup", BY_COMMAND);
+    assert.equal((await list(0)).match(/^cluster/gm)!.length, 1);
   },
 };

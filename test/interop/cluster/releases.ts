@@ -1,0 +1,17 @@
+/** The executables of earlier releases. As the `needs` of a case, they are built before any case runs. */
+import { join } from "node:path";
+import { builtCheckoutOf } from "../../drill/site/programs.ts";
+import type { InstalledProgram } from "../../runner/mod.ts";
+
+export const RELEASE_0_1: InstalledProgram = releaseAt("e9063c1a");
+export const RELEASE_0_2: InstalledProgram = releaseAt("39dba083");
+export const RELEASE_0_3: InstalledProgram = releaseAt("0a9b5ff9");
+
+function releaseAt(commit: string): InstalledProgram {
+  return {
+    provide: () => void builtCheckoutOf(commit),
+    get path(): string {
+      return join(builtCheckoutOf(commit), "dist", "keelson");
+    },
+  };
+}
