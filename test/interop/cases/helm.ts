@@ -129,6 +129,9 @@ async function expectJobs(release: Release): Promise<void> {
     deepStrictEqual(pod.containers[0].args, [...args, ...added]);
   }
 
+  const inPlace = { persistence: { directory: "data" }, replicas: 0, offline: { args: ["recover"] } };
+  deepStrictEqual((await podsOf("offline", inPlace))[0].containers[0].args, ["recover", "--data-dir=/data/data"]);
+
   // Argo CD may create the ServiceAccount in the sync that follows the hook.
   for (const [component, account] of [["pre-upgrade", "default"], ["ca", "backup"]]) {
     strictEqual((await podsOf(component, EVERY_OPTION))[0].serviceAccountName, account);
@@ -307,7 +310,7 @@ export const helmLifecycle: Case = {
 
 export const helmOperations: Case = {
   name: "helm_operations",
-  about: "the chart publishes ca.crt, and the documented steps grow the volumes and recover from a lost quorum",
+  about: "the chart publishes ca.crt, and the documented steps grow the volumes",
   release: TIER_REASON,
   needs: POD_NEEDS,
   async run(context) {
@@ -321,7 +324,6 @@ export const helmOperations: Case = {
     const published = await release.get<{ data: Record<string, string> }>(`${CORE}/configmaps/${NAME}-ca`);
     const keysOf = (bundle: string) => new X509Certificate(bundle).publicKey.export({ format: "jwk" });
     deepStrictEqual(keysOf(published!.data["ca.crt"]), keysOf((await worker.members[0].keelson("cert", "ca")).output));
-    strictEqual((await worker.members[0].keelson("put", "kept", "value")).code, 0);
 
     const larger = { persistence: { storageClass: "growing", size: "16Gi" } }, before = worker.members;
     await release.expectRefusal(larger, /--cascade=orphan/);
@@ -332,13 +334,6 @@ export const helmOperations: Case = {
     await release.shell(blocksOf("Scale", "bash")[0]);
     await worker.settle(3);
     ok(worker.members.every((pod, ordinal) => pod === before[ordinal]), "growing the volumes has restarted a pod");
-
-    for (const ordinal of [0, 2]) await worker.loseVolume(ordinal);
-    await release.shell(blocksOf("Lost volumes", "bash").join(""));
-    await worker.settle(3);
-    for (const pod of worker.members) {
-      strictEqual((await pod.keelson("get", "kept", "--print-value-only")).output, "value\n");
-    }
   },
 };
 

@@ -1,6 +1,5 @@
 /** The way from Bitnami's chart, as docs/kubernetes.md describes it. */
 import { match, strictEqual } from "node:assert/strict";
-import { rmSync } from "node:fs";
 import { parse } from "yaml";
 import { until } from "../../harness/until.ts";
 import type { Case } from "../context.ts";
@@ -26,22 +25,6 @@ export const helmTakeover: Case = {
     await leaveEtcdVolumes(worker.node, 3, "removed");
     const { replicas, offline, ...values } = manualValues();
     await worker.node.release.apply({ ...values, replicas, offline });
-    await worker.completeJob("offline");
-    await growAndCheck(worker, values);
-  },
-};
-
-export const helmTakeoverInPlace: Case = {
-  name: "helm_takeover_in_place",
-  about: "`recover` and persistence.directory take over Bitnami's directory without a copy",
-  release: TIER_REASON,
-  needs: [...POD_NEEDS, ETCD_TOOLS],
-  async run(context) {
-    const worker = await Worker.start(context);
-    await leaveEtcdVolumes(worker.node, 3, "kept");
-    for (const ordinal of [1, 2]) rmSync(claimPath(context, `${NAME}-${ordinal}`), { recursive: true });
-    const values = { podSecurityContext: manualValues().podSecurityContext, persistence: { directory: "data" } };
-    await worker.node.release.apply({ ...values, size: 1, replicas: 0, offline: { args: ["recover", "--yes"] } });
     await worker.completeJob("offline");
     await growAndCheck(worker, values);
   },

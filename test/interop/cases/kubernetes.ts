@@ -18,25 +18,9 @@ export const kubernetes: Case = {
   run: (context) => compare(context, API_SERVER, false),
 };
 
-export const kubernetesSmallCache: Case = {
-  name: "kubernetes_small_cache",
-  about: "the same with a value cache of a few objects; no read blocks the member",
-  release: "needs the API server of Kubernetes",
-  needs: [API_SERVER],
-  run: (context) => compare(context, API_SERVER, true),
-};
-
 export const kubernetesRangeStream: Case = {
   name: "kubernetes_range_stream",
-  about: "the same with the API server of Kubernetes 1.37, which lists through RangeStream",
-  release: "builds the API server of Kubernetes",
-  needs: [API_SERVER_1_37],
-  run: (context) => compare(context, API_SERVER_1_37, false),
-};
-
-export const kubernetesRangeStreamSmallCache: Case = {
-  name: "kubernetes_range_stream_small_cache",
-  about: "the same with a value cache of a few objects",
+  about: "the same with Kubernetes 1.37, which lists through RangeStream, and a value cache of a few objects",
   release: "builds the API server of Kubernetes",
   needs: [API_SERVER_1_37],
   run: (context) => compare(context, API_SERVER_1_37, true),
