@@ -80,19 +80,30 @@ async function keepOwnBackup(context: Context): Promise<void> {
   const server = await context.start("subject", ["--backup-to", `file://${store}`, "--backup-interval", "500ms"]);
   await populate(server, context.settings.seed, []);
   for (let kill = 0; kill < 2; kill++) {
-    const { stdout } = await executeOrThrow("pgrep", ["-P", String(server.pid), "-f", "for-parent"]);
-    process.kill(Number(stdout), "SIGKILL");
+    process.kill(await archiverOf(server), "SIGKILL");
     await populate(server, context.settings.seed + 1 + kill, []);
     const page = await (await fetch(`${server.url}/metrics`)).text();
     if (!/^keelson_backup_lag_seconds \d/m.test(page)) throw new Error("no metric says how far the backup is behind");
     const ready = await fetch(`${server.url}/readyz`);
     if (!ready.ok) throw new Error(`the member is not ready without its archiver: ${await ready.text()}`);
-    await delay(1500 * (kill + 1));
   }
+  const stored = async () => {
+    const { stdout } = await keelson(context, ["backup", "restore", "--from", `file://${store}`, "--dry-run"]);
+    return Number(/revision (\d+) of/.exec(stdout)![1]);
+  };
+  const beforeLast = await revisionOf(server, []);
+  await until(async () => await stored() >= beforeLast, "the new archiver works", { pollMs: 500, retriesErrors: true });
+  await populate(server, context.settings.seed + 3, []);
   const revision = await revisionOf(server, []);
   await server.stop();
-  const { stdout } = await keelson(context, ["backup", "restore", "--from", `file://${store}`, "--dry-run"]);
-  expectEqual("the backup of a member that has stopped", `${revision}`, /revision (\d+) of/.exec(stdout)![1]!);
+  expectEqual("the backup of a member that has stopped", `${revision}`, `${await stored()}`);
+}
+
+/** The process ID of the member's archiver, once it has one. */
+function archiverOf({ pid }: Server): Promise<number> {
+  const find = async () =>
+    Number((await execute("pgrep", ["-P", String(pid), "-f", "for-parent"])).stdout) || undefined;
+  return until(find, "an archiver", { pollMs: 200 });
 }
 
 /** `keelson backup run` beside a server. */

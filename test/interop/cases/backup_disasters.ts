@@ -7,7 +7,7 @@ import { Process } from "../../processes/process.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { gateway } from "../../processes/gateway.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import type { Server, ServerKind } from "../process.ts";
+import type { Server } from "../process.ts";
 
 export const backupStop: Case = {
   name: "backup_stop",
@@ -25,17 +25,15 @@ export const backupStop: Case = {
 
 export const backupSidecar: Case = {
   name: "backup_sidecar",
-  about: "one `backup run` follows Keelson and etcd through a restore with the old ID, a forced cluster and SIGTERM",
-  nightly: "takes about a minute",
-  async run(context) {
-    for (const kind of ["subject", "etcd"] as const) await outliveMember(context, kind);
-  },
+  about: "one `backup run` follows etcd through a restore with the old ID, a forced cluster and SIGTERM",
+  nightly: "restarts etcd twice",
+  run: outliveMember,
 };
 
-async function outliveMember(context: Context, kind: ServerKind): Promise<void> {
-  const url = makeStore(context, `store-${kind}`);
-  const [clientPort, snapshot] = [context.takePort(), join(context.directory, `${kind}.db`)];
-  let server = await context.start(kind, [], clientPort);
+async function outliveMember(context: Context): Promise<void> {
+  const url = makeStore(context, "store");
+  const [clientPort, snapshot] = [context.takePort(), join(context.directory, "snapshot.db")];
+  let server = await context.start("etcd", [], clientPort);
   const stopArchiver = startArchiver(context, server, url);
   const listed = (text: string) => until(async () => (await backup(context, "list", url)).stdout.includes(text), text);
   await listed("1 base");
@@ -56,15 +54,15 @@ async function outliveMember(context: Context, kind: ServerKind): Promise<void> 
   await gateway(server.url, "cluster/member/add", { peerURLs: ["http://127.0.0.1:1"], isLearner: true });
   await put(server.url);
   await server.stop();
-  server = await context.start(kind, ["--force-new-cluster"], clientPort);
+  server = await context.start("etcd", ["--force-new-cluster"], clientPort);
   await listed("started with --force-new-cluster");
 
   const load = new Load([server.url, server.url]);
   await until(() => load.revision > 200);
   const [code] = await Promise.all([stopArchiver(), server.stop()]);
-  expectEqual(`the exit code of the archiver of ${kind}`, "0", String(code));
+  expectEqual("the exit code of the archiver", "0", String(code));
   await expectStored(context, url, await load.ended);
-  expectEqual(`the exit code of verify for ${kind}`, "0", String((await backup(context, "verify", url)).code));
+  expectEqual("the exit code of verify", "0", String((await backup(context, "verify", url)).code));
 }
 
 /** Writes to each URL until it fails. */

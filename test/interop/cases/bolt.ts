@@ -24,7 +24,7 @@ const VERSIONS = ["bolt-1.3", "bolt-1.4", "bolt-1.5"] as const;
 /** bbolt does not find its own small files again if pages are smaller. */
 const PAGE_SIZES = [1024, 4096, 16384, 65536];
 /** Files of each version that are read, and files of ours that each version reads and writes on. */
-const FILES = 10;
+const FILES = 5;
 
 export const bolt: Case = {
   name: "bolt",

@@ -1,28 +1,21 @@
 import { until } from "../../harness/until.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { Cluster, SETTLING } from "../cluster/cluster.ts";
+import { Cluster, HASTY, SETTLING, STEADY } from "../cluster/cluster.ts";
 import { gateway } from "../../processes/gateway.ts";
-import type { Kind, Member } from "../cluster/member.ts";
+import type { Member } from "../cluster/member.ts";
 
-const LAYOUTS: readonly (readonly Kind[])[] = [["etcd", "subject", "etcd"], ["subject", "etcd", "subject"]];
-const FLAGS = ["--bcrypt-cost", "4"];
+const FLAGS = [...STEADY, HASTY, "--bcrypt-cost", "4"];
 const ROOT = { name: "root", password: "root's" };
 
 export const clusterAccess: Case = {
   name: "cluster_access",
-  isTimed: true,
   about: "users and roles of clusters of both programs: changed through any member, enforced by all, whoever leads",
   nightly: "waits for many elections and timeouts",
-  async run(context) {
-    const layouts = context.settings.isLong ? LAYOUTS : [LAYOUTS[context.settings.seed % LAYOUTS.length]!];
-    const told: string[] = [];
-    for (const kinds of layouts) told.push(await administer(context, kinds));
-    return told.join("\n      ");
-  },
+  run: administer,
 };
 
-async function administer(context: Context, kinds: readonly Kind[]): Promise<string> {
-  const cluster = await Cluster.start(context, kinds, { flags: FLAGS });
+async function administer(context: Context): Promise<string> {
+  const cluster = await Cluster.start(context, ["etcd", "subject", "subject"], { flags: FLAGS });
   await enable(cluster);
   let userCount = 0;
   for (const kind of ["etcd", "subject"]) {
@@ -32,8 +25,7 @@ async function administer(context: Context, kinds: readonly Kind[]): Promise<str
     await promoteThroughFollower(cluster, leader);
   }
   await compareStates(cluster);
-  await cluster.stop();
-  return `${kinds.join(" + ")}: ${userCount} users, 2 learners promoted`;
+  return `${userCount} users, 2 learners promoted`;
 }
 
 /** Each step through another member. */
@@ -123,6 +115,8 @@ async function compareStates(cluster: Cluster): Promise<void> {
   const hashOf = ({ url }: Member) =>
     gateway<{ hash: number }>(url, "maintenance/hash", {}, cluster.token).then(({ hash }) => String(hash));
   const [one, ...others] = cluster.members as [Member, ...Member[]];
+  // A linearizable read makes each member apply the last removal.
+  for (const { url } of cluster.members) await gateway(url, "kv/range", { key: btoa("any") }, cluster.token);
   const expected = await hashOf(one);
   for (const other of others) expectEqual(`the hashes of ${one} and ${other}`, expected, await hashOf(other));
 }

@@ -6,6 +6,7 @@ import process from "node:process";
 import { startDnsServer } from "../../harness/dns_server.ts";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
 import { Process } from "../../processes/process.ts";
+import { PATIENT } from "../cluster/secret_cluster.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
 import { MissingRequirement, programPath } from "../tools.ts";
 
@@ -17,7 +18,6 @@ const DOMAIN = "cluster.test";
 
 export const clusterFound: Case = {
   name: "cluster_found",
-  isTimed: true,
   about: "etcd and the server under test find each other by DNS, and by a registry; tools find them, too",
   nightly: "waits for many elections and timeouts",
   async run(context) {
@@ -105,7 +105,7 @@ class Founder {
 }
 
 async function etcdctl(endpoint: string, ...words: string[]): Promise<string> {
-  return (await executeOrThrow(programPath("etcdctl"), ["--endpoints", endpoint, ...words])).stdout;
+  return (await executeOrThrow(programPath("etcdctl"), ["--endpoints", endpoint, ...PATIENT, ...words])).stdout;
 }
 
 /** Both tools find the members by their domain. */

@@ -12,8 +12,7 @@ const OPERATIONS = 100;
 
 export const clusterMixed: Case = {
   name: "cluster_mixed",
-  isTimed: true,
-  about: "new clusters of etcd and the server under test, either leading, each member killed and restarted under load",
+  about: "new clusters of etcd and the server under test, each member leading, killed and restarted under load",
   async run(context) {
     const told: string[] = [];
     for (const kinds of LAYOUTS) {
@@ -32,10 +31,7 @@ async function lead(context: Context, kinds: readonly Kind[]): Promise<string> {
       await cluster.moveLeader(member);
       await delay(CALM_MS);
       await cluster.compare();
-    }
-    for (const member of cluster.members) {
       await member.stop("SIGKILL");
-      await delay(CALM_MS);
       await cluster.compare(cluster.members.filter((other) => other !== member));
       await cluster.restart(member);
       await cluster.compare();

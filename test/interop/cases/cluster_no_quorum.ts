@@ -27,7 +27,6 @@ const REQUESTS: readonly (readonly [path: string, request: unknown])[] = [
 
 export const clusterNoQuorum: Case = {
   name: "cluster_no_quorum",
-  isTimed: true,
   about: "what a member answers that the others have left alone",
   nightly: "waits for many elections and timeouts",
   async run(context) {

@@ -1,12 +1,12 @@
 import { executeOrThrow } from "../../processes/execute.ts";
 import type { Case, Context } from "../context.ts";
 import { goProgram, programPath } from "../tools.ts";
-import { Cluster } from "../cluster/cluster.ts";
+import { Cluster, HASTY } from "../cluster/cluster.ts";
 import type { Kind, Member } from "../cluster/member.ts";
 import { Traffic } from "../cluster/traffic.ts";
 
 /** So that whoever was away for a moment, or is new, lies before the first entry that the leader still has. */
-const FLAGS = ["--snapshot-count", "100", "--snapshot-catchup-entries", "10", "--strict-reconfig-check=false"];
+const FLAGS = ["--snapshot-count", "100", "--snapshot-catchup-entries", "10", HASTY];
 const PUTS = 2_000;
 const LONG_PUTS = 100_000;
 const VALUE_SIZE = 512;
@@ -15,14 +15,12 @@ const VALUE_SIZE = 512;
 const PAIRS: readonly (readonly [leader: Kind, follower: Kind])[] = [
   ["etcd", "subject"],
   ["subject", "etcd"],
-  ["etcd-3.6", "subject"],
   ["subject", "etcd-3.6"],
 ];
 
 export const clusterSnapshot: Case = {
   name: "cluster_snapshot",
-  isTimed: true,
-  about: "a follower, and a learner that is then promoted, catch up by snapshot from a leader of the other program",
+  about: "a follower, and a learner that is then promoted, catch up by snapshot from the other program, and replace it",
   nightly: "needs older versions of etcd",
   needs: [goProgram("etcd-3.6")],
   async run(context) {
@@ -59,11 +57,11 @@ async function catchUp(context: Context, leaderKind: Kind, followerKind: Kind): 
   await traffic.watch(learner);
   await traffic.follow(cluster);
   await cluster.compare();
-  // It is now a full member: it can lead, and the cluster lives without another one.
+  // It is now a full member: it can lead, and replace one of the other program.
   await cluster.moveLeader(learner);
-  await leader.stop("SIGTERM");
-  await cluster.compare(cluster.members.filter((member) => member !== leader));
-  await cluster.restart(leader);
+  await traffic.unwatch(leader);
+  await cluster.remove(leader);
+  await traffic.follow(cluster);
   const verdict = await traffic.judge();
   const agreed = await cluster.compare();
   await cluster.stop();

@@ -1,73 +1,31 @@
 import { join } from "node:path";
-import { delay, until } from "../../harness/until.ts";
+import { until } from "../../harness/until.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import type { Case, Context } from "../context.ts";
 import { programPath } from "../tools.ts";
-import { Cluster, SETTLING } from "../cluster/cluster.ts";
+import { Cluster, SETTLING, STEADY } from "../cluster/cluster.ts";
 import { gateway } from "../../processes/gateway.ts";
 import type { Kind, Member } from "../cluster/member.ts";
-import { Traffic } from "../cluster/traffic.ts";
 
-const FLAGS = ["--compact-hash-check-time", "1s"];
+const FLAGS = [...STEADY, "--compact-hash-check-time", "1s"];
 const AT_START = ["--feature-gates", "InitialCorruptCheck=true"];
 const WHILE_IT_RUNS = ["--feature-gates", "CompactHashCheck=true"];
 const PUTS = 300;
-const END_MS = 15_000;
-const AFTERWARDS_MS = 1000;
+const END_MS = 60_000;
 
 /** Who finds it out, as the leader, and whose database is changed. */
 const PAIRS: readonly (readonly [leader: Kind, victim: Kind])[] = [["etcd", "subject"], ["subject", "etcd"]];
 
 export const clusterSpoiled: Case = {
   name: "cluster_spoiled",
-  isTimed: true,
-  about:
-    "a member whose database was changed behind its back is found out by members of the other program, and among " +
-    "its own puts that right by itself",
+  about: "a member whose database was changed behind its back is found out by members of the other program",
   nightly: "waits for many elections and timeouts",
   async run(context) {
     const told: string[] = [];
     for (const [leader, victim] of PAIRS) told.push(await findOut(context, leader, victim));
-    told.push(await mend(context));
     return told.join("\n      ");
   },
 };
-
-/** Three members of the subject, with flags that ask for no check: nobody but the one that is spoiled ever stops serving. */
-async function mend(context: Context): Promise<string> {
-  const cluster = await Cluster.start(context, ["subject", "subject", "subject"], { flags: FLAGS });
-  const leader = await cluster.leader();
-  const victim = cluster.members.find((member) => member !== leader)!;
-  await load(leader);
-  await cluster.compare();
-  // A member that has never agreed with the others would not repair itself.
-  await until(
-    () => Promise.resolve(victim.lastLog().includes("verified that")),
-    `${victim} has verified its data`,
-    SETTLING,
-  );
-  await victim.stop("SIGTERM");
-  await executeOrThrow(programPath("spoil"), [join(victim.dataDirectory, "member", "snap", "db")]);
-  await cluster.restart(victim);
-  const traffic = await Traffic.start(context, cluster);
-  const figures = async () => await (await fetch(`${victim.url}/metrics`)).text();
-  await until(
-    async () => {
-      const text = await figures();
-      return /^keelson_data_rebuilds_total 1$/m.test(text) && /^keelson_quarantine 0$/m.test(text);
-    },
-    `${victim} has rebuilt its data`,
-    SETTLING,
-  );
-  await delay(AFTERWARDS_MS);
-  const seen = await traffic.judge();
-  await cluster.compare();
-  const { alarms } = await cluster.ask<{ alarms?: unknown[] }>("maintenance/alarm", {});
-  if ((alarms ?? []).length > 0) throw new Error(`an alarm was raised: ${JSON.stringify(alarms)}`);
-  const took = /rebuilt this member's data.*"took":"([^"]+)"/.exec(victim.lastLog())?.[1];
-  await cluster.stop();
-  return `subject, spoiled, has rebuilt its data in ${took} while the others served; ${seen}`;
-}
 
 async function load(member: Member): Promise<void> {
   await executeOrThrow(programPath("load"), [

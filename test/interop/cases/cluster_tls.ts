@@ -1,26 +1,38 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Authority, type Identity } from "../../harness/certificates.ts";
-import { delay } from "../../harness/until.ts";
-import { Cluster } from "../cluster/cluster.ts";
-import type { Kind } from "../cluster/member.ts";
+import { delay, until } from "../../harness/until.ts";
+import { Cluster, SETTLING } from "../cluster/cluster.ts";
+import type { Member } from "../cluster/member.ts";
 import { Traffic } from "../cluster/traffic.ts";
 import type { Case, Context } from "../context.ts";
 
 const LOOPBACK = { names: ["127.0.0.1", "localhost"] };
-const CALM_MS = 700;
+/** Every check that a member can make of the others, as often as it goes. */
+const CHECKS = [
+  ...["--feature-gates", "InitialCorruptCheck=true,CompactHashCheck=true"],
+  ...["--corrupt-check-time", "1s", "--compact-hash-check-time", "1s"],
+];
+const COMPARISONS = 2;
+/** What the checks of both programs say of what they find. */
+const SUSPICION = /"msg":"[^"]*(corruption detected|hash mismatch|different hash|CORRUPT|alarm raised)/;
+/** A member that was killed comes back by a snapshot. */
+const SHORT_LOG = ["--snapshot-count", "100", "--snapshot-catchup-entries", "50"];
 /** Between two steps of a rotation: several newcomers call each member meanwhile. */
 const STEP_MS = 1000;
 
+export const clusterChecks: Case = {
+  name: "cluster_checks",
+  about: "a cluster with etcd over mutual TLS, under load: restarts and checks for corruption raise no alarm",
+  nightly: "waits for many elections and timeouts",
+  run: mixed,
+};
+
 export const clusterTls: Case = {
   name: "cluster_tls",
-  isTimed: true,
-  about:
-    "clusters over mutual TLS, with etcd and alone; authorities, certificates and revocations exchanged under load",
-  nightly: "waits for many elections and timeouts",
-  async run(context) {
-    return [await mixed(context, ["etcd", "subject", "subject"]), await rotate(context)].join("\n      ");
-  },
+  about: "a cluster over mutual TLS whose CAs, certificates and CRLs are exchanged under load",
+  nightly: "takes more than 20 s",
+  run: rotate,
 };
 
 /** The files of a cluster, by name. */
@@ -56,38 +68,45 @@ class Files {
   }
 }
 
-async function mixed(context: Context, kinds: readonly Kind[]): Promise<string> {
+async function mixed(context: Context): Promise<string> {
   const files = new Files(context, "mixed");
   const authority = await Authority.create("authority");
   writeFileSync(files.path("ca.crt"), authority.certificate);
   files.write("member", await authority.issue("member", LOOPBACK));
   files.write("client", await authority.issue("client"));
-  const cluster = await Cluster.start(context, kinds, {
-    flags: files.flags(
-      "member",
-      "--peer-cert-allowed-cn",
-      "member",
-      "--snapshot-count",
-      "100",
-      "--snapshot-catchup-entries",
-      "50",
-    ),
+  const cluster = await Cluster.start(context, ["etcd", "subject", "subject"], {
+    flags: files.flags("member", "--peer-cert-allowed-cn", "member", ...SHORT_LOG, ...CHECKS),
     securityDirectory: files.directory,
   });
   const traffic = await Traffic.start(context, cluster);
-  for (const member of cluster.members) {
-    await cluster.moveLeader(member);
-    await delay(CALM_MS);
-    await cluster.compare();
-    // What it misses is more than the others keep: it comes back by a snapshot.
+  for (const member of cluster.members.slice(0, 2)) {
+    // It compares itself with the others before it serves.
     await member.stop("SIGKILL");
-    await delay(CALM_MS);
     await cluster.restart(member);
-    await cluster.compare();
+    if (!member.lastLog().includes("initial corruption checking passed")) {
+      throw new Error(`${member} has not checked itself\n${member.logTail()}`);
+    }
+    await cluster.moveLeader(member);
+    await until(() => hashesComparedBy(member) >= COMPARISONS, `${member} has compared hashes`, SETTLING);
   }
+  await expectNoAlarm(cluster);
   const verdict = await traffic.judge();
-  await cluster.stop();
-  return `${kinds.join(" + ")}: ${verdict}`;
+  await cluster.compare();
+  return verdict;
+}
+
+/** Compactions whose hash all members have answered for, and alike. */
+function hashesComparedBy(member: Member): number {
+  return member.lastLog().split('"successfully checked hash on whole cluster"').length - 1;
+}
+
+async function expectNoAlarm(cluster: Cluster): Promise<void> {
+  const { alarms = [] } = await cluster.ask<{ alarms?: unknown[] }>("maintenance/alarm", {});
+  if (alarms.length > 0) throw new Error(`alarms: ${JSON.stringify(alarms)}`);
+  for (const member of cluster.members) {
+    const line = member.log().split("\n").find((each) => SUSPICION.test(each));
+    if (line !== undefined) throw new Error(`${member} suspects corruption: ${line}`);
+  }
 }
 
 /** As an operator does it: first everybody trusts both authorities, then all certificates are renewed, then the old one goes. */
@@ -132,5 +151,5 @@ async function rotate(context: Context): Promise<string> {
   const verdict = await traffic.judge();
   await cluster.compare();
   await cluster.stop();
-  return `rotation: ${verdict}`;
+  return verdict;
 }

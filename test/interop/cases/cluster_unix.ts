@@ -1,13 +1,12 @@
 import type { Case } from "../context.ts";
-import { Cluster } from "../cluster/cluster.ts";
+import { Cluster, HASTY } from "../cluster/cluster.ts";
 
 export const clusterUnix: Case = {
   name: "cluster_unix",
-  isTimed: true,
   about: "members of both programs that reach each other by unix:// URLs; one is killed, and one joins",
   nightly: "waits for many elections and timeouts",
   async run(context) {
-    const flags = ["--strict-reconfig-check=false"];
+    const flags = [HASTY];
     const cluster = await Cluster.start(context, ["etcd", "subject", "subject"], { flags, hasUnixSockets: true });
     const killed = cluster.members[1]!;
     await killed.stop("SIGKILL");

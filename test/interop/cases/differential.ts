@@ -21,7 +21,6 @@ export const differential: Case = {
 
 export const differentialSmallCache: Case = {
   name: "differential_small_cache",
-  isTimed: true,
   about: "the same with large values and a cache of a few; no read blocks the member",
   nightly: "takes half a minute",
   run(context) {

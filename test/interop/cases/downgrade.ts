@@ -15,7 +15,7 @@ export const downgrade: Case = {
   nightly: "needs older versions of etcd",
   needs: [goProgram("etcd-3.6")],
   async run(context) {
-    for (const signal of ["SIGTERM", "SIGKILL"] as const) await goBackAndForth(context, signal);
+    await Promise.all((["SIGTERM", "SIGKILL"] as const).map((signal) => goBackAndForth(context, signal)));
   },
 };
 

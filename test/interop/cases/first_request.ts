@@ -14,14 +14,14 @@ users:
   - { name: root, password-file: password }
   - { name: ann, password-file: password, roles: [app] }
   - { name: service, roles: [app] }`;
-/** After a member has begun the setup. */
-const KILL_DELAYS_MS = [0, 20, 50, 100, 200];
+/** After a member has begun the setup. test/server/authentication stops it at every step. */
+const KILL_DELAYS_MS = [0, 100];
 const REFUSAL = /user name is empty/;
 
 export const firstRequest: Case = {
   name: "first_request",
   about: "a new cluster that is killed during its setup serves no anonymous request, and etcd replays the same entries",
-  nightly: "starts three members seven times",
+  nightly: "starts three members three times",
   async run(context) {
     writeFileSync(join(context.directory, "users.yaml"), USERS);
     writeFileSync(join(context.directory, "password"), "secret\n");

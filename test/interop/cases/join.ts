@@ -1,15 +1,15 @@
-import { until } from "../../harness/until.ts";
+import { match, strictEqual } from "node:assert/strict";
+import { until, within } from "../../harness/until.ts";
 import type { Case, Context } from "../context.ts";
-import { Cluster, type MemberInfo, SETTLING } from "../cluster/cluster.ts";
+import { Cluster, HASTY, type MemberInfo, SETTLING } from "../cluster/cluster.ts";
 import type { Kind, Member } from "../cluster/member.ts";
 import { Traffic } from "../cluster/traffic.ts";
 
-/** So that the leader has to send its database, and without the check that refuses changes for 5 s after a member was away. */
-const FLAGS = ["--snapshot-count", "200", "--snapshot-catchup-entries", "20", "--strict-reconfig-check=false"];
+/** So that the leader has to send its database. */
+const FLAGS = ["--snapshot-count", "200", "--snapshot-catchup-entries", "20", HASTY];
 
 export const join: Case = {
   name: "join",
-  isTimed: true,
   about:
     "members that add themselves to a cluster of etcd, or of the server under test, killed at each step, under load",
   nightly: "waits for many elections and timeouts",
@@ -45,8 +45,17 @@ async function grow(context: Context, kind: Kind): Promise<string> {
   await traffic.follow(cluster);
   const verdict = await traffic.judge();
   const agreed = await cluster.compare();
+  await expectFounderRefused(context, cluster);
   await cluster.stop();
   return `into ${kind}: ${verdict}; ${agreed.split(", ")[0]}`;
+}
+
+async function expectFounderRefused(context: Context, cluster: Cluster): Promise<void> {
+  const founder = await context.start("subject");
+  await founder.stop();
+  founder.spawn("--initial-cluster", "", "--join", cluster.members[0].url);
+  strictEqual((await within(SETTLING.timeoutMs!, founder.end)).code, 1);
+  match(founder.lastLog(), /belongs to cluster \w+, but --join \S+ is cluster \w+/);
 }
 
 /** Kills the newcomer after each step that others, or its disk, remember, and starts it again with the same flags. */

@@ -1,15 +1,16 @@
 import { request } from "node:http";
-import { delay, until } from "../../harness/until.ts";
+import { until } from "../../harness/until.ts";
 import { execute } from "../../processes/execute.ts";
-import { SETTLING } from "../cluster/cluster.ts";
+import { SETTLING, STEADY } from "../cluster/cluster.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
 import { etcdCommand, Server, type ServerKind } from "../process.ts";
 import { programPath } from "../tools.ts";
 
+const SLOWLY = { ...SETTLING, pollMs: 400 };
+
 /** Clusters of three, etcd's and ours, one after the other at the same addresses, so that their ids are the same. */
 export const members: Case = {
   name: "members",
-  isTimed: true,
   about:
     "members added, promoted, updated and removed, the leadership moved, and what members ask each other, as by etcd",
   nightly: "waits for many elections and timeouts",
@@ -34,7 +35,7 @@ async function tellOf(context: Context, kind: ServerKind, ports: readonly number
     const command = kind === "etcd" ? etcdCommand() : context.settings.subject;
     const name = `m${i + 1}`;
     const options = { kind, command, directory: context.directory, clientPort, peerPort };
-    const server = context.adopt(new Server({ ...options, flags: ["--name", name, ...flags] }));
+    const server = context.adopt(new Server({ ...options, flags: ["--name", name, ...STEADY, ...flags] }));
     return { name, server, peerUrl: `http://127.0.0.1:${peerPort}` };
   };
   const initial = [0, 1, 2].map((i) => `m${i + 1}=http://127.0.0.1:${ports[2 * i + 1]}`).join(",");
@@ -49,9 +50,6 @@ async function tellOf(context: Context, kind: ServerKind, ports: readonly number
   return story.lines;
 }
 
-/** Members are healthy when they have been within reach for five seconds; and the version is agreed on by then. */
-const HEALTHY_MS = 8000;
-
 class Story {
   readonly machines: Machine[];
   readonly lines: string[] = [];
@@ -64,14 +62,19 @@ class Story {
 
   /** The first leads, from now on. */
   async settle(): Promise<void> {
-    await delay(HEALTHY_MS);
     const [first] = this.machines;
+    for (const { server } of this.machines) {
+      // A member refuses changes until its peers have been connected for 5 s. Afterwards it finds this URL in use.
+      const add = () => etcdctl(server, ["member", "add", "twin", "--peer-urls", first.peerUrl]);
+      await until(async () => (await add()).stderr.includes("Peer URLs already exists"), "a healthy cluster", SLOWLY);
+    }
+    await Promise.all(this.machines.map(untilVersioned));
     const { ID, leader } = await this.#status(first);
     const id = BigInt(ID).toString(16);
     this.#ids.set("leader", id);
     if (ID === leader) return;
     await etcdctl((await this.#machineOf(leader)).server, ["move-leader", id]);
-    await delay(500);
+    await this.#untilLed(this.machines, (id) => id === ID);
   }
 
   async tell(): Promise<void> {
@@ -117,10 +120,10 @@ class Story {
     await this.#do(follower, ["member", "add", machine.name, "--learner", "--peer-urls", machine.peerUrl]);
     await this.#know(follower, "learner", machine.peerUrl);
     this.machines.push(machine);
-    // It answers no linearizable read, so it is not waited for until it votes. etcd takes seconds for its storage version.
+    // It answers no linearizable read, so it is not waited for until it votes.
     const started = machine.server.start();
     started.catch(() => {});
-    await delay(6000);
+    await untilVersioned(machine);
     await until(
       async () => {
         return (await etcdctl(machine.server, ["get", "a", "--consistency=s"])).stdout !== "";
@@ -141,9 +144,10 @@ class Story {
     await started;
     await this.#do(machine, ["put", "a", "10"]);
     await this.#do(machine, ["member", "list", "-w", "table"]);
-    await delay(HEALTHY_MS);
-    await this.#do(leader, ["member", "remove", "leader"]);
-    await delay(3500);
+    const { ID } = await this.#status(leader);
+    // etcd may exit before it responds, so only the effect is compared.
+    await etcdctl(leader.server, ["member", "remove", this.#lookUp("leader").id]);
+    await this.#untilLed([follower, machine], (id) => id !== ID && id !== "0");
     await this.#do(machine, ["put", "a", "11"]);
     await this.#do(follower, ["member", "list"]);
     await this.#do(follower, ["member", "promote", "leader"]);
@@ -202,6 +206,12 @@ class Story {
     this.lines.push(...withoutChance(noted).split("\n"));
   }
 
+  async #untilLed(machines: readonly Machine[], isWanted: (leaderId: string) => boolean): Promise<void> {
+    for (const machine of machines) {
+      await until(async () => isWanted((await this.#status(machine)).leader), `${machine.name} has its leader`, SLOWLY);
+    }
+  }
+
   async #machineOf(id: string): Promise<Machine> {
     for (const machine of this.machines) if ((await this.#status(machine)).ID === id) return machine;
     throw new Error(`no member has the id ${id}`);
@@ -212,6 +222,13 @@ class Story {
     const field = (name: string): string => new RegExp(`"${name}" : (\\d+)`).exec(stdout)![1];
     return { ID: field("MemberID"), leader: field("Leader") };
   }
+}
+
+/** etcd takes seconds to settle the version of its storage. */
+async function untilVersioned({ peerUrl, name }: Machine): Promise<void> {
+  const hasVersion = async () =>
+    /etcdcluster\W+3\.7\.0\W+storage\W+3\.7\.0/.test(await ask(peerUrl, "GET", "/version", ""));
+  await until(hasVersion, `${name} has its versions`, SLOWLY);
 }
 
 /**

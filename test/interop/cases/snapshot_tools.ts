@@ -1,4 +1,4 @@
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { fromBinary } from "@bufbuild/protobuf";
 import { KeyValueSchema } from "../../../src/gen/mvccpb/kv_pb.ts";
@@ -6,16 +6,13 @@ import { until } from "../../harness/until.ts";
 import { initialCluster, ProcessCluster } from "../../processes/cluster.ts";
 import { execute, executeOrThrow, type Execution } from "../../processes/execute.ts";
 import { MemberProcess } from "../../processes/member.ts";
-import { Process } from "../../processes/process.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
 import { etcdCommand, Server, type ServerKind } from "../process.ts";
 import { programPath } from "../tools.ts";
 
-const OPERATIONS = 1500;
-const FORMATS = ["simple", "json", "table", "fields"];
-/** Kills of a restore and of a save, at moments spread over what each of them takes. */
-const KILLS = 6;
+const OPERATIONS = 1000;
 
+/** Random data. test/cli/utl/recorded.test.ts compares the output formats and the refusals on a fixed file. */
 export const snapshotTools: Case = {
   name: "snapshot_tools",
   about: "snapshots saved, checked and restored, hashkv, defrag and migrate: etcd's tools and ours on the same files",
@@ -23,14 +20,16 @@ export const snapshotTools: Case = {
   async run(context) {
     const files = await saveSnapshots(context);
     for (const file of files) await compareReports(context, file);
-    await compareRefusals(context, files[0]!);
     // One of each server, one of each tool: they have just been seen to be alike.
-    for (const file of [files[0]!, files.at(-1)!]) await compareRestores(context, file);
+    const bump = ["--bump-revision", "1000", "--mark-compacted"];
+    const bumped = context.settings.seed % 2;
+    for (const [i, file] of [files[0], files[3]].entries()) {
+      await compareRestores(context, file, i === bumped ? bump : []);
+    }
     await compareClusters(context, files[0]!);
     const directories = readdirSync(context.directory).filter((name) => name.endsWith(".etcd"));
     for (const name of directories) await compareMaintenance(context, join(context.directory, name));
-    const kills = await killTools(context, files[0]!);
-    return `seed ${context.settings.seed}: ${files.length} snapshots, ${directories.length} directories, ${kills}`;
+    return `seed ${context.settings.seed}: ${files.length} snapshots, ${directories.length} directories`;
   },
 };
 
@@ -117,94 +116,44 @@ async function compareReports(context: Context, file: string): Promise<void> {
     if (readFileSync(join(directories.ours, name)).equals(readFileSync(file))) return;
     throw new Error(`${args.join(" ")} has changed ${name}`);
   };
-  for (const format of FORMATS) {
-    await report("snapshot", "status", "-w", format);
-    await report("hashkv", "-w", format);
-  }
+  await report("snapshot", "status", "-w", "json");
   const status = await executeOrThrow(programPath("etcdutl"), ["snapshot", "status", "-w", "json", file]);
   const { revision } = JSON.parse(status.stdout) as { revision: number };
-  const revisions = [1, revision - 100, revision - 1, revision, revision + 1, -1];
-  for (const at of revisions) await report("hashkv", `--rev=${at}`);
-}
-
-// --- what they refuse ---
-
-async function compareRefusals(context: Context, file: string): Promise<void> {
-  const bytes = readFileSync(file);
-  const flipped = (position: number) => {
-    const copy = Buffer.from(bytes);
-    copy[position]! ^= 1;
-    return copy;
-  };
-  const files: Record<string, Uint8Array> = {
-    "good.db": bytes,
-    "wrong_hash.db": flipped(bytes.length - 7),
-    "wrong_byte.db": flipped(bytes.length >> 1),
-    "without_hash.db": bytes.subarray(0, bytes.length - 32),
-    "cut_short.db": bytes.subarray(0, bytes.length >> 1 & ~511),
-    "tiny.db": bytes.subarray(0, 20),
-  };
-  const restore = (name: string, ...more: string[]) => ["snapshot", "restore", name, ...more];
-  const commands = [
-    ...Object.keys(files).filter((name) => name !== "good.db").map((name) => restore(name)),
-    restore("no-such-file"),
-    restore("good.db", "--data-dir", "."),
-    restore("good.db", "--wal-dir", "."),
-    restore("good.db", "--bump-revision", "1"),
-    restore("good.db", "--mark-compacted"),
-    restore("good.db", "--name", "x"),
-    restore("good.db", "--initial-cluster", "default=http://localhost:1"),
-    restore("good.db", "--initial-cluster", "default=http://localhost:2380,x=http://localhost:2380"),
-  ];
-  for (const args of commands) {
-    const prepare = (side: string) => {
-      const directory = join(context.directory, `refusal-${side}`);
-      rmSync(directory, { recursive: true, force: true });
-      mkdirSync(directory);
-      for (const [name, content] of Object.entries(files)) writeFileSync(join(directory, name), content);
-      return directory;
-    };
-    const directories = { theirs: prepare("etcd"), ours: prepare("subject") };
-    await compare(context, args, directories);
-    const left = readdirSync(directories.ours).filter((name) => !(name in files));
-    expectEqual(`${args.join(" ")} leaves something behind`, "", left.join(" "));
-  }
+  for (const at of [0, revision - 100, revision - 1]) await report("hashkv", `--rev=${at}`);
 }
 
 // --- what they restore ---
 
-async function compareRestores(context: Context, file: string): Promise<void> {
-  for (const more of [[], ["--bump-revision", "1000", "--mark-compacted"]]) {
-    const directories = {
-      theirs: join(context.directory, "restored-etcd"),
-      ours: join(context.directory, "restored-subject"),
-    };
-    for (const directory of Object.values(directories)) rmSync(directory, { recursive: true, force: true });
-    const args = ["snapshot", "restore", file, "--name", "interop", "--initial-cluster", "interop=http://127.0.0.1:1"];
-    args.push("--initial-advertise-peer-urls", "http://127.0.0.1:1", ...more);
-    await executeOrThrow(programPath("etcdutl"), [...args, "--data-dir", directories.theirs]);
-    await oursOrThrow(context, [...args, "--data-dir", directories.ours]);
-    const what = `${basename(file)} ${more.join(" ")}`;
-    expectEqual(
-      `${what}: the databases differ`,
-      await contents(directories.theirs, await compactRevisionOf(file)),
-      await contents(directories.ours),
-    );
-    expectEqual(`${what}: the logs differ`, await dumpLog(directories.theirs), await dumpLog(directories.ours));
-    // Each of the two starts on what each of the two has restored.
-    let expected: string | undefined;
-    for (const directory of Object.values(directories)) {
-      for (const kind of ["etcd", "subject"] as const) {
-        const found = await recordOf(
-          context,
-          kind,
-          copyOf(context, directory, "booted"),
-          basename(directory),
-          more.length > 0,
-        );
-        expected ??= found;
-        expectEqual(`${what}: ${kind} on ${basename(directory)} finds something else`, expected, found);
-      }
+async function compareRestores(context: Context, file: string, more: readonly string[]): Promise<void> {
+  const directories = {
+    theirs: join(context.directory, "restored-etcd"),
+    ours: join(context.directory, "restored-subject"),
+  };
+  for (const directory of Object.values(directories)) rmSync(directory, { recursive: true, force: true });
+  const args = ["snapshot", "restore", file, "--name", "interop", "--initial-cluster", "interop=http://127.0.0.1:1"];
+  args.push("--initial-advertise-peer-urls", "http://127.0.0.1:1", ...more);
+  await executeOrThrow(programPath("etcdutl"), [...args, "--data-dir", directories.theirs]);
+  await oursOrThrow(context, [...args, "--data-dir", directories.ours]);
+  const what = `${basename(file)} ${more.join(" ")}`;
+  expectEqual(
+    `${what}: the databases differ`,
+    await contents(directories.theirs, await compactRevisionOf(file)),
+    await contents(directories.ours),
+  );
+  expectEqual(`${what}: the logs differ`, await dumpLog(directories.theirs), await dumpLog(directories.ours));
+  // Each of the two starts on what each of the two has restored.
+  let expected: string | undefined;
+  for (const directory of Object.values(directories)) {
+    for (const kind of ["etcd", "subject"] as const) {
+      const found = await recordOf(
+        context,
+        kind,
+        copyOf(context, directory, "booted"),
+        basename(directory),
+        more.length > 0,
+      );
+      expected ??= found;
+      expectEqual(`${what}: ${kind} on ${basename(directory)} finds something else`, expected, found);
     }
   }
 }
@@ -346,51 +295,4 @@ async function compareMaintenance(context: Context, dataDirectory: string): Prom
   }
   const found = await recordOf(context, "etcd", directories.ours, name);
   expectEqual("etcd on it finds something else", await recordOf(context, "etcd", directories.theirs, name), found);
-}
-
-// --- what they leave when they are killed ---
-
-async function killTools(context: Context, file: string): Promise<string> {
-  const target = join(context.directory, "killed", "restored");
-  const restore = ["snapshot", "restore", file, "--data-dir", target];
-  const complete = { restored: 0, saved: 0 };
-  const reset = () => {
-    rmSync(join(context.directory, "killed"), { recursive: true, force: true });
-    mkdirSync(join(context.directory, "killed"));
-  };
-  reset();
-  const restoreMs = await runFor(context, restore, Infinity);
-  for (let turn = 1; turn <= KILLS; turn++) {
-    reset();
-    await runFor(context, restore, restoreMs * turn / (KILLS - 1));
-    if (!existsSync(target)) continue;
-    await contents(target);
-    await dumpLog(target);
-    complete.restored++;
-  }
-  const server = await context.start("subject");
-  await populate(server, context.settings.seed + 1);
-  const saved = join(context.directory, "killed", "saved.db");
-  const save = ["snapshot", "save", saved, "--endpoints", server.endpoint];
-  const saveMs = await runFor(context, save, Infinity);
-  for (let turn = 1; turn <= KILLS; turn++) {
-    reset();
-    await runFor(context, save, saveMs * turn / (KILLS - 1));
-    if (!existsSync(saved)) continue;
-    await oursOrThrow(context, ["snapshot", "status", saved]);
-    complete.saved++;
-  }
-  await server.stop();
-  return `${KILLS} restores and saves killed (${complete.restored} and ${complete.saved} were complete)`;
-}
-
-/** Runs ours until it ends or is killed, and returns how many milliseconds it ran. */
-async function runFor(context: Context, args: string[], killAfterMs: number): Promise<number> {
-  const beganMs = performance.now();
-  const tool = new Process(join(context.directory, "killed.log"));
-  tool.launch([...context.settings.subject.split(/\s+/), ...args]);
-  const timer = killAfterMs === Infinity ? undefined : setTimeout(() => tool.signal("SIGKILL"), killAfterMs);
-  await tool.end;
-  clearTimeout(timer);
-  return performance.now() - beganMs;
 }

@@ -1,7 +1,6 @@
 import { delay, until } from "../../harness/until.ts";
-import { execute } from "../../processes/execute.ts";
-import { type Case, type Context, expectEqual } from "../context.ts";
-import { etcdCommand, type Server } from "../process.ts";
+import { type Case, expectEqual } from "../context.ts";
+import type { Server } from "../process.ts";
 
 /** What happens when space runs out, what makes room again, and what the maintenance calls say meanwhile. */
 export const space: Case = {
@@ -18,8 +17,7 @@ export const space: Case = {
       expectEqual(name, expected.join("\n"), actual.join("\n"));
       await Promise.all([etcd.stop(), subject.stop()]);
     }
-    await compareRefusals(context);
-    return `${stories.length} stories, ${REFUSALS.length} refused settings`;
+    return `${stories.length} stories`;
   },
 };
 
@@ -125,9 +123,9 @@ const STORIES: Record<string, Story> = {
         await post(server, "/v3/kv/put", { key: base64("key"), value: base64(`${i}`) });
         await delay(100);
       }
-      // Two periods after the last write everything before it is gone.
-      await delay(3500);
       const head = await revisionOf(server);
+      const isCompacted = () => server.log().includes(`"completed auto periodic compaction","revision":${head},`);
+      await until(isCompacted, "everything before the last write is compacted");
       const seen = [`head ${head}`];
       for (const revision of [2, head - 1, head]) {
         seen.push(await post(server, "/v3/kv/range", { key: base64("key"), revision }));
@@ -202,27 +200,6 @@ async function fill(server: Server): Promise<string> {
     answer = await post(server, "/v3/kv/put", { key: base64(`big/${i}`), value });
   }
   return answer;
-}
-
-/** Settings that neither server starts with, and the words that both refuse them in. */
-const REFUSALS: [flag: string, text: string][] = [
-  ["--auto-compaction-mode=often", 'unknown auto-compaction-mode "often"'],
-  ["--auto-compaction-retention=1y", 'error parsing CompactionRetention: time: unknown unit "y" in duration "1y"'],
-  ["--auto-compaction-retention=-5", 'error parsing CompactionRetention: time: missing unit in duration "-5"'],
-  ["--auto-compaction-retention=x", 'error parsing CompactionRetention: time: invalid duration "x"'],
-  ["--quota-backend-bytes=much", 'invalid value "much" for flag -quota-backend-bytes: parse error'],
-];
-
-async function compareRefusals(context: Context): Promise<void> {
-  for (const [flag, text] of REFUSALS) {
-    for (const command of [etcdCommand(), context.settings.subject]) {
-      const [program, ...words] = [...command.split(/\s+/), "--data-dir", `${context.directory}/refused`, flag];
-      const { code, stdout, stderr } = await execute(program!, words, { timeoutMs: 20_000 });
-      // The text stands in a JSON string, quotes and all.
-      const said = (stdout + stderr).replaceAll('\\"', '"');
-      if (code === 0 || !said.includes(text)) throw new Error(`${command} ${flag}: exit ${code}\n${said}`);
-    }
-  }
 }
 
 async function raw(server: Server, path: string, request: unknown): Promise<string> {

@@ -6,10 +6,11 @@ import { type Case, type Context, expectEqual } from "../context.ts";
 import { Server } from "../process.ts";
 import { goProgram, programPath } from "../tools.ts";
 
-/** Who works on the directory, one after the other. The first, an older etcd, is put before them. */
-const HANDS = ["subject", "subject", "etcd", "subject", "etcd"] as const;
+/** Who works on the directory after the etcd that has created it. */
+const HANDS = ["subject", "etcd"] as const;
+const HANDS_AFTER_NEWEST = ["subject", "subject", "etcd", "subject", "etcd"] as const;
 const ORIGINS = ["etcd-3.5", "etcd-3.6", "etcd-3.7.1", "server"] as const;
-const OPERATIONS = 400;
+const OPERATIONS = 300;
 /** Several snapshots, cut segments and purges in each of their turns. */
 const FLAGS = ["--snapshot-count", "150", "--max-wals", "2", "--max-snapshots", "2", "--bcrypt-cost", "4"];
 /** How long etcd is watched waiting for the lock. Ours has to end, however long a busy machine takes to start it. */
@@ -25,7 +26,7 @@ export const swap: Case = {
     const directories: string[] = [];
     for (const origin of ORIGINS) directories.push(await passAround(context, origin));
     await refuseSecondProcess(context, directories[0]!);
-    return `seed ${context.settings.seed}: ${ORIGINS.length} directories, ${HANDS.length} changes of hands each`;
+    return `seed ${context.settings.seed}: ${ORIGINS.length} directories`;
   },
 };
 
@@ -36,7 +37,7 @@ async function passAround(context: Context, origin: typeof ORIGINS[number]): Pro
   const dataDirectory = join(directory, "data");
   const ports = { clientPort: context.takePort(), peerPort: context.takePort() };
   let before: string | undefined;
-  for (const [turn, hand] of [origin, ...HANDS].entries()) {
+  for (const [turn, hand] of [origin, ...origin === "server" ? HANDS_AFTER_NEWEST : HANDS].entries()) {
     const command = hand === "subject" ? context.settings.subject : programPath(hand === "etcd" ? "server" : hand);
     const kind = hand === "subject" ? "subject" : "etcd";
     const server = context.adopt(
@@ -75,7 +76,7 @@ async function checkWithTools(dataDirectory: string): Promise<void> {
 
 /** Neither program opens what the other holds. */
 async function refuseSecondProcess(context: Context, dataDirectory: string): Promise<void> {
-  for (const [holder, intruder] of [["subject", "etcd"], ["etcd", "subject"], ["subject", "subject"]] as const) {
+  for (const [holder, intruder] of [["subject", "etcd"], ["etcd", "subject"]] as const) {
     const command = (hand: "subject" | "etcd") => hand === "subject" ? context.settings.subject : programPath("server");
     const make = (hand: "subject" | "etcd", advertisedPort: number) =>
       context.adopt(

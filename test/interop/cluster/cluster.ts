@@ -11,6 +11,11 @@ const WAIT_MS = 30_000;
 /** For a cluster that is changing: its members may fail requests meanwhile. */
 export const SETTLING: Waiting = { timeoutMs: WAIT_MS, pollMs: 50, retriesErrors: true };
 
+/** For a case that relies on who leads, so that a busy machine causes no election. */
+export const STEADY: readonly string[] = ["--election-timeout", "3000"];
+/** Without the check that refuses changes of the membership for 5 s after a member was away. */
+export const HASTY = "--strict-reconfig-check=false";
+
 export interface MemberInfo {
   readonly ID: string;
   readonly name?: string;
