@@ -2,7 +2,7 @@
 
 import { rmSync } from "node:fs";
 import { type Condition } from "../base/conditions/condition.ts";
-import { Scheduler, TimeAccount } from "../transport/admission/mod.ts";
+import { HandshakeQueue } from "../transport/admission/mod.ts";
 import { assert } from "../base/assert.ts";
 import { concatBytes, EMPTY_BYTES } from "../base/bytes.ts";
 import { HTTP_HEADER_TIMEOUT_MS } from "../base/limits.ts";
@@ -10,6 +10,7 @@ import type { Clock } from "../io/clock.ts";
 import {
   type ByteStream,
   type ByteStreamListener,
+  type Handshake,
   isSecureScheme,
   type Network,
   type StreamAcceptor,
@@ -85,8 +86,8 @@ export interface ConnectionCounter {
   readonly refusedMax?: number;
   /** A counted connection has completed its handshake, if it has one. */
   onStream?(stream: ByteStream): void;
-  /** The account for the TLS handshake of a counted connection. Default: one for the whole listener. */
-  handshakesOf?(remoteAddress: string): TimeAccount;
+  /** The queue for the TLS handshake of a counted connection. Default: one for the whole listener. */
+  handshakesOf?(remoteAddress: string, clock: Clock): HandshakeQueue;
 }
 
 /** Options of a listener besides its URL. */
@@ -119,7 +120,7 @@ export class Listener implements StreamAcceptor {
   readonly allowsCleartext: boolean;
   readonly unsentSizeMax: number | undefined;
   readonly #limit: ConnectionCounter;
-  readonly #handshakes = new TimeAccount();
+  #handshakes: HandshakeQueue | undefined;
   readonly #sniffers = new Set<Sniffer>();
   /** The remote addresses of the connections beyond the limit. */
   readonly #refused = new Set<string>();
@@ -177,6 +178,7 @@ export class Listener implements StreamAcceptor {
 
   /** Accepts no new connections. Those handed over continue. */
   close(): void {
+    if (this.#isClosed) return;
     this.#isClosed = true;
     this.#server!.close();
     this.#early.close();
@@ -193,12 +195,9 @@ export class Listener implements StreamAcceptor {
   }
 
   /** A signature takes 0.5 ms with P-256 and 9 ms with RSA-4096, and all clients of a failed member arrive at once. */
-  scheduleHandshake(remoteAddress: string, clock: Clock, begin: () => void): void {
-    const own = this.#refused.has(remoteAddress) ? undefined : this.#limit.handshakesOf?.(remoteAddress);
-    const account = own ?? this.#handshakes;
-    const scheduler = Scheduler.of(clock);
-    if (!account.isBacklogged && scheduler.tryRun(account)) begin();
-    else scheduler.later(account, begin);
+  scheduleHandshake(remoteAddress: string, clock: Clock, begin: Handshake): void {
+    const own = this.#refused.has(remoteAddress) ? undefined : this.#limit.handshakesOf?.(remoteAddress, clock);
+    (own ?? (this.#handshakes ??= new HandshakeQueue(clock))).add(begin);
   }
 
   /** A browser beyond the limit gets HTTP/1.1, on which it can be told why. A gRPC client offers only HTTP/2. */

@@ -81,7 +81,7 @@ export class ClientServer {
       disconnect: (remoteAddress: string) => budget.disconnect(remoteAddress),
       // Well within the descriptors that the limit leaves for the member's own use.
       refusedMax: Math.min(Math.max(4, budget.connections.limit / 200), 256),
-      handshakesOf: (remoteAddress: string) => budget.handshakesOf(remoteAddress),
+      handshakesOf: budget.handshakesOf.bind(budget),
     };
     const listeners = await openListeners(
       [[urls, isGrpcApart ? "grpc" : "grpc+http"], [httpUrls, "http"]],

@@ -165,6 +165,9 @@ export type ListenAddress =
   | { readonly host: string; readonly port: number; readonly isShared?: boolean; readonly from?: string }
   | { readonly path: string };
 
+/** Begins a TLS handshake, and calls `onEnd` once it has succeeded or failed. */
+export type Handshake = (onEnd: () => void) => void;
+
 /** Takes the connections of a listening socket. */
 export interface StreamAcceptor {
   /**
@@ -178,7 +181,7 @@ export interface StreamAcceptor {
    */
   admitsConnection?(remoteAddress: string): boolean;
   /** Calls `begin`, now or later, to start a TLS handshake. `clock` is the network's. Without this method it starts at once. */
-  scheduleHandshake?(remoteAddress: string, clock: Clock, begin: () => void): void;
+  scheduleHandshake?(remoteAddress: string, clock: Clock, begin: Handshake): void;
   /** Takes the place of `TlsServer.protocols` for one connection, where the runtime can do that (Bun). */
   protocolsOf?(remoteAddress: string): readonly string[] | undefined;
   /** Takes a new stream. Listen to it, now or later, or destroy it. */

@@ -1,3 +1,4 @@
+import type { HandshakeQueue } from "./handshake_queue.ts";
 import { TALLY_UNIT_SIZE } from "./limits.ts";
 import { RateMeter } from "./rate_meter.ts";
 import { TimeAccount } from "./time_account.ts";
@@ -29,8 +30,8 @@ export class ClientAccount {
   readonly unsent: Amount;
   readonly requests = new RateMeter();
   readonly time = new TimeAccount();
-  /** The part of its time for connections that have no share yet. */
-  readonly handshakes = new TimeAccount(this.time);
+  /** Of an address: its connections that have no share yet. */
+  handshakes: HandshakeQueue | undefined = undefined;
   /** A tenant's time by client: see `timeWithin`. */
   clientTimes: WeakMap<ClientAccount, TimeAccount> | undefined = undefined;
 

@@ -27,13 +27,15 @@
  * heavy writes. Background work gets at least one step per iteration. Time is measured, except for applying, which is estimated.
  * Watch fan-out and hashes are charged to no client.
  *
- * Read: client_account (rate_meter), tenancy, wait_queue, unsent, pools, budget, reservation, login_attempts, scheduler (time_account).
+ * Read: client_account (rate_meter), tenancy, wait_queue, unsent, pools, budget, reservation, login_attempts, scheduler (time_account),
+ * handshake_queue.
  */
 
 export { Budget, BudgetShare, CLIENT_WAIT_MS, type MemoryBudget, type Wait } from "./budget.ts";
 export { STALL_MS, STALL_PROGRESS_MIN } from "./limits.ts";
 export { BUFFERED_BYTES_MIN, type ClientLimits, type LastingLimit, RPC_BUFFERED_BYTES_MAX } from "./pools.ts";
 export { clientAddress } from "./client_account.ts";
+export { HandshakeQueue } from "./handshake_queue.ts";
 export { LoginAttempts } from "./login_attempts.ts";
 export { Reservation, Use } from "./reservation.ts";
 export { type ClientJob, type Pacing, Scheduler } from "./scheduler.ts";

@@ -1,11 +1,12 @@
 /** The sums and limits of a whole server, and the accounts of its clients. `budget` divides them among connections. */
 import { type ClientAccount, ClientAccounts, clientAddress, lastingOf } from "./client_account.ts";
+import { HandshakeQueue } from "./handshake_queue.ts";
 import { Fraction, STALL_MS, TALLY_UNIT_SIZE } from "./limits.ts";
 import { RateMeter } from "./rate_meter.ts";
-import type { TimeAccount } from "./time_account.ts";
 import { UnsentPool } from "./unsent.ts";
 import { WaitQueue } from "./wait_queue.ts";
 import { Amount, type Tally } from "../../base/tally.ts";
+import type { Clock } from "../../io/clock.ts";
 
 /** Bytes that all connections of a server may have buffered. */
 export const RPC_BUFFERED_BYTES_MAX = 256 * 1024 * 1024;
@@ -241,9 +242,10 @@ export class Pools {
     this.#addresses.forgetIfUnused(address);
   }
 
-  /** The scheduler's account for the TLS handshake of a connection that `tryConnect` has counted. */
-  handshakesOf(remoteAddress: string): TimeAccount {
-    return this.#addresses.get(clientAddress(remoteAddress)).handshakes;
+  /** The queue for the TLS handshake of a connection that `tryConnect` has counted. */
+  handshakesOf(remoteAddress: string, clock: Clock): HandshakeQueue {
+    const address = this.address(remoteAddress);
+    return address.handshakes ??= new HandshakeQueue(clock, address.time);
   }
 
   protected address(remoteAddress: string): ClientAccount {

@@ -9,6 +9,7 @@ import type { Timer } from "../../clock.ts";
 import {
   type ByteStream,
   type ChainRequest,
+  type Handshake,
   type ListenAddress,
   type StreamAcceptor,
   type StreamSecurity,
@@ -89,6 +90,7 @@ class ServerHandshake implements SocketOwner {
   #secret: Uint8Array | undefined;
   /** The connection has become a stream, or was refused. */
   #isOver = false;
+  #onEnd: (() => void) | undefined;
 
   constructor(socket: Socket, acceptor: StreamAcceptor, tls: TlsServer, remoteAddress: string) {
     this.#socket = socket;
@@ -127,14 +129,15 @@ class ServerHandshake implements SocketOwner {
     this.#isQueued = true;
     // The wait for its turn is not the client's fault, and a client that was dropped for it would only queue again.
     this.#timer?.cancel();
-    const begin = () => {
-      if (this.#isOver) return;
+    const begin: Handshake = (onEnd) => {
+      if (this.#isOver) return onEnd();
+      this.#onEnd = onEnd;
       this.#timer = this.#limit(TLS_HANDSHAKE_TIMEOUT_MS);
       this.#hasBegun = true;
       this.#begin();
       this.#head = EMPTY_BYTES;
     };
-    if (this.#acceptor.scheduleHandshake === undefined) begin();
+    if (this.#acceptor.scheduleHandshake === undefined) begin(() => {});
     else this.#acceptor.scheduleHandshake(this.#remoteAddress, systemClock, begin);
   }
 
@@ -220,16 +223,20 @@ class ServerHandshake implements SocketOwner {
 
   readonly #admitted = (stream: ByteStream): void => {
     this.#secret = undefined;
-    this.#isOver = true;
-    this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#end();
     this.#acceptor.onStream(stream);
   };
 
-  #refuse(serverName: string, reason: TlsError, when: AlertTime = "in the handshake"): void {
-    if (this.#isOver) return;
+  #end(): void {
     this.#isOver = true;
     this.#timer?.cancel();
+    this.#onEnd?.();
+    this.#timer = this.#onEnd = undefined;
+  }
+
+  #refuse(serverName: string, reason: TlsError, when: AlertTime = "in the handshake"): void {
+    if (this.#isOver) return;
+    this.#end();
     const socket = this.#secured ?? this.#socket;
     if (reason.alert !== undefined && this.#secret !== undefined) {
       linger(socket);

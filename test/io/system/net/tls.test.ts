@@ -28,12 +28,14 @@ class Greeter {
   readonly reasons: TlsError[] = [];
   connectionCount = 0;
   closedCount = 0;
+  handshakeEndCount = 0;
   #server: StreamServer | undefined;
 
   static async start(network: Network, tls: Partial<TlsServer> = {}): Promise<Greeter> {
     const greeter = new Greeter();
     greeter.#server = await network.listen({ host: "127.0.0.1", port: 0 }, {
       admitsConnection: () => ++greeter.connectionCount > 0,
+      scheduleHandshake: (_address, _clock, begin) => begin(() => greeter.handshakeEndCount++),
       onStream(stream) {
         greeter.streams.push(stream);
         stream.listen({
@@ -285,4 +287,14 @@ test("a damaged record after the handshake ends its connection and nothing else"
   raw.write(new Uint8Array([0x17, 3, 3, 0, 20, ...new Array(20).fill(7)]));
   await until(() => greeter.closedCount === 1);
   expect(await hearFrom(greeter, shown(client))).toBe("hello");
+});
+
+test("on Bun, the acceptor hears once of the end of each handshake that it has scheduled", async () => {
+  const greeter = await Greeter.start(bunNetwork);
+  expect(await hearFrom(greeter, shown(client))).toBe("hello");
+  expect(greeter.handshakeEndCount).toBe(1);
+  expect(await hearFrom(greeter, {})).toBe("refused");
+  greeter.streams[0].destroy();
+  await until(() => greeter.closedCount === 2, "both connections are closed");
+  expect(greeter.handshakeEndCount).toBe(2);
 });
