@@ -119,7 +119,7 @@ export function assemble({ bootstrapped, applier, onFatal, onOutOfService, ...st
     onGone: (id) => leadership.onGone(id),
     renewLease: (id) => serving.leaseDuties.renewLeaseFor(id),
     serveBatch: (kind, ids) => serving.leaseDuties.serveBatch(kind, ids),
-    confirmLeader: () => serving.leaseDuties.confirm(),
+    whenQueryable: () => new Promise(serving.leaseDuties.whenQueryable),
     isAdministrator: (token) => facade.isAdministrator(token),
     state: () => metrics.state(),
     revisionAt: (ms) => serving.revisionAt(ms),

@@ -18,7 +18,7 @@ export interface ClusterLinks
     Pick<ReconfigurationParts, "learnerProgress">,
     Pick<
       PeerServiceParts,
-      "renewLease" | "serveBatch" | "confirmLeader" | "isAdministrator" | "state" | "series" | "revisionAt" | "capacity"
+      "renewLease" | "serveBatch" | "whenQueryable" | "isAdministrator" | "state" | "series" | "revisionAt" | "capacity"
     >,
     Pick<OwnMembershipParts, "onConfState" | "onRemoved"> {
   readonly checkpointer: Checkpointer;

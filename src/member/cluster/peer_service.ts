@@ -67,10 +67,8 @@ export interface PeerServiceParts
   readonly renewLease: (id: bigint) => Promise<number | undefined>;
   /** See LeaseDuties.serveBatch. */
   readonly serveBatch: (kind: BatchKind, ids: readonly bigint[]) => Promise<LeaseTime[] | undefined>;
-  /** See LeaseDuties.confirm. */
-  readonly confirmLeader: () => Promise<boolean>;
-  /** Settles once the state holds what is committed by now, or with false where that takes too long. */
-  readonly whenCaughtUp: (settle: (isCaughtUp: boolean) => void) => void;
+  /** See LeaseDuties.whenQueryable. */
+  readonly whenQueryable: () => Promise<"not_leader" | "timeout" | undefined>;
   /** Whether the token is that of an administrator; undefined: that could not be found out. */
   readonly isAdministrator: (token: string | undefined) => Promise<boolean | undefined>;
   readonly promote: (id: bigint, token: string | undefined, settle: ReconfigurationSettle) => void;
@@ -235,10 +233,9 @@ export class PeerService {
     const { LeaseTimeToLiveRequest: asked } = request;
     // etcd's server breaks off here.
     if (asked === undefined) return textResponse(400, "error unmarshalling request");
-    if (this.#parts.keyspace.lessor.isPrimary && !await this.#parts.confirmLeader()) {
-      return textResponse(500, LEASE_TEXTS.NOT_PRIMARY);
-    }
-    if (!await this.#isCaughtUp()) return textResponse(408, LEASE_TEXTS.TIMEOUT);
+    const obstacle = await this.#parts.whenQueryable();
+    if (obstacle === "not_leader") return textResponse(500, LEASE_TEXTS.NOT_PRIMARY);
+    if (obstacle === "timeout") return textResponse(408, LEASE_TEXTS.TIMEOUT);
     const { ID } = asked;
     if (!asked.keys) return this.#serveTimeToLive(ID, []);
     return await this.#long(async () => this.#serveTimeToLive(ID, await this.#keysOf(ID)));
@@ -286,10 +283,6 @@ export class PeerService {
     } finally {
       this.#longCount--;
     }
-  }
-
-  #isCaughtUp(): Promise<boolean> {
-    return new Promise((resolve) => this.#parts.whenCaughtUp(resolve));
   }
 }
 

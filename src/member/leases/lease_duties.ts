@@ -56,7 +56,7 @@ export class LeaseDuties {
 
   constructor(parts: LeaseDutiesParts) {
     this.#parts = parts;
-    this.record = new RenewalRecord(parts.clock, parts.statistics);
+    this.record = new RenewalRecord(parts.clock, parts.statistics, parts.electionTimeoutMs);
     this.#forwarder = new LeaseForwarder(
       parts,
       (request) => request.kind === "renewal" ? this.#renew(request) : this.#findTtl(request),
@@ -96,8 +96,8 @@ export class LeaseDuties {
    * that cannot be served at once gets no granted TTL, which says nothing about it, so that the others need not wait.
    */
   async serveBatch(kind: LeaseRequest["kind"], ids: readonly bigint[]): Promise<LeaseTime[] | undefined> {
-    const { clock, keyspace: { lessor }, statistics, isLeader, whenCaughtUp } = this.#parts;
-    if (kind === "query" && !(isLeader() && await new Promise(whenCaughtUp))) return undefined;
+    const { clock, keyspace: { lessor }, statistics, isLeader } = this.#parts;
+    if (kind === "query" && (!isLeader() || await new Promise(this.whenQueryable) !== undefined)) return undefined;
     if (!isLeader()) return undefined;
     const nowMs = clock.monotonicMs();
     const times = ids.map((id): LeaseTime => {
@@ -108,16 +108,23 @@ export class LeaseDuties {
       const result = lessor.renew(id, nowMs);
       return result.kind === "renewed" ? { ttl: result.ttl, grantedTtl: result.ttl } : { ttl: 0 };
     });
-    if (!await this.confirm()) return undefined;
-    if (kind === "renewal") statistics.leasesRenewedCount += times.filter(({ ttl }) => ttl > 0).length;
+    if (kind === "query") return times;
+    if (!await new Promise(this.#whenConfirmed)) return undefined;
+    statistics.leasesRenewedCount += times.filter(({ ttl }) => ttl > 0).length;
     return times;
   }
 
-  /** Whether a quorum has confirmed this leader recently, or does so now. */
-  async confirm(): Promise<boolean> {
-    const { isConfirmed, confirmLeadership } = this.#parts;
-    return isConfirmed() || await new Promise(confirmLeadership);
-  }
+  /** Settles once the state holds all that is committed, and a leader is confirmed; or with the reason why not. */
+  readonly whenQueryable = (settle: (obstacle: "not_leader" | "timeout" | undefined) => void): void => {
+    const { keyspace, whenCaughtUp } = this.#parts;
+    const catchUp = (): void => whenCaughtUp((isCaughtUp) => settle(isCaughtUp ? undefined : "timeout"));
+    if (!keyspace.lessor.isPrimary) catchUp();
+    else this.#whenConfirmed((isConfirmed) => isConfirmed ? catchUp() : settle("not_leader"));
+  };
+
+  /** Settles with whether a quorum has confirmed this leader recently, or does so now. */
+  readonly #whenConfirmed = (settle: (isConfirmed: boolean) => void): void =>
+    this.#parts.isConfirmed() ? settle(true) : this.#parts.confirmLeadership(settle);
 
   /** The seconds that a lease has left, by the leader's clock: negative where there is no such lease. */
   remainingTtl(id: bigint, settle: RenewalSettle, call: Patience = NO_DEADLINE): void {
@@ -166,28 +173,25 @@ export class LeaseDuties {
 
   /** The lease is renewed here already, so it cannot expire while the quorum is being asked. */
   #acknowledge(renewal: Renewal, ttl: number): void {
-    const { isConfirmed, confirmLeadership, statistics } = this.#parts;
-    const settle = (isLeading: boolean): void => {
-      if (!isLeading) return this.#renewLater(renewal);
-      statistics.leasesRenewedCount++;
+    this.#whenConfirmed((isLeading) => {
+      if (!isLeading) return this.#forward(renewal);
+      this.#parts.statistics.leasesRenewedCount++;
       renewal.settle(ttl, undefined);
-    };
-    if (isConfirmed()) settle(true);
-    else confirmLeadership(settle);
+    });
   }
 
   /** A successor of which this member has not heard yet may have granted the lease. */
   #readAndRenew(renewal: Renewal): void {
     this.#parts.linearizableRead((error) => {
       if (error === undefined) this.#renew({ ...renewal, isCurrent: true });
-      else this.#renewLater(renewal);
+      else this.#forward(renewal);
     });
   }
 
-  /** This member may not lead any more. If it does, the forwarder hands the renewal back after a pause. */
-  #renewLater(renewal: Renewal): void {
-    if (this.#parts.tasks.isStopped) renewal.settle(0, "stopped");
-    else this.#forwarder.add(renewal);
+  /** This member may not lead any more. If it does, the forwarder hands the request back after a pause. */
+  #forward(request: LeaseRequest): void {
+    if (this.#parts.tasks.isStopped) request.settle(0, "stopped");
+    else this.#forwarder.add(request);
   }
 
   /** A leader that comes after this one must not expire the lease by what was left of it before the renewal. */
@@ -199,16 +203,13 @@ export class LeaseDuties {
   }
 
   #findTtl(query: LeaseRequest): void {
-    const { clock, tasks, keyspace: { lessor }, isConfirmed, confirmLeadership, whenCaughtUp } = this.#parts;
-    const forward = (): void => tasks.isStopped ? query.settle(0, "stopped") : this.#forwarder.add(query);
-    const respond = (isReliable: boolean): void => {
-      if (!isReliable || !lessor.isPrimary) return forward();
+    const { clock, tasks, keyspace: { lessor } } = this.#parts;
+    if (tasks.isStopped || !lessor.isPrimary) return this.#forward(query);
+    this.whenQueryable((obstacle) => {
+      if (obstacle !== undefined || !lessor.isPrimary) return this.#forward(query);
       const status = lessor.timeToLive(query.id, clock.monotonicMs());
       query.settle(status?.ttl ?? -1, undefined, status?.grantedTtl);
-    };
-    if (tasks.isStopped || !lessor.isPrimary) forward();
-    else if (isConfirmed()) whenCaughtUp(respond);
-    else confirmLeadership((isLeading) => isLeading ? whenCaughtUp(respond) : forward());
+    });
   }
 
   #tick(): void {

@@ -5,8 +5,8 @@ import type { MemberError, Statistics } from "../core/mod.ts";
 const RECENT_MS = 60_000;
 /** Clients renew after this part of the TTL. A renewal that takes longer is late: the next one is already due. */
 const LATE_FRACTION = 1 / 3;
-/** "Not found" after a longer wait counts as a failure: the lease may have expired while its renewal waited. */
-const NOT_FOUND_WAIT_MS_MAX = 2000;
+/** "Not found" after more election timeouts counts as a failure: the lease may have expired while its renewal waited. */
+const NOT_FOUND_ELECTIONS_MAX = 2;
 
 export interface RenewalTrouble {
   readonly failedCount: number;
@@ -17,12 +17,14 @@ export interface RenewalTrouble {
 export class RenewalRecord {
   readonly #clock: Clock;
   readonly #statistics: Statistics;
+  readonly #notFoundWaitMsMax: number;
   #trouble = { failedCount: 0, lateCount: 0 };
   #lastMs = -Infinity;
 
-  constructor(clock: Clock, statistics: Statistics) {
+  constructor(clock: Clock, statistics: Statistics, electionTimeoutMs: number) {
     this.#clock = clock;
     this.#statistics = statistics;
+    this.#notFoundWaitMsMax = NOT_FOUND_ELECTIONS_MAX * electionTimeoutMs;
   }
 
   /** The counts since the last minute without trouble; undefined if that is the last minute. */
@@ -33,7 +35,7 @@ export class RenewalRecord {
   /** A renewal that arrived at `sinceMs` has its result. */
   add(sinceMs: number, ttl: number, error: MemberError | undefined): void {
     const nowMs = this.#clock.monotonicMs();
-    if (error === undefined && nowMs - sinceMs <= (ttl > 0 ? LATE_FRACTION * ttl * 1000 : NOT_FOUND_WAIT_MS_MAX)) {
+    if (error === undefined && nowMs - sinceMs <= (ttl > 0 ? LATE_FRACTION * ttl * 1000 : this.#notFoundWaitMsMax)) {
       return;
     }
     const isLate = ttl > 0;

@@ -5,6 +5,7 @@ import { TaskGroup } from "../../../src/io/tasks.ts";
 import { Keyspace } from "../../../src/state/keyspace/mod.ts";
 import { PeerClient } from "../../../src/member/cluster/mod.ts";
 import { LeaseDuties } from "../../../src/member/leases/lease_duties.ts";
+import { RenewalRecord } from "../../../src/member/leases/renewal_record.ts";
 import { Statistics } from "../../../src/member/core/statistics.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 
@@ -82,4 +83,12 @@ test("a revocation settles the renewals of its own lease, and looks at no other"
   tasks.stop();
   expect(settled.length).toBe(200);
   expect(duties.hasWaiting).toBe(false);
+});
+
+test("a renewal that finds no lease counts as failed only after two election timeouts", () => {
+  const clock = new SimulatedClock(), record = new RenewalRecord(clock, new Statistics(), 5000);
+  record.add(clock.monotonicMs() - 9000, 0, undefined);
+  expect(record.trouble).toBeUndefined();
+  record.add(clock.monotonicMs() - 11_000, 0, undefined);
+  expect(record.trouble).toEqual({ failedCount: 1, lateCount: 0 });
 });

@@ -95,7 +95,7 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
   ],
   ["watch-without-right", "watch_rights", "if (this.#isChecking) return;", "if (this.#round > 0) return;"],
   ["extend-lease-twice", "lease/schedule", "now + lease.refreshTtl", "now + 2 * lease.refreshTtl"],
-  ["renew-without-quorum", "lease_duties", "if (isConfirmed()) settle(true);", "if (ttl > 0) settle(true);"],
+  ["renew-without-quorum", "lease_duties", "this.#whenConfirmed((isLeading)", "((f) => f(true))((isLeading)"],
   ["renew-without-quorum", "leadership", " + Math.max(0, savedMs);", ";"],
   [
     "leave-quarantine-unproven",
