@@ -1,6 +1,6 @@
 import type { Budget, BudgetShare } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import type { Timer } from "../../../io/clock.ts";
+import { sleep, type Timer, within } from "../../../io/clock.ts";
 import type { ByteStream } from "../../../io/net.ts";
 import { type ConnectionOwner, Http2Connection } from "./connection.ts";
 import { type Http2ServerOptions, Shared } from "./shared.ts";
@@ -8,6 +8,12 @@ import { type Http2ServerOptions, Shared } from "./shared.ts";
 const TICK_MS = 1000;
 /** Ticks from one visit of all connections, with a search for stalled streams, to the next, unless calls wait for memory. */
 const STALL_SWEEP_TICKS = 15;
+/** After the deadline of a drain, clients have this long to close their connections. Slow ones must not delay the stop. */
+export const DRAIN_CLOSE_MS = 100;
+/** `shed` leaves so many connections, and sends one of the others away every so often. Each costs other members up to as much CPU time. */
+export const SHED_LEFT_COUNT = 100;
+export const SHED_INTERVAL_MS = 8;
+const SHED_TICK_MS = 50;
 
 /** Serves HTTP/2 on byte streams that were accepted, and sniffed, elsewhere. */
 export class Http2Server implements ConnectionOwner {
@@ -18,7 +24,7 @@ export class Http2Server implements ConnectionOwner {
   #ticker: Timer | undefined;
   #tickCount = 0;
   #isDraining = false;
-  #onEmpty: (() => void)[] = [];
+  readonly #onEmpty: (() => void)[] = [];
 
   constructor(options: Http2ServerOptions) {
     this.#shared = new Shared(options);
@@ -34,7 +40,7 @@ export class Http2Server implements ConnectionOwner {
     if (this.#connections.size > 0) return;
     this.#ticker?.cancel();
     this.#ticker = undefined;
-    this.#checkEmpty();
+    for (const resolve of this.#onEmpty.splice(0)) resolve();
   }
 
   get budget(): Budget {
@@ -73,24 +79,37 @@ export class Http2Server implements ConnectionOwner {
    * Ends gracefully: tells every client to go elsewhere and resolves once what is in progress is done. After `deadlineMs`
    * the rest is told that the server stops, and dropped.
    */
-  drain(deadlineMs: number): Promise<void> {
+  async drain(deadlineMs: number): Promise<void> {
+    const { clock } = this.#shared;
     this.#isDraining = true;
-    for (const connection of [...this.#connections]) connection.drain();
-    const timer = this.#shared.clock.after(deadlineMs, () => {
+    const timer = clock.after(deadlineMs, () => {
       for (const connection of [...this.#connections]) connection.stop();
     });
-    return new Promise<void>((resolve) => {
-      this.#onEmpty.push(() => {
-        timer.cancel();
-        resolve();
-      });
-      this.#checkEmpty();
-    });
+    this.sendAway();
+    if (this.#connections.size > 0) {
+      await within(clock, deadlineMs + DRAIN_CLOSE_MS, new Promise<void>((resolve) => this.#onEmpty.push(resolve)));
+    }
+    timer.cancel();
   }
 
   /** Tells every client of now to go elsewhere; what is in progress is done. New connections are served as ever. */
   sendAway(): void {
     for (const connection of [...this.#connections]) connection.drain();
+  }
+
+  /**
+   * Before a drain: sends clients with watches or keep-alives away one after another, within `limitMs`, and serves the others
+   * meanwhile. Thousands that leave at once wait for their handshakes with other members until their leases expire.
+   */
+  async shed(limitMs: number): Promise<void> {
+    const { clock } = this.#shared, startMs = clock.monotonicMs();
+    const leaving = [...this.#connections].filter(({ hasOpenEnded }) => hasOpenEnded).slice(SHED_LEFT_COUNT);
+    const intervalMs = Math.min(SHED_INTERVAL_MS, limitMs / leaving.length);
+    for (const [i, connection] of leaving.entries()) {
+      const waitMs = startMs + (i + 1) * intervalMs - clock.monotonicMs();
+      if (waitMs >= SHED_TICK_MS) await sleep(clock, waitMs);
+      connection.drain();
+    }
   }
 
   /** Drops everything at once. */
@@ -107,12 +126,5 @@ export class Http2Server implements ConnectionOwner {
       connection.tick(nowMs, sweepsStalls, isStuck);
       if (connection.tryRest(nowMs + STALL_SWEEP_TICKS * TICK_MS)) this.#active.delete(connection);
     }
-  }
-
-  #checkEmpty(): void {
-    if (this.#connections.size > 0) return;
-    const waiting = this.#onEmpty;
-    this.#onEmpty = [];
-    for (const resolve of waiting) resolve();
   }
 }

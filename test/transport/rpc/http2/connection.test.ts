@@ -10,6 +10,7 @@ import {
 } from "../../../../src/transport/rpc/http2/connection.ts";
 import { HTTP2_PROBE_TICK_MS } from "../../../../src/transport/rpc/http2/pings.ts";
 import { HTTP2_STREAM_WINDOW_SIZE } from "../../../../src/transport/rpc/http2/limits.ts";
+import { DRAIN_CLOSE_MS } from "../../../../src/transport/rpc/http2/server.ts";
 import { HTTP2_TURN_WRITE_MAX } from "../../../../src/transport/rpc/http2/send_turns.ts";
 import { Budget } from "../../../../src/transport/admission/budget.ts";
 import { ErrorCode } from "../../../../src/transport/rpc/http2/mod.ts";
@@ -570,7 +571,7 @@ describe("a drain", () => {
     expect(clock.timerCount).toBe(0);
   });
 
-  test("that takes too long aborts what is left", async () => {
+  test("that takes too long aborts what is left, and does not wait for the client to close", async () => {
     const { server, clock, exchanges } = makePlain();
     const peer = new RawPeer(server);
     peer.request(1, requestFields("/"), true);
@@ -581,7 +582,7 @@ describe("a drain", () => {
     expect(isAborted).toBe(false);
     await clock.advance(1);
     expect(isAborted).toBe(true);
-    await clock.advance(2000);
+    await clock.advance(DRAIN_CLOSE_MS);
     await drained;
     expect(resetCode(peer.read(), 1)).toBe(ErrorCode.CANCEL);
     expect(server.budget.used).toBe(0);
