@@ -23,6 +23,8 @@ describe("Status", () => {
       errors: [],
     });
     expect(answer.downgradeInfo).toMatchObject({ enabled: false, targetVersion: "" });
+    // JSON leaves out a field that is 0.
+    expect(answer.dbSizeInUse).toBeGreaterThan(0n);
     expect(answer.dbSize).toBeGreaterThanOrEqual(answer.dbSizeInUse);
   });
 

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { FLAGS, readFileSettings, Settings } from "../../../src/config/flags/mod.ts";
+import { makeConfig } from "../../../src/config/mod.ts";
 
 function read(text: string) {
   const settings = new Settings();
@@ -87,17 +88,42 @@ test.each([
   ["max-txn-ops: 0100", "max-txn-ops", 64],
   ["name: a\nname: b", "name", "b"],
   ["name: a\n---\nname: b", "name", "a"],
+  ["name: a\nname:", "name", "default"],
+  ["name: !!str 12\r\nmax-wals: 5\r\n...", "name", "12"],
   ["Data-Dir: mine", "data-dir", "mine"],
   ["name: a\nNAME: b", "name", "a"],
   ["base: &base {name: a}\n<<: *base", "name", "a"],
   ["<<: [{name: a}, {name: b}]", "name", "a"],
   ["<<: {name: a}\nname: b", "name", "b"],
+  ["name: a\n<<: {name: b}", "name", "b"],
   ["tls: &tls {Auto-TLS: on}\nPeer-Transport-Security:\n  <<: *tls", "peer-auto-tls", true],
   ["initial-cluster-state: ''", "initial-cluster-state", "new"],
   ["ClientTLSInfo: {CRLFile: revoked.crl}", "client-crl-file", "revoked.crl"],
   ["discovery-config: {client: {auth: {username: u}}}", "discovery-user", "u"],
 ])("%j is read as etcd reads it", (text, flag, value) => {
   expect(read(text).settings.value(flag)).toBe(value);
+});
+
+test.each([
+  "auth-token: ''\nv2-deprecation: whatever\nlog-format: ''\nmetrics: ''\nlog-level: ''\nwal-dir: ''",
+  "tls-min-version: ''\nauto-compaction-retention: ''\nfeature-gates: ''",
+  "log-outputs: []\ncipher-suites: []\nclient-transport-security: {}",
+  "self-signed-cert-validity: 0\npeer-transport-security: {auto-tls: yes}",
+  "enable-v2: true\nproxy: 'off'\nproxy-failure-wait: 5000\ndiscovery: ''\ndiscovery-fallback: proxy\ndebug: false",
+  "raft-read-timeout: 10s\nexperimental-corrupt-check-time: 5m\nunknown: {nested: [1, 2]}",
+])("%j is accepted, as by etcd", (text) => {
+  expect(makeConfig(read(text).settings).dataDir).toBe("default.etcd");
+});
+
+test.each([
+  "max-wals: '5'",
+  "pre-vote: 'true'",
+  "corrupt-check-time: 5y",
+  "data-dir: [a]",
+  "initial-cluster-state: other",
+  "name: a\n\tdata-dir: tab",
+])("%j is refused, as by etcd", (text) => {
+  expect(() => makeConfig(read(text).settings)).toThrow();
 });
 
 test("a mapping that merges itself, an unknown anchor and a fraction are errors", () => {

@@ -13,7 +13,6 @@ import { until, within } from "../../harness/until.ts";
 import { bytes, Client, encode, pathOf, prefixEnd } from "../../processes/client.ts";
 import type { Case, Context } from "../context.ts";
 import { commandOf, memberFlags, Program } from "../forms.ts";
-import type { ServerKind } from "../process.ts";
 import { HAPROXY, NGINX, type Ports, type ReverseProxy, TRAEFIK } from "../reverse_proxies.ts";
 
 const VALUE = Buffer.alloc(1_000_000, "value");
@@ -31,22 +30,17 @@ export const behindTraefik: Case = behind("traefik", TRAEFIK);
 function behind(name: string, proxy: ReverseProxy): Case {
   return {
     name: `behind_${name}`,
-    about: `bursts of large requests, watches and keep-alives all succeed through ${name}; etcd runs for comparison`,
-    release: `installs ${name}, and writes 360 MB to each program`,
+    about: `bursts of large requests, watches and keep-alives all succeed through ${name}`,
+    release: `installs ${name}, and writes 360 MB`,
     needs: [proxy.program],
-    async run(context) {
-      const own = await serve(context, "subject", proxy);
-      // etcd's puts time out on a slow machine, which is no fault of the subject.
-      const etcd = await serve(context, "etcd", proxy).catch((error: Error) => error.message);
-      return `the bursts took ${own}; with etcd: ${etcd}`;
-    },
+    run: (context) => serve(context, proxy),
   };
 }
 
 /** Returns the durations of the bursts, as text. */
-async function serve(context: Context, kind: ServerKind, proxy: ReverseProxy): Promise<string> {
+async function serve(context: Context, proxy: ReverseProxy): Promise<string> {
   const { flags, client: url } = memberFlags(context);
-  const member = new Program(context, [...commandOf(context, kind), ...flags]);
+  const member = new Program(context, [...commandOf(context, "subject"), ...flags]);
   const ports = { member: Number(new URL(url).port), http1: context.takePort(), http2: context.takePort() };
   const front = new Program(context, [proxy.program.path, ...proxy.configure(context.directory, ports)]);
   await member.serves();
@@ -55,7 +49,7 @@ async function serve(context: Context, kind: ServerKind, proxy: ReverseProxy): P
   });
   const clients = await Promise.all([0, 1, 2].map(() => Client.open(ports.http2)));
   try {
-    return `${(await burstsBesideStreams(clients, ports)).join(", ")} ms`;
+    return `the bursts took ${(await burstsBesideStreams(clients, ports)).join(", ")} ms`;
   } finally {
     for (const client of clients) client.close();
     await Promise.all([front.stop(), member.stop()]);

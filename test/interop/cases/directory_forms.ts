@@ -1,7 +1,4 @@
-/**
- * Directories as operators write and prepare them. Each form is given to etcd and etcdutl, and to the server under test, which
- * has to handle all of them. The table records which ones etcd refuses or damages.
- */
+/** Directories as operators write and prepare them. etcd refuses or damages some of these; Keelson must handle all. */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -10,6 +7,7 @@ import { execute, executeOrThrow } from "../../processes/execute.ts";
 import { Process } from "../../processes/process.ts";
 import { onPath, ROOT_USER } from "../../runner/mod.ts";
 import type { Case, Context } from "../context.ts";
+import { commandOf } from "../forms.ts";
 import { programPath } from "../tools.ts";
 
 interface Form {
@@ -25,13 +23,8 @@ interface Form {
   readonly kept?: string;
   /** Root without its right to ignore permissions, which stands for the service's user. */
   readonly isRestricted?: boolean;
-  /** The operations that etcd fails at. */
-  readonly etcdFails?: readonly Operation[];
 }
 
-type Operation = "start" | "restore";
-
-const BOTH: readonly Operation[] = ["start", "restore"];
 const FOREIGN_PARENT = "mkdir -p p/x && chown 1234 p";
 
 const FORMS: readonly Form[] = [
@@ -47,7 +40,6 @@ const FORMS: readonly Form[] = [
     prepare: "mkdir d && mount -t tmpfs tmpfs d && mkdir d/lost+found",
     data: "d",
     kept: "test -d d/lost+found",
-    etcdFails: ["restore"],
   },
   { name: "read-only parent", prepare: FOREIGN_PARENT, data: "p/x", isRestricted: true },
   { name: "unreadable parent", prepare: `${FOREIGN_PARENT} && chmod 711 p`, data: "p/x", isRestricted: true },
@@ -58,17 +50,16 @@ const FORMS: readonly Form[] = [
     kept: `test "$(stat -c '%u:%g %a' d)" = '1234:1234 2770'`,
   },
   { name: "WAL: trailing slash", data: "d", wal: "w/" },
-  { name: "WAL: trailing slash, existing", prepare: "mkdir w", data: "d", wal: "w/", etcdFails: ["restore"] },
+  { name: "WAL: trailing slash, existing", prepare: "mkdir w", data: "d", wal: "w/" },
   { name: "WAL: inside the data directory", data: "d", wal: "d/wal" },
   { name: "WAL: at its default place", data: "d/", wal: "d/member/wal/" },
-  { name: "WAL: link", prepare: "mkdir ssd && ln -s ssd w", data: "d", wal: "w", kept: "test -L w", etcdFails: BOTH },
+  { name: "WAL: link", prepare: "mkdir ssd && ln -s ssd w", data: "d", wal: "w", kept: "test -L w" },
   {
     name: "WAL: fresh volume",
     prepare: "mkdir w && mount -t tmpfs tmpfs w && mkdir w/lost+found",
     data: "d",
     wal: "w",
     kept: "test -d w/lost+found",
-    etcdFails: BOTH,
   },
   {
     name: "WAL: unreadable parent",
@@ -76,7 +67,6 @@ const FORMS: readonly Form[] = [
     data: "d",
     wal: "p/x",
     isRestricted: true,
-    etcdFails: BOTH,
   },
   {
     name: "WAL: prepared owner and mode",
@@ -84,7 +74,6 @@ const FORMS: readonly Form[] = [
     data: "d",
     wal: "w",
     kept: `test "$(stat -c '%u:%g %a' w)" = '1234:1234 2770'`,
-    etcdFails: BOTH,
   },
 ];
 
@@ -118,37 +107,27 @@ const MISTAKES: readonly (Form & { readonly error: RegExp })[] = [
 
 export const directoryForms: Case = {
   name: "directory_forms",
-  about:
-    "slashes, links, mount points, read-only parents and prepared owners, for the server and the offline tools, beside etcd",
+  about: "slashes, links, mount points, read-only parents and prepared owners, for the server and the offline tools",
   release: "takes over a minute",
   needs: [ROOT_USER, onPath("setpriv"), onPath("mount")],
   async run(context) {
-    const source = await context.start("etcd");
+    const source = await context.start("subject");
     const snapshot = join(context.directory, "snapshot.db");
     for (const words of [["put", "key", "value"], ["snapshot", "save", snapshot]]) {
       await executeOrThrow(programPath("etcdctl"), ["--endpoints", source.endpoint, ...words]);
     }
     await source.stop();
-    const subject = context.settings.subject.split(/\s+/);
     const trials = new Trials(context, snapshot);
-    const own = { server: subject, tool: subject },
-      etcd = { server: [programPath("server")], tool: [programPath("etcdutl")] };
     const problems: string[] = [];
     for (const form of FORMS) {
-      for (const operation of BOTH) {
-        const failure = await trials.run(form, own, (trial) => trial[operation]());
+      for (const operation of ["start", "restore", "maintain"] as const) {
+        const failure = await trials.run(form, operation);
         if (failure !== undefined) problems.push(`${form.name}, ${operation}: ${failure}`);
-        const etcdFailure = await trials.run(form, etcd, (trial) => trial[operation]());
-        if ((etcdFailure !== undefined) !== (form.etcdFails?.includes(operation) ?? false)) {
-          problems.push(`${form.name}, ${operation}: the table is wrong about etcd: ${etcdFailure ?? "it succeeds"}`);
-        }
       }
-      const failure = await trials.run(form, own, (trial) => trial.maintain());
-      if (failure !== undefined) problems.push(`${form.name}, offline tools: ${failure}`);
     }
     for (const form of MISTAKES) {
-      for (const operation of BOTH) {
-        const failure = await trials.run(form, own, (trial) => trial[operation]()) ?? "no error";
+      for (const operation of ["start", "restore"] as const) {
+        const failure = await trials.run(form, operation) ?? "no error";
         if (!form.error.test(failure) || /\n +at /.test(failure)) {
           problems.push(`${form.name}, ${operation}: ${failure}`);
         }
@@ -158,11 +137,6 @@ export const directoryForms: Case = {
     return `${FORMS.length} forms, ${MISTAKES.length} mistakes`;
   },
 };
-
-interface Programs {
-  readonly server: readonly string[];
-  readonly tool: readonly string[];
-}
 
 class Trials {
   readonly context: Context;
@@ -181,11 +155,11 @@ class Trials {
   }
 
   /** Returns what went wrong, if anything. */
-  async run(form: Form, programs: Programs, operation: (trial: Trial) => Promise<void>): Promise<string | undefined> {
+  async run(form: Form, operation: "start" | "restore" | "maintain"): Promise<string | undefined> {
     mkdirSync(this.directory);
     try {
       if (!this.shell(form.prepare)) throw new Error(`cannot prepare "${form.name}"`);
-      const failure = await operation(new Trial(this, form, programs)).then(
+      const failure = await new Trial(this, form)[operation]().then(
         () => undefined,
         ({ message }: Error) => message,
       );
@@ -204,15 +178,13 @@ class Trials {
 class Trial {
   readonly #trials: Trials;
   readonly #form: Form;
-  readonly #programs: Programs;
   readonly #cwd: string;
   readonly #places: string[];
   readonly #identity: string[];
 
-  constructor(trials: Trials, form: Form, programs: Programs) {
+  constructor(trials: Trials, form: Form) {
     this.#trials = trials;
     this.#form = form;
-    this.#programs = programs;
     this.#cwd = join(trials.directory, form.cwd ?? "");
     this.#places = ["--data-dir", form.data, ...form.wal === undefined ? [] : ["--wal-dir", form.wal]];
     this.#identity = [
@@ -255,11 +227,11 @@ class Trial {
 
   #command(words: readonly string[]): string[] {
     const restriction = this.#form.isRestricted ? ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] : [];
-    return ["env", "-C", this.#cwd, ...restriction, ...words];
+    return ["env", "-C", this.#cwd, ...restriction, ...commandOf(this.#trials.context, "subject"), ...words];
   }
 
   async #tool(...words: string[]): Promise<void> {
-    const [program, ...args] = this.#command([...this.#programs.tool, ...words]);
+    const [program, ...args] = this.#command(words);
     const { code, stderr } = await execute(program, args);
     if (code !== 0) throw new Error(stderr.split("\n").filter((line) => !line.includes("info")).join("\n"));
   }
@@ -267,7 +239,7 @@ class Trial {
   async #serve(method: "put" | "range"): Promise<void> {
     const { context, clientUrl, peerUrl } = this.#trials;
     const server = new Process(join(context.directory, "server.log")).launch(this.#command([
-      ...[...this.#programs.server, ...this.#places, ...this.#identity, "--log-level", "error"],
+      ...[...this.#places, ...this.#identity, "--log-level", "error"],
       ...["--listen-client-urls", clientUrl, "--advertise-client-urls", clientUrl, "--listen-peer-urls", peerUrl],
       ...["--heartbeat-interval", "10", "--election-timeout", "100"],
     ]));

@@ -1,17 +1,9 @@
-import { writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { hostname } from "node:os";
-import { join } from "node:path";
-import { executeOrThrow } from "../../processes/execute.ts";
-import { fromDebian } from "../../runner/mod.ts";
-import { delay, until } from "../../harness/until.ts";
+import { delay } from "../../harness/until.ts";
 import type { Case, Context } from "../context.ts";
 import { commandOf, expectAlike, memberFlags, type Outcomes, Program } from "../forms.ts";
 import type { ServerKind } from "../process.ts";
-import { programPath } from "../tools.ts";
-
-const HAPROXY = fromDebian("haproxy");
-const NGINX = fromDebian("nginx");
 
 const HOSTS = [
   ...["localhost", hostname(), "ETCD.Example.COM:2379", "etcd_1", "etcd.example.com.", "_", "*", "", "0", "1.2.3"],
@@ -98,80 +90,4 @@ function firstRead(url: string, request: string): Promise<string> {
       socket.destroy();
     });
   });
-}
-
-export const reverseProxies: Case = {
-  name: "reverse_proxies",
-  about: "HAProxy's health checks pass, and clients are served through HAProxy and nginx",
-  nightly: "installs HAProxy and nginx",
-  needs: [HAPROXY, NGINX],
-  async run(context) {
-    const { flags, client } = memberFlags(context);
-    await new Program(context, [...commandOf(context, "subject"), ...flags]).serves();
-    const { host } = new URL(client);
-    await behindHaproxy(context, host);
-    await behindNginx(context, host);
-  },
-};
-
-/** By the name of the backend. */
-const HAPROXY_CHECKS: Readonly<Record<string, string>> = {
-  default: "option httpchk",
-  health: 'option httpchk GET /health\n  http-check expect string \'"health":"true"\'',
-  readyz: "option httpchk\n  http-check send meth GET uri /readyz ver HTTP/1.1 hdr Host etcd.example",
-};
-
-async function behindHaproxy(context: Context, member: string): Promise<void> {
-  const [front, statistics] = [context.takePort(), context.takePort()];
-  const path = join(context.directory, "haproxy.cfg");
-  const backends = Object.entries(HAPROXY_CHECKS).map(([name, check]) =>
-    `backend ${name}\n  ${check}\n  server m ${member} check inter 200ms\n`
-  );
-  writeFileSync(
-    path,
-    `global\n  maxconn 50\ndefaults\n  mode tcp\n  timeout connect 10s\n  timeout client 30s\n  timeout server 30s
-frontend clients\n  bind 127.0.0.1:${front}\n  default_backend health
-frontend statistics\n  mode http\n  bind 127.0.0.1:${statistics}\n  stats uri /\n${backends.join("")}`,
-  );
-  const haproxy = new Program(context, [HAPROXY.path, "-db", "-f", path]);
-  await until(async () => {
-    const table = await fetch(`http://127.0.0.1:${statistics}/;csv`).then((response) => response.text(), () => "");
-    return table.split("\n").filter((line) => line.includes(",L7OK,")).length === backends.length;
-  }, "HAProxy's checks");
-  await etcdctl(front, "put", "through", "haproxy");
-  await haproxy.stop();
-}
-
-/** nginx sends HTTP/1.0 by default, with the name of the upstream or the client's own Host header. */
-async function behindNginx(context: Context, member: string): Promise<void> {
-  const [http, grpc] = [context.takePort(), context.takePort()];
-  const { directory } = context;
-  const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`);
-  writeFileSync(
-    join(directory, "nginx.conf"),
-    `daemon off; master_process off; pid nginx.pid; error_log stderr; events {}
-http {
-  access_log off; ${temporary.join(" ")}
-  upstream etcd_cluster { server ${member}; }
-  server {
-    listen 127.0.0.1:${http};
-    location / { proxy_pass http://etcd_cluster; }
-    location /v3/ { proxy_pass http://etcd_cluster; proxy_set_header Host $host; }
-  }
-  server { listen 127.0.0.1:${grpc} http2; location / { grpc_pass grpc://etcd_cluster; } }
-}`,
-  );
-  const nginx = new Program(context, [NGINX.path, "-e", "stderr", "-p", directory, "-c", "nginx.conf"]);
-  const url = `http://127.0.0.1:${http}`;
-  await until(() => fetch(`${url}/health`).then(({ ok }) => ok, () => false), "/health passes through nginx");
-  await etcdctl(grpc, "put", "through", "nginx");
-  const body = JSON.stringify({ key: btoa("through") });
-  const response = await fetch(`${url}/v3/kv/range`, { method: "POST", headers: { host: "etcd.example" }, body });
-  const text = await response.text();
-  if (!text.includes(btoa("nginx"))) throw new Error(`a range through nginx got ${response.status}: ${text}`);
-  await nginx.stop();
-}
-
-async function etcdctl(port: number, ...args: string[]): Promise<void> {
-  await executeOrThrow(programPath("etcdctl"), ["--endpoints", `127.0.0.1:${port}`, "--command-timeout=30s", ...args]);
 }

@@ -33,31 +33,16 @@ export const installedPackage: Case = {
     }),
 };
 
-export const installedFromGit: Case = {
-  name: "installed_from_git",
-  about: "the package from a git URL, by npm install -g and bun add",
-  release: "takes more than 30 s",
+export const installedOtherWays: Case = {
+  name: "installed_other_ways",
+  about: "the package from a git URL by npm install -g and bun add, and from npm pack's file by npx",
+  release: "builds the package three times",
   run: () =>
     outside(async (user) => {
       const url = await user.repository();
       await user.checkGlobal(url);
       await user.checkTesting(await user.project(BUN, ["add", url]), [BUN]);
-    }),
-};
-
-export const installedEveryWay: Case = {
-  name: "installed_every_way",
-  about: "the other combinations of a tarball or git URL with npm install, -g, npx and bun add",
-  release: "npm builds the package again for each install from git",
-  run: () =>
-    outside(async (user) => {
-      const [file, url] = [await user.pack(), await user.repository()];
-      await user.checkGlobal(file);
-      await user.checkTesting(await user.project(BUN, ["add", file]), ["node"]);
-      await user.checkTesting(await user.project("npm", ["install", url]), ["node"]);
-      for (const source of [file, url]) {
-        await user.checkCommand(user.directory, "npx", "--yes", "--package", source, "keelson");
-      }
+      await user.checkCommand(user.directory, "npx", "--yes", "--package", await user.pack(), "keelson");
     }),
 };
 

@@ -1,4 +1,4 @@
-import { deepStrictEqual, doesNotMatch, equal, match } from "node:assert";
+import { doesNotMatch, equal, match } from "node:assert";
 import { join } from "node:path";
 import { connect } from "../../../src/client/grpc/mod.ts";
 import { until } from "../../harness/until.ts";
@@ -6,65 +6,8 @@ import { Cluster, SETTLING } from "../cluster/cluster.ts";
 import type { Member } from "../cluster/member.ts";
 import type { Case, Context } from "../context.ts";
 import { Commands } from "../tenants/commands.ts";
-import { startDatastore } from "../tenants/datastore.ts";
 
 const OVER_QUOTA = /ResourceExhausted.*namespace quota exceeded/;
-
-export const namespacesKamaji: Case = {
-  name: "namespaces_kamaji",
-  about: "Kamaji's calls, made with etcdctl, against --each: tenants are set up, limited, migrated and deleted",
-  nightly: "slow, and test/api has the same rules",
-  async run(context) {
-    const [{ root, addTenant }, former] = await Promise.all([startDatastore(context), context.start("etcd")]);
-    const { commands: early } = await addTenant("early");
-    await early.etcdctl("put", "/early/pods/a", "before the namespace");
-    await root.keelson("namespace", "create", "tenants", "--prefix", "/", "--each", "--keys", "3", "--bytes", "1KiB");
-    const { commands: late } = await addTenant("late");
-    await root.expectRecount("tenants", "after its creation");
-
-    for (const name of ["b", "c"]) await early.etcdctl("put", `/early/pods/${name}`, "1");
-    match(await early.refused("etcdctl", ["put", "/early/pods/d", "1"], OVER_QUOTA), /\/early\/.*3 keys/);
-    await late.etcdctl("put", "/late/pods/a", "1");
-    const tooLarge = await late.refused("etcdctl", ["put", "/late/pods/b", "x".repeat(1024)], OVER_QUOTA);
-    match(tooLarge, /\/late\/.*1024 bytes/);
-    doesNotMatch(tooLarge, /early/);
-    equal(await root.etcdctl("alarm", "list"), "");
-    // Whether another tenant is full must not show in the error.
-    doesNotMatch(await late.refused("etcdctl", ["put", "/early/pods/d", "1"], /permission denied/), /quota/);
-    await late.refused("keelson", ["namespace", "list"], /permission denied/);
-    await late.refused("keelson", ["namespace", "update", "tenants", "--keys", "0"], /permission denied/);
-    await late.refused("etcdctl", ["compaction", "2"], /permission denied/);
-
-    // A migration is root's get from the former datastore and a put for each key. The quota applies to root too.
-    const source = new Commands(context, ["--endpoints", former.endpoint]);
-    for (const name of ["a", "b", "c"]) await source.etcdctl("put", `/moved/secrets/${name}`, `secret ${name}`);
-    const { commands: moved } = await addTenant("moved");
-    const pairs = await source.list("/moved/");
-    for (const { key, value } of pairs) await root.etcdctl("put", key.toString(), value.toString());
-    deepStrictEqual(await moved.list("/moved/"), pairs);
-    await root.refused("etcdctl", ["put", "/moved/secrets/d", "1"], OVER_QUOTA);
-    await root.expectRecount("tenants", "after a migration");
-
-    await root.etcdctl("role", "delete", "early");
-    equal(await root.etcdctl("del", "/early/", "--prefix"), "3\n");
-    await root.etcdctl("user", "delete", "early");
-    await root.expectRecount("tenants", "after a deletion");
-    await root.etcdctl("compaction", String(await revisionOf(root)), "--physical");
-    await until(
-      async () => {
-        const { children } = await root.namespace("tenants");
-        return children!.map(({ prefix }) => prefix).join() === "/late/,/moved/";
-      },
-      "the deleted tenant is no child any more",
-      SETTLING,
-    );
-  },
-};
-
-/** Writes first, so that no tombstone is at the revision itself, where a compaction would keep it. */
-async function revisionOf(root: Commands): Promise<number> {
-  return JSON.parse(await root.etcdctl("put", "unrelated", "", "-w", "json")).header.revision;
-}
 
 /** A member that misses one round of `churn` needs a snapshot. */
 const SNAPSHOT_FLAGS = ["--snapshot-count", "20", "--snapshot-catchup-entries", "5"];
