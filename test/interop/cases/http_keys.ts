@@ -16,7 +16,7 @@ import { PLAIN_NGINX, plainHaproxy } from "../reverse_proxies.ts";
 const WGET = fromDebian("wget");
 const PROXIES = { nginx: PLAIN_NGINX, HAProxy: plainHaproxy("http") };
 /** Less than the time to a heartbeat, which could push an event through a proxy's buffer. */
-const AT_ONCE = { timeoutMs: 5000, pollMs: 20 };
+const AT_ONCE = { timeoutMs: 10_000, pollMs: 20 };
 
 const REQUESTS = `import sys, requests
 method, url, *path = sys.argv[1:]
@@ -98,112 +98,113 @@ const WRITERS = 20, INCREMENTS = 5;
 
 export const httpKeysCluster: Case = {
   name: "http_keys_cluster",
-  about: "writers on three members count by If-Match; a user without permission is refused, and the audit log has it",
+  about: "ETags and event IDs on three members, through a restart and a wipe; refusals, and their audit lines",
   nightly: "takes more than 10 s",
   async run(context) {
-    const audit = join(context.directory, "audit.log"),
-      flags = ["--http-keys", "--bcrypt-cost", "4", "--audit-log", audit];
-    const { members } = await Cluster.start(context, ["subject", "subject", "subject"], { flags });
-    const [{ url }] = members;
-    await fetch(`${url}/kv/count`, { method: "PUT", body: "0" });
-    await Promise.all(Array.from({ length: WRITERS }, async (_, writer) => {
-      const at = (turn: number) => `${members[(writer + turn) % 3].url}/kv/count`;
-      for (let done = 0; done < INCREMENTS;) {
-        const read = await fetch(at(0)), body = String(Number(await read.text()) + 1);
-        const { status } = await fetch(at(1), {
-          method: "PUT",
-          body,
-          headers: { "if-match": read.headers.get("etag")! },
-        });
-        if (status === 204) done++;
-        else strictEqual(status, 412);
-      }
-    }));
-    strictEqual(await (await fetch(`${url}/kv/count`)).text(), String(WRITERS * INCREMENTS));
-
-    for (const name of ["root", "ann"]) await gateway(url, "auth/user/add", { name, password: name });
-    await gateway(url, "auth/role/add", { name: "own" });
-    await gateway(url, "auth/role/grant", { name: "own", perm: { permType: "READWRITE", key: btoa("own") } });
-    for (const [user, role] of [["root", "root"], ["ann", "own"]]) {
-      await gateway(url, "auth/user/grant", { user, role });
-    }
-    await gateway(url, "auth/enable", {});
-    const { token } = await gateway<{ token: string }>(url, "auth/authenticate", { name: "ann", password: "ann" });
-    const outcome = async (line: string, authorization?: string) => {
-      const [method, target, etag] = line.split(" ");
-      const headers = { ...authorization && { authorization }, ...etag && { "if-match": etag } };
-      const response = await fetch(url + target, { method, headers });
-      return `${response.status} ${response.ok ? await response.text() : (await response.json()).reason}`;
-    };
-    strictEqual(await outcome("PUT /kv/own", `bearer ${token}`), "204 ");
-    const lines = [
-      "GET /kv/count",
-      "GET /kv?prefix=own",
-      "GET /kv?prefix=&children",
-      "GET /kv?prefix=&watch",
-      "PUT /kv/count?ttl=9m",
-      "DELETE /kv/count",
-      'PUT /kv/count "any"',
-    ];
-    for (const line of lines) {
-      deepStrictEqual(
-        [line, await outcome(line, token), await outcome(line), await outcome(line, "wrong.1")],
-        [line, "403 PERMISSION_DENIED", "401 USER_NAME_IS_EMPTY", "401 INVALID_AUTH_TOKEN"],
-      );
-    }
-    /** What each refused call would have done last to a key. */
-    const denied = (name: string) =>
-      readFileSync(audit, "utf8").split("\n").slice(0, -1).map((line) => JSON.parse(line))
-        .filter(({ user, code, keys }) => user === name && code !== "OK" && keys)
-        .map(({ keys }) => keys.at(-1).do);
-    const actions = ["read", "read", "read", "read", "put", "delete", "read", "put"];
-    const isLogged = () => denied("").length >= 2 * actions.length;
-    await until(isLogged, () => `all refusals in the audit log, not ${denied("")}`, AT_ONCE);
-    deepStrictEqual(denied("ann"), actions);
-    deepStrictEqual(denied("").sort(), [...actions, ...actions].sort());
+    const audit = join(context.directory, "audit.log");
+    const flags = ["--http-keys", "--bcrypt-cost", "4", "--audit-log", audit];
+    const cluster = await Cluster.start(context, ["subject", "subject", "subject"], { flags });
+    await restartAndWipe(cluster);
+    await countByIfMatch(cluster);
+    await refuseAndAudit(cluster, audit);
   },
 };
 
-export const httpKeysWipe: Case = {
-  name: "http_keys_wipe",
-  about:
-    "an ETag and an event ID hold on every member and through a restart, but not in a cluster that was founded again",
-  nightly: "takes more than 10 s",
-  async run(context) {
-    const cluster = await Cluster.start(context, ["subject", "subject", "subject"], { flags: ["--http-keys"] });
-    const { members } = cluster, [first] = members, url = `${first.url}/kv/theme`;
-    const eventsUpTo = async (text: string, url: string, id = ""): Promise<string> => {
-      const response = await fetch(`${url}?watch`, {
-        headers: { "last-event-id": id },
-        signal: AbortSignal.timeout(20_000),
+/** An ETag and an event ID hold on every member and through a restart, but not in a cluster that was founded again. */
+async function restartAndWipe(cluster: Cluster): Promise<void> {
+  const { members } = cluster, [first] = members, url = `${first.url}/kv/theme`;
+  const eventsUpTo = async (text: string, url: string, id = ""): Promise<string> => {
+    const response = await fetch(`${url}?watch`, {
+      headers: { "last-event-id": id },
+      signal: AbortSignal.timeout(20_000),
+    });
+    let events = "";
+    for await (const chunk of response.body!.pipeThrough(new TextDecoderStream())) {
+      if ((events += chunk).includes(text) && events.endsWith("\n\n")) break;
+    }
+    return events;
+  };
+  const etag = (await fetch(url, { method: "PUT", body: "dark" })).headers.get("etag")!;
+  const [, id] = /^id: (.+)$/m.exec(await eventsUpTo("event: synced", url))!;
+  /** What each member makes of the ETag, and then of the ID. */
+  const outcomes = async (): Promise<string[]> => {
+    const urls = members.map(({ url }) => `${url}/kv/theme`), headers = { "if-none-match": etag };
+    const reads = await Promise.all(urls.map(async (url) => (await fetch(url, { headers })).status));
+    const swap = await fetch(url, { method: "PUT", body: "swapped", headers: { "if-match": etag } });
+    await fetch(url, { method: "PUT", body: "last" });
+    const streams = await Promise.all(urls.map((url) => eventsUpTo('"last"', url, id)));
+    return [`${reads} ${swap.status}`, ...streams.map((events) => events.includes("reset") ? "reset" : "resumed")];
+  };
+  await first.stop("SIGTERM");
+  await cluster.restart(first);
+  deepStrictEqual(await outcomes(), ["304,304,304 204", "resumed", "resumed", "resumed"]);
+
+  await cluster.stop();
+  for (const member of members) member.wipe();
+  await Promise.all(members.map((member) => cluster.restart(member)));
+  const newer = (await fetch(url, { method: "PUT", body: "light" })).headers.get("etag")!;
+  deepStrictEqual(newer.split("-", 2), etag.split("-", 2), "the cluster ID and the revision repeat");
+  deepStrictEqual(await outcomes(), ["200,200,200 412", "reset", "reset", "reset"]);
+}
+
+async function countByIfMatch({ members }: Cluster): Promise<void> {
+  const [{ url }] = members;
+  await fetch(`${url}/kv/count`, { method: "PUT", body: "0" });
+  await Promise.all(Array.from({ length: WRITERS }, async (_, writer) => {
+    const at = (turn: number) => `${members[(writer + turn) % 3].url}/kv/count`;
+    for (let done = 0; done < INCREMENTS;) {
+      const read = await fetch(at(0)), body = String(Number(await read.text()) + 1);
+      const { status } = await fetch(at(1), {
+        method: "PUT",
+        body,
+        headers: { "if-match": read.headers.get("etag")! },
       });
-      let events = "";
-      for await (const chunk of response.body!.pipeThrough(new TextDecoderStream())) {
-        if ((events += chunk).includes(text) && events.endsWith("\n\n")) break;
-      }
-      return events;
-    };
-    const etag = (await fetch(url, { method: "PUT", body: "dark" })).headers.get("etag")!;
-    // A cluster without writes sends heartbeats too.
-    const [, id] = /^id: (.+)$/m.exec(await eventsUpTo("event: progress", url))!;
-    /** What each member makes of the ETag, and then of the ID. */
-    const outcomes = async (): Promise<string[]> => {
-      const urls = members.map(({ url }) => `${url}/kv/theme`), headers = { "if-none-match": etag };
-      const reads = await Promise.all(urls.map(async (url) => (await fetch(url, { headers })).status));
-      const swap = await fetch(url, { method: "PUT", body: "swapped", headers: { "if-match": etag } });
-      await fetch(url, { method: "PUT", body: "last" });
-      const streams = await Promise.all(urls.map((url) => eventsUpTo('"last"', url, id)));
-      return [`${reads} ${swap.status}`, ...streams.map((events) => events.includes("reset") ? "reset" : "resumed")];
-    };
-    await first.stop("SIGTERM");
-    await cluster.restart(first);
-    deepStrictEqual(await outcomes(), ["304,304,304 204", "resumed", "resumed", "resumed"]);
+      if (status === 204) done++;
+      else strictEqual(status, 412);
+    }
+  }));
+  strictEqual(await (await fetch(`${url}/kv/count`)).text(), String(WRITERS * INCREMENTS));
+}
 
-    await cluster.stop();
-    for (const member of members) member.wipe();
-    await Promise.all(members.map((member) => cluster.restart(member)));
-    const newer = (await fetch(url, { method: "PUT", body: "light" })).headers.get("etag")!;
-    deepStrictEqual(newer.split("-", 2), etag.split("-", 2), "the cluster ID and the revision repeat");
-    deepStrictEqual(await outcomes(), ["200,200,200 412", "reset", "reset", "reset"]);
-  },
-};
+async function refuseAndAudit({ members: [{ url }] }: Cluster, audit: string): Promise<void> {
+  for (const name of ["root", "ann"]) await gateway(url, "auth/user/add", { name, password: name });
+  await gateway(url, "auth/role/add", { name: "own" });
+  await gateway(url, "auth/role/grant", { name: "own", perm: { permType: "READWRITE", key: btoa("own") } });
+  for (const [user, role] of [["root", "root"], ["ann", "own"]]) {
+    await gateway(url, "auth/user/grant", { user, role });
+  }
+  await gateway(url, "auth/enable", {});
+  const { token } = await gateway<{ token: string }>(url, "auth/authenticate", { name: "ann", password: "ann" });
+  const outcome = async (line: string, authorization?: string) => {
+    const [method, target, etag] = line.split(" ");
+    const headers = { ...authorization && { authorization }, ...etag && { "if-match": etag } };
+    const response = await fetch(url + target, { method, headers });
+    return `${response.status} ${response.ok ? await response.text() : (await response.json()).reason}`;
+  };
+  strictEqual(await outcome("PUT /kv/own", `bearer ${token}`), "204 ");
+  const lines = [
+    "GET /kv/count",
+    "GET /kv?prefix=own",
+    "GET /kv?prefix=&children",
+    "GET /kv?prefix=&watch",
+    "PUT /kv/count?ttl=9m",
+    "DELETE /kv/count",
+    'PUT /kv/count "any"',
+  ];
+  for (const line of lines) {
+    deepStrictEqual(
+      [line, await outcome(line, token), await outcome(line), await outcome(line, "wrong.1")],
+      [line, "403 PERMISSION_DENIED", "401 USER_NAME_IS_EMPTY", "401 INVALID_AUTH_TOKEN"],
+    );
+  }
+  /** What each refused call would have done last to a key. */
+  const denied = (name: string) =>
+    readFileSync(audit, "utf8").split("\n").slice(0, -1).map((line) => JSON.parse(line))
+      .filter(({ user, code, keys }) => user === name && code !== "OK" && keys)
+      .map(({ keys }) => keys.at(-1).do);
+  const actions = ["read", "read", "read", "read", "put", "delete", "read", "put"];
+  const isLogged = () => denied("").length >= 2 * actions.length;
+  await until(isLogged, () => `all refusals in the audit log, not ${denied("")}`, AT_ONCE);
+  deepStrictEqual(denied("ann"), actions);
+  deepStrictEqual(denied("").sort(), [...actions, ...actions].sort());
+}

@@ -1,6 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Authority, type Identity } from "../../harness/certificates.ts";
+import { gateway } from "../../processes/gateway.ts";
 import type { InstalledProgram } from "../../runner/mod.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
 import { ApiServer, type IdentityFiles } from "../kubernetes/api_server.ts";
@@ -86,9 +87,16 @@ async function useStorage(
   if (program === API_SERVER_1_37 && streamCount === 0) throw new Error("no list went through RangeStream");
   const goOn = await beginToRead(direct, "direct");
   // Only now does the past begin to go.
-  const compacting = await start("500ms", "--watch-cache=false");
-  const load = await underLoad(storage, [cached, compacting]);
+  const load = storage.kind === "etcd"
+    ? await compact(storage)
+    : await underLoad(storage, [cached, await start("500ms", "--watch-cache=false")]);
   return { answers: [...answers.flat(), ...await goOn()], load: `${streamCount} RangeStreams, ${load}` };
+}
+
+/** Only etcd's responses are compared, so it needs no load. */
+async function compact({ url }: Server): Promise<void> {
+  const { header } = await gateway<{ header: { revision: string } }>(url, "kv/put", { key: btoa("newer") });
+  await gateway(url, "kv/compaction", { revision: header.revision });
 }
 
 async function countRangeStreams({ url }: Server): Promise<number> {

@@ -1,4 +1,4 @@
-import { delay } from "../../harness/until.ts";
+import { until } from "../../harness/until.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import type { Case } from "../context.ts";
 import type { Server } from "../process.ts";
@@ -11,9 +11,18 @@ export const metrics: Case = {
   nightly: "slow, and guards no data",
   async run(context) {
     const servers = await context.startBoth(["--metrics=extensive", "--snapshot-count=20"]);
-    const [etcd, subject] = (await Promise.all(servers.map(scrape))).map(parse) as [Page, Page];
-    const unlike = [...differences(etcd, subject), ...wrongValues(etcd, subject), ...wrongCounts(etcd, subject)];
-    if (unlike.length > 0) throw new Error(`metrics not as in etcd:\n${unlike.join("\n")}`);
+    await Promise.all(servers.map(sendRequests));
+    let unlike: string[] = [];
+    // The ends of streams, and etcd's commits, are counted a little later. A scrape changes no count.
+    const [etcd, subject] = await until(
+      async () => {
+        const [etcd, subject] = await Promise.all(servers.map(scrape));
+        unlike = [...differences(etcd, subject), ...wrongValues(etcd, subject), ...wrongCounts(etcd, subject)];
+        return unlike.length === 0 && [etcd, subject];
+      },
+      () => `metrics as in etcd:\n${unlike.join("\n")}`,
+      { timeoutMs: 10_000, pollMs: 200 },
+    );
     const own = [...subject.keys()].filter((name) => name.startsWith("keelson_")).length;
     return `${subject.size - own} of etcd's ${etcd.size}, all but what only Go has, and ${own} of our own`;
   },
@@ -31,8 +40,7 @@ async function post(server: Server, path: string, request: unknown): Promise<voi
   await (await fetch(server.url + path, { method: "POST", body: JSON.stringify(request) })).text();
 }
 
-/** The same requests for both, and then what they have counted. */
-async function scrape(server: Server): Promise<string> {
+async function sendRequests(server: Server): Promise<void> {
   const watch = await fetch(`${server.url}/v3/watch`, {
     method: "POST",
     body: JSON.stringify({ create_request: { key: "AA==", range_end: "AA==" } }),
@@ -61,9 +69,6 @@ async function scrape(server: Server): Promise<string> {
   await executeOrThrow(programPath("etcdctl"), ["--endpoints", server.endpoint, "put", "native", "1"]);
   for (const path of ["/health", "/readyz", "/livez", "/metrics"]) await (await fetch(server.url + path)).text();
   await events.cancel();
-  // The ends of streams, and etcd's commits, come a little later.
-  await delay(500);
-  return await (await fetch(`${server.url}/metrics`)).text();
 }
 
 interface Family {
@@ -78,7 +83,8 @@ interface Family {
 
 type Page = ReadonlyMap<string, Family>;
 
-function parse(text: string): Page {
+async function scrape({ url }: Server): Promise<Page> {
+  const text = await (await fetch(`${url}/metrics`)).text();
   const page = new Map<string, Family>();
   let family: Family | undefined;
   let help = "";

@@ -80,7 +80,7 @@ async function useProxies(context: Context, server: Server, kind: Kind): Promise
     "start",
     `--listen-addr=127.0.0.1:${gatewayPort}`,
     // Nobody is at the first one.
-    `--endpoints=http://127.0.0.1:1,${server.endpoint}`,
+    `--endpoints=http://127.0.0.1:${context.takePort()},${server.endpoint}`,
   ]);
   seen.set("through the gateway", await etcdctl(gateway, ["put", "through", "the gateway"]));
   for (const [words, input] of COMMANDS) {
@@ -139,7 +139,7 @@ const REFUSALS: readonly string[] = [
 async function compareRefusals(): Promise<void> {
   await Promise.all(REFUSALS.map(async (line) => {
     const words = line.split(" ");
-    const { code, stdout, stderr } = await execute(programPath("server"), words, { timeoutMs: 5000 });
+    const { code, stdout, stderr } = await execute(programPath("server"), words);
     // Its log may begin behind the text, in the same line.
     const expected = `${stdout}\n${stderr}`.replace(/\{"level".*/g, "").trim().split("\n")[0];
     const { code: ourCode, out, error } = await runTool(words, { program: "keelson" });

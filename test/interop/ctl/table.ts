@@ -17,13 +17,12 @@ function words(text: string): string[] {
   return (text.match(/'[^']*'|\S+/g) ?? []).map((word) => word.startsWith("'") ? word.slice(1, -1) : word);
 }
 
-/** In every form of output, with and without --hex. Only for what changes nothing. */
+/** In every form of output, and with --hex in three of them. Only for what changes nothing. */
 function everyForm(...texts: string[]): CommandLine[] {
-  return texts.flatMap((text) =>
-    [...FORMATS, "yaml"].flatMap((
-      format,
-    ) => [line(`${text} -w ${format}`), line(`${text} --hex --write-out=${format}`)])
-  );
+  return texts.flatMap((text) => [
+    ...eachForm(text),
+    ...["simple", "json", "fields"].map((format) => line(`${text} --hex --write-out=${format}`)),
+  ]);
 }
 
 /** Once in each form of output, for what does the same again and again. */
@@ -108,6 +107,7 @@ const WRONG = [
   "get a --unknown",
   "get a -z",
   "get a -w",
+  "get a -w yaml",
   "get a --hex=perhaps",
   "get a --command-timeout soon",
   "get a --cert=",

@@ -7,8 +7,6 @@ const COUNT = 25;
 const PAGE = 10;
 const LARGE_COUNT = 40;
 const LARGE_SIZE = 200_000;
-/** Long enough for a bookmark, which comes two seconds before the end. */
-const WATCH_SECONDS = 4;
 const WATCH_TIMEOUT_MS = 60_000;
 
 /** Where the widgets of a group are. */
@@ -78,22 +76,26 @@ export async function tellStory(api: ApiServer, group: string): Promise<string[]
   await ask("DELETE", "?labelSelector=half%3Dodd");
   await ask("GET", "");
 
-  // All that has happened since the first, and all that is there.
+  // A cache learns of a revision without events of its own only from the storage's progress notifications.
+  const { body: elsewhere } = await api.call("PATCH", `${DEFINITIONS}/widgets.${group}.example.com`, {
+    metadata: { labels: { touched: "yes" } },
+  });
+  await until(async () => {
+    await api.call("GET", path);
+    const { body: cached } = await api.call("GET", `${path}?resourceVersion=0`);
+    return Number(cached.metadata!.resourceVersion) >= Number(elsewhere.metadata!.resourceVersion);
+  }, "the cache is at the storage's revision");
+
+  // All that has happened since the first, and all that is there. This widget marks the end.
+  await ask("POST", "", widget(group, "z", 0));
   const since = { resourceVersion: first.metadata!.resourceVersion! };
-  const initial = { sendInitialEvents: "true", resourceVersionMatch: "NotOlderThan" };
+  const initial = { sendInitialEvents: "true", resourceVersionMatch: "NotOlderThan", allowWatchBookmarks: "true" };
   for (const query of [since, initial]) {
     const events: string[] = [];
-    const elsewhere = changeElsewhere(api, group);
-    const watched = { ...query, allowWatchBookmarks: "true", timeoutSeconds: String(WATCH_SECONDS) };
-    for await (const { type, object } of api.watch(path, watched, AbortSignal.timeout(WATCH_TIMEOUT_MS))) {
-      const isInitialEnd = object.metadata?.annotations?.["k8s.io/initial-events-end"] !== undefined;
-      const text = isInitialEnd ? "initial-events-end" : [type, object.metadata?.name, object.spec?.["count"]].join();
-      // Whether another one follows the initial events depends on which came first, the change elsewhere or the watch.
-      if (query === initial && type === "BOOKMARK" && !isInitialEnd) continue;
-      // There may be one bookmark, or two.
-      if (text !== events.at(-1)) events.push(text);
+    for await (const { type, object } of api.watch(path, query, AbortSignal.timeout(WATCH_TIMEOUT_MS))) {
+      events.push([type, object.metadata?.name, object.spec?.["count"]].join());
+      if (query === since ? object.metadata?.name === "z" : type === "BOOKMARK") break;
     }
-    await elsewhere;
     told.push(`${group}: watch ${Object.keys(query)} ${events.join(" ")}`);
   }
   return told;
@@ -124,14 +126,6 @@ export async function listLarge(...servers: ApiServer[]): Promise<string[]> {
   return told;
 }
 
-/** So that a bookmark has something to tell: the collection is the same, at a newer revision. */
-async function changeElsewhere(api: ApiServer, group: string): Promise<void> {
-  await api.call("PATCH", `${DEFINITIONS}/widgets.${group}.example.com`, {
-    metadata: { labels: { touched: `${Date.now()}` } },
-  });
-  await api.call("GET", widgetsPath(group));
-}
-
 /** Begins to read what will have been compacted when the function that it returns goes on. */
 export async function beginToRead(api: ApiServer, group: string): Promise<() => Promise<string[]>> {
   const path = widgetsPath(group);
@@ -150,7 +144,7 @@ export async function beginToRead(api: ApiServer, group: string): Promise<() => 
     const rest = await api.call("GET", `${path}?continue=${expired.body.metadata?.continue}`);
     const exact = await api.call("GET", `${path}?resourceVersionMatch=Exact&resourceVersion=${version}`);
     const told = [expired, rest, exact].map((answer) => `${group}: compacted ${describe(answer)}`);
-    const watched = { resourceVersion: version, timeoutSeconds: "1" };
+    const watched = { resourceVersion: version, timeoutSeconds: "30" };
     for await (const { type, object } of api.watch(path, watched, AbortSignal.timeout(WATCH_TIMEOUT_MS))) {
       told.push(`${group}: compacted ${type} ${object.reason} ${object.message}`);
     }
