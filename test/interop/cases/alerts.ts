@@ -244,15 +244,18 @@ export const alerts: Case = {
     };
     const rules = mixinRules.map((rule) => ({ ...rule, labels: { ...rule.labels, source: "mixin" } }));
     const files = [RULES, write("mixin.json", { groups: [{ name: "mixin", rules }] })];
-    const tests = DISCOVERIES.flatMap((labels) =>
-      SITUATIONS.map(({ values, firing, mixin = firing }) => ({
-        name: `${JSON.stringify(values)} with ${labels("a", 0)}`,
-        interval: "1m",
-        input_series: [...seriesOf(values, (n) => labels("a", n)), ...seriesOf(HEALTHY, (n) => labels("b", n))],
-        promql_expr_test: [expectFiring("", firing), expectFiring("mixin", mixin)],
-      }))
-    );
-    const nothing = { name: "no target at all", promql_expr_test: [expectFiring("", ["KeelsonNoTargets critical"])] };
+    // promtool's time grows with the number of tests, so each has its situation under every way of discovery.
+    const jobs = DISCOVERIES.map((labels) => /job="[^"]+"/.exec(labels("a", 0))![0]);
+    const tests = SITUATIONS.map(({ values, firing, mixin = firing }) => ({
+      name: JSON.stringify(values),
+      interval: "1m",
+      input_series: DISCOVERIES.flatMap((labels) => [
+        ...seriesOf(values, (n) => labels("a", n)),
+        ...seriesOf(HEALTHY, (n) => labels("b", n)),
+      ]),
+      promql_expr_test: [expectFiring("", firing, jobs), expectFiring("mixin", mixin, jobs)],
+    }));
+    const nothing = { name: "no target", promql_expr_test: [expectFiring("", ["KeelsonNoTargets critical"], [""])] };
     const path = write("tests.json", { rule_files: files, tests: [...tests, { ...nothing, interval: "1m" }] });
     await executeOrThrow(PROMTOOL.path, ["test", "rules", path], { timeoutMs: 600_000 });
     const count = readFileSync(RULES, "utf8").match(/- alert:/g)!.length;
@@ -278,13 +281,13 @@ function seriesOf(values: Values, labelsOf: (member: number) => string): object[
   );
 }
 
-function expectFiring(source: string, firing: readonly string[]): object {
+/** Each alert fires for each of `jobs`, which are labels. */
+function expectFiring(source: string, firing: readonly string[], jobs: readonly string[]): object {
   return {
-    expr: `group by (alertname, severity) (ALERTS{alertstate="firing",source="${source}"})`,
+    expr: `group by (alertname, severity, job) (ALERTS{alertstate="firing",source="${source}"})`,
     eval_time: `${MINUTES}m`,
-    exp_samples: firing.map((alert) => alert.split(" ")).map(([name, severity]) => ({
-      labels: `{alertname="${name}",severity="${severity}"}`,
-      value: 1,
-    })),
+    exp_samples: firing.map((alert) => alert.split(" ")).flatMap(([name, severity]) =>
+      jobs.map((job) => ({ labels: `{alertname="${name}",severity="${severity}",${job}}`, value: 1 }))
+    ),
   };
 }
