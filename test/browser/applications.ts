@@ -1,16 +1,19 @@
-/** Pages of applications in Chromium: the manual's example, React, and many watches with and without WebSockets. */
+/** Pages of applications in Chromium: the client's checks, the manual's examples, React, and many watches with and without WebSockets. */
 
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { connect } from "../../src/client/mod.ts";
 import { CuttingProxy } from "../client/cutting_proxy.ts";
+import { blocksOf } from "../docs/page.ts";
 import { Authority } from "../harness/certificates.ts";
 import { freePorts } from "../harness/free_ports.ts";
-import { until } from "../harness/until.ts";
+import { until, within } from "../harness/until.ts";
 import { Process } from "../processes/process.ts";
 import { librariesFromNpm, PROJECT_DIRECTORY } from "../runner/mod.ts";
 import { check, sees, Trial } from "./console/trial.ts";
+
+const CHECKS_MS_MAX = 300_000;
 
 const react = librariesFromNpm("react-dom@19.3.1");
 const trial = await Trial.start("MAP nowhere.test 127.0.0.1"), directory = trial.newDirectory();
@@ -23,12 +26,16 @@ const flags = ["--cors", "localhost", "--cert-file", certificate, "--key-file", 
 const [{ url }] = await trial.startMembers([{ name: "applications", flags, moreClientUrls: [secureUrl] }]);
 const etcd = connect(url);
 
-/** Opens a page that runs `code`, in which `connect` and React can be used. */
-async function open(code: string, policy = "") {
+const HTML = '<!doctype html><main></main><script type="module" src="page.js"></script>';
+/** For an import in a page's code. */
+const quoted = (module: string): string => JSON.stringify(join(PROJECT_DIRECTORY, module));
+
+/** Opens a page whose `page.js` has `code`, in which `connect` and React can be used. */
+async function open(code: string, policy = "", html = HTML) {
   const entry = join(react, "page.js");
   writeFileSync(
     entry,
-    `import { connect } from ${JSON.stringify(join(PROJECT_DIRECTORY, "src/client/mod.ts"))};${code}`,
+    `import { connect } from ${quoted("src/client/mod.ts")};${code}`,
   );
   const script = await (await Bun.build({ entrypoints: [entry] })).outputs[0].text();
   const headers = { "content-type": "text/html", "content-security-policy": policy };
@@ -36,7 +43,7 @@ async function open(code: string, policy = "") {
     hostname: "127.0.0.1",
     port: 0,
     routes: {
-      "/": () => new Response('<!doctype html><main></main><script type="module" src="page.js"></script>', { headers }),
+      "/": () => new Response(html, { headers }),
       "/page.js": () => new Response(script, { headers: { "content-type": "text/javascript" } }),
     },
   });
@@ -47,6 +54,34 @@ async function open(code: string, policy = "") {
   await page.goto(`http://localhost:${server.port}/`);
   return { page, seen };
 }
+
+await trial.run("the checks of the client", async () => {
+  const proxy = await CuttingProxy.start(Number(new URL(url).port));
+  const setup = { url, proxyUrl: proxy.url, cuts: 3, prefix: "client/" };
+  const { page } = await open(`
+    import * as library from ${quoted("src/client/mod.ts")};
+    import * as messages from ${quoted("src/client/messages/mod.ts")};
+    import { runChecks } from ${quoted("test/client/checks.ts")};
+    globalThis.run = () => runChecks("client", { library, messages, open: connect, cut, ...${
+    JSON.stringify(setup)
+  } });`);
+  await page.exposeFunction("cut", () => proxy.cut());
+  const lines = await within(CHECKS_MS_MAX, page.evaluate<string[]>("run()"));
+  await page.close();
+  proxy.close();
+  const failed = lines.filter((line) => !line.startsWith("ok"));
+  check(failed.length === 0, failed.join("\n"));
+  return `${lines.length} checks`;
+});
+
+await trial.run("the page of docs/start.md shows a key", async () => {
+  const [html] = blocksOf(readFileSync(join(PROJECT_DIRECTORY, "docs/start.md"), "utf8"), "html");
+  await etcd.put("greeting", "good morning");
+  const own = html.replace("./client/mod.js", "./page.js").replace("http://localhost:2379", url);
+  const { page } = await open("export { connect };", "", own);
+  await sees(page, "good morning");
+  await page.close();
+});
 
 await trial.run("React's useSyncExternalStore follows an observer, and its connection state", async () => {
   let proxy = await CuttingProxy.start(Number(new URL(url).port));

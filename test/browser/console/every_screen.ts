@@ -4,7 +4,7 @@ import { fill } from "./data.ts";
 import { SCREENS } from "./screens.ts";
 import { check, sees, type Trial } from "./trial.ts";
 
-/** Uses each screen by mouse and by keys alone, and takes its pictures. */
+/** Uses each screen by mouse and by keys alone. */
 export async function useEveryScreen(trial: Trial, isWanted: (name: string) => boolean): Promise<void> {
   const screens = SCREENS.filter(({ name }) => isWanted(name));
   if (screens.length === 0) return;

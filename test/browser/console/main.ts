@@ -1,11 +1,11 @@
 /**
- * The second half of `npm run test:browser`: the console of real members in a real Chromium. Each screen is used by mouse and by
+ * A part of `npm run test:browser`: the console of real members in a real Chromium. Each screen is used by mouse and by
  * keys; `axe` looks at it in both themes; any breach of the content policy, any error and any dialog of a script fails. Then come
  * members that stop, pages that attack, and more data than anybody wants to see.
  *
  *     --only keys,cluster   only these screens and stories
  *
- * KEELSON_PICTURES names the folder for the pictures. Default: a temporary one, which is kept.
+ * KEELSON_PICTURES names a folder, in which pictures of all screens are then saved.
  */
 
 import process from "node:process";
@@ -20,7 +20,7 @@ import { rollback } from "./rollback.ts";
 import { secret } from "./secret.ts";
 import { Trial } from "./trial.ts";
 
-/** Ten times what a quiet machine needs. */
+/** Only a hang should reach it. */
 const TIMEOUT_MS = 900_000;
 
 const { only } = parseArgs({ options: { only: { type: "string" } } }).values;
@@ -35,16 +35,16 @@ setTimeout(() => {
 try {
   await useEveryScreen(trial, isWanted);
   for (const story of [everyday, drafts, secret, rollback, cluster, hostile, much]) {
+    await trial.clear();
     if (isWanted(story.name)) await story(trial);
   }
 } catch (error) {
   trial.failures.push((error as Error).stack ?? String(error));
 }
 
-const { failures, passedCount, pictures } = trial;
+const { failures, passedCount } = trial;
 await trial.end();
 for (const failure of failures) console.error(failure);
-console.log(`pictures of all screens are in ${pictures}`);
 console.log(
   failures.length === 0
     ? `${passedCount} checks of the console passed`

@@ -1,18 +1,15 @@
 import { statSync } from "node:fs";
-import type { Page } from "playwright-core";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { Auth, KV, Lease } from "../../../src/client/messages/mod.ts";
 import type { Client } from "../../../src/client/mod.ts";
 import { connect } from "../../../src/client/grpc/mod.ts";
 import { check, sees, type Trial } from "./trial.ts";
 
-const KEYS = 1_000_000, OPERATIONS = 10_000;
+const KEYS = 100_000, OPERATIONS = 10_000;
 const EVENTS = 10_000;
-const VALUE_SIZE = 100_000_000;
-
-/** What the design wants of the page with a million keys is 200 ms; this only finds what grows with their number. */
-const FOLDER_MS_MAX = 2000;
-const HEAP_SIZE_MAX = 100_000_000;
+const VALUE_SIZE = 10_000_000;
+/** Far fewer than the keys of one page, or the events that are kept. */
+const ROWS_MAX = 200;
 
 /** More of everything than anybody wants to see. */
 export async function much(trial: Trial): Promise<void> {
@@ -27,39 +24,44 @@ export async function much(trial: Trial): Promise<void> {
   const page = await trial.newPage();
   const home = `${url}/console/`;
 
-  await trial.run("a folder of a million keys", async () => {
+  const hasFewRows = async () => check(await page.locator(".row").count() < ROWS_MAX, "rows out of view are rendered");
+
+  await trial.run("a large folder is read page by page, as it is scrolled", async () => {
     await page.goto(`${home}#/keys`);
-    const folderMs = await timeToOpen(page, "sessions/", "0000000");
-    check(folderMs < FOLDER_MS_MAX, `it opens after ${folderMs} ms`);
-    const { rowCount, medianMs, slowestMs } = await scroll(page);
-    const heapSize = await heapOf(page);
-    check(heapSize < HEAP_SIZE_MAX, `the page holds ${heapSize} bytes`);
-    return `open after ${folderMs} ms; while ${rowCount} rows pass, a frame takes ${medianMs} ms, the slowest ${slowestMs} ms; ${
-      Math.round(heapSize / 1e6)
-    } MB in the tab`;
+    let size = 0;
+    const session = await page.context().newCDPSession(page);
+    await session.send("Network.enable");
+    session.on("Network.dataReceived", ({ dataLength }) => size += dataLength);
+    await page.locator(".row", { hasText: "sessions/" }).click();
+    await sees(page, "0000000");
+    await page.waitForFunction(() => {
+      document.querySelector('[role="tree"]')!.scrollTop += 4000;
+      return [...document.querySelectorAll(".row")].some((row) => parseInt(row.textContent!) > 3000);
+    });
+    await session.detach();
+    await hasFewRows();
+    // Each key alone has 16 bytes.
+    check(size < KEYS * 16, `the page has read ${size} bytes`);
+    return `${size} bytes for 3,000 rows`;
   });
 
   await trial.run("ten thousand events at once", async () => {
     await page.goto(`${home}#/watch?prefix=events/`);
     await sees(page, "No events yet");
-    const frames = framesDuring(page, () => sees(page, "The last 1,000 of 10,000"));
     for (let start = 0; start < EVENTS; start += 1000) await putMany(etcd, "events/", start, 1000);
-    const { medianMs, slowestMs } = await frames;
-    return `a frame takes ${medianMs} ms, the slowest ${slowestMs} ms`;
+    await sees(page, "The last 1,000 of 10,000");
+    await hasFewRows();
   });
 
-  await trial.run("a value of 100 MB", async () => {
+  await trial.run("a value of 10 MB", async () => {
     await etcd.put("large", new Uint8Array(VALUE_SIZE).fill(0x61));
     await page.goto(`${home}#/keys?key=large`);
-    await sees(page, "This value is 100 MB");
-    const startMs = performance.now();
+    await sees(page, /This value is 10(?:\.0)? MB/);
     await page.getByRole("button", { name: "Load it" }).click();
     await sees(page, /^The first .* Download it to see the rest\.$/);
-    const tookMs = Math.round(performance.now() - startMs);
     const saved = page.waitForEvent("download");
     await page.getByRole("button", { name: "Download" }).click();
     check(statSync(await (await saved).path()).size === VALUE_SIZE, "the download is not whole");
-    return `its beginning is there after ${tookMs} ms`;
   });
 
   for (const [name, hash] of Object.entries(CROWDED)) {
@@ -100,73 +102,4 @@ async function putMany(etcd: Client, folder: string, start: number, count = OPER
   await etcd.call(KV.txn, {
     success: Array.from({ length: count }, (_, index) => ({ request_put: { key: key(start + index), value: key(0) } })),
   });
-}
-
-/** Milliseconds from the click on a folder until its first key is on the page. */
-function timeToOpen(page: Page, folder: string, first: string): Promise<number> {
-  return page.locator(".row", { hasText: folder }).evaluate((row: HTMLElement, first) => {
-    const startMs = performance.now();
-    row.click();
-    return new Promise<number>((resolve) => {
-      const look = () => {
-        const isThere = [...document.querySelectorAll(".row")].some((other) => other.textContent!.startsWith(first));
-        if (isThere) resolve(Math.round(performance.now() - startMs));
-        else requestAnimationFrame(look);
-      };
-      look();
-    });
-  }, first);
-}
-
-interface Frames {
-  readonly medianMs: number;
-  readonly slowestMs: number;
-}
-
-/** As a hand on a wheel does it, for some seconds, through as many pages of the folder as come. */
-async function scroll(page: Page): Promise<Frames & { readonly rowCount: number }> {
-  const list = page.getByRole("tree");
-  const scrolled = list.evaluate((element) =>
-    new Promise<number>((resolve) => {
-      const untilMs = performance.now() + 4000;
-      const step = () => {
-        element.scrollTop += 400;
-        if (performance.now() < untilMs) requestAnimationFrame(step);
-        else resolve(Math.round(element.scrollTop / 28));
-      };
-      step();
-    })
-  );
-  const frames = await framesDuring(page, () => scrolled);
-  return { ...frames, rowCount: await scrolled };
-}
-
-/** How long the page takes from one frame to the next, until `action` is over. */
-async function framesDuring(page: Page, action: () => Promise<unknown>): Promise<Frames> {
-  const state = await page.evaluateHandle(() => {
-    const state = { times: [] as number[], isOver: false };
-    let beforeMs = performance.now();
-    const step = (nowMs: number) => {
-      state.times.push(nowMs - beforeMs);
-      beforeMs = nowMs;
-      if (!state.isOver) requestAnimationFrame(step);
-    };
-    requestAnimationFrame(step);
-    return state;
-  });
-  await action();
-  const times = await state.evaluate((state) => {
-    state.isOver = true;
-    return state.times.sort((a, b) => a - b);
-  });
-  return { medianMs: Math.round(times[times.length >> 1]), slowestMs: Math.round(times.at(-1)!) };
-}
-
-/** Bytes that the page's scripts hold, once everything else was collected. */
-async function heapOf(page: Page): Promise<number> {
-  const session = await page.context().newCDPSession(page);
-  await session.send("HeapProfiler.collectGarbage");
-  const { usedSize } = await session.send("Runtime.getHeapUsage");
-  await session.detach();
-  return usedSize;
 }

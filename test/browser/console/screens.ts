@@ -12,13 +12,13 @@ export interface Visit {
   /** Waits for a text on the page. */
   readonly sees: (text: string | RegExp) => Promise<void>;
   readonly check: (condition: boolean, what: string) => void;
-  /** Takes pictures of the page as it is, and lets `axe` look at it. */
+  /** Lets `axe` look at the page as it is. */
   readonly look: (name: string) => Promise<void>;
 }
 
 export interface ScreenCase {
   readonly name: string;
-  /** Where a picture is taken and `axe` looks. */
+  /** Where `axe` looks. */
   readonly hash: string;
   readonly mouse: (visit: Visit) => Promise<void>;
   /** Begins at the overview. */

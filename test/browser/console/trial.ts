@@ -1,10 +1,10 @@
 /** What all checks of the console share: the browser, the members that they start, and a list of what was wrong. */
 
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
-import type { AxeResults } from "axe-core";
+import type { AxeResults, RunOptions } from "axe-core";
 import { type Browser, type BrowserContext, chromium, type Page } from "playwright-core";
 import type { MemberProcess } from "../../processes/member.ts";
 import { findBrowser } from "../find_browser.ts";
@@ -14,11 +14,10 @@ const WAIT_MS = 30_000;
 const AXE = readFileSync(new URL("../../../node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
 const WIDE = { width: 1280, height: 800 }, NARROW = { width: 390, height: 780 };
 const THEMES = ["light", "dark"] as const;
+const PICTURES = process.env["KEELSON_PICTURES"];
 
 export class Trial {
   readonly browser: Browser;
-  /** Where pictures of all screens are kept. */
-  readonly pictures: string;
   readonly failures: string[] = [];
   passedCount = 0;
   readonly #directory = mkdtempSync(join(tmpdir(), "keelson-console-"));
@@ -28,8 +27,6 @@ export class Trial {
 
   private constructor(browser: Browser) {
     this.browser = browser;
-    this.pictures = process.env["KEELSON_PICTURES"] ?? mkdtempSync(join(tmpdir(), "keelson-pictures-"));
-    mkdirSync(this.pictures, { recursive: true });
   }
 
   /** `names`: what a browser is to believe about names of hosts, as `--host-resolver-rules` has it. */
@@ -89,38 +86,45 @@ export class Trial {
     console.log(`${isGood ? "ok    " : "FAILED"} ${name}${figures} (${Math.round(performance.now() - startMs)} ms)`);
   }
 
-  /** Takes pictures in both themes, and of a narrow page; `axe` looks for what some people could not use. */
+  /** `axe` looks in both themes for what some people could not use. */
   async look(page: Page, name: string): Promise<void> {
     for (const colorScheme of THEMES) {
       await page.emulateMedia({ colorScheme });
       // Colours change slowly.
       await page.waitForTimeout(100);
-      await this.#takePicture(page, `${name}-${colorScheme}`);
-      this.failures.push(...(await findings(page)).map((finding) => `${name}, ${colorScheme}: ${finding}`));
+      if (PICTURES) await page.screenshot({ path: join(PICTURES, `${name}-${colorScheme}.png`) });
+      // The themes differ only in their colours.
+      const found = await findings(page, colorScheme === THEMES[0] ? {} : { runOnly: ["color-contrast"] });
+      this.failures.push(...found.map((finding) => `${name}, ${colorScheme}: ${finding}`));
     }
+    if (!PICTURES) return;
     await page.setViewportSize(NARROW);
-    await this.#takePicture(page, `${name}-narrow`);
+    await page.screenshot({ path: join(PICTURES, `${name}-narrow.png`) });
     await page.setViewportSize(WIDE);
   }
 
-  async #takePicture(page: Page, name: string): Promise<void> {
-    await page.screenshot({ path: join(this.pictures, `${name}.png`) });
+  /** Closes all pages and stops all members, which would take CPU time from the next story. */
+  async clear(): Promise<void> {
+    for (const context of this.browser.contexts()) await context.close();
+    await Promise.all(this.#members.splice(0).map((member) => member.stop("SIGKILL")));
   }
 
   async end(): Promise<void> {
+    await this.clear();
     await this.browser.close();
-    await Promise.all(this.#members.map((member) => member.stop("SIGKILL")));
     rmSync(this.#directory, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 });
   }
 }
 
 /** Findings of `axe`, each with the element that it is about. */
-async function findings(page: Page): Promise<string[]> {
+async function findings(page: Page, options: RunOptions): Promise<string[]> {
   // The page's policy has no word for scripts of tests, so this one comes through the debugger.
-  await page.evaluate(AXE);
-  const { violations } = await page.evaluate(() =>
-    (globalThis as unknown as { axe: { run(): Promise<AxeResults> } }).axe.run()
-  );
+  if (!await page.evaluate(() => "axe" in globalThis)) await page.evaluate(AXE);
+  const violations = await page.evaluate(async (options) => {
+    for (const animation of document.getAnimations()) if (animation instanceof CSSTransition) animation.finish();
+    const { axe } = globalThis as unknown as { axe: { run(options: RunOptions): Promise<AxeResults> } };
+    return (await axe.run({ ...options, resultTypes: ["violations"] })).violations;
+  }, options);
   return violations.flatMap(({ id, help, nodes }) => nodes.map(({ html }) => `${id}: ${help}: ${html.slice(0, 200)}`));
 }
 

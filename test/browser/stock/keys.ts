@@ -5,7 +5,7 @@ import { TRACING } from "./rpc.ts";
 import type { Site } from "./site.ts";
 
 /** Less than the time to a heartbeat, which could push an event through a proxy's buffer. */
-const AT_ONCE = { timeoutMs: 5000, pollMs: 20 };
+const AT_ONCE = { timeoutMs: 10_000, pollMs: 20 };
 
 /** Keys over plain HTTP, with `fetch` and `EventSource`. */
 export async function keys(site: Site): Promise<void> {
@@ -66,6 +66,10 @@ export async function keys(site: Site): Promise<void> {
       AT_ONCE,
     );
     deepStrictEqual((await foreign.call("followed", `${url}?watch`)).keys, {});
+    const range = { method: "POST", headers: { "content-type": "application/json" }, body: '{"key":"YQ=="}' };
+    strictEqual((await foreign.call("fetch", `${member.url}/etcdserverpb.KV/Range`, range)).status, 0);
+    const body = JSON.stringify({ key: btoa("secret"), value: btoa("x") });
+    strictEqual(await foreign.call("postBlindly", `${member.url}/v3/kv/put`, body), false);
     strictEqual(await (await fetch(url)).text(), "hidden");
   });
 

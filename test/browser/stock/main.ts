@@ -23,7 +23,11 @@ for (const signal of ["SIGINT", "SIGTERM"]) {
   });
 }
 try {
-  for (const story of [rpc, keys, life]) if (only?.split(",").includes(story.name) ?? true) await story(site);
+  // A browser that is starting would take the CPU from the members.
+  await Promise.all(site.visitors.map(({ named }) => named.call("fetch", "/")));
+  // They mostly wait, for heartbeats and for reconnections.
+  const stories = [rpc, keys, life].filter(({ name }) => only?.split(",").includes(name) ?? true);
+  await Promise.all(stories.map((story) => story(site)));
 } finally {
   site.end();
 }

@@ -45,6 +45,27 @@ const commands = {
     return { status: response.status, etag: response.headers.get("etag"), body: await response.text() };
   },
 
+  /** Posts `body` in each way that needs no preflight. Returns whether a WebSocket opens, since CORS does not apply to one. */
+  async postBlindly(url: string, body: string): Promise<boolean> {
+    navigator.sendBeacon(url, body);
+    await fetch(url, { method: "POST", mode: "no-cors", body }).catch(() => {});
+    const frame = Object.assign(document.createElement("iframe"), { name: "response" });
+    const form = document.createElement("form"), at = body.indexOf("=");
+    Object.assign(form, { method: "post", enctype: "text/plain", target: frame.name, action: url });
+    // The browser sends "name=value".
+    form.append(Object.assign(document.createElement("input"), { name: body.slice(0, at), value: body.slice(at + 1) }));
+    document.body.append(frame, form);
+    await new Promise((resolve) => {
+      frame.onload = resolve;
+      form.submit();
+    });
+    return await new Promise((resolve) => {
+      const socket = new WebSocket(new URL("/v3/watch", url.replace("http", "ws")));
+      socket.onopen = () => resolve(true);
+      socket.onerror = () => resolve(false);
+    });
+  },
+
   /** As the manual does it. */
   follow(url: string): void {
     const source = new EventSource(url), { keys = new Map<string, string>(), events = [] } = followers.get(url) ?? {};

@@ -18,10 +18,11 @@ export async function rpc(site: Site): Promise<void> {
   const member = await site.member("rpc", { flags: ["--bcrypt-cost", "4"] }), { url } = member;
   const root = { name: "root", password: "root" };
   await member.start();
-  await gateway(url, "auth/user/add", root);
-  await gateway(url, "auth/user/grant", { user: "root", role: "root" });
-  await gateway(url, "auth/enable", {});
-  const { token } = await gateway<{ token: string }>(url, "auth/authenticate", root);
+  const call = (path: string, request: object) => gateway<{ token: string }>(url, path, request, undefined, 60_000);
+  await call("auth/user/add", root);
+  await call("auth/user/grant", { user: "root", role: "root" });
+  await call("auth/enable", {});
+  const { token } = await call("auth/authenticate", root);
   const expected = { error: "3: etcdserver: user name is empty", length: 100_000 };
   await Promise.all(LIBRARIES.map(async (library) => {
     await site.check(`${library}: an error, a login and calls`, async ({ named }) => {
