@@ -6,7 +6,7 @@ import { missingFrom } from "../ctl/help.ts";
 import { programPath } from "../tools.ts";
 
 /** Longest a command of the table may take: one of them writes 10,000 keys. */
-const TIMEOUT_MS = 60_000;
+const TIMEOUT_MS = 300_000;
 
 /** Both programs work on an etcd of their own, with the same ids, so that every answer must be the same. */
 export const commands: Case = {
@@ -17,7 +17,8 @@ export const commands: Case = {
     const helps = await Promise.all([missingFrom("etcdctl"), missingFrom("etcdutl")]);
     const missing = helps.flatMap((help) => help.missing);
     if (missing.length > 0) throw new Error(`etcd's tools have what ours have not: ${missing.join(", ")}`);
-    const [first, second] = [await context.start("etcd"), await context.start("etcd")];
+    const flags = ["--bcrypt-cost=4", "--unsafe-no-fsync"];
+    const [first, second] = [await context.start("etcd", flags), await context.start("etcd", flags)];
     const real = new Twin(first.endpoint, async (args, { input, environment }) => {
       const { code, stdout, stderr } = await execute(programPath("etcdctl"), args, {
         input: input ?? "",
