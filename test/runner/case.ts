@@ -1,6 +1,7 @@
 /** What the runner knows about a case, and how it finds the cases of a suite. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
+import { ownAssignment } from "./case_process.ts";
 import { MissingRequirement, type Requirement } from "./requirement.ts";
 
 export interface CaseDescription {
@@ -21,13 +22,19 @@ export interface CaseDescription {
   readonly timeoutMs?: number;
 }
 
-/** Every case that a file in `directory` or below exports, sorted by name. */
+/** The file that exports each case, relative to the directory of its suite. */
+export const CASE_FILES = new WeakMap<CaseDescription, string>();
+
+/** Every case that a file in `directory` or below exports, sorted by name. The process of a case loads only its file. */
 export async function findCases<Case extends CaseDescription>(directory: string): Promise<Case[]> {
   const found = new Set<Case>();
-  for (const file of readdirSync(directory, { recursive: true, encoding: "utf8" })) {
+  const own = ownAssignment?.file;
+  for (const file of own === undefined ? readdirSync(directory, { recursive: true, encoding: "utf8" }) : [own]) {
     if (!file.endsWith(".ts")) continue;
     for (const exported of Object.values(await import(join(directory, file))).flat()) {
-      if (isCase(exported)) found.add(exported as Case);
+      if (!isCase(exported)) continue;
+      found.add(exported as Case);
+      CASE_FILES.set(exported as Case, file);
     }
   }
   const cases = [...found].sort((a, b) => a.name < b.name ? -1 : 1);

@@ -13,6 +13,8 @@ const TICKS_PER_SECOND = 100;
 /** What the runner has decided for one run of a case. */
 export interface Assignment {
   readonly name: string;
+  /** That exports the case, if `findCases` found it. */
+  readonly file?: string | undefined;
   /** The command under test. */
   readonly subject: string;
   readonly seed: number;
@@ -59,7 +61,9 @@ export async function runInProcess(assignment: Assignment, timeoutMs: number | u
 }
 
 /** In the process of a case, its assignment. Programs that the case starts do not inherit it. */
-export function takeAssignment(): Assignment | undefined {
+export const ownAssignment: Assignment | undefined = takeAssignment();
+
+function takeAssignment(): Assignment | undefined {
   const text = process.env[ASSIGNMENT_VARIABLE];
   delete process.env[ASSIGNMENT_VARIABLE];
   return text === undefined ? undefined : JSON.parse(text);

@@ -1,14 +1,14 @@
 /** Selects the cases of a suite, provides what they need, runs them, and prints a line for each and the totals. */
 import { constants } from "node:os";
-import type { CaseDescription } from "./case.ts";
+import { CASE_FILES, type CaseDescription } from "./case.ts";
 import {
   type Assignment,
   killRunningCases,
   type Outcome,
   outcomeOfError,
+  ownAssignment,
   runAndReport,
   runInProcess,
-  takeAssignment,
 } from "./case_process.ts";
 import { builtExecutable } from "./executable.ts";
 import { isSkipForbidden, type Requirement, SetupFailure } from "./requirement.ts";
@@ -53,7 +53,7 @@ class UsageError extends Error {}
 
 /** Resolves to the exit code. */
 export async function runSuite<Case extends CaseDescription>(suite: Suite<Case>): Promise<number> {
-  const assignment = takeAssignment();
+  const assignment = ownAssignment;
   if (assignment !== undefined) {
     return await runAndReport(() => suite.run(suite.cases.find(({ name }) => name === assignment.name)!, assignment));
   }
@@ -132,7 +132,8 @@ async function runChosen<Case extends CaseDescription>(suite: Suite<Case>, chose
   const work = async (queue: Case[], job: number) => {
     for (let test = queue.shift(); test !== undefined; test = queue.shift()) {
       const startMs = performance.now();
-      const assignment = { name: test.name, subject, seed, port: firstPort + job * PORTS_PER_JOB };
+      const port = firstPort + job * PORTS_PER_JOB;
+      const assignment = { name: test.name, file: CASE_FILES.get(test), subject, seed, port };
       const outcome = await runInProcess(assignment, flags.long ? undefined : test.timeoutMs ?? CASE_TIMEOUT_MS);
       report.add(test.name, outcome, performance.now() - startMs);
     }
