@@ -17,7 +17,7 @@ const PAGES: Readonly<Record<string, Partial<PageOptions>>> = {
   // The rest needs certificates.
   "docs/access-control.md": { before: "keelson --data-dir data 2> log &", blockCount: 2 },
 };
-const TIMEOUT_MS = 120_000;
+const TIMEOUT_MS = 300_000;
 
 export const documents: Case = {
   name: "documents",

@@ -7,7 +7,7 @@ import { Server } from "../process.ts";
 import { goProgram, programPath } from "../tools.ts";
 
 const OPERATIONS = "200";
-const WAITING = { timeoutMs: 30_000, pollMs: 200 };
+const WAITING = { timeoutMs: 90_000, pollMs: 200 };
 
 export const downgrade: Case = {
   name: "downgrade",

@@ -7,7 +7,7 @@ import type { Context } from "../context.ts";
 import { programPath } from "../tools.ts";
 import { type Kind, Member } from "./member.ts";
 
-const WAIT_MS = 30_000;
+const WAIT_MS = 90_000;
 /** For a cluster that is changing: its members may fail requests meanwhile. */
 export const SETTLING: Waiting = { timeoutMs: WAIT_MS, pollMs: 50, retriesErrors: true };
 

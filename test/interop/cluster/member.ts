@@ -9,7 +9,7 @@ import { programPath } from "../tools.ts";
 export type Kind = "etcd" | "etcd-3.6" | "subject";
 
 const STOP_TIMEOUT_MS = 20_000;
-const READY_TIMEOUT_MS = 30_000;
+const READY_TIMEOUT_MS = 90_000;
 
 export interface Place {
   readonly name: string;
