@@ -138,12 +138,6 @@ export class ClientServer {
     this.#http2?.sendAway();
   }
 
-  /** Before `stop`: takes no more connections, and sends most clients of native gRPC away. See `Http2Server.shed`. */
-  async shed(limitMs: number): Promise<void> {
-    for (const listener of this.#listeners) listener.close();
-    await this.#http2?.shed(limitMs);
-  }
-
   /** Takes no more connections, ends open streams, and gives calls in progress `deadlineMs` to complete. */
   async stop(deadlineMs: number): Promise<void> {
     for (const listener of this.#listeners) listener.close();

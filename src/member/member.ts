@@ -180,12 +180,6 @@ export class Member implements MemberDatabase {
     return this.#parts.leading.leadership.isLost;
   }
 
-  /** The voters that this member is in touch with are a quorum without it. */
-  get isDispensable(): boolean {
-    const { voters } = this.#parts.bootstrapped.raft.confState, { peers } = this.#parts.cluster;
-    return voters.filter((id) => peers.isActiveSince(id, Infinity)).length > voters.length / 2;
-  }
-
   /** This member is in quarantine, or its database file is damaged and has not been rewritten yet. */
   get hasKnownDamage(): boolean {
     return this.#parts.integrity.hasKnownDamage();

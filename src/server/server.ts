@@ -68,9 +68,7 @@ const LEASE_CHECKPOINT_INTERVAL_MS = 300_000;
 /** When the server stops: time to hand the leadership over, and then for calls in progress to end. */
 const HANDOVER_MS = 400;
 const DRAIN_MS = 700;
-/** Between the two, a large fleet of clients leaves gradually. Well within the 30 s that Kubernetes gives a pod. */
-const SHED_MS = 12_000;
-/** Time for the whole stop without that. The rest of it, at least a moment, is for writing the database. */
+/** Time for the whole stop. The rest of it, at least a moment, is for writing the database. */
 const STOP_MS = 1400;
 
 /** Resolves when clients are served; rejects, with everything closed again, if that cannot be. */
@@ -195,15 +193,12 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
   }
   const stop = async (): Promise<void> => {
     const fields = { name: config.name, "data-dir": config.dataDir, ...urlFields(config) };
-    const startMs = systemClock.monotonicMs();
+    const endMs = systemClock.monotonicMs() + STOP_MS;
     tasks.stop();
     log.info("closing etcd server", fields);
     // The leadership first, while clients are still served: they then find a new leader when they are turned away.
     await Promise.race([member.handOver(), sleep(systemClock, HANDOVER_MS)]);
-    const leftMs = startMs + STOP_MS - systemClock.monotonicMs();
-    // Without another member that serves, clients that leave early would only wait longer for the restart.
-    if (member.isDispensable) await front.shed(SHED_MS);
-    await close(DRAIN_MS, systemClock.monotonicMs() + leftMs);
+    await close(DRAIN_MS, endMs);
     log.info("closed etcd server", fields);
   };
   let stopping: Promise<void> | undefined;

@@ -530,18 +530,6 @@ describe("leadership", () => {
     await cluster.stopAll();
   });
 
-  test("can do without a member only while the other voters are a quorum", async () => {
-    const cluster = await Cluster.start(3);
-    const leader = await cluster.untilLeader();
-    const [follower] = cluster.others(leader);
-    await cluster.until(() => leader.running.isDispensable);
-    await cluster.wait(follower.running.stop());
-    follower.member = undefined;
-    await cluster.until(() => !leader.running.isDispensable);
-    expect(leader.running.isLeader).toBe(true);
-    await cluster.stopAll();
-  });
-
   test("is handed over once by a leader that is stopped twice at once", async () => {
     const cluster = await Cluster.start(3);
     const leader = await cluster.untilLeader();

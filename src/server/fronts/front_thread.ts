@@ -50,12 +50,9 @@ async function obey(order: Order): Promise<void> {
       return void security?.lookAtFiles();
     case "send away":
       return server!.sendAway();
-    case "shed":
-      await server!.shed(order.limitMs);
-      return report({ kind: "done" });
     case "stop":
       await server?.stop(order.deadlineMs);
-      return report({ kind: "done" });
+      return report({ kind: "stopped" });
   }
 }
 

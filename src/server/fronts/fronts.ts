@@ -81,10 +81,6 @@ export class Fronts {
     for (const front of this.#fronts) front.tell({ kind: "send away" });
   }
 
-  async shed(limitMs: number): Promise<void> {
-    await Promise.all(this.#fronts.map((front) => front.ask({ kind: "shed", limitMs })));
-  }
-
   /** The threads stay, idle, until the process ends. */
   async stop(deadlineMs: number): Promise<void> {
     await Promise.all(this.#fronts.map((front) => front.ask({ kind: "stop", deadlineMs })));

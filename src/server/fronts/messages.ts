@@ -29,13 +29,12 @@ export type Order =
   | { readonly kind: "start"; readonly plan: FrontPlan }
   | { readonly kind: "look at files" }
   | { readonly kind: "send away" }
-  | { readonly kind: "shed"; readonly limitMs: number }
   | { readonly kind: "stop"; readonly deadlineMs: number };
 
 export type Report =
   | { readonly kind: "listening"; readonly addresses: readonly ClientAddress[] }
   | { readonly kind: "cannot listen"; readonly reason: string }
-  | { readonly kind: "done" }
+  | { readonly kind: "stopped" }
   | { readonly kind: "files changed" }
   | { readonly kind: "statistics"; readonly statistics: FrontMetrics }
   | {

@@ -109,11 +109,6 @@ export class Http2Connection implements ByteStreamListener {
     return this.#streams.size;
   }
 
-  /** It has a stream that a drain ends, and that its client then opens elsewhere. */
-  get hasOpenEnded(): boolean {
-    return this.#streams.values().some(({ endsAtDrain }) => endsAtDrain);
-  }
-
   // --- From the socket.
 
   onData(bytes: Uint8Array): void {

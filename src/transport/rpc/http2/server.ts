@@ -1,6 +1,6 @@
 import type { Budget, BudgetShare } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { sleep, type Timer, within } from "../../../io/clock.ts";
+import { type Timer, within } from "../../../io/clock.ts";
 import type { ByteStream } from "../../../io/net.ts";
 import { type ConnectionOwner, Http2Connection } from "./connection.ts";
 import { type Http2ServerOptions, Shared } from "./shared.ts";
@@ -10,10 +10,6 @@ const TICK_MS = 1000;
 const STALL_SWEEP_TICKS = 15;
 /** After the deadline of a drain, clients have this long to close their connections. Slow ones must not delay the stop. */
 export const DRAIN_CLOSE_MS = 100;
-/** `shed` leaves so many connections, and sends one of the others away every so often. Each costs other members up to as much CPU time. */
-export const SHED_LEFT_COUNT = 100;
-export const SHED_INTERVAL_MS = 8;
-const SHED_TICK_MS = 50;
 
 /** Serves HTTP/2 on byte streams that were accepted, and sniffed, elsewhere. */
 export class Http2Server implements ConnectionOwner {
@@ -95,21 +91,6 @@ export class Http2Server implements ConnectionOwner {
   /** Tells every client of now to go elsewhere; what is in progress is done. New connections are served as ever. */
   sendAway(): void {
     for (const connection of [...this.#connections]) connection.drain();
-  }
-
-  /**
-   * Before a drain: sends clients with watches or keep-alives away one after another, within `limitMs`, and serves the others
-   * meanwhile. Thousands that leave at once wait for their handshakes with other members until their leases expire.
-   */
-  async shed(limitMs: number): Promise<void> {
-    const { clock } = this.#shared, startMs = clock.monotonicMs();
-    const leaving = [...this.#connections].filter(({ hasOpenEnded }) => hasOpenEnded).slice(SHED_LEFT_COUNT);
-    const intervalMs = Math.min(SHED_INTERVAL_MS, limitMs / leaving.length);
-    for (const [i, connection] of leaving.entries()) {
-      const waitMs = startMs + (i + 1) * intervalMs - clock.monotonicMs();
-      if (waitMs >= SHED_TICK_MS) await sleep(clock, waitMs);
-      connection.drain();
-    }
   }
 
   /** Drops everything at once. */

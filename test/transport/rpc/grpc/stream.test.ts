@@ -7,10 +7,9 @@ import { HTTP2_STREAM_WINDOW_SIZE } from "../../../../src/transport/rpc/http2/li
 import { Code, type Method, RpcError, type StreamCall } from "../../../../src/transport/rpc/call/call.ts";
 import { Budget } from "../../../../src/transport/admission/budget.ts";
 import { ErrorCode } from "../../../../src/transport/rpc/http2/mod.ts";
-import { SHED_INTERVAL_MS, SHED_LEFT_COUNT } from "../../../../src/transport/rpc/http2/server.ts";
 import { FrameType } from "../../../../src/transport/rpc/common/mod.ts";
 import { frame, uint32 } from "../peer.ts";
-import { GrpcPeer, message, serve } from "./peer.ts";
+import { message, serve } from "./peer.ts";
 
 function bidi(path: string, handle: (call: StreamCall) => void | Promise<void>): Method {
   return { kind: "bidi_streaming", path, handle };
@@ -84,26 +83,6 @@ describe("a bidirectional stream", () => {
     expect(peer.stream.isEnded).toBe(true);
     await clock.advance(2000);
     expect(isDrained).toBe(true);
-  });
-
-  test.each([
-    ["at a fixed rate", 60_000, 100 * SHED_INTERVAL_MS],
-    ["within the limit", 400, 400],
-  ])("is served until its turn while a server sheds its clients %s", async (_, limitMs, durationMs) => {
-    const { peer: idle, server, clock } = serve([echo]);
-    const peers = Array.from({ length: SHED_LEFT_COUNT + 100 }, () => new GrpcPeer(server));
-    for (const peer of peers) peer.open("/t.T/Echo");
-    let isShed = false;
-    server.shed(limitMs).then(() => isShed = true);
-    await clock.advance(durationMs / 2);
-    expect(Math.abs(server.streamCount - SHED_LEFT_COUNT - 50)).toBeLessThan(15);
-    const last = peers.at(-1)!;
-    last.data(1, message("a"));
-    expect(await last.answer(1)).toMatchObject({ messages: [{}], isEnded: false });
-    await clock.advance(durationMs / 2);
-    expect([isShed, server.streamCount]).toEqual([true, SHED_LEFT_COUNT]);
-    expect(await last.status(1)).toEqual([14, "transport is closing"]);
-    expect(idle.read()).toEqual([]);
   });
 
   test("sends its headers early when asked to", async () => {
