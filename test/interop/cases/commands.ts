@@ -83,10 +83,10 @@ class Twin {
       .replace(/remaining\(\d+s\)/g, "remaining").replace(/"(ttl|TTL)"( ?: ?)\d+/g, '"$1"$2SECONDS')
       .replace(/[\d.]+(ms|\u00b5s|s)\b/g, "DURATION")
       // Each command line has an etcd of its own, whose database file grows when it likes.
-      .replace(/"(dbSize|DBSize)(InUse)?"( ?: ?)\d+/g, '"$1$2"$3SIZE').replace(/\d+ kB/g, "SIZE").replace(
-        /\d+%/g,
-        "SHARE",
-      )
+      .replace(/"(dbSize|DBSize)(InUse)?"( ?: ?)\d+/g, '"$1$2"$3SIZE')
+      .replace(/ *\d+ kB/g, " SIZE").replace(/ *\d+%/g, " SHARE")
+      // After `downgrade enable`, etcd lowers the cluster's version when its monitor next runs.
+      .replace(/"version":"3\.[67]"/, (version) => line.args[1] === "cancel" ? "VERSION" : version)
       // etcdctl shows its questions on standard output, ours go where a pipe does not take them.
       .replace(/^(Password|Type password|Password of \w+|Type password of \w+ again for confirmation): \n/gm, "")
       .replace(/memory used : -?[\d.]+ MB/, "memory used")
