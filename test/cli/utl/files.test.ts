@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import { create, toBinary } from "@bufbuild/protobuf";
 import {
   chmodSync,
@@ -163,6 +163,33 @@ test("an interruption leaves nothing", async () => {
   const run = await runTool(["snapshot", "restore", snapshot, "--data-dir", target], { interruptAfterMs: 0 });
   expect([run.code, run.error]).toEqual([130, "Error: interrupted; nothing was restored\n"]);
   expect(readdirSync(directory)).toEqual(["snapshot.db"]);
+});
+
+test.each(["inside", "apart"])("a killed restore leaves a whole member or none, with its WAL %s", async (place) => {
+  const wal = place === "inside" ? join(target, "member/wal") : join(directory, "wal");
+  const hasWal = () => existsSync(wal) && readdirSync(wal).some((name) => name.endsWith(".wal"));
+  const states = new Set<string>();
+  const spies = (["makeDirectory", "rename", "syncDirectory"] as const).map((name) => {
+    const operation = systemDisk[name].bind(systemDisk);
+    return spyOn(systemDisk, name).mockImplementation((from: string, to?: string) => {
+      if (!existsSync(join(target, "member"))) states.add("none");
+      else states.add(existsSync(join(target, "member/snap/db")) && hasWal() ? "whole" : "partial");
+      return operation(from, to!);
+    });
+  });
+  try {
+    await runTool([
+      "snapshot",
+      "restore",
+      snapshot,
+      "--data-dir",
+      target,
+      ...place === "apart" ? ["--wal-dir", wal] : [],
+    ]);
+  } finally {
+    for (const spy of spies) spy.mockRestore();
+  }
+  expect([...states]).toEqual(["none", "whole"]);
 });
 
 test("defrag keeps the contents and needs no more room", async () => {
