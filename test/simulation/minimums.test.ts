@@ -13,8 +13,8 @@ test("few seeds are not expected to meet everything", () => {
 });
 
 test("deployments must meet holds, unless features are left out", () => {
-  const missingWith = (features: Feature[]) => checkMinimums({ kind: "deployments", features }, new Coverage(), 500);
+  const missingWith = (features: Feature[]) => checkMinimums({ kind: "deployments", features }, new Coverage(), 50);
   expect(missingWith(Object.keys(FEATURES) as Feature[]))
-    .toContain("holds tested in isolation: 0, at least 4 in 500 seeds");
+    .toContain("holds tested in isolation: 0, at least 1 in 50 seeds");
   expect(missingWith(["quota"])).toEqual([]);
 });

@@ -179,7 +179,7 @@ export function checkMinimums(world: WorldChoice, coverage: Coverage, seedCount:
       { members: MEMBERS, deployments: DEPLOYMENTS, programs: PROGRAMS }[world.kind],
     )
   ) {
-    const needed = Math.floor(minimum * seedCount / 100);
+    const needed = Math.max(1, Math.floor(minimum * seedCount / 100));
     const count = coverage.counts.get(name) ?? 0;
     if (count < needed) missing.push(`${name}: ${count}, at least ${needed} in ${seedCount} seeds`);
   }

@@ -45,7 +45,9 @@ export class Episode {
 
   /** An operator has replaced the cluster, by a restore or by `recover`. */
   hadReplacement = false;
-  /** The operator has done so once already, on the advice of `status`. */
+  /** It was a restore on purpose, to a state that may be older than the backup. */
+  hadPlannedRestore = false;
+  /** The operator has replaced it once already, on the advice of `status`. */
   hadOperatorRecovery = false;
   /** An operator has moved data away, or has decided against the backup. */
   hasGivenUpData = false;

@@ -2,6 +2,9 @@
  * Every reason for which a check may let the product fail. Each is a limit that the manual states, and applies by what the
  * simulation has done: never by what the product prints or stores, or a wrong product would excuse itself.
  *
+ * A check that lacks its precondition is skipped where it stands, such as a restore to a time that no backup need cover.
+ * `minimums.ts` notices one that is always skipped.
+ *
  * A minority of old disks is not among them. Before you add one, narrow the event that needs it.
  */
 
@@ -86,7 +89,7 @@ export const EXEMPTIONS: readonly Exemption[] = [
     section: "disaster-recovery.md#held-members",
     limit: "The cluster continues from one side, and the operator gives up the other.",
     excuses: ["archived writes lost"],
-    applies: ({ episode }) => episode.hasGivenUpData,
+    applies: ({ episode }) => episode.hadPlannedRestore || (episode.hadConflict && episode.hasGivenUpData),
   },
   {
     section: "disaster-recovery.md#restore-empty-members",

@@ -64,7 +64,7 @@ export async function recover(site: Site, survivor: Machine, usesArchive = true)
   const result = await survivor.run(["recover", "--data-dir", DATA_DIRECTORY, "--yes", ...archive]);
   const { episode } = site;
   if (result.code !== 0) {
-    if (REPORT.test(result.stdout) && !site.excuses("shortage")) {
+    if (REPORT.test(result.stdout) && !lacksSpace(site, result.stderr)) {
       site.fail("command", `recover fails on ${survivor.name} after its report: ${result.stderr}`);
     }
     return false;
@@ -111,10 +111,15 @@ async function restoreBackup(site: Site, machine: Machine, member: readonly stri
 function checkRestore(site: Site, machine: Machine, { code, stderr }: CommandResult, tokens: string[]): boolean {
   const restored = tokensOn(machine.computer.volume), lost = tokens.find((token) => !restored.has(token));
   if (code === 0 && lost !== undefined) site.fail("loss", `a restore has dropped ${lost}`);
-  if (code !== 0 && !site.excuses("shortage") && !site.excuses("failed restore")) {
+  if (code !== 0 && !lacksSpace(site, stderr) && !site.excuses("failed restore")) {
     site.fail("command", `a restore fails on ${machine.name}: ${stderr}`);
   }
   return code === 0;
+}
+
+/** A tight deployment excuses only a command that says what it lacks. */
+function lacksSpace(site: Site, error: string): boolean {
+  return site.excuses("shortage") && /\bspace\b|ENOSPC|memory limit/.test(error);
 }
 
 export function timelinesOf(names: Iterable<string>): Set<string> {

@@ -37,7 +37,7 @@ function restoreCluster(scene: Scene): Promise<void> {
   return whileStopped(site.running, async () => {
     for (const other of site.running) moveAway(site, other);
     const isRestored = await restore(site, machine, source);
-    site.episode.hadReplacement = true;
+    site.episode.hadReplacement = site.episode.hadPlannedRestore = true;
     // As etcdutl leaves it, which records no ancestors. Nothing would then tie an old disk to it.
     if (!isRestored || source === "backup" || site.setup.features.has("old-disks") || random.chance(0.5)) return;
     const disk = machine.computer.volume.attach({ seed: 0 });
