@@ -3,6 +3,7 @@
 import type { Page } from "playwright-core";
 import { Auth, Lease } from "../../../src/client/messages/mod.ts";
 import type { Client } from "../../../src/client/mod.ts";
+import { until } from "../../harness/until.ts";
 import { NAMESPACES_SCREEN } from "./namespaces.ts";
 
 export interface Visit {
@@ -234,7 +235,16 @@ export const SCREENS: readonly ScreenCase[] = [
     async mouse({ page, etcd, sees }) {
       await row(page, /./).waitFor();
       await etcd.put("app/slow", "1");
-      await row(page, "app/slow").click();
+      // Every request is slow here, so the rows keep moving down: find the row and click it in one step.
+      await until(() =>
+        page.evaluate(() => {
+          const row = [...document.querySelectorAll<HTMLElement>(".row")].find((row) =>
+            /app\/slow/.test(row.innerText)
+          );
+          row?.click();
+          return row !== undefined;
+        })
+      );
       await sees("Latency breakdown");
     },
     async keys({ page, sees }) {
