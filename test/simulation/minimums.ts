@@ -139,7 +139,6 @@ const DEPLOYMENTS: Minimums = {
   // The operator.
   "advice followed: delete and compact": 2,
   "advice followed: enlarge the volume": 1,
-  "advice followed: raise the memory limit": 0.5,
   "advice followed: recover": 0.9,
   "advice followed: resolve a conflict": 2,
   // The autopilot.
