@@ -13,27 +13,15 @@ export interface Scale {
   readonly putTotal: number;
   readonly singleTotal: number;
   readonly rangeTotal: number;
-  /** Keys of the large store; the revisions that "old" goes back. */
+  /** A third of the keys of the row small-values. */
   readonly largeKeys: number;
-  readonly oldRevisions: number;
-  /** Pages read at random places, and the seconds after which reading pages stops. */
-  readonly pages: number;
-  readonly pageSeconds: number;
   readonly watchSeconds: number;
   /** Long enough that clock ticks of 10 ms measure the CPU time of an idle process. */
   readonly idleSeconds: number;
-  /** Seconds of logins, and of puts beside them. */
-  readonly loginSeconds: number;
   readonly largeRangeSeconds: number;
   readonly largeRangeMegabytes: number;
-  /** Seconds of puts at a fixed rate beside each kind of background work. */
+  /** Seconds of one measurement in the rows kubernetes-*, other than a whole profile. */
   readonly besideSeconds: number;
-  /** Longest wait for files that are no longer needed to be removed; etcd looks every 30 s. */
-  readonly restSeconds: number;
-  readonly snapshotSaves: number;
-  /** How often a leader is killed: rounds, and kills in each. */
-  readonly killRounds: number;
-  readonly killsPerRound: number;
   /** Seconds of a Kubernetes profile, which are one interval between compactions, and the share of its objects and rates. */
   readonly kubernetesSeconds: number;
   readonly kubernetesShare: number;
@@ -58,19 +46,11 @@ export const FULL: Scale = {
   singleTotal: 5_000,
   rangeTotal: 200_000,
   largeKeys: 1_000_000,
-  oldRevisions: 100_000,
-  pages: 100,
-  pageSeconds: 60,
   watchSeconds: 10,
   idleSeconds: 30,
-  loginSeconds: 5,
   largeRangeSeconds: 10,
   largeRangeMegabytes: 100,
   besideSeconds: 20,
-  restSeconds: 40,
-  snapshotSaves: 3,
-  killRounds: 5,
-  killsPerRound: 4,
   kubernetesSeconds: 300,
   kubernetesShare: 1,
   tenantSeconds: 600,
@@ -90,19 +70,11 @@ export const SMOKE: Scale = {
   singleTotal: 1_000,
   rangeTotal: 40_000,
   largeKeys: 50_000,
-  oldRevisions: 20_000,
-  pages: 20,
-  pageSeconds: 3,
   watchSeconds: 3,
   idleSeconds: 3,
-  loginSeconds: 2,
   largeRangeSeconds: 3,
   largeRangeMegabytes: 100,
   besideSeconds: 3,
-  restSeconds: 3,
-  snapshotSaves: 1,
-  killRounds: 1,
-  killsPerRound: 3,
   kubernetesSeconds: 4,
   kubernetesShare: 0.02,
   tenantSeconds: 4,
@@ -202,10 +174,9 @@ export interface ClusterGroup {
   /** As in Group. */
   readonly needs?: readonly Program[];
   rounds(scale: Scale): number;
-  /** A row that measures several times within a round gives the figures of each time. */
   runOnCluster(
     cluster: Cluster,
     scale: Scale,
     wanted: (row: string) => boolean,
-  ): Promise<Record<string, Figures | Figures[]>>;
+  ): Promise<Record<string, Figures>>;
 }

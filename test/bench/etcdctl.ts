@@ -12,7 +12,7 @@ export function etcdctl(server: Server, args: string[]) {
 }
 
 interface EndpointStatus {
-  readonly Status: { readonly raftAppliedIndex: number; readonly header: { readonly revision: number } };
+  readonly Status: { readonly header: { readonly revision: number } };
 }
 
 export async function endpointStatus(server: Server): Promise<EndpointStatus["Status"]> {

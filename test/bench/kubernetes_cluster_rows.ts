@@ -1,5 +1,4 @@
 /** The rows of three members with mTLS under Kubernetes' large profile, disturbed in one way at a time. */
-import { rmSync } from "node:fs";
 import { delay } from "../harness/until.ts";
 import type { Server } from "../interop/process.ts";
 import {
@@ -28,18 +27,11 @@ export const KUBERNETES_CLUSTER_ROWS: Row[] = [
     title: "the same: highest rate with write p99 under 100 ms",
     figures: { rate: figure("writes", "/s", 0, atLeast(3)) },
   },
-  { name: "kubernetes-list", title: "the same while all pods are listed repeatedly", figures: WRITES },
-  {
-    name: "kubernetes-save",
-    title: "the same while a snapshot is saved",
-    figures: { ...WRITES, time: figure("saving", "s", 2) },
-  },
   {
     name: "kubernetes-away",
     title: "the same at 4 MB/s: a follower is down for 60 s",
     figures: { ...WRITES, time: figure("until it has caught up", "s", 2, bound(10)), snapshots: snapshots(0) },
   },
-  { name: "kubernetes-kill", title: "the same with kill -9 of the leader", figures: WRITES },
   {
     name: "kubernetes-join",
     title: "the same at 10 MB/s: a new member joins",
@@ -62,11 +54,7 @@ interface Bench {
 const MEASURES: Record<string, (bench: Bench) => Promise<Figures>> = {
   "kubernetes-large": ({ cluster, profile, scale }) => runProfile(storeOf(cluster), profile, scale),
   "kubernetes-rate": highestRate,
-  "kubernetes-list": async ({ cluster, profile, scale }) =>
-    writesOf(await run(storeOf(cluster), profile, { seconds: scale.besideSeconds, listSeconds: 1 })),
-  "kubernetes-save": saveSnapshot,
   "kubernetes-away": stopFollower,
-  "kubernetes-kill": killLeader,
   "kubernetes-join": addMember,
 };
 
@@ -136,18 +124,6 @@ async function highestRate({ cluster, profile, scale }: Bench): Promise<Figures>
   return { rate: met };
 }
 
-async function saveSnapshot({ cluster, profile }: Bench): Promise<Figures> {
-  const leader = await cluster.leader();
-  const path = `${leader.dataDirectory}.snapshot`;
-  let time = NaN;
-  const during = async () => {
-    time = await secondsOf(() => etcdctl(leader, ["snapshot", "save", path]));
-  };
-  const result = await run(storeOf(cluster), profile, { during });
-  rmSync(path);
-  return { ...writesOf(result), time };
-}
-
 /** With the nodes' leases and the events, about 4 MB/s. */
 const AWAY_POD_RATE_SHARE = 0.325;
 
@@ -163,22 +139,6 @@ async function stopFollower({ cluster, profile, scale }: Bench): Promise<Figures
   };
   const result = await run(store, { ...profile, podRate: profile.podRate * AWAY_POD_RATE_SHARE }, { during });
   return { ...writesOf(result), ...figures };
-}
-
-/** The load runs for this long before and after the kill. */
-const AROUND_KILL_MS = 3000;
-
-async function killLeader({ cluster, profile }: Bench): Promise<Figures> {
-  const leader = await cluster.leader();
-  const survivors = cluster.members.filter((member) => member !== leader);
-  const during = async () => {
-    await delay(AROUND_KILL_MS);
-    await leader.stop("SIGKILL");
-    await delay(AROUND_KILL_MS);
-  };
-  const result = await run({ ...storeOf(cluster), servers: survivors }, profile, { during });
-  await leader.start();
-  return writesOf(result);
 }
 
 /** A member is added only when all have been connected for 5 s. */
@@ -238,10 +198,4 @@ async function metricSum(server: Server, name: string): Promise<number> {
   const response = await fetch(`${server.url}/metrics`, { signal: AbortSignal.timeout(METRICS_TIMEOUT_MS) });
   const samples = (await response.text()).matchAll(new RegExp(`^${name}(?:\\{[^}]*\\})? (\\S+)$`, "gm"));
   return [...samples].reduce((sum, found) => sum + Number(found[1]), 0);
-}
-
-async function secondsOf(work: () => Promise<unknown>): Promise<number> {
-  const startMs = performance.now();
-  await work();
-  return (performance.now() - startMs) / 1000;
 }

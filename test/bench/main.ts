@@ -39,7 +39,7 @@ const READY_TIMEOUT_MS = 600_000;
 /** What one round measured on one server. */
 interface Round {
   readonly kind: ServerKind;
-  readonly figures: Record<string, Figures | Figures[]>;
+  readonly figures: Record<string, Figures>;
 }
 
 const flags = readOptions({
@@ -114,7 +114,7 @@ function finish(subject: string): void {
     // JSON writes NaN as null, which would count as 0.
     const { kind, figures }: Round = JSON.parse(line, (_, value) => value ?? NaN);
     for (const [row, values] of Object.entries(figures)) {
-      if (wanted(row)) (measured[kind][row] ??= []).push(...[values].flat());
+      if (wanted(row)) (measured[kind][row] ??= []).push(values);
     }
   }
   rmSync(rounds);

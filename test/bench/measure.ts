@@ -1,7 +1,6 @@
 /** What is read of a server process and of the load generators' output. */
 import { execFileSync } from "node:child_process";
-import { readdirSync, readFileSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { delay } from "../harness/until.ts";
 import type { Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
@@ -55,23 +54,6 @@ export async function settledMemory(server: Server): Promise<Figures> {
   await delay(SETTLE_MS);
   const { rssMegabytes, anonymousMegabytes } = memory(server.pid);
   return { rss: rssMegabytes, anonymous: anonymousMegabytes };
-}
-
-/** Bytes that a process has caused to be written to its disk so far. */
-export function writtenBytes(pid: number): number {
-  return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))![1]);
-}
-
-/** Bytes that the files below a directory take on the disk, preallocated ones included. */
-export function diskUsage(directory: string): number {
-  let size = 0;
-  for (const name of readdirSync(directory)) {
-    // Files come and go while a server runs.
-    const stat = statSync(join(directory, name), { throwIfNoEntry: false });
-    if (stat === undefined) continue;
-    size += stat.isDirectory() ? diskUsage(join(directory, name)) : stat.blocks * 512;
-  }
-  return size;
 }
 
 /**
@@ -129,9 +111,7 @@ export interface LoadResult {
   readonly perSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
-  readonly p999Ms: number;
   readonly maxMs: number;
-  readonly meanMs: number;
   readonly extra?: number;
   readonly readyUnixMs?: number;
   readonly firstError?: string;
@@ -169,17 +149,8 @@ export function median(values: number[]): number {
   return sorted.length % 2 === 1 ? sorted[middle]! : (sorted[middle - 1]! + sorted[middle]!) / 2;
 }
 
-/** The server's own longest turn of its event loop, where it tells. */
-export async function longestTurnMs(server: Server): Promise<number | undefined> {
-  const { stdout } = await execute("curl", ["--silent", "--max-time", "5", `${server.url}/metrics`]);
-  const found = /^keelson_loop_turn_longest_seconds ([\d.e+-]+)/m.exec(stdout);
-  return found === null ? undefined : Number(found[1]) * 1000;
-}
-
 /** Prints results as soon as they are known, since a run may be interrupted. */
-export function printProgress(row: string, results: Figures | Figures[]): void {
-  for (const figures of [results].flat()) {
-    const texts = Object.entries(figures).map(([name, value]) => `${name} ${Number(Number(value).toPrecision(4))}`);
-    console.error(`  ${row}: ${texts.join(", ")}`);
-  }
+export function printProgress(row: string, figures: Figures): void {
+  const texts = Object.entries(figures).map(([name, value]) => `${name} ${Number(Number(value).toPrecision(4))}`);
+  console.error(`  ${row}: ${texts.join(", ")}`);
 }

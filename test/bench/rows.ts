@@ -1,10 +1,6 @@
 /** Every row of the table and every group, in the order in which they are measured. */
-import { ACCESS_GROUPS, ACCESS_ROWS } from "./access_rows.ts";
-import { BACKUP_GROUPS, BACKUP_ROWS } from "./backup_rows.ts";
 import { BROWSER_GROUPS, BROWSER_ROWS } from "./browser_rows.ts";
 import { CLUSTER_GROUPS, CLUSTER_ROWS } from "./cluster_rows.ts";
-import { COMMAND_GROUPS, COMMAND_ROWS } from "./command_rows.ts";
-import { CONSOLE_GROUPS, CONSOLE_ROWS } from "./console_rows.ts";
 import type { ClusterGroup, Group, Row } from "./definitions.ts";
 import { FLEET_GROUPS, FLEET_ROWS } from "./fleet_rows.ts";
 import { FRONT_GROUPS, FRONT_ROWS } from "./front_rows.ts";
@@ -16,26 +12,20 @@ import { MEMORY_GROUPS, MEMORY_ROWS } from "./memory_rows.ts";
 import { NAMESPACE_GROUPS, NAMESPACE_ROWS } from "./namespace_rows.ts";
 import { RELEASE_GROUPS, RELEASE_ROWS } from "./release_rows.ts";
 import { SMALL_VALUE_GROUPS, SMALL_VALUE_ROWS } from "./small_value_rows.ts";
-import { STORAGE_GROUPS, STORAGE_ROWS } from "./storage_rows.ts";
 import { TAKEOVER_GROUPS, TAKEOVER_ROWS } from "./takeover_rows.ts";
 import { TLS_GROUPS, TLS_ROWS } from "./tls_rows.ts";
 
 export const ROWS: Row[] = [
   ...MEMBER_ROWS,
   ...RELEASE_ROWS,
-  ...CONSOLE_ROWS,
   ...HTTP_KEYS_ROWS,
   ...BROWSER_ROWS,
-  ...COMMAND_ROWS,
   ...MEMORY_ROWS,
   ...SMALL_VALUE_ROWS,
   ...TLS_ROWS,
   ...FRONT_ROWS,
-  ...ACCESS_ROWS,
   ...NAMESPACE_ROWS,
-  ...STORAGE_ROWS,
   ...TAKEOVER_ROWS,
-  ...BACKUP_ROWS,
   ...CLUSTER_ROWS,
   ...FLEET_ROWS,
   ...KUBERNETES_ROWS,
@@ -44,19 +34,14 @@ export const ROWS: Row[] = [
 export const GROUPS: (Group | ClusterGroup)[] = [
   ...MEMBER_GROUPS,
   ...RELEASE_GROUPS,
-  ...CONSOLE_GROUPS,
   ...HTTP_KEYS_GROUPS,
   ...BROWSER_GROUPS,
-  ...COMMAND_GROUPS,
   ...MEMORY_GROUPS,
   ...SMALL_VALUE_GROUPS,
   ...TLS_GROUPS,
   ...FRONT_GROUPS,
-  ...ACCESS_GROUPS,
   ...NAMESPACE_GROUPS,
-  ...STORAGE_GROUPS,
   ...TAKEOVER_GROUPS,
-  ...BACKUP_GROUPS,
   ...CLUSTER_GROUPS,
   ...FLEET_GROUPS,
   ...KUBERNETES_GROUPS,

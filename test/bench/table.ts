@@ -22,9 +22,6 @@ export function printTable(
   for (const row of ROWS) {
     if (!wanted(row.name)) continue;
     let title = row.title;
-    if (["million", "registry", "disk", "cluster-join"].includes(row.name)) {
-      title = `${scale.largeKeys.toLocaleString("en")} ${title}`;
-    }
     for (const [name, definition] of Object.entries(row.figures)) {
       const etcd = summary(measured.etcd[row.name], name, definition);
       const subject = summary(measured.subject[row.name], name, definition);
@@ -44,11 +41,7 @@ export function printTable(
       title = "";
     }
   }
-  console.log(
-    `${reached} reached, ${missed.length} fall short (medians of ${scale.rounds} rounds; large stores once; ${
-      scale.killRounds * scale.killsPerRound
-    } kills)`,
-  );
+  console.log(`${reached} reached, ${missed.length} fall short (medians of ${scale.rounds} rounds; large stores once)`);
   return missed;
 }
 

@@ -25,10 +25,8 @@ type callFlags struct {
 	keys        string
 	prefix      string
 	tenants     int
-	timeout     time.Duration
 	rate        int
 	duration    time.Duration
-	user        string
 }
 
 func parseCallFlags(name string, arguments []string) callFlags {
@@ -40,13 +38,11 @@ func parseCallFlags(name string, arguments []string) callFlags {
 	flags.IntVar(&f.keySpace, "key-space-size", 100_000, "different keys")
 	flags.IntVar(&f.keySize, "key-size", 8, "bytes of a key")
 	flags.IntVar(&f.valueSize, "val-size", 256, "bytes of a value")
-	flags.StringVar(&f.keys, "keys", "random", "random, sequential, or registry (/registry/<namespace>/<random>)")
+	flags.StringVar(&f.keys, "keys", "random", "random or sequential")
 	flags.StringVar(&f.prefix, "prefix", "", "put before every key")
 	flags.IntVar(&f.tenants, "tenants", 0, "spread the keys over this many folders below the prefix: 0000/, 0001/, ...")
-	flags.DurationVar(&f.timeout, "timeout", 0, "deadline of each call")
 	flags.IntVar(&f.rate, "rate", 0, "calls per second, each timed from when it was due; 0: as fast as they go")
 	flags.DurationVar(&f.duration, "duration", 0, "how long, in place of --total")
-	flags.StringVar(&f.user, "user", "", "who has logged in (see login): the password is the name")
 	_ = flags.Parse(arguments)
 	f.endpoint = *endpoint
 	if f.duration > 0 {
@@ -55,7 +51,7 @@ func parseCallFlags(name string, arguments []string) callFlags {
 	return f
 }
 
-// putCommand puts, as etcd's benchmark does, but with a deadline on every call and other shapes of keys.
+// putCommand puts, as etcd's benchmark does, but also at a fixed rate, and below a prefix.
 func putCommand(arguments []string) (result, error) {
 	f := parseCallFlags("put", arguments)
 	value := string(make([]byte, f.valueSize))
@@ -119,12 +115,6 @@ func (f callFlags) name(i int) string {
 	switch f.keys {
 	case "sequential":
 		return fmt.Sprintf("%0*d", f.keySize, i%f.keySpace)
-	case "registry":
-		// Spread over 200 namespaces; the name is a hash of i, so that keys come in no order.
-		n := uint64(i%f.keySpace) * 0x9e3779b97f4a7c15
-		n ^= n >> 29
-		n *= 0xbf58476d1ce4e5b9
-		return fmt.Sprintf("/registry/namespace-%03d/%016x", n%200, n)
 	default:
 		return fmt.Sprintf("%0*d", f.keySize, rand.IntN(f.keySpace))
 	}
@@ -135,7 +125,6 @@ func (f callFlags) run(do func(ctx context.Context, client *clientv3.Client, i i
 	for i := range clients {
 		client, err := clientv3.New(clientv3.Config{
 			Endpoints: []string{f.endpoint}, DialTimeout: 10 * time.Second, Logger: zap.NewNop(),
-			Username: f.user, Password: f.user,
 		})
 		if err != nil {
 			return result{}, err
@@ -164,18 +153,13 @@ func (f callFlags) run(do func(ctx context.Context, client *clientv3.Client, i i
 				if f.isOver(i, began) {
 					break
 				}
-				ctx, cancel := context.Background(), context.CancelFunc(func() {})
-				if f.timeout > 0 {
-					ctx, cancel = context.WithTimeout(ctx, f.timeout)
-				}
 				start := time.Now()
 				if f.rate > 0 {
 					// From when it was due: a server that stalls also delays the calls that nobody was free to make.
 					start = began.Add(time.Duration(i) * time.Second / time.Duration(f.rate))
 					time.Sleep(time.Until(start))
 				}
-				err := do(ctx, client, i)
-				cancel()
+				err := do(context.Background(), client, i)
 				if err != nil {
 					errors++
 					firstMine = err

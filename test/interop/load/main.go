@@ -1,9 +1,8 @@
-// Load makes the loads that etcd's own benchmark tool cannot: calls with deadlines, compare-and-put transactions, keys
-// shaped as Kubernetes', pages out of a million keys, ten thousand watchers, large ranges beside a watch, writes to those
-// who survive a leader, a member that catches up, new connections with certificates, logins. Each subcommand prints one line of JSON
-// with what it measured on the client's side.
+// Load makes the loads that etcd's own benchmark tool cannot: calls at a fixed rate, compare-and-put transactions, ten
+// thousand watchers, lists beside a watch, a member that catches up, new connections with certificates, and tenants. Each
+// subcommand prints one line of JSON with what it measured on the client's side.
 //
-// Files in reading order: main (subcommands, results), calls (put, get, list, txn), pages, watch, large_range, lists, ready, leaderless, caught_up, connections, login, tenants.
+// Files in reading order: main (subcommands, results), calls (put, get, list, txn), watch, lists, caught_up, connections, tenants.
 package main
 
 import (
@@ -42,23 +41,17 @@ var commands = map[string]func(arguments []string) (result, error){
 	"get":         getCommand,
 	"list":        listCommand,
 	"txn":         txnCommand,
-	"pages":       pagesCommand,
 	"watch":       watchCommand,
-	"large-range": largeRangeCommand,
 	"lists":       listsCommand,
-	"ready":       readyCommand,
-	"leaderless":  leaderlessCommand,
 	"caught-up":   caughtUpCommand,
 	"connections": connectionsCommand,
-	"users":       usersCommand,
-	"login":       loginCommand,
 	"tenants":     tenantsCommand,
 	"bad-tenants": badTenantsCommand,
 }
 
 func main() {
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: load put|get|list|txn|pages|watch|large-range|lists|ready|leaderless|caught-up|connections|users|login|tenants|bad-tenants --endpoint HOST:PORT [flags]")
+		fmt.Fprintln(os.Stderr, "usage: load put|get|list|txn|watch|lists|caught-up|connections|tenants|bad-tenants --endpoint HOST:PORT [flags]")
 		os.Exit(2)
 	}
 	r, err := commands[os.Args[1]](os.Args[2:])
