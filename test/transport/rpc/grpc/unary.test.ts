@@ -255,6 +255,7 @@ describe("what grpc-go refuses is refused with its status and text:", () => {
     const largest = peer.open("/test.Echo/Echo");
     peer.data(largest, Uint8Array.of(0, 0xff, 0xff, 0xff, 0xff));
     expect(await peer.status(largest)).toEqual([8, "grpc: received message larger than max (4294967295 vs. 2097152)"]);
+    expect(server.budget.used).toBe(0);
   });
 });
 
