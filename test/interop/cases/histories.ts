@@ -117,6 +117,36 @@ export const historiesHeld: Case = {
   },
 };
 
+export const historiesKept: Case = {
+  name: "histories_kept",
+  about: "after a founder from before the growth has served alone, `resolve --keep` makes the held members serve",
+  nightly: NIGHTLY,
+  async run(context) {
+    const trio = new Trio(context);
+    const [sizeFile, founder] = ["size", "founder"].map((name) => join(context.directory, name));
+    const start = (n: number) => trio.startPiloted(n, ["--cluster-size-file", sizeFile]);
+    writeFileSync(sizeFile, "1");
+    ALL.forEach(start);
+    await trio.put("old");
+    await trio.stop(0, "SIGTERM");
+    trio.copy(trio.directory(0), founder);
+    start(0);
+    writeFileSync(sizeFile, "3");
+    await trio.voters("m0,m1,m2");
+    for (const n of [1, 2]) await trio.put("new", n);
+
+    for (const n of ALL) await trio.stop(n, "SIGKILL");
+    trio.copy(founder, trio.directory(0));
+    start(0);
+    await trio.put("alone");
+    [1, 2].forEach(start);
+    for (const n of [1, 2]) await trio.waitsFor(n, /has forked from the cluster that serves/);
+    await trio.stop(0, "SIGTERM");
+    for (const n of [1, 2]) await succeeds(trio, "resolve", "--data-dir", trio.directory(n), "--keep");
+    await trio.hasKey(1, "new");
+  },
+};
+
 export const historiesEtcdutl: Case = {
   name: "histories_etcdutl",
   about: "a restore by etcdutl serves, although the backup holds an earlier restore with the same IDs and more entries",

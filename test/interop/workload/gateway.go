@@ -142,7 +142,7 @@ func (w *watcher) failUnlessEnded(m *member, id uint64, next int64, cause error)
 	ctx, cancel := context.WithTimeout(m.life, callTimeout)
 	defer cancel()
 	_, err := m.client(w.name).Get(ctx, w.prefix, clientv3.WithRev(next), clientv3.WithSerializable())
-	if errors.Is(err, rpctypes.ErrCompacted) || ctx.Err() != nil {
+	if errors.Is(err, rpctypes.ErrCompacted) {
 		return
 	}
 	if time.Sleep(exitNotice); m.life.Err() != nil || m.IsGuest {
