@@ -36,7 +36,7 @@ export const CLIENT_FLAGS: readonly Flag[] = [
     name: "keepalive-time",
     kind: "duration",
     defaultValue: 2000,
-    usage: "interval between keepalive pings (at least 10s)",
+    usage: "interval between keepalive pings; less than 10s counts as 10s",
   },
   {
     name: "keepalive-timeout",

@@ -97,7 +97,7 @@ export const GRPC_PROXY_FLAGS: readonly Flag[] = [
   duration("grpc-keepalive-min-time", "minimum interval between a client's keepalive pings", 5000),
   duration("grpc-keepalive-interval", "idle time before a client is pinged", 2 * 3_600_000),
   duration("grpc-keepalive-timeout", "timeout of a keepalive ping", 20_000),
-  duration("dial-keepalive-time", "idle time before a member is pinged (at least 10s)"),
+  duration("dial-keepalive-time", "idle time before a member is pinged; less than 10s counts as 10s"),
   duration("dial-keepalive-timeout", "timeout of a keepalive ping", 20_000),
   bool("permit-without-stream", "ping members even without active RPCs"),
   bool("enable-pprof", "serve profiles under /debug/pprof/ on the address for clients"),

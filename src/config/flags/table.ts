@@ -320,7 +320,7 @@ const SECURITY = group("Security", [
     "host-whitelist",
     "set",
     "own",
-    "Host headers allowed without TLS (own: restrict only browsers on loopback; *: all).",
+    "Host headers allowed without TLS. With own, only browsers on loopback must use the member's names. * allows all.",
     { etcdDefault: "*" },
   ),
 
