@@ -2,12 +2,14 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { deepStrictEqual } from "node:assert/strict";
 import { executeOrThrow } from "../../processes/execute.ts";
-import { fromDebian, onPath, PROJECT_DIRECTORY } from "../../runner/mod.ts";
+import { fromDebian, PROJECT_DIRECTORY } from "../../runner/mod.ts";
 import type { Case } from "../context.ts";
-import { INTEROP_DIRECTORY } from "../tools.ts";
+import { evaluateMixin, MIXIN_NEEDS } from "../prometheus.ts";
 
 const PROMTOOL = fromDebian("prometheus", "promtool");
-const JSONNET = fromDebian("jsonnet");
+const MIXIN_RULES = `((import 'config.libsonnet') + (import 'alerts/alerts.libsonnet') + { _config+:: {
+  etcd_selector: 'job=~".*(etcd|keelson).*"', etcd_instance_labels: 'instance, pod, node, zone',
+} }).prometheusAlerts.groups[0].rules`;
 const RULES = join(PROJECT_DIRECTORY, "deploy/alerts.yml");
 /** Longer than any rule waits. */
 const MINUTES = 26;
@@ -226,10 +228,10 @@ export const alerts: Case = {
   name: "alerts",
   about: "promtool fires the right alerts of deploy/alerts.yml and of etcd's mixin, with static and Kubernetes labels",
   nightly: "installs promtool",
-  needs: [PROMTOOL, JSONNET, onPath("go")],
+  needs: [PROMTOOL, ...MIXIN_NEEDS],
   async run(context) {
     await executeOrThrow(PROMTOOL.path, ["check", "rules", RULES]);
-    const mixinRules = await readMixinRules();
+    const mixinRules: Rule[] = await evaluateMixin(context, MIXIN_RULES);
     const shared = new Set(
       SITUATIONS.flatMap(({ firing, mixin = firing }) => mixin.filter((it) => firing.includes(it))),
     );
@@ -262,15 +264,6 @@ export const alerts: Case = {
     return `${count} rules, ${mixinRules.length} of the mixin, ${tests.length} situations`;
   },
 };
-
-async function readMixinRules(): Promise<Rule[]> {
-  const download = ["mod", "download", "-json", "go.etcd.io/etcd/v3"];
-  const { Dir } = JSON.parse((await executeOrThrow("go", download, { directory: INTEROP_DIRECTORY })).stdout);
-  const program = `((import 'config.libsonnet') + (import 'alerts/alerts.libsonnet') + { _config+:: {
-    etcd_selector: 'job=~".*(etcd|keelson).*"', etcd_instance_labels: 'instance, pod, node, zone',
-  } }).prometheusAlerts.groups[0].rules`;
-  return JSON.parse((await executeOrThrow(JSONNET.path, ["-J", join(Dir, "contrib/mixin"), "-e", program])).stdout);
-}
 
 function seriesOf(values: Values, labelsOf: (member: number) => string): object[] {
   return Object.entries(values).flatMap(([metric, members]) =>

@@ -3,15 +3,14 @@ import { deepStrictEqual, ok } from "node:assert/strict";
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { delay, until } from "../../harness/until.ts";
-import { Process } from "../../processes/process.ts";
-import { fromDebian, PROJECT_DIRECTORY } from "../../runner/mod.ts";
+import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
 import { SETTLING } from "../cluster/cluster.ts";
 import { Traffic } from "../cluster/traffic.ts";
 import { Trio } from "../cluster/trio.ts";
 import type { Case } from "../context.ts";
+import { PROMETHEUS, startPrometheus } from "../prometheus.ts";
 import { goProgram } from "../tools.ts";
 
-const PROMETHEUS = fromDebian("prometheus");
 const SPEEDUP = 30;
 /** The chart's. */
 const SCRAPE_INTERVAL_MS = 30_000;
@@ -55,26 +54,13 @@ export const alertsQuiet: Case = {
     await Promise.all(ALL.map(ready));
 
     // Prometheus spreads the scrapes of a job's targets over the interval.
-    const interval = `${SCRAPE_INTERVAL_MS / speedup}ms`, port = context.takePort();
+    const interval = `${SCRAPE_INTERVAL_MS / speedup}ms`;
     writeFileSync(path("rules.yml"), rulesAt(speedup));
-    writeFileSync(
-      path("prometheus.yml"),
-      JSON.stringify({
-        global: { scrape_interval: interval, scrape_timeout: interval, evaluation_interval: interval },
-        rule_files: ["rules.yml"],
-        scrape_configs: [{ job_name: "keelson", static_configs: [{ targets }] }],
-      }),
-    );
-    const flags = [`--config.file=${path("prometheus.yml")}`, `--storage.tsdb.path=${path("tsdb")}`];
-    await context.adopt(new Process(path("prometheus.log")))
-      .launch([PROMETHEUS.path, ...flags, `--web.listen-address=127.0.0.1:${port}`]).listensAt(port);
-    const ask = async (query: string): Promise<{ metric: Record<string, string>; value: [number, string] }[]> =>
-      (await (await fetch(`http://127.0.0.1:${port}/api/v1/query?${new URLSearchParams({ query })}`)).json()).data
-        .result;
-    await until(async () => (await ask("up == 1")).length === ALL.length, "every member is scraped", {
-      ...SETTLING,
-      timeoutMs: 90_000,
-    });
+    const { ask, get } = await startPrometheus(context, {
+      global: { scrape_interval: interval, scrape_timeout: interval, evaluation_interval: interval },
+      rule_files: ["rules.yml"],
+      scrape_configs: [{ job_name: "keelson", static_configs: [{ targets }] }],
+    }, ALL.length);
 
     const endpoints = ALL.map((n) => `https://${trio.endpoint(n)}`);
     const traffic = await Traffic.start(context, { endpoints, clientEnvironment: { TRAFFIC_TLS: context.directory } }, [
@@ -91,7 +77,7 @@ export const alertsQuiet: Case = {
     // Alerts of the severity "info" describe the machine's disk.
     const firing = await ask('last_over_time(ALERTS{alertstate="firing",severity!="info"}[1h]) > 0');
     deepStrictEqual(firing.map(({ metric }) => `${metric.alertname} ${metric.instance ?? ""}`), []);
-    const { data: { groups } } = await (await fetch(`http://127.0.0.1:${port}/api/v1/rules`)).json();
+    const { groups } = await get("rules");
     const rules = (groups as { rules: { name: string; health: string }[] }[]).flatMap(({ rules }) => rules);
     deepStrictEqual(rules.filter(({ health }) => health !== "ok"), []);
     const [{ value: [, skew] }] = await ask(

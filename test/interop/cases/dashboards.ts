@@ -1,16 +1,32 @@
-import { mkdirSync } from "node:fs";
+import { deepStrictEqual } from "node:assert/strict";
+import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { delay } from "../../harness/until.ts";
-import { executeOrThrow } from "../../processes/execute.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { gateway } from "../../processes/gateway.ts";
 import { Traffic } from "../cluster/traffic.ts";
 import { Trio } from "../cluster/trio.ts";
 import type { Case } from "../context.ts";
-import { goProgram, INTEROP_DIRECTORY, programPath, PROJECT_DIRECTORY } from "../tools.ts";
+import { evaluateMixin, MIXIN_NEEDS, PROMETHEUS, startPrometheus } from "../prometheus.ts";
+import { PROJECT_DIRECTORY } from "../tools.ts";
 
 /** Members measure their round trips every few seconds, and a rate needs two of them. */
-const SCRAPED_SECONDS = 12;
+const SCRAPED_MS = 12_000;
+/** etcd's alerts, and both forms of its dashboard. */
+const MIXIN = `
+  local old = (import 'config.libsonnet') + (import 'alerts/alerts.libsonnet') +
+    (import 'dashboards/etcd-grafana7x.libsonnet') + { _config+:: { grafana7x: true } };
+  local targets = import 'dashboards/targets.libsonnet';
+  [old.prometheusAlerts, old.grafanaDashboards, targets({ datasource: { name: '' } }, old._config)]`;
+
+/** Every query in the tree. An alert has no result while all is well, so each of its selectors stands for it. */
+function queriesIn(tree: unknown): string[] {
+  if (typeof tree !== "object" || tree === null) return [];
+  const { expr, alert } = tree as { expr?: string; alert?: string };
+  if (expr === undefined) return Object.values(tree).flatMap(queriesIn);
+  if (alert !== undefined) return expr.match(/\w+\{[^}]*\}/g)!;
+  return [expr.replaceAll("$cluster", "etcd").replaceAll("$__rate_interval", "20s")];
+}
 
 /** Prometheus itself scrapes a cluster under load, over TLS, and evaluates what operators ask. */
 export const dashboards: Case = {
@@ -18,7 +34,7 @@ export const dashboards: Case = {
   isTimed: true,
   about: "every query of deploy/alerts.yml, deploy/dashboard.json and etcd's own has data in a real Prometheus",
   release: "needs Prometheus",
-  needs: [goProgram("prometheus")],
+  needs: [PROMETHEUS, ...MIXIN_NEEDS],
   async run(context) {
     const store = join(context.directory, "store");
     mkdirSync(store, { recursive: true });
@@ -37,25 +53,37 @@ export const dashboards: Case = {
     piloted.start(0, ["--cluster-peers", address, "--cluster-address", address, "--cluster-size=1"]);
     await piloted.voters("m0");
     const traffic = await Traffic.start(context, cluster);
-    const { stdout: module } = await executeOrThrow("go", ["list", "-m", "-f", "{{.Dir}}", "go.etcd.io/etcd/v3"], {
-      directory: INTEROP_DIRECTORY,
-    });
-    const asked = executeOrThrow(programPath("prometheus"), [
-      ...["-targets", [...urls, `http://${piloted.endpoint(0)}`].join(","), "-seconds", String(SCRAPED_SECONDS)],
-      ...["-alerts", join(PROJECT_DIRECTORY, "deploy", "alerts.yml")],
-      ...["-dashboard", join(PROJECT_DIRECTORY, "deploy", "dashboard.json")],
-      ...["-mixin", join(module.trim(), "contrib", "mixin")],
-    ]);
-    asked.catch(() => {}); // It is waited for below.
+    const targets = [...urls, `http://${piloted.endpoint(0)}`].map((url) => new URL(url));
+    const { ask } = await startPrometheus(context, {
+      global: { scrape_interval: "500ms" },
+      scrape_configs: [{
+        job_name: "etcd",
+        tls_config: { insecure_skip_verify: true },
+        static_configs: targets.map((url) => ({
+          targets: [url.host],
+          labels: { __scheme__: url.protocol.slice(0, -1) },
+        })),
+      }],
+    }, targets.length);
     // Failures to send have no series before there was one.
     const [first, second, last] = cluster.members;
-    await delay(1500);
     await last!.stop("SIGKILL");
     // The database is written at checkpoints only, which are rare under so little load.
     for (const member of [first!, second!]) await gateway(member.url, "maintenance/defragment", {});
     launch(2);
-    const { stdout } = await asked;
+    await last!.ready();
+    await delay(SCRAPED_MS);
+    const end = new Date();
+    const deployed = (name: string) => Bun.YAML.parse(readFileSync(join(PROJECT_DIRECTORY, "deploy", name), "utf8"));
+    const queries = new Set(
+      queriesIn([deployed("alerts.yml"), deployed("dashboard.json"), await evaluateMixin(context, MIXIN)]),
+    );
+    const empty: string[] = [];
+    for (const query of queries) {
+      if ((await ask(query, end)).every(({ value }) => value[1] === "NaN")) empty.push(query);
+    }
+    deepStrictEqual(empty, [], "queries without data");
     await traffic.judge();
-    return stdout.trim();
+    return `${queries.size} queries have data`;
   },
 };
