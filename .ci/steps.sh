@@ -7,6 +7,8 @@
 # A step is a function step_NAME, and passes if it exits with 0. No step runs twice. CI_SEED repeats an earlier run's
 # seed. The log of every step is kept in .cache/ci.
 set -uo pipefail
+# With job control, setsid would fork and report success at once.
+set +m
 script=$(realpath "$0")
 cd "$(dirname "$script")/.."
 

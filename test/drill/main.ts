@@ -173,9 +173,12 @@ async function runAndReport(plan: Plan): Promise<boolean> {
       `${Math.round(cpuSeconds)} s of CPU, ${eventCount} of ${steps.length} events, ` +
       `${operationCount} register operations, whole for ${Math.round(wholeSeconds)} s): ${describeSetup(setup)}`,
   );
-  if (excusedCount > 0) console.log(`     ${excusedCount} timeouts are excused, since a member got no CPU`);
+  // The tiers print only lines that begin with a result.
+  if (excusedCount > 0) {
+    console.log(`skip seed ${seed}: ${excusedCount} timeouts are excused, since a member got no CPU`);
+  }
   if (ending !== undefined && violations.length === 0) {
-    console.log(`     it has ended early, and its last episode is not verified: ${ending}`);
+    console.log(`skip seed ${seed}: it has ended early, and its last episode is not verified: ${ending}`);
   }
   for (const { invariant, kind, text, step, atMs } of violations) {
     console.log(

@@ -23,9 +23,14 @@ function disaster(life: Life, action: () => Result): Result {
 
 /**
  * Stops all members. `rebuild` makes the first one's disk that of a new cluster, and returns the revision whose state it
- * has. The others then join with empty disks.
+ * has. The others then join with empty disks. Unless an older state was asked for, it must have what was last verified.
  */
-async function replaceCluster(life: Life, rebuild: (first: Machine) => Promise<number>): Promise<void> {
+async function replaceCluster(
+  life: Life,
+  rebuild: (first: Machine) => Promise<number>,
+  isOlder = false,
+): Promise<void> {
+  const verified = life.marks.findLast(({ clusterId }) => clusterId === life.clusterId)?.revision ?? 0;
   const { site, workload, registers } = life, [first, ...others] = site.members as [Machine, ...Machine[]];
   life.application.abandon();
   await registers.judge();
@@ -33,7 +38,11 @@ async function replaceCluster(life: Life, rebuild: (first: Machine) => Promise<n
   await Promise.all(site.machines.map((machine) => machine.shutDown()));
   life.replaced.push(others.map((machine) => ({ machine, disk: machine.disk })));
   await workload.during("holdAll", 0, async () => {
-    await workload.order("fork", { revision: await rebuild(first) });
+    const revision = await rebuild(first);
+    if (life.hasLocks && !isOlder && revision < verified) {
+      life.story.abort(1, "a restore drops verified writes", `it ends at revision ${revision}, before ${verified}`);
+    }
+    await workload.order("fork", { revision });
   });
   if (!site.isSelfManaging) first.clusterFlags = [site.initialClusterOf([first])];
   await first.start();
@@ -143,7 +152,7 @@ const backupRestore: Event = {
         const revision = revisionIn(life, text + preview, /restored? revision (\d+)/i);
         if (mark !== undefined && revision !== mark.revision) life.story.abort(4, "another state is restored", text);
         return revision;
-      });
+      }, mark !== undefined);
     }),
 };
 

@@ -6,7 +6,7 @@ import type { Case, Context } from "../context.ts";
 import { PYTHON_CLIENTS } from "../python.ts";
 import { INTEROP_DIRECTORY, programPath, PROJECT_DIRECTORY } from "../tools.ts";
 
-/** Pages that need clusters or etcd itself; `npm test` runs the commands of others. */
+/** Pages that need clusters or etcd itself; a sweep runs the commands of others. */
 const PAGES: Readonly<Record<string, Partial<PageOptions>>> = {
   "docs/from-etcd.md": {},
   "docs/clustering.md": {},

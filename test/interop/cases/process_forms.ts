@@ -85,7 +85,7 @@ export const hardenedUnits: Case = {
   nightly: "its environment is rare",
   needs: [onPath("python3")],
   async run(context) {
-    if (process.platform !== "linux" || process.arch !== "x64") return "skipped: the filters are written for x86-64";
+    if (process.arch !== "x64") throw new MissingRequirement("the filters are written for x86-64");
     const subject = commandOf(context, "subject");
     const start = (setting: string, flags: readonly string[]): Program =>
       new Program(context, ["python3", "-c", CONFINE, setting, ...subject, ...flags], { INVOCATION_ID: "1" });

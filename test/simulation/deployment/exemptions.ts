@@ -75,7 +75,7 @@ export const EXEMPTIONS: readonly Exemption[] = [
   },
   {
     section: "disaster-recovery.md#lost-quorum",
-    limit: "Members that were taken for lost make a second cluster if they return.",
+    limit: "Members that were taken for lost, or started without their volumes, make a second cluster.",
     excuses: ["stale read"],
     applies: ({ episode }) => episode.recovered !== undefined || episode.hadPartialReturn,
   },
