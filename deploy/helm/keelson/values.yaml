@@ -127,6 +127,7 @@ podSecurityContext:
 extraArgs: []
 extraEnv: []
 # For example a private CA, with AWS_CA_BUNDLE in extraEnv or --auth-oidc-ca-file in extraArgs.
-# A mount at /tmp replaces the emptyDir in which commands unpack the backup.
+# A mount at /tmp replaces the emptyDir in which commands unpack the backup. Every pod mounts it, so use an ephemeral
+# volume: one ReadWriteOnce claim would keep members from starting.
 extraVolumes: []
 extraVolumeMounts: []

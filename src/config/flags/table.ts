@@ -320,7 +320,7 @@ const SECURITY = group("Security", [
     "host-whitelist",
     "set",
     "own",
-    "Host headers allowed without TLS. With own, only browsers on loopback must use the member's names. * allows all.",
+    "Host names that browsers may call (own: IP addresses and the member's names; *: all, but not for /console and /kv).",
     { etcdDefault: "*" },
   ),
 

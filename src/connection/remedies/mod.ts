@@ -51,7 +51,7 @@ export const ETCD_EXPLANATIONS: Readonly<Record<string, readonly [cause: string,
     "There is no such revision yet: `get KEY -w json` shows the newest.",
   ],
   "etcdserver: mvcc: database space exceeded": [
-    "The data has reached --quota-backend-bytes, and an alarm refuses all writes.",
+    "The data has reached --quota-backend-bytes, and an alarm refuses all writes except deletes.",
     "The quota is used up: delete keys, run `compaction` (on etcd `defrag`, too), then `alarm disarm`.",
   ],
   "RangeStream does not support custom sort orders": [

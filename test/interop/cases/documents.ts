@@ -82,7 +82,7 @@ const PROGRAMS = [
   {
     page: "applications",
     language: "python",
-    head: "import asyncio, aetcd",
+    head: "import asyncio, aetcd, etcd3gw",
     tail: PYTHON_TAIL,
     output: "True\nthe lease has expired\n",
   },
