@@ -5,6 +5,7 @@ import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { WatchRequestSchema, WatchResponseSchema } from "../../src/gen/keelson/v1/watch_pb.ts";
 import { STALL_MS } from "../../src/transport/admission/mod.ts";
+import { RING_SIZE } from "../harness/relay.ts";
 import { until } from "../harness/until.ts";
 import { ask, RawConnection, startServer, type TestServer } from "./support.ts";
 
@@ -206,7 +207,8 @@ test("the watchers of one large event share its encoding, and each gets its own 
   const value = Buffer.alloc(300_000, "large").toString("base64");
   await call("/v3/kv/put", { key: KEY, value });
   await until(() => budget.unsent.size.used > value.length && budget.transitPool.used === 0);
-  expect(budget.unsent.size.used).toBeLessThan(3 * value.length);
+  // Through a relay, each stream also holds about 40 KB of its own.
+  expect(budget.unsent.size.used).toBeLessThan(3 * value.length + (RING_SIZE ? streams.length * 50_000 : 0));
   for (const [i, id] of [[99, "1"], [100, "2"]] as const) {
     let line = "";
     streams[i].on("data", (bytes) => line += bytes).resume();
