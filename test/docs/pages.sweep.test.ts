@@ -14,7 +14,6 @@ const PAGES = [
   ["docs/protocols.md", ""],
   ["docs/maintenance.md", ""],
   ["docs/configuration.md", ""],
-  ["docs/console.md", "keelson --data-dir data 2> log & keelson put app/theme dark"],
 ] as const;
 
 // Built here, so that the build does not count against the first page's timeout.

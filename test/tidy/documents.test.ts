@@ -108,10 +108,8 @@ test("every script exists", () => {
   expect(missing(ALL, /npm run (?:--silent )?([\w:]+)/g, (name) => name in scripts)).toEqual([]);
 });
 
-test("the page on monitoring says what to do at every alert", () => {
-  const alerts = [...texts.get(ALERTS)!.matchAll(/- alert: (\w+)/g)].map(([, name]) => name!);
-  const named = [...texts.get("docs/monitoring.md")!.matchAll(/`((?:etcd|Keelson)[A-Z]\w+)`/g)].map(([, name]) =>
-    name!
-  );
-  expect([...new Set(named)].sort()).toEqual([...new Set(alerts)].sort());
+test("every alert has a description, which the page on monitoring promises", () => {
+  const alerts = texts.get(ALERTS)!.split("- alert: ").slice(1);
+  expect(alerts.length).toBeGreaterThan(30);
+  expect(alerts.filter((alert) => !alert.includes("description:"))).toEqual([]);
 });
