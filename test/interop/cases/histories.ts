@@ -237,14 +237,14 @@ export const historiesLateNetwork: Case = {
     const stopAll = () => Promise.all(ALL.map((n) => trio.stop(n, "SIGTERM")));
     mkdirSync(store);
     ALL.forEach(start);
-    await trio.put("old");
+    const old = await trio.put("old");
     for (const n of ALL) await trio.hasKey(n, "old");
     await stopAll();
     for (const n of ALL) trio.copy(trio.directory(n), `${trio.directory(n)}-image`);
     ALL.forEach(start);
-    await trio.put("paid");
+    const paid = await trio.put("paid");
     await until(
-      async () => (await trio.keelson("backup", "list", "--from", from)).stdout.includes("to 3 "),
+      async () => (await trio.keelson("backup", "list", "--from", from)).stdout.includes(`to ${paid} `),
       "the backup has the write",
       BY_COMMAND,
     );
@@ -263,7 +263,8 @@ export const historiesLateNetwork: Case = {
     }
     renameSync(`${store}-marker`, marker);
     for (const n of [0, 1]) trio.process(n).signal("SIGCONT");
-    for (const n of [0, 1]) await trio.waitsFor(n, /elect no leader at revision 2.*the backup has, up to revision 3/);
+    const reason = new RegExp(`elect no leader at revision ${old}.*the backup has, up to revision ${paid}`);
+    for (const n of [0, 1]) await trio.waitsFor(n, reason);
     start(2);
     await trio.hasKey(0, "paid");
   },
@@ -307,8 +308,8 @@ export const historiesSingle: Case = {
     const list = async (n: number) => (await trio.keelson("backup", "list", "--from", storeOf(n))).stdout;
     for (const n of [0, 1]) mkdirSync(pathOf("store", n));
     start(0);
-    await trio.put("production");
-    await until(async () => (await list(0)).includes("to 2 "), "production has a backup", BY_COMMAND);
+    const production = await trio.put("production");
+    await until(async () => (await list(0)).includes(`to ${production} `), "production has a backup", BY_COMMAND);
     await trio.stop(0, "SIGTERM");
     renameSync(pathOf("volume", 0), pathOf("unmounted", 0));
     start(0);
@@ -318,8 +319,9 @@ export const historiesSingle: Case = {
 
     start(1, "--restore-from", storeOf(0));
     await trio.hasKey(1, "production");
-    await trio.put("staging", 1);
-    await until(async () => (await list(1)).includes("to 1000003 "), "the copy has its own backup", BY_COMMAND);
+    const staging = await trio.put("staging", 1);
+    assert.ok(staging > production + 1_000_000, "the restore has raised the revision");
+    await until(async () => (await list(1)).includes(`to ${staging} `), "the copy has its own backup", BY_COMMAND);
     assert.equal((await list(0)).match(/^cluster/gm)!.length, 1);
   },
 };

@@ -107,8 +107,12 @@ export class Trio {
     return Object.fromEntries(rows.map(([id, , name]) => [name, id]));
   }
 
-  async put(value = "yes", n = 0): Promise<void> {
-    await until(async () => (await this.etcdctl(n, "put", "kept", value)).code === 0, "a put succeeds");
+  /** Returns the revision. Do not assume it: an attempt that has failed may have been applied too. */
+  put(value = "yes", n = 0): Promise<number> {
+    return until(async () => {
+      const { code, stdout } = await this.etcdctl(n, "put", "kept", value, "-w", "json");
+      return code === 0 && JSON.parse(stdout).header.revision;
+    }, "a put succeeds");
   }
 
   async hasKey(n: number, value = "yes"): Promise<void> {
