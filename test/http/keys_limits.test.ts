@@ -74,22 +74,19 @@ test("a lease counts for the tenant of its key, which can renew that key at its 
   expect(statuses).toEqual([204, 204, 429, 204, 204, 204]);
 });
 
-// A front thread cancels all calls of a closed connection: see the limits in src/http/keys/mod.ts.
-test.skipIf(RING_SIZE !== undefined)(
-  "puts with a TTL whose clients leave at any moment keep only the key's lease",
-  async () => {
-    await put("/kv/left?ttl=1h");
-    const before = await leaseCount(), index = await raftIndex();
-    for (let i = 0; i < 30; i++) {
-      const connection = new RawConnection(server.port);
-      await new Promise((resolve) =>
-        connection.socket.write("PUT /kv/left?ttl=1h HTTP/1.1\r\nHost: localhost\r\n\r\n", resolve)
-      );
-      for (let turn = 0; turn < i; turn++) await new Promise(setImmediate);
-      connection.socket.resetAndDestroy();
-    }
-    await put("/kv/left?ttl=1h");
-    expect(await raftIndex() - index).toBeGreaterThan(3n);
-    await until(async () => await leaseCount() === before);
-  },
-);
+test("puts with a TTL whose clients leave at any moment keep no lease but the key's", async () => {
+  await put("/kv/left?ttl=1h");
+  const before = await leaseCount(), index = await raftIndex();
+  for (let i = 0; i < 30; i++) {
+    const connection = new RawConnection(server.port);
+    await new Promise((resolve) =>
+      connection.socket.write("PUT /kv/left?ttl=1h HTTP/1.1\r\nHost: localhost\r\n\r\n", resolve)
+    );
+    for (let turn = 0; turn < i; turn++) await new Promise(setImmediate);
+    connection.socket.resetAndDestroy();
+  }
+  await put("/kv/left?ttl=1h");
+  expect(await raftIndex() - index).toBeGreaterThan(3n);
+  // A front thread cancels all calls of a closed connection: see the limits in src/http/keys/mod.ts.
+  if (RING_SIZE === undefined) await until(async () => await leaseCount() === before);
+});
