@@ -2,7 +2,7 @@
  * npm run sim -- --seed N [--story]              one seed, exactly as it was
  * npm run sim -- --seeds N [--seed-start S]      as many, from that one on
  * npm run sim -- --list [--seeds N ...]          the fixed list, and new ones besides
- * npm run sim -- --mutations [--only a,b]        show that each seeded bug fails one of --seeds (500)
+ * npm run sim -- --mutations [--only a,b]        show that each seeded bug fails one of --seeds (500), or --seed, or --list
  * npm run sim -- --mutants N [--seed-start S]    measure the search: N random changes of the product's decisions,
  *                                                each in at most --tries (10) of --seeds (100); --only takes areas or numbers
  *
@@ -73,15 +73,23 @@ async function runOne(world: WorldChoice, seed: number): Promise<boolean> {
   return violations.length === 0;
 }
 
-function runMany(world: WorldChoice): Promise<boolean> {
+function seedsOf(world: WorldChoice): number[] {
+  if (values.seed !== undefined) return [positive("seed", 0)];
   const seeds = values.list ? readSeedList(world.kind) : [];
   for (let i = 0; i < positive("seeds", 0); i++) seeds.push(firstSeed + i);
-  return runSeeds({ world, seeds, jobs, stopsAtFailure: values["until-failure"] ?? false });
+  return seeds;
+}
+
+function runMany(world: WorldChoice): Promise<boolean> {
+  return runSeeds({ world, seeds: seedsOf(world), jobs, stopsAtFailure: values["until-failure"] ?? false });
 }
 
 async function run(): Promise<boolean> {
   const search = { worlds, jobs, only: values.only?.split(",") };
-  if (values.mutations) return await runSeededBugs({ ...search, seedCount: positive("seeds", 500) });
+  if (values.mutations) {
+    const isFixed = values.list || values.seed !== undefined;
+    return await runSeededBugs({ ...search, seedCount: positive("seeds", 500) }, isFixed ? seedsOf : undefined);
+  }
   if (values.mutants !== undefined) {
     const draw = { count: positive("mutants", 0), seed: firstSeed, triesMax: positive("tries", 10) };
     return await runMutants({ ...search, seedCount: positive("seeds", 100) }, draw);

@@ -29,16 +29,24 @@ type Fate = "caught" | "survived" | "unreached";
 const HANG_FACTOR = 5;
 const START_MS = 10_000;
 
-/** True if each seeded bug is found. */
-export async function runSeededBugs({ worlds, seedCount, jobs, only }: Search): Promise<boolean> {
+/**
+ * True if each seeded bug is found. A bug of deployments is searched with the few features that it needs. With `seedsOf`,
+ * it must be found in those seeds as they usually run, with all features of the chosen world.
+ */
+export async function runSeededBugs(
+  { worlds, seedCount, jobs, only }: Search,
+  seedsOf?: (world: WorldChoice) => readonly number[],
+): Promise<boolean> {
   const chosen = seededBugs()
     .filter(({ name, world }) => worlds.some(({ kind }) => kind === world.kind) && (only?.includes(name) ?? true));
   let foundCount = 0;
   await inParallel(chosen, jobs, async (bug) => {
-    const failure = await firstFailure(bug, seedCount);
+    const world = seedsOf === undefined ? bug.world : worlds.find(({ kind }) => kind === bug.world.kind)!;
+    const seeds = seedsOf?.(world) ?? seedsUpTo(seedCount);
+    const failure = await firstFailure({ ...bug, world }, seeds);
     if (failure !== undefined) foundCount++;
     console.log(
-      `${failure === undefined ? "FAIL" : "ok  "} ${bug.name}: ${failure ?? `not found in ${seedCount} seeds`}`,
+      `${failure === undefined ? "FAIL" : "ok  "} ${bug.name}: ${failure ?? `not found in ${seeds.length} seeds`}`,
     );
   });
   const expectedCount = only?.length ?? chosen.length;
@@ -46,8 +54,8 @@ export async function runSeededBugs({ worlds, seedCount, jobs, only }: Search): 
   return foundCount > 0 && foundCount === expectedCount;
 }
 
-async function firstFailure({ world, changes }: SeededBug, seedCount: number): Promise<string | undefined> {
-  for await (const result of runInProcesses({ ...world, changes }, seedsUpTo(seedCount), 1)) {
+async function firstFailure({ world, changes }: SeededBug, seeds: readonly number[]): Promise<string | undefined> {
+  for await (const result of runInProcesses({ ...world, changes }, seeds, 1)) {
     if (result.violations.length === 0) continue;
     const [original] = await Array.fromAsync(runInProcesses(world, [result.seed], 1));
     if (original.violations.length === 0) return failureText(result);
