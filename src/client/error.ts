@@ -103,7 +103,7 @@ export class EtcdError extends Error {
   readonly isUnsent: boolean;
   /** A stable code, such as "NO_LEADER" or "DISK_FULL"; the gRPC status where nothing more is known. */
   readonly reason: ErrorReason;
-  /** Whether a write has taken effect. After "maybe", read before you repeat it. */
+  /** Whether a write has taken effect. After "maybe" it still can, so repeat it only with a condition. */
   readonly applied: Applied;
   /** Further facts, such as the `limit` that a namespace has reached. */
   readonly metadata: Readonly<Record<string, string>>;
