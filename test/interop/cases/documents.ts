@@ -1,6 +1,7 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { blocksOf, type PageOptions, runPage } from "../../docs/page.ts";
+import { Authority } from "../../harness/certificates.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import type { Case, Context } from "../context.ts";
 import { PYTHON_CLIENTS } from "../python.ts";
@@ -63,11 +64,24 @@ async def main():
         await report(client)
         await report(client)
         print(tokens[0] < tokens[1])
+        states = asyncio.Queue()
+        following = asyncio.create_task(follow(client, b"python/", lambda state: states.put_nowait(dict(state))))
+        print(await states.get())
         registering = asyncio.create_task(register(client, b"python/1", b"host"))
-        while (entry := await client.get(b"python/1")) is None: await asyncio.sleep(0.05)
-        await client.revoke_lease(entry.lease)
+        print(await states.get())
+        await client.revoke_lease((await client.get(b"python/1")).lease)
+        print(await states.get())
+        following.cancel()
         print(*await asyncio.gather(registering, return_exceptions=True))
 asyncio.run(main())`;
+
+/** Turns authentication on, so it is the last program. */
+const LOGIN_TAIL = `stranger = etcd3gw.client("localhost", 2379)
+etcd3gw.client = functools.partial(etcd3gw.client, port=int(sys.argv[1]))
+for path, body in [("user/add", {"name": "root", "password": "secret"}), ("role/add", {"name": "root"}),
+                   ("user/grant", {"user": "root", "role": "root"}), ("enable", {})]:
+    stranger.post(stranger.get_url("/auth/" + path), json=body)
+print(connect("127.0.0.1", "root", "secret").get("greeting"))`;
 
 const PROGRAMS = [
   { page: "start", language: "go", output: "good morning\n" },
@@ -84,20 +98,39 @@ const PROGRAMS = [
     language: "python",
     head: "import asyncio, aetcd, etcd3gw",
     tail: PYTHON_TAIL,
-    output: "True\nthe lease has expired\n",
+    output: "True\n{}\n{b'python/1': b'host'}\n{}\nthe lease has expired\n",
+  },
+  {
+    page: "applications",
+    language: "python",
+    head: "import functools, sys, etcd3gw",
+    tail: LOGIN_TAIL,
+    output: "[b'good morning']\n",
   },
 ];
 
 async function runPrograms(context: Context): Promise<void> {
-  const server = await context.start("subject");
-  const [, port] = server.endpoint.split(":") as [string, string];
+  const file = (name: string) => join(context.directory, "certs", name);
+  const authority = await Authority.create("authority");
+  const { certificate, key } = await authority.issue("server", { names: ["127.0.0.1"] });
+  mkdirSync(file(""));
+  for (const [name, pem] of [["ca.crt", authority.certificate], ["server.crt", certificate], ["server.key", key]]) {
+    writeFileSync(file(name!), pem!);
+  }
+  const [port, tlsPort] = [context.takePort(), context.takePort()];
+  const urls = `http://127.0.0.1:${port},https://127.0.0.1:${tlsPort}`;
+  const server = await context.start("subject", [
+    ...["--listen-client-urls", urls, "--advertise-client-urls", urls],
+    ...["--cert-file", file("server.crt"), "--key-file", file("server.key")],
+  ], port);
   await executeOrThrow(programPath("etcdctl"), ["--endpoints", server.endpoint, "put", "greeting", "good morning"]);
   for (const { page, language, head = "", tail = "", output } of PROGRAMS) {
     const blocks = blocksOf(readFileSync(join(PROJECT_DIRECTORY, `docs/${page}.md`), "utf8"), language);
     const path = join(context.directory, `${page}.${language === "go" ? "go" : "py"}`);
-    writeFileSync(path, [head, ...blocks, tail].join("\n").replaceAll("2379", port));
+    writeFileSync(path, [head, ...blocks, tail].join("\n").replaceAll("2379", `${port}`));
     const [program, ...args] = language === "go" ? ["go", "run"] : [PYTHON_CLIENTS.path];
-    const { stdout } = await executeOrThrow(program!, [...args, path], { directory: INTEROP_DIRECTORY });
+    const directory = language === "go" ? INTEROP_DIRECTORY : context.directory;
+    const { stdout } = await executeOrThrow(program!, [...args, path, `${tlsPort}`], { directory });
     if (stdout !== output) throw new Error(`${language} of docs/${page}.md prints ${JSON.stringify(stdout)}`);
   }
 }
