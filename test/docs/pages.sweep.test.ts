@@ -4,23 +4,22 @@ import { freePorts } from "../harness/free_ports.ts";
 import { builtExecutable } from "../runner/executable.ts";
 import { runPage } from "./page.ts";
 
-/** Each with what its reader has done before. */
 const PAGES = [
-  ["README.md", ""],
-  ["docs/start.md", ""],
-  ["docs/concepts.md", ""],
-  ["docs/consistency.md", ""],
-  ["docs/http.md", ""],
-  ["docs/protocols.md", ""],
-  ["docs/maintenance.md", ""],
-  ["docs/configuration.md", ""],
-] as const;
+  "README.md",
+  "docs/start.md",
+  "docs/concepts.md",
+  "docs/consistency.md",
+  "docs/http.md",
+  "docs/protocols.md",
+  "docs/maintenance.md",
+  "docs/configuration.md",
+];
 
 // Built here, so that the build does not count against the first page's timeout.
 builtExecutable();
 
-test.each(PAGES)("every command of %s works", async (page, before) => {
+test.each(PAGES)("every command of %s works", async (page) => {
   const [clientPort, peerPort] = await freePorts(2) as [number, number];
-  const run = runPage(page, { clientPort, peerPort, before, timeoutMs: 100_000 });
+  const run = runPage(page, { clientPort, peerPort, timeoutMs: 100_000 });
   expect(await run).toBeUndefined();
 });

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { createServer } from "node:tls";
 import { Authority } from "../../harness/certificates.ts";
 import { execute } from "../../processes/execute.ts";
+import { MissingRequirement } from "../../runner/mod.ts";
 import { type ChainForm, chainForms } from "../../transport/tls/chain_forms.ts";
 import { until } from "../../harness/until.ts";
 import type { Case, Context } from "../context.ts";
@@ -17,7 +18,9 @@ export const certificateForms: Case = {
   about: "CA bundles and chains get etcd's verdicts and TLS alerts, from clients and from peers",
   release: "it takes half a minute; the unit tests hold the subject to the same table",
   async run(context) {
-    if (context.settings.subject.includes("deno run")) return "skipped: on Deno the runtime verifies certificates";
+    if (context.settings.subject.includes("deno run")) {
+      throw new MissingRequirement("on Deno the runtime verifies certificates");
+    }
     const file: Files = (name) => join(context.directory, name);
     const forms = await chainForms();
     const own = await (await Authority.create("own")).issue("own", { names: ["127.0.0.1"] });
