@@ -22,6 +22,8 @@
  * 4. A deadline covers the whole call, with its time in a queue, a new login and the program's own callbacks.
  *
  * Known limits
+ * - A write that `fetch` resends by itself is refused only by the process that got it first: not by another member, or after a
+ *   restart.
  * - A replaced store is recognized by another cluster ID or a lower revision, so not once it has passed the old revision.
  * - A silent connection is noticed within 20 s over Connect and 26 s over gRPC, and a revoked permission after a minute. A gRPC
  *   proxy responds to probes by itself, and nginx's `grpc_pass` to pings, so both hide a silent member.

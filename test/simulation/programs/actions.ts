@@ -44,9 +44,10 @@ function checkIsCurrent(program: Program, what: string, observed: Observed): voi
 }
 
 async function write(program: Program, what: string, make: (key: string, options: CallOptions) => Promise<unknown>) {
-  const record: Write = { key: `writes/${program.nextId()}`, applied: "maybe", told: "nothing" };
+  const key = `writes/${program.nextId()}`;
+  const record: Write = { key, applied: "maybe", told: "nothing", mayBeResent: program.resends };
   program.stage.writes.push(record);
-  const error = await program.call(`${what} ${record.key}`, "request", (options) => make(record.key, options));
+  const error = await program.call(`${what} ${key}`, "request", (options) => make(key, options));
   if (!(error instanceof EtcdError)) return void Object.assign(record, { applied: "yes", told: "success" });
   Object.assign(record, { applied: error.applied, told: error.message });
 }

@@ -158,9 +158,11 @@ class Life {
 
   async #judgeWrites(): Promise<void> {
     const stage = this.#stage, writes = stage.writes.map((write) => ({ ...write })), store = await this.#read();
-    for (const { key, applied, told } of writes) {
+    for (const { key, applied, told, mayBeResent, hasSpannedRestart } of writes) {
       const count = store.get(key)?.version ?? 0;
       stage.coverage.count(`writes that were told ${applied}, and ${count > 0 ? "were" : "were not"} applied`);
+      // docs/client.md#failover: a member that has restarted does not recognize a repetition.
+      if (mayBeResent && hasSpannedRestart && applied !== "no" && count === 2) continue;
       if (!{ yes: [1], no: [0], maybe: [0, 1] }[applied].includes(count)) {
         stage.fail("truth", `${key} was written ${count} times, and its program was told: ${told}`);
       }

@@ -21,6 +21,8 @@ export class Program {
   readonly random: Random;
   readonly process: Process;
   readonly etcd: Client;
+  /** Its `fetch` sends a request again when the connection is lost. */
+  readonly resends: boolean;
   /** The watchers that a member has created, by their marks. */
   readonly begun = new Set<string>();
   /** The leases, locks and registrations that it holds, each with a key. */
@@ -43,7 +45,8 @@ export class Program {
     this.random = random;
     this.process = new Process(stage.laptop, []);
     this.#connectTimeoutMs = random.pick([5000, 5000, 60_000]);
-    this.#fetch = kind === "gRPC" ? undefined : new SimulatedFetch(kind !== "Connect");
+    this.resends = kind === "Connect with a fetch that resends";
+    this.#fetch = kind === "gRPC" ? undefined : new SimulatedFetch(this.resends);
     const first = random.below(3), { endpoints } = stage, isBalanced = random.chance(0.5);
     // Behind a load balancer, a change of a stream reaches any member.
     const fetch: Fetch = (url, init) =>

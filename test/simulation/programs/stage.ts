@@ -13,6 +13,10 @@ export interface Write {
   readonly key: string;
   applied: "yes" | "no" | "maybe";
   told: string;
+  /** Its program's `fetch` resends. */
+  readonly mayBeResent: boolean;
+  /** It was waiting from before a member ended until that started again. */
+  hasSpannedRestart?: boolean;
 }
 
 export class Stage {
@@ -96,7 +100,9 @@ export class Stage {
     const whileDown = async (computers: readonly Computer[], refuses: boolean) => {
       if (refuses) this.someDownMs = this.nowMs;
       if (refuses && computers.length === this.computers.length) this.allDownMs = this.nowMs;
+      const isWaiting = ({ told }: Write) => told === "nothing", waiting = this.writes.filter(isWaiting);
       await this.sleep(durationMs);
+      for (const write of waiting.filter(isWaiting)) write.hasSpannedRestart = true;
       this.someDownMs = this.allDownMs = Infinity;
       for (const one of computers) this.#start(one);
     };
