@@ -164,7 +164,7 @@ class Life {
       // docs/client.md#failover: a member that has restarted does not recognize a repetition.
       if (mayBeResent && hasSpannedRestart && applied !== "no" && count === 2) continue;
       if (!{ yes: [1], no: [0], maybe: [0, 1] }[applied].includes(count)) {
-        stage.fail("truth", `${key} was written ${count} times, and its program was told: ${told}`);
+        stage.fail("truth", `${key} was written ${count} times, and its program was told: ${told ?? "nothing"}`);
       }
     }
   }

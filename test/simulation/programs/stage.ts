@@ -12,7 +12,8 @@ export type Rule = "independence" | "close" | "truth" | "deadline" | "state" | "
 export interface Write {
   readonly key: string;
   applied: "yes" | "no" | "maybe";
-  told: string;
+  /** Undefined while the call waits. */
+  told?: string;
   /** Its program's `fetch` resends. */
   readonly mayBeResent: boolean;
   /** It was waiting from before a member ended until that started again. */
@@ -100,7 +101,7 @@ export class Stage {
     const whileDown = async (computers: readonly Computer[], refuses: boolean) => {
       if (refuses) this.someDownMs = this.nowMs;
       if (refuses && computers.length === this.computers.length) this.allDownMs = this.nowMs;
-      const isWaiting = ({ told }: Write) => told === "nothing", waiting = this.writes.filter(isWaiting);
+      const isWaiting = ({ told }: Write) => told === undefined, waiting = this.writes.filter(isWaiting);
       await this.sleep(durationMs);
       for (const write of waiting.filter(isWaiting)) write.hasSpannedRestart = true;
       this.someDownMs = this.allDownMs = Infinity;
