@@ -1,6 +1,6 @@
 /** After the faults of an episode have ended: the cluster becomes whole, by itself or by its advice, and has lost nothing. */
 
-import { Maintenance } from "../../../src/client/messages/mod.ts";
+import { Cluster, Maintenance } from "../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../src/client/mod.ts";
 import type { Clients } from "./clients.ts";
 import { checkConflict } from "./conflict_check.ts";
@@ -68,6 +68,17 @@ export class Judge {
     if (leader !== next) site.fail("harm", `leadership moves from ${leader} to ${next} in a whole cluster`);
     if (!isWhole(site, after) || /autopilot/.test(after.advice)) {
       site.fail("harm", `a whole cluster reports a problem\n    ${textOf(after)}`);
+    }
+    await this.#checkPeerUrls();
+  }
+
+  /** Members find each other without the member list, so an outdated peer URL fails no request. */
+  async #checkPeerUrls(): Promise<void> {
+    const site = this.#site, list = await site.call(site.machines[0], Cluster.memberList, { linearizable: true });
+    if (list instanceof EtcdError) return site.fail("refused", `MemberList fails in a whole cluster: ${list.message}`);
+    for (const { name, host } of site.machines.slice(0, site.size)) {
+      const urls = list.members.find((member) => member.name === name)?.peerURLs;
+      if (`${urls}` !== `http://${host}:2380`) site.fail("harm", `${name} is at ${host}, but is listed at ${urls}`);
     }
   }
 

@@ -1,28 +1,27 @@
 /** docs/clustering.md#what-it-does-by-itself and #resize: one situation, what the members do in it, and what they say. */
 
-import { utf8 } from "../../../../src/base/bytes.ts";
 import { Cluster, KV } from "../../../../src/client/messages/mod.ts";
-import { EtcdError } from "../../../../src/client/mod.ts";
-import { type Member, putOf, type Rig, times } from "./rig.ts";
+import {
+  awaitStatus,
+  awaitVoters,
+  CHANGE_MS,
+  configureSize,
+  found,
+  launch,
+  listOf,
+  NOTICE_MS,
+  votersOf,
+} from "./managed.ts";
+import { type Member, putOf, type Rig } from "./rig.ts";
 
-const SIZE_FILE = "/config/size";
 const SIZE = 3;
 const REPLACEMENT_MS = 15_000;
-/** For an election, and for the members to exchange their reports. */
-const NOTICE_MS = 8000;
-/** For a few changes of the membership. */
-const CHANGE_MS = 20_000;
+/** The manual's 5 minutes, as ../limits.ts shortens them. */
+const UNSTARTED_MS = 20_000;
 
 export async function autopilot(rig: Rig): Promise<void> {
   const situation = rig.random.pick([lostQuorum, lostQuorum, disagreement, disagreement, spare]);
-  const names = times(situation === spare ? SIZE + 1 : SIZE, (i) => `trial-${i}`);
-  const flags = { "initial-cluster": false, "cluster-peers": names.join(), "cluster-size-file": SIZE_FILE };
-  rig.launch(flags, names.map(() => ({})));
-  for (const member of rig.members) configureSize(member, SIZE);
-  let voters: Member[] = [];
-  await rig.eventually("the founding", CHANGE_MS, async () => (voters = await votersOf(rig)).length === SIZE);
-  for (const member of voters) await rig.awaitService(member);
-  await situation(rig, voters);
+  await situation(rig, await found(rig, situation === spare ? SIZE + 1 : SIZE, SIZE));
 }
 
 /** Nothing changes, the survivor says whom it waits for, and nothing is lost once they return. */
@@ -72,39 +71,40 @@ async function spare(rig: Rig, voters: readonly Member[]): Promise<void> {
   await awaitVoters(rig, rig.members.filter((one) => one !== away));
 }
 
-function configureSize({ computer }: Member, size: number): void {
-  computer.configFiles.set(SIZE_FILE, utf8(`${size}\n`));
-}
-
-/** The IDs of all members, as this one knows them. */
-async function listOf(rig: Rig, { admin }: Member): Promise<bigint[]> {
-  return (await rig.served("a member list", admin.call(Cluster.memberList, {}))).members.map(({ ID }) => ID).sort();
-}
-
-/** By the first member that has a leader; none while there is a learner. */
-async function votersOf(rig: Rig): Promise<Member[]> {
-  for (const member of rig.members.filter(({ process }) => process.exit === undefined)) {
-    const connection = rig.connect("operator", member);
-    const list = await connection.call(Cluster.memberList, { linearizable: true });
-    connection.close();
-    if (list instanceof EtcdError) continue;
-    if (list.members.some(({ isLearner }) => isLearner)) return [];
-    return rig.members.filter(({ computer }) => list.members.some(({ name }) => name === computer.name));
+/** An operator adds a learner, and never starts it. */
+export async function unstartedLearner(rig: Rig): Promise<void> {
+  const [voter] = await found(rig, 1, 1), request = { peerURLs: ["http://trial-1:2380"], isLearner: true };
+  await rig.served("adding a learner", voter.admin.call(Cluster.memberAdd, request));
+  for (const [delayMs, count] of [[UNSTARTED_MS - 1000, 2], [NOTICE_MS, 1]]) {
+    await rig.site.sleep(delayMs);
+    rig.checkRange("the members", (await listOf(rig, voter)).length, count, count);
   }
-  return [];
 }
 
-async function awaitVoters(rig: Rig, expected: readonly Member[]): Promise<void> {
-  const namesOf = (members: readonly Member[]): string => members.map(({ computer }) => computer.name).join();
-  let found = "";
-  await rig.site.until(CHANGE_MS, 1000, async () => (found = namesOf(await votersOf(rig))) === namesOf(expected));
-  rig.check(found === namesOf(expected), `the voters are "${found}", instead of ${namesOf(expected)}`);
+/** A learner that cannot catch up gets no vote, which would stop the only voter. `status` names it. */
+export async function slowLearner(rig: Rig): Promise<void> {
+  const [voter] = await found(rig, 2, 1), { computer } = rig.members.find((one) => one !== voter)!;
+  computer.stalledPaths = /\.wal$/;
+  computer.stalledUntilMs = rig.site.nowMs + CHANGE_MS;
+  for (const member of rig.members) configureSize(member, 2);
+  await rig.site.sleep(NOTICE_MS);
+  await rig.served("a put", voter.admin.call(KV.put, putOf("key", 10)));
+  await awaitStatus(rig, voter, "the learner", (line) => line.includes(`waiting for ${computer.name} to catch up`));
+  await rig.site.sleep(computer.stalledUntilMs - rig.site.nowMs);
+  await awaitVoters(rig, rig.members);
 }
 
-/** Until `keelson status` prints a line that shows `what`. */
-function awaitStatus(rig: Rig, { computer }: Member, what: string, shows: (line: string) => boolean): Promise<void> {
-  return rig.eventually(`a status with ${what}`, NOTICE_MS, async () => {
-    const { stdout, stderr } = await rig.site.run(["status", "--endpoints", `http://${computer.name}:2379`]);
-    return (stdout + stderr).split("\n").some(shows);
-  });
+/** DNS shows as many empty pods as the size, but one is beyond it. The pod that DNS omits could have the data. */
+export async function omittedPod(rig: Rig): Promise<void> {
+  launch(rig, SIZE + 1, SIZE, { "cluster-peers": "trial" });
+  const { site, members } = rig, omitted = members[rig.random.pick([1, 2])];
+  const show = (shown: readonly Member[]) => site.cloud.services.set("trial", () => shown.map((one) => one.computer));
+  omitted.computer.losePower();
+  show(members.filter((one) => one !== omitted));
+  await site.sleep(NOTICE_MS);
+  rig.checkRange("the voters while DNS omits a pod", (await votersOf(rig)).length, 0, 0);
+  members[SIZE].computer.losePower();
+  show(members.slice(0, SIZE));
+  rig.relaunch(omitted);
+  await awaitVoters(rig, members.slice(0, SIZE));
 }

@@ -11,7 +11,7 @@
 import type { Random } from "../../world/random.ts";
 import type { Feature } from "../setup.ts";
 import type { Site } from "../site.ts";
-import { autopilot } from "./autopilot.ts";
+import { autopilot, omittedPod, slowLearner, unstartedLearner } from "./autopilot.ts";
 import { backlog } from "./backlog.ts";
 import { damagedBackup, disturbedBackup, lastWrites, revertedMember } from "./backup.ts";
 import { buffers, stalledNeighbor } from "./buffers.ts";
@@ -19,6 +19,7 @@ import { clientLimits } from "./client_limits.ts";
 import { fairShares } from "./fair_shares.ts";
 import { fullMember } from "./full_member.ts";
 import { namespaceLimits } from "./namespace_limits.ts";
+import { replacedVolume, revertedFounder } from "./old_volumes.ts";
 import { drawResource, type Resource } from "./resources.ts";
 import { Rig } from "./rig.ts";
 import { smallMembers } from "./small_members.ts";
@@ -65,6 +66,11 @@ const TRIALS: readonly Trial[] = [
   { name: "damaged backup", needs: "backup", share: 0.3, run: damagedBackup },
   { name: "reverted member", needs: "backup", share: 0.4, run: revertedMember },
   { name: "mistaken delete", needs: "quota", share: 0.3, run: mistakenDelete },
+  { name: "unstarted learner", needs: "membership", share: 0.3, run: unstartedLearner },
+  { name: "slow learner", needs: "membership", share: 0.3, run: slowLearner },
+  { name: "omitted pod", needs: "membership", share: 0.3, run: omittedPod },
+  { name: "reverted founder", needs: "old-disks", share: 0.3, run: revertedFounder },
+  { name: "replaced volume", needs: "old-disks", share: 0.3, run: replacedVolume },
 ];
 
 export async function runTrials(site: Site, random: Random): Promise<void> {
