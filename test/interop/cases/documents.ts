@@ -37,7 +37,10 @@ export const documents: Case = {
         timeoutMs: TIMEOUT_MS,
       })
     );
-    await Promise.all([...runs, runPrograms(context)]);
+    // A page stops its own members when it ends, so a failure must wait for the others.
+    for (const result of await Promise.allSettled([...runs, runPrograms(context)])) {
+      if (result.status === "rejected") throw result.reason;
+    }
   },
 };
 
