@@ -43,7 +43,7 @@ export async function checkConflict(site: Site, clients: Clients, advice: string
   if (waiting.length > 0 && site.random.chance(0.7)) await checkHoldsLast(site, waiting);
 }
 
-export function isHeld({ name }: Machine, advice: string): boolean {
+export function isHeld({ name }: Pick<Machine, "name">, advice: string): boolean {
   return new RegExp(`${name} at \\S+ is held`).test(advice);
 }
 

@@ -32,17 +32,21 @@ async function startStaging({ site, random }: Scene): Promise<void> {
   await site.sleep(8000);
 }
 
+/** etcdutl records no ancestors in a restored directory. Nothing would then tie an old disk to it. */
+async function sometimesAsEtcdutl({ site, random, machine }: Scene): Promise<void> {
+  if (site.setup.features.has("old-disks") || random.chance(0.5)) return;
+  const disk = machine.computer.volume.attach({ seed: 0 });
+  await disk.remove(`${DATA_DIRECTORY}/member/history`);
+  await disk.syncDirectory(`${DATA_DIRECTORY}/member`);
+}
+
 function restoreCluster(scene: Scene): Promise<void> {
-  const { site, random, machine } = scene, source = sourceOf(scene);
+  const { site, machine } = scene, source = sourceOf(scene);
   return whileStopped(site.running, async () => {
     for (const other of site.running) moveAway(site, other);
     const isRestored = await restore(site, machine, source);
     site.episode.hadReplacement = site.episode.hadPlannedRestore = true;
-    // As etcdutl leaves it, which records no ancestors. Nothing would then tie an old disk to it.
-    if (!isRestored || source === "backup" || site.setup.features.has("old-disks") || random.chance(0.5)) return;
-    const disk = machine.computer.volume.attach({ seed: 0 });
-    await disk.remove(`${DATA_DIRECTORY}/member/history`);
-    await disk.syncDirectory(`${DATA_DIRECTORY}/member`);
+    if (isRestored && source === "snapshot") await sometimesAsEtcdutl(scene);
   });
 }
 
@@ -72,7 +76,10 @@ export const RESTORES: readonly Event[] = [
       const { site, machine } = scene;
       return whileStopped([machine], async () => {
         moveAway(site, machine);
-        if (await restore(site, machine, sourceOf(scene))) site.episode.restoredBeside = machine;
+        const source = sourceOf(scene);
+        if (!await restore(site, machine, source)) return;
+        site.episode.restoredBeside = machine;
+        if (source === "snapshot") await sometimesAsEtcdutl(scene);
       });
     },
   }),

@@ -19,7 +19,7 @@ import { clientLimits } from "./client_limits.ts";
 import { fairShares } from "./fair_shares.ts";
 import { fullMember } from "./full_member.ts";
 import { namespaceLimits } from "./namespace_limits.ts";
-import { replacedVolume, revertedFounder } from "./old_volumes.ts";
+import { replacedVolume, revertedFollower, revertedFounder, revertedQuorum } from "./old_volumes.ts";
 import { drawResource, type Resource } from "./resources.ts";
 import { Rig } from "./rig.ts";
 import { smallMembers } from "./small_members.ts";
@@ -71,6 +71,8 @@ const TRIALS: readonly Trial[] = [
   { name: "omitted pod", needs: "membership", share: 0.3, run: omittedPod },
   { name: "reverted founder", needs: "old-disks", share: 0.3, run: revertedFounder },
   { name: "replaced volume", needs: "old-disks", share: 0.3, run: replacedVolume },
+  { name: "reverted follower", needs: "old-disks", share: 0.3, run: revertedFollower },
+  { name: "reverted quorum", needs: "old-disks", share: 0.3, run: revertedQuorum },
 ];
 
 export async function runTrials(site: Site, random: Random): Promise<void> {

@@ -1,12 +1,10 @@
-/**
- * docs/failures.md#reverted-disks: an old volume that needs no vote to serve. It takes two events in the right order, which a
- * life seldom draws.
- */
+/** docs/failures.md#reverted-disks: situations that take several events in the right order, which a life seldom draws. */
 
 import { utf8 } from "../../../../src/base/bytes.ts";
 import { KV } from "../../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../../src/client/mod.ts";
 import type { SimulatedDisk } from "../../../harness/simulated_disk.ts";
+import { isHeld } from "../conflict_check.ts";
 import { Archive } from "./archive.ts";
 import { awaitStatus, awaitVoters, configureSize, found, NOTICE_MS } from "./managed.ts";
 import { type Member, putOf, type Rig } from "./rig.ts";
@@ -19,6 +17,31 @@ export async function revertedFounder(rig: Rig): Promise<void> {
   await revert(rig, founder, volume);
   await awaitVoters(rig, rig.members);
   await rig.awaitService(founder);
+}
+
+/** The leader stays, and never again sends what the follower had acknowledged. The follower still catches up. */
+export async function revertedFollower(rig: Rig): Promise<void> {
+  const voters = await found(rig, 3, 3), { leader, header } = await rig.status(voters[0]);
+  const follower = voters[leader === header!.member_id ? 1 : 0];
+  await revert(rig, follower, follower.computer.snapshot());
+  await rig.awaitService(follower);
+}
+
+/** A reverted quorum accepts a write while the intact member is off. That member is held when it returns. */
+export async function revertedQuorum(rig: Rig): Promise<void> {
+  const voters = await found(rig, 3, 3), intact = rig.random.pick(voters);
+  const reverted = voters.filter((one) => one !== intact),
+    volumes = reverted.map(({ computer }) => computer.snapshot());
+  await rig.served("a put", intact.admin.call(KV.put, putOf("before", 10)));
+  await rig.stop(intact, "SIGTERM");
+  for (const [i, member] of reverted.entries()) {
+    member.computer.mount(volumes[i]);
+    rig.relaunch(member);
+  }
+  for (const member of reverted) await rig.awaitService(member);
+  await rig.served("a put", reverted[0].admin.call(KV.put, putOf("after", 10)));
+  rig.relaunch(intact);
+  await awaitStatus(rig, reverted[0], "the hold", (line) => isHeld(intact.computer, line));
 }
 
 /** A single member starts without its volume, and restores the backup. When the volume returns, only the backup knows. */
@@ -36,7 +59,7 @@ export async function replacedVolume(rig: Rig): Promise<void> {
   await rig.awaitService(member);
   await archive.syncTimeline();
   await revert(rig, member, volume);
-  await awaitStatus(rig, member, "the hold", (line) => / is held .*backup/.test(line));
+  await awaitStatus(rig, member, "the hold", (line) => isHeld(member.computer, line));
 }
 
 /** Writes a key, and starts the member on the old volume. No read of that member may then miss the key. */
