@@ -162,6 +162,9 @@ export class Caller {
       },
       mayRepeat: (error) =>
         (isTokenError(error) && this.#login.renews(error, token, refusals++)) || (isRepeatable && isMomentary(error)),
+      // In a rolling restart, the member that has forgotten the token is up, and the next one may be down. A member that
+      // refuses a new token too may be misconfigured.
+      staysAfter: (error) => isTokenError(error) && refusals === 1,
       isRepeatable: mayLeave(method),
       signal: options.signal,
       waitsForReady: options.waitsForReady,

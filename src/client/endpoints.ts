@@ -20,6 +20,8 @@ export interface Attempts<Result> {
   call(transport: Transport, headers: Headers, patienceMs: number): Promise<Result>;
   /** Decides after an error of a call that a server may have seen. */
   mayRepeat(error: EtcdError): boolean;
+  /** Asked after `mayRepeat`: whether the repetition goes to the same endpoint. Default: to the next. */
+  staysAfter?(error: EtcdError): boolean;
   /** If not, the call goes only to an endpoint that has responded lately. */
   readonly isRepeatable: boolean;
   readonly signal?: AbortSignal;
@@ -146,7 +148,7 @@ export class Endpoints {
         if (!(error instanceof EtcdError) || signal?.aborted) throw error;
         const isRepeated = error.isUnsent || (isFromLearner(error) && length > 1) || attempts.mayRepeat(error);
         // Also where this call ends here: the next one had better ask another.
-        if (isRepeated || error.status === "UNAVAILABLE") this.moveOn(transport);
+        if (isRepeated ? !attempts.staysAfter?.(error) : error.status === "UNAVAILABLE") this.moveOn(transport);
         if (!isRepeated) throw error;
         if (isHopeless(error)) hopeless.add(transport);
         if (error.cause === ABANDONED) patienceMs = 2 * (performance.now() - sentMs);

@@ -189,6 +189,16 @@ test("logs in once for all calls, and once more when the token is refused", asyn
   expect(endpoint.logins).toBe(2);
 });
 
+test("a member that has forgotten the token is kept, and one that refuses a new token too is left", async () => {
+  const [first, second] = [new Guarded(), new Guarded()], caller = new Caller([first, second], PASSWORD);
+  await caller.call(KV.put, {});
+  first.valid++;
+  await caller.call(KV.put, {});
+  expect([first.logins, second.calls.length]).toEqual([2, 0]);
+  await new Caller([first, second], { token: () => "0" }).call(KV.put, {});
+  expect(second.calls).toEqual([{ method: "Put", token: "0" }]);
+});
+
 test("a call that is given up while it logs in takes no other with it", async () => {
   const endpoint = new Guarded();
   const caller = new Caller([endpoint], PASSWORD);
