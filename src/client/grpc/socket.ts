@@ -136,8 +136,9 @@ class NodeStreamSocket implements Socket {
         } satisfies ConnectionOptions),
         ALPNProtocols: ["h2"],
         ca: tls.ca,
-        // As for etcd's clients, `ca` may hold an intermediate CA without its root.
-        allowPartialTrustChain: true,
+        // As for etcd's clients, `ca` may hold an intermediate CA without its root. Without `ca`, this option would make
+        // Node.js 20 ignore NODE_EXTRA_CA_CERTS.
+        allowPartialTrustChain: tls.ca !== undefined || !globalThis.process.versions.node.startsWith("20."),
         cert: tls.cert,
         key: tls.key,
         rejectUnauthorized: tls.skipsVerification !== true && verify === undefined,

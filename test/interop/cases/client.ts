@@ -4,6 +4,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { CuttingProxy } from "../../client/cutting_proxy.ts";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
+import { expectMatch, SecretCluster } from "../cluster/secret_cluster.ts";
 import type { Case, Context } from "../context.ts";
 import type { ServerKind } from "../process.ts";
 import { INTEROP_DIRECTORY, PROJECT_DIRECTORY } from "../tools.ts";
@@ -19,7 +20,11 @@ export const clientInNode: Case = {
   name: "client_node",
   about: "our npm package, installed from a tarball in Node: over Connect, and over gRPC to etcd",
   nightly: "needs the packaged client",
-  run: (context) => runAll(context, ["node"]),
+  async run(context) {
+    const result = await runAll(context, ["node"]);
+    await checkExtraCa(context);
+    return result;
+  },
 };
 
 export const clientInDeno: Case = {
@@ -37,6 +42,20 @@ async function runAll(context: Context, runtime: readonly string[]): Promise<str
     runChecks(context, runtime, "grpc", "etcd"),
   ]);
   return `${counts[0] + counts[1]} checks`;
+}
+
+/** The error about an unknown CA advises this variable for both modules. */
+async function checkExtraCa(context: Context): Promise<void> {
+  const cluster = new SecretCluster(context), [seat] = cluster.seats;
+  await cluster.setSecrets(await cluster.keelson("secret", "new"));
+  await cluster.found([seat], "https", ["--secret-file", cluster.secretFile]);
+  await cluster.issue("root", "certs");
+  const program = `for (const module of ["keelson", "keelson/grpc"]) {
+    await (await import(module)).connect("https://${seat.client}").get("a").catch(({ message }) => console.log(message));
+  }`;
+  const args = ["NODE_EXTRA_CA_CERTS=certs/ca.crt", "node", "--input-type=module", "-e", program];
+  const { stdout } = await executeOrThrow("env", args, { directory: context.directory });
+  expectMatch("calls without a user", stdout, /^(.*user name is empty.*\n){2}$/);
 }
 
 /** Makes the package and installs it as a user would, with the checks beside it. */
