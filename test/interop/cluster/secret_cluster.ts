@@ -120,6 +120,10 @@ export class SecretCluster {
     }
   }
 
+  signal(seat: Seat, signal: NodeJS.Signals): void {
+    this.#processes.get(seat)!.signal(signal);
+  }
+
   ready(seat: Seat): Promise<void> {
     return this.#processes.get(seat)!.logs("now serving peer/client/metrics", { timeoutMs: SETTLING.timeoutMs });
   }

@@ -1,0 +1,112 @@
+/** The functions of docs/applications.md, in programs that print what they see. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { blocksOf } from "../../docs/page.ts";
+import { until } from "../../harness/until.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
+import { Process } from "../../processes/process.ts";
+import { SecretCluster } from "../cluster/secret_cluster.ts";
+import type { Case } from "../context.ts";
+import { PYTHON_CLIENTS } from "../python.ts";
+import { INTEROP_DIRECTORY, PROJECT_DIRECTORY } from "../tools.ts";
+
+const GO = `package main
+import ("context"; "fmt"; "os"; "time"; "go.etcd.io/etcd/client/pkg/v3/transport"
+  clientv3 "go.etcd.io/etcd/client/v3"; "go.etcd.io/etcd/client/v3/concurrency")
+RECIPES
+var tokens []int64
+func upload(_ context.Context, token int64) error { tokens = append(tokens, token); return nil }
+func work(ctx context.Context, _ int64) error { fmt.Println("leads"); <-ctx.Done(); fmt.Println("yields"); return nil }
+func repeat(recipe func() error) { for { fmt.Println(recipe()); time.Sleep(time.Second) } }
+func main() {
+  ctx := context.Background()
+  client, _ := connect(os.Args[2:])
+  if report(ctx, client) == nil && report(ctx, client) == nil && tokens[0] < tokens[1] { fmt.Println("fenced") }
+  go repeat(func() error { return register(ctx, client, "app/" + os.Args[1], "host") })
+  go repeat(func() error { return lead(ctx, client, os.Args[1], work) })
+  repeat(func() error {
+    return follow(ctx, client, "app/", func(state map[string]string) { fmt.Println(state["app/phase"], len(state)) })
+  })
+}`;
+
+const PYTHON = `import asyncio, itertools, logging, pathlib, sys, aetcd, grpc
+RECIPES
+tokens = []
+async def upload(token): tokens.append(token)
+async def work(token):
+    print("leads")
+    try: await asyncio.Future()
+    finally: print("yields")
+async def main(name, *endpoints):
+    use_tls()
+    for _ in range(2): await run(endpoints, report)
+    if tokens[0] < tokens[1]: print("fenced")
+    show = lambda state: print(state.get(b"app/phase", b"").decode(), len(state))
+    await asyncio.gather(run(endpoints, register, b"app/" + name.encode(), b"host"), run(endpoints, lead, work),
+                         run(endpoints, follow, b"app/", show))
+asyncio.run(main(*sys.argv[1:]))`;
+
+/** Three times what the pings need. gRPC's own limits begin at a minute. */
+const FAILOVER = { timeoutMs: 40_000 };
+
+export const recipes: Case = {
+  name: "recipes",
+  about: "the manual's Go and Python, with TLS and a user, through a hanging member, restarts and lost leases",
+  nightly: "takes a minute",
+  needs: [PYTHON_CLIENTS],
+  async run(context) {
+    const cluster = new SecretCluster(context), flags = ["--secret-file", cluster.secretFile];
+    const commands = await buildPrograms(cluster), [first, second] = cluster.seats;
+    await cluster.setSecrets(await cluster.keelson("secret", "new"));
+    await cluster.found(cluster.seats, "https", flags);
+    await cluster.asRoot("user", "add", "app", "--no-password");
+    await cluster.asRoot("role", "add", "app");
+    await cluster.asRoot("role", "grant-permission", "app", "readwrite", "a", "s");
+    await cluster.asRoot("user", "grant-role", "app", "app");
+    await cluster.issue("app", "certs");
+
+    const groups = Object.entries(commands).map(([language, command]) =>
+      [1, 2, 3].map((number) => {
+        const name = `${language}-${number}`, program = context.adopt(new Process(cluster.path(`${name}.log`)));
+        return program.launch([...command, name, ...cluster.endpoints.split(",")], { directory: context.directory });
+      })
+    );
+    const programs = groups.flat();
+    const countOf = (group: Process[], line: string) =>
+      group.flatMap((program) => program.logLines()).filter((one) => one === line).length;
+    /** Every program sees the new value beside all registrations, and each language has one leader. */
+    const check = async (phase: string): Promise<void> => {
+      const put = () => cluster.keelson("put", "app/phase", phase, "--endpoints", second.client, ...flags);
+      await until(put, "a put", { retriesErrors: true });
+      await Promise.all(programs.map((program) => program.logs(`${phase} ${programs.length + 1}\n`, FAILOVER)));
+      for (const group of groups) {
+        await until(() => countOf(group, "leads") - countOf(group, "yields") === 1, `one leader after the ${phase}`);
+      }
+    };
+
+    for (const program of programs) await program.logs("fenced");
+    await check("start");
+    cluster.signal(first, "SIGSTOP");
+    await check("hang");
+    cluster.signal(first, "SIGCONT");
+    await cluster.roll(["https"], flags);
+    await check("restart");
+    const yieldCounts = groups.map((group) => countOf(group, "yields"));
+    for (const id of (await cluster.asRoot("lease", "list")).match(/^[0-9a-f]{16}$/gm)!) {
+      // It may have expired meanwhile.
+      await cluster.attempt("lease", "revoke", id, "--endpoints", second.client, ...flags);
+    }
+    await until(() => groups.every((group, i) => countOf(group, "yields") > yieldCounts[i]), "the leaders yield");
+    await check("revocation");
+  },
+};
+
+/** The command of each language's program. */
+async function buildPrograms(cluster: SecretCluster): Promise<Record<string, string[]>> {
+  const page = readFileSync(join(PROJECT_DIRECTORY, "docs/applications.md"), "utf8");
+  const [go, python, built] = ["main.go", "main.py", "main"].map((name) => cluster.path(name));
+  writeFileSync(go, GO.replace("RECIPES", blocksOf(page, "go").join("\n")));
+  writeFileSync(python, PYTHON.replace("RECIPES", blocksOf(page, "python").join("\n")));
+  await executeOrThrow("go", ["build", "-o", built, go], { directory: INTEROP_DIRECTORY });
+  return { go: [built], python: [PYTHON_CLIENTS.path, "-u", python] };
+}
