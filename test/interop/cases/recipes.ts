@@ -11,7 +11,8 @@ import { PYTHON_CLIENTS } from "../python.ts";
 import { INTEROP_DIRECTORY, PROJECT_DIRECTORY } from "../tools.ts";
 
 const GO = `package main
-import ("context"; "fmt"; "os"; "time"; "go.etcd.io/etcd/client/pkg/v3/transport"
+import ("context"; "fmt"; "math/rand"; "os"; "time"; "google.golang.org/grpc/metadata"
+  "go.etcd.io/etcd/client/pkg/v3/transport"
   clientv3 "go.etcd.io/etcd/client/v3"; "go.etcd.io/etcd/client/v3/concurrency")
 RECIPES
 var tokens []int64
@@ -25,25 +26,25 @@ func main() {
   go repeat(func() error { return register(ctx, client, "app/" + os.Args[1], "host") })
   go repeat(func() error { return lead(ctx, client, os.Args[1], work) })
   repeat(func() error {
-    return follow(ctx, client, "app/", func(state map[string]string) { fmt.Println(state["app/phase"], len(state)) })
+    return follow(ownStream(ctx), client, "app/", func(state map[string]string) { fmt.Println(state["app/phase"], len(state)) })
   })
 }`;
 
-const PYTHON = `import asyncio, itertools, logging, pathlib, sys, aetcd, grpc
+const PYTHON = `import asyncio, contextlib, itertools, logging, pathlib, sys, aetcd, grpc
 RECIPES
 tokens = []
 async def upload(token): tokens.append(token)
-async def work(token):
+async def work(client, lock):
     print("leads")
     try: await asyncio.Future()
     finally: print("yields")
 async def main(name, *endpoints):
     use_tls()
-    for _ in range(2): await run(endpoints, report)
+    for _ in range(2): await run(endpoints, hold, b"locks/report", report)
     if tokens[0] < tokens[1]: print("fenced")
     show = lambda state: print(state.get(b"app/phase", b"").decode(), len(state))
-    await asyncio.gather(run(endpoints, register, b"app/" + name.encode(), b"host"), run(endpoints, lead, work),
-                         run(endpoints, follow, b"app/", show))
+    await asyncio.gather(run(endpoints, register, b"app/" + name.encode(), b"host"),
+                         run(endpoints, hold, b"leaders/worker", work), run(endpoints, follow, b"app/", show))
 asyncio.run(main(*sys.argv[1:]))`;
 
 /** Three times what the pings need. gRPC's own limits begin at a minute. */
