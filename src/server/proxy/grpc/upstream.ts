@@ -1,6 +1,6 @@
 /**
- * Calls to the cluster behind the proxy, to its members in turn; one that has failed is left alone for a moment. A call that
- * changes something is made again only where no member can have seen it.
+ * Calls to the cluster behind the proxy, to its members in turn; one that has failed is left alone for a moment, and until it
+ * has a connection again. A call that changes something is made again only where no member can have seen it.
  */
 
 import { CLIENT_ATTEMPTS_MAX, CLIENT_CONNECT_MS, CLIENT_RETRY_MS } from "../../../base/limits.ts";
@@ -87,7 +87,14 @@ export class Upstream {
   #isResting(transport: Transport): boolean {
     const untilMs = this.#resting.get(transport);
     if (untilMs === undefined) return false;
-    if (this.clock.monotonicMs() < untilMs) return true;
+    const nowMs = this.clock.monotonicMs();
+    if (nowMs < untilMs) return true;
+    // A call that opened the connection itself would spend all its time on a member that hangs.
+    if (transport.isConnected === false) {
+      this.#resting.set(transport, nowMs + PROXY_MEMBER_REST_MS);
+      transport.connect!().then(() => this.#resting.delete(transport), () => {});
+      return true;
+    }
     this.#resting.delete(transport);
     return false;
   }

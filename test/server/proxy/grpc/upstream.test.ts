@@ -59,6 +59,18 @@ test("members are asked in turn, and one that does not answer is left alone for 
   expect(answers.slice(-3).sort()).toEqual(["a", "b", "c"]);
 });
 
+test("a member that has lost its connection gets no call until a new one is open", async () => {
+  const { clock, members: [a], upstream, call } = start("a", "b"), opened = Promise.withResolvers<void>();
+  upstream.rest(Object.assign(a, { isConnected: false, connect: () => opened.promise }));
+  for (let i = 0; i < 4; i++) {
+    await clock.advance(1000);
+    expect(await call(KV.put.path)).toBe("b");
+  }
+  opened.resolve();
+  await opened.promise;
+  expect(await call(KV.put.path)).toBe("a");
+});
+
 test("a call stays while its member responds to others; then it moves on, and the next calls avoid that member", async () => {
   const { clock, members, upstream, call } = start("a", "b");
   members[0].isSilent = true;
