@@ -11,26 +11,22 @@ import { PYTHON_CLIENTS } from "../python.ts";
 import { INTEROP_DIRECTORY, PROJECT_DIRECTORY } from "../tools.ts";
 
 const GO = `package main
-import ("context"; "fmt"; "math/rand"; "os"; "time"; "google.golang.org/grpc/metadata"
-  "go.etcd.io/etcd/client/pkg/v3/transport"
+import ("context"; "fmt"; "log"; "os"; "time"; "go.etcd.io/etcd/client/pkg/v3/transport"
   clientv3 "go.etcd.io/etcd/client/v3"; "go.etcd.io/etcd/client/v3/concurrency")
 RECIPES
 var tokens []int64
 func upload(_ context.Context, token int64) error { tokens = append(tokens, token); return nil }
-func work(ctx context.Context, _ int64) error { fmt.Println("leads"); <-ctx.Done(); fmt.Println("yields"); return nil }
-func repeat(recipe func() error) { for { fmt.Println(recipe()); time.Sleep(time.Second) } }
+func work(ctx context.Context, _ int64) error { fmt.Println("leads"); <-ctx.Done(); fmt.Println("yields"); return ctx.Err() }
+func show(state map[string]string) { fmt.Println(state["app/phase"], len(state)) }
 func main() {
-  ctx := context.Background()
-  client, _ := connect(os.Args[2:])
-  if report(ctx, client) == nil && report(ctx, client) == nil && tokens[0] < tokens[1] { fmt.Println("fenced") }
-  go repeat(func() error { return register(ctx, client, "app/" + os.Args[1], "host") })
-  go repeat(func() error { return lead(ctx, client, os.Args[1], work) })
-  repeat(func() error {
-    return follow(ownStream(ctx), client, "app/", func(state map[string]string) { fmt.Println(state["app/phase"], len(state)) })
-  })
+  ctx, name, all := context.Background(), os.Args[1], os.Args[2:]
+  if run(ctx, all, report) == nil && run(ctx, all, report) == nil && tokens[0] < tokens[1] { fmt.Println("fenced") }
+  go run(ctx, all, func(ctx context.Context, c *clientv3.Client) error { return register(ctx, c, "app/" + name, "host") })
+  go run(ctx, all, func(ctx context.Context, c *clientv3.Client) error { return lead(ctx, c, name, work) })
+  run(ctx, all, func(ctx context.Context, c *clientv3.Client) error { return follow(ctx, c, "app/", show) })
 }`;
 
-const PYTHON = `import asyncio, contextlib, itertools, logging, pathlib, sys, aetcd, grpc
+const PYTHON = `import sys
 RECIPES
 tokens = []
 async def upload(token): tokens.append(token)
