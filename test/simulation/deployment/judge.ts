@@ -76,9 +76,11 @@ export class Judge {
   async #checkPeerUrls(): Promise<void> {
     const site = this.#site, list = await site.call(site.machines[0], Cluster.memberList, { linearizable: true });
     if (list instanceof EtcdError) return site.fail("refused", `MemberList fails in a whole cluster: ${list.message}`);
-    for (const { name, host } of site.machines.slice(0, site.size)) {
+    for (const { name, host, computer: { address } } of site.machines.slice(0, site.size)) {
       const urls = list.members.find((member) => member.name === name)?.peerURLs;
-      if (`${urls}` !== `http://${host}:2380`) site.fail("harm", `${name} is at ${host}, but is listed at ${urls}`);
+      // A member that lists only one name takes it for a service, and advertises its address.
+      const isCurrent = [host, address].some((one) => `${urls}` === `http://${one}:2380`);
+      if (!isCurrent) site.fail("harm", `${name} is at ${host}, but is listed at ${urls}`);
     }
   }
 
