@@ -11,7 +11,7 @@ import { PYTHON_CLIENTS } from "../python.ts";
 import { INTEROP_DIRECTORY, PROJECT_DIRECTORY } from "../tools.ts";
 
 const GO = `package main
-import ("context"; "fmt"; "log"; "os"; "time"; "go.etcd.io/etcd/client/pkg/v3/transport"
+import ("context"; "fmt"; "log"; "os"; "os/signal"; "time"; "go.etcd.io/etcd/client/pkg/v3/transport"
   clientv3 "go.etcd.io/etcd/client/v3"; "go.etcd.io/etcd/client/v3/concurrency")
 RECIPES
 var tokens []int64
@@ -21,7 +21,8 @@ func show(state map[string]string) { fmt.Println(state["app/phase"], len(state))
 func main() {
   ctx, name, all := context.Background(), os.Args[1], os.Args[2:]
   if run(ctx, all, report) == nil && run(ctx, all, report) == nil && tokens[0] < tokens[1] { fmt.Println("fenced") }
-  go run(ctx, all, func(ctx context.Context, c *clientv3.Client) error { return register(ctx, c, "app/" + name, "host") })
+  running, _ := signal.NotifyContext(ctx, os.Interrupt)
+  go run(running, all, func(ctx context.Context, c *clientv3.Client) error { return register(ctx, c, "app/" + name, "host") })
   go run(ctx, all, func(ctx context.Context, c *clientv3.Client) error { return lead(ctx, c, name, work) })
   run(ctx, all, func(ctx context.Context, c *clientv3.Client) error { return follow(ctx, c, "app/", show) })
 }`;
@@ -72,10 +73,11 @@ export const recipes: Case = {
     const countOf = (group: Process[], line: string) =>
       group.flatMap((program) => program.logLines()).filter((one) => one === line).length;
     /** Every program sees the new value beside all registrations, and each language has one leader. */
-    const check = async (phase: string): Promise<void> => {
+    const check = async (phase: string, registeredCount = programs.length): Promise<void> => {
       const put = () => cluster.keelson("put", "app/phase", phase, "--endpoints", second.client, ...flags);
-      await until(put, "a put", { retriesErrors: true });
-      await Promise.all(programs.map((program) => program.logs(`${phase} ${programs.length + 1}\n`, FAILOVER)));
+      // A put is lost if it was forwarded to a leader that hangs.
+      await until(put, "a put", { retriesErrors: phase === "hang" });
+      await Promise.all(programs.map((program) => program.logs(`${phase} ${registeredCount + 1}\n`, FAILOVER)));
       for (const group of groups) {
         await until(() => countOf(group, "leads") - countOf(group, "yields") === 1, `one leader after the ${phase}`);
       }
@@ -95,6 +97,13 @@ export const recipes: Case = {
     }
     await until(() => groups.every((group, i) => countOf(group, "yields") > yieldCounts[i]), "the leaders yield");
     await check("revocation");
+    const [[leaver], pythons] = groups;
+    for (const program of pythons) await program.logs("RuntimeError: the lease has expired");
+    leaver.signal("SIGINT");
+    // Sooner than its lease could expire.
+    const isDeleted = async () => await cluster.asRoot("get", `app/${leaver}`) === "";
+    await until(isDeleted, "a canceled registration is deleted", { timeoutMs: 15_000 });
+    await check("cancellation", programs.length - 1);
   },
 };
 
