@@ -53,8 +53,8 @@ async function checkExtraCa(context: Context): Promise<void> {
   const program = `for (const module of ["keelson", "keelson/grpc"]) {
     await (await import(module)).connect("https://${seat.client}").get("a").catch(({ message }) => console.log(message));
   }`;
-  const args = ["NODE_EXTRA_CA_CERTS=certs/ca.crt", "node", "--input-type=module", "-e", program];
-  const { stdout } = await executeOrThrow("env", args, { directory: context.directory });
+  const options = { directory: context.directory, environment: { NODE_EXTRA_CA_CERTS: "certs/ca.crt" } };
+  const { stdout } = await executeOrThrow("node", ["--input-type=module", "-e", program], options);
   expectMatch("calls without a user", stdout, /^(.*user name is empty.*\n){2}$/);
 }
 

@@ -31,19 +31,13 @@ async function lostQuorum(rig: Rig, voters: readonly Member[]): Promise<void> {
   await rig.served("a put", survivor.admin.call(KV.put, putOf("key", 10)), NOTICE_MS);
   await Promise.all(lost.map((member) => rig.stop(member, "SIGKILL")));
   const volumes = lost.map(({ computer }) => computer.snapshot());
-  for (const member of lackMounts ? lost : []) {
-    member.computer.mount(member.computer.newVolume());
-    rig.relaunch(member);
-  }
+  for (const member of lackMounts ? lost : []) rig.relaunchOn(member);
   await site.sleep(NOTICE_MS);
   const cause = lackMounts ? /no quorum.*mounted/ : /no quorum.*waiting for/;
   await awaitStatus(rig, survivor, "the cause of a lost quorum", (line) => {
     return cause.test(line) && lost.every(({ computer }) => line.includes(computer.name)) && /\brecover\b/.test(line);
   });
-  for (const [i, member] of lost.entries()) {
-    member.computer.mount(volumes[i]);
-    rig.relaunch(member);
-  }
+  for (const [i, member] of lost.entries()) rig.relaunchOn(member, volumes[i]);
   for (const member of voters) await rig.awaitService(member);
   rig.check(`${await listOf(rig, survivor)}` === `${before}`, "the members have changed while the quorum was lost");
 }

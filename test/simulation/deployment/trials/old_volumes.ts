@@ -34,10 +34,7 @@ export async function revertedQuorum(rig: Rig): Promise<void> {
     volumes = reverted.map(({ computer }) => computer.snapshot());
   await rig.served("a put", intact.admin.call(KV.put, putOf("before", 10)));
   await rig.stop(intact, "SIGTERM");
-  for (const [i, member] of reverted.entries()) {
-    member.computer.mount(volumes[i]);
-    rig.relaunch(member);
-  }
+  for (const [i, member] of reverted.entries()) rig.relaunchOn(member, volumes[i]);
   for (const member of reverted) await rig.awaitService(member);
   await rig.served("a put", reverted[0].admin.call(KV.put, putOf("after", 10)));
   rig.relaunch(intact);
@@ -54,8 +51,7 @@ export async function replacedVolume(rig: Rig): Promise<void> {
     "restore-if-empty": true,
   });
   const [member] = rig.members, volume = member.computer.snapshot();
-  member.computer.mount(member.computer.newVolume());
-  rig.relaunch(member);
+  rig.relaunchOn(member);
   await rig.awaitService(member);
   await archive.syncTimeline();
   await revert(rig, member, volume);
@@ -67,8 +63,7 @@ async function revert(rig: Rig, member: Member, volume: SimulatedDisk): Promise<
   await rig.served("a put", member.admin.call(KV.put, putOf("latest", 10)));
   // Until the followers know that it is committed.
   await rig.site.sleep(1000);
-  member.computer.mount(volume);
-  rig.relaunch(member);
+  rig.relaunchOn(member, volume);
   const isStale = await rig.site.until(NOTICE_MS, 100, async () => {
     const connection = rig.connect("operator", member);
     const response = await connection.call(KV.range, { key: utf8("latest") });

@@ -101,6 +101,12 @@ export class Rig {
     member.process = startCommand(member.computer, member.args, { isServer: true });
   }
 
+  /** Cuts the member's power, and launches it on another volume. */
+  relaunchOn(member: Member, volume = member.computer.newVolume()): void {
+    member.computer.mount(volume);
+    this.relaunch(member);
+  }
+
   close(): void {
     const { computers } = this.site.cloud;
     for (const connection of this.#connections) connection.close();
