@@ -160,11 +160,14 @@ export class Caller {
         if (transport.mayRepeat && !isRepeatable) headers = [...headers, ["idempotency-key", hex(randomId())]];
         return make(transport, headers, patienceMs);
       },
-      mayRepeat: (error) =>
-        (isTokenError(error) && this.#login.renews(error, token, refusals++)) || (isRepeatable && isMomentary(error)),
-      // In a rolling restart, the member that has forgotten the token is up, and the next one may be down. A member that
-      // refuses a new token too may be misconfigured.
-      staysAfter: (error) => isTokenError(error) && refusals === 1,
+      repeatsAt: (error) => {
+        // In a rolling restart, the member that has forgotten the token is up, and the next one may be down. A member that
+        // refuses a new token too may be misconfigured.
+        if (isTokenError(error) && this.#login.renews(error, token, refusals++)) {
+          return refusals === 1 ? "same" : "next";
+        }
+        return isRepeatable && isMomentary(error) ? "next" : undefined;
+      },
       isRepeatable: mayLeave(method),
       signal: options.signal,
       waitsForReady: options.waitsForReady,

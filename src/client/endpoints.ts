@@ -18,10 +18,8 @@ export interface Attempts<Result> {
   headers?(timeoutMs: number): Promise<Headers>;
   /** `patienceMs` doubles with each endpoint that was left for its silence, so a call that is only slow is completed. */
   call(transport: Transport, headers: Headers, patienceMs: number): Promise<Result>;
-  /** Decides after an error of a call that a server may have seen. */
-  mayRepeat(error: EtcdError): boolean;
-  /** Asked after `mayRepeat`: whether the repetition goes to the same endpoint. Default: to the next. */
-  staysAfter?(error: EtcdError): boolean;
+  /** Decides after an error of a call that a server may have seen: the endpoint at which it is repeated, if any. */
+  repeatsAt(error: EtcdError): "same" | "next" | undefined;
   /** If not, the call goes only to an endpoint that has responded lately. */
   readonly isRepeatable: boolean;
   readonly signal?: AbortSignal;
@@ -146,10 +144,10 @@ export class Endpoints {
       } catch (error) {
         if (closed.aborted) throw abortError(closed);
         if (!(error instanceof EtcdError) || signal?.aborted) throw error;
-        const isRepeated = error.isUnsent || (isFromLearner(error) && length > 1) || attempts.mayRepeat(error);
+        const target = error.isUnsent || (isFromLearner(error) && length > 1) ? "next" : attempts.repeatsAt(error);
         // Also where this call ends here: the next one had better ask another.
-        if (isRepeated ? !attempts.staysAfter?.(error) : error.status === "UNAVAILABLE") this.moveOn(transport);
-        if (!isRepeated) throw error;
+        if (target === "next" || error.status === "UNAVAILABLE") this.moveOn(transport);
+        if (target === undefined) throw error;
         if (isHopeless(error)) hopeless.add(transport);
         if (error.cause === ABANDONED) patienceMs = 2 * (performance.now() - sentMs);
         // An outage is limited by time, and the responses of servers by their number. Neither uses up the other's limit.

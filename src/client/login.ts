@@ -106,7 +106,7 @@ export class Login {
       const reply = await this.#endpoints.attempt({
         call: (transport, headers, patienceMs) =>
           callUnary(transport, LOGIN_PATH, bytes, headers, undefined, patienceMs),
-        mayRepeat: isMomentary,
+        repeatsAt: (error) => isMomentary(error) ? "next" : undefined,
         isRepeatable: true,
         sinceMs: performance.now() + timeoutMs - this.#endpoints.connectTimeoutMs,
       });
