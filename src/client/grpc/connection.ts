@@ -80,6 +80,8 @@ export class Http2ClientConnection {
   readonly #isAlwaysWatched: boolean;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #hasHeard = false;
+  /** Nothing has arrived since the last call began. Pings continue, or short deadlines would hide a dead connection. */
+  #isResponseDue = false;
   #isClosed = false;
   /** Callers of `established` that wait. */
   readonly #onEstablished: ((error: Error | undefined) => void)[] = [];
@@ -177,6 +179,7 @@ export class Http2ClientConnection {
       );
     }
     this.flush(stream);
+    this.#isResponseDue = true;
     this.#watchOver();
     if (this.#nextId > STREAM_ID_MAX) this.#takeNoMore(new Error("the connection has run out of stream IDs"));
   }
@@ -231,6 +234,7 @@ export class Http2ClientConnection {
 
   #read(bytes: Uint8Array): void {
     this.#hasHeard = true;
+    this.#isResponseDue = false;
     if (bytes.length >= BULK_READ_SIZE) this.readCount++;
     const input = this.#rest.length === 0 ? bytes : concatBytes([this.#rest, bytes]);
     let offset = 0;
@@ -347,7 +351,7 @@ export class Http2ClientConnection {
     if (!this.#isReady) this.#stopTimer();
     this.#isReady = true;
     this.#streamsMax = streamsMax;
-    if (this.#streams.size > 0 || this.#isAlwaysWatched) this.#watchOver();
+    if (this.#needsPings) this.#watchOver();
     for (const stream of this.#streams.values()) this.flush(stream);
     this.#beginQueued();
     if (this.#streams.size + this.#queued.size === 0) this.#socket.unref();
@@ -369,7 +373,8 @@ export class Http2ClientConnection {
     this.#beginQueued();
     if (this.#streams.size + this.#queued.size > 0) return;
     // An idle connection keeps no program from ending.
-    if (this.#isReady && !this.#isAlwaysWatched) this.#stopTimer();
+    if (this.#isReady && !this.#needsPings) this.#stopTimer();
+    this.#unrefIdleTimer();
     this.#socket.unref();
     this.#endIfIdle();
   }
@@ -392,21 +397,35 @@ export class Http2ClientConnection {
     if (isIdle && (this.isEnding || !this.#isReady)) this.#fail(new Error("the connection is no longer needed"));
   }
 
+  get #needsPings(): boolean {
+    return this.#streams.size > 0 || this.#isAlwaysWatched || this.#isResponseDue;
+  }
+
   /** Asks a silent server for a sign of life. */
   #watchOver(): void {
     if (this.#timer !== undefined || this.#isClosed) return;
     this.#hasHeard = false;
-    this.#timer = setTimeout(() => {
-      this.#timer = undefined;
-      if (this.#streams.size === 0 && !this.#isAlwaysWatched) return;
+    this.#startTimer(this.#pingMs, () => {
+      if (!this.#needsPings) return;
       if (this.#hasHeard) return this.#watchOver();
       this.#writeFrame(FrameType.PING, 0, 0, new Uint8Array(8));
-      this.#timer = setTimeout(() => {
-        this.#timer = undefined;
+      this.#startTimer(this.#pingTimeoutMs, () => {
         if (this.#hasHeard) this.#watchOver();
         else this.#fail(new Error("the server does not respond to keepalive pings"));
-      }, this.#pingTimeoutMs);
-    }, this.#pingMs);
+      });
+    });
+  }
+
+  #startTimer(delayMs: number, callback: () => void): void {
+    this.#timer = setTimeout(() => {
+      this.#timer = undefined;
+      callback();
+    }, delayMs);
+    this.#unrefIdleTimer();
+  }
+
+  #unrefIdleTimer(): void {
+    if (this.#streams.size === 0) (this.#timer as { unref?(): void } | undefined)?.unref?.();
   }
 
   #fail(error: Error): void {
