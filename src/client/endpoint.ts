@@ -215,3 +215,8 @@ export class Endpoint implements Transport {
     this.#transport.close();
   }
 }
+
+/** For the gRPC proxy: whether a member can serve a linearizable read. Rejects with an EtcdError if it does not respond. */
+export function probe(transport: Transport): Promise<boolean> {
+  return new Endpoint(transport, undefined).probe();
+}

@@ -25,9 +25,8 @@
  * - A write that `fetch` resends by itself is refused only by the process that got it first: not by another member, or after a
  *   restart.
  * - A replaced store is recognized by another cluster ID or a lower revision, so not once it has passed the old revision.
- * - A silent connection is noticed within 20 s over Connect and 26 s over gRPC, and a revoked permission after a minute. A gRPC
- *   proxy responds to probes by itself, and nginx's `grpc_pass` to pings, so both hide a silent member.
- *   With a single URL, there is no other member to compare with.
+ * - A silent connection is noticed within 20 s over Connect and 26 s over gRPC, and a revoked permission after a minute. nginx's
+ *   `grpc_pass` responds to pings by itself, and so hides a silent member. With a single URL, there is no other member to compare with.
  * - Over Connect, a new watch reopens the shared stream at a member without `Watch/Change`. Through the gRPC proxy that happens
  *   once for each expired token, and for most watches if a load balancer spreads a client's requests over several proxies.
  * - After `close`, Node's `fetch` keeps an unfinished TLS handshake with a silent member, and so the process, for 10 s more.
@@ -73,6 +72,7 @@ export {
   type LeasePolicy,
   SKIP_LEASED,
 } from "./conditional_write.ts";
+export { probe } from "./endpoint.ts";
 export { Entry, type EntryContents } from "./entry.ts";
 export {
   abortError,

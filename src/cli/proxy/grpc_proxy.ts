@@ -61,10 +61,7 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
   const toMembers = memberSecurity(flags, log);
   const transportTo = transportMaker(flags, toMembers);
   const endpoints = await findEndpoints(flags, listenAt, log);
-  const upstream = new Upstream(endpoints.map(transportTo), {
-    clock: systemClock,
-    requestSizeMax: Number(flags.integer("max-send-bytes")) || Infinity,
-  });
+  const transports = endpoints.map(transportTo);
 
   const scheme = toClients === undefined ? "http" : "https";
   const url = { scheme, text: listenText, host: listenAt.host, port: String(listenAt.port), path: "" } as const;
@@ -72,6 +69,11 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
   log.info("listening for gRPC proxy client requests", { address: listenText });
   const metricsFront = await openMetrics(flags.string("metrics-addr"), toClients, log);
 
+  const upstream = new Upstream(transports, {
+    clock: systemClock,
+    log,
+    requestSizeMax: Number(flags.integer("max-send-bytes")) || Infinity,
+  });
   const client = new Client([upstream.asTransport()], {});
   const proxy = new GrpcProxy({
     upstream,
@@ -129,7 +131,7 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
     async stop() {
       endSync();
       await Promise.all([proxy.stop(), front.stop(DRAIN_MS), metricsFront?.stop(DRAIN_MS)]);
-      for (const transport of upstream.transports) transport.close();
+      upstream.close();
       log.info("stop listening gRPC proxy client requests", { address: listenText });
     },
   };

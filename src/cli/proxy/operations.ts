@@ -64,7 +64,7 @@ export function operationsPages({ proxy, client, upstream, tls, log }: Operation
     "/proxy/metrics": (method) => pageOf(method, () => Promise.resolve(metricsText(metricsOf(proxy)))),
     "/metrics": (method) =>
       pageOf(method, async () => {
-        const { endpoint } = upstream.next();
+        const { endpoint } = upstream.next().transport;
         const url = /^https?:/.test(endpoint) ? endpoint : `http://${endpoint}`;
         const request = { method: "GET", path: "/metrics", contentType: "", body: EMPTY_BYTES } as const;
         const response = await ask(url, request, PROXY_HEALTH_MS);

@@ -187,14 +187,12 @@ class ForwardedStream {
   }
 
   #begin(): void {
-    const transport = this.#upstream.next();
     this.#attempts++;
-    const current = this.#current = transport.open(this.#call.path, passedHeaders(this.#call), {
+    const current = this.#current = this.#upstream.next().open(this.#call.path, passedHeaders(this.#call), {
       onMessage: (message) => this.#passOn(message),
       onEnd: (error) => {
         if (error === undefined) return this.#call.end();
         const isRefusal = !error.isUnsent || this.#attempts >= this.#upstream.transports.length;
-        if (error.status === "UNAVAILABLE") this.#upstream.rest(transport);
         if (!isRefusal) return this.#upstream.clock.defer(() => this.#call.isClosed || this.#begin());
         const { code, message, details } = refusalOf(error);
         this.#call.fail(code, message, details);

@@ -14,9 +14,6 @@ import type { Upstream } from "./upstream.ts";
 
 const NO_ROOM = ownError("TOO_MANY_KEEP_ALIVES");
 
-/** A member that has sent nothing for so long may be silent, and its connection would fail only after the lease has expired. */
-const RENEWAL_SILENCE_MS = 1000;
-
 type Listener = (outcome: Uint8Array | EtcdError) => void;
 
 export class KeepAlives {
@@ -76,7 +73,6 @@ export class KeepAlives {
         path: Lease.keepAlive.path,
         request: Lease.keepAlive.request.encode({ ID: id }),
         headers,
-        silenceMs: RENEWAL_SILENCE_MS,
         onDone: (outcome) => {
           if (next.length > 0) send(next);
           else this.#waiting.delete(key);

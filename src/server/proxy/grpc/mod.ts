@@ -13,8 +13,8 @@
  * 4. With a namespace no key outside of it can be named, read or watched, by any service. Leases are the whole cluster's: who
  *    revokes one deletes all keys on it.
  *
- * Read in this order: upstream, passed_on, admitted_call, forward, header, namespace, range_cache, leasing, kv, watch_message,
- * watch_group, watch, lease, cluster, message_log, proxy.
+ * Read in this order: upstream_member, upstream, passed_on, admitted_call, forward, header, namespace, range_cache, leasing, kv,
+ * watch_message, watch_group, watch, lease, cluster, message_log, proxy.
  *
  * Differences from etcd:
  * - A slow watcher catches up; etcd's proxy closes it after 50 ms.

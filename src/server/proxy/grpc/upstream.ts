@@ -1,16 +1,18 @@
 /**
- * Calls to the cluster behind the proxy, to its members in turn; one that has failed is left alone for a moment, and until it
- * has a connection again. A call that changes something is made again only where no member can have seen it.
+ * Calls to the cluster behind the proxy, to its healthiest members in turn. A call that changes something is made again only
+ * where no member can have seen it.
  */
 
 import { CLIENT_ATTEMPTS_MAX, CLIENT_CONNECT_MS, CLIENT_RETRY_MS } from "../../../base/limits.ts";
 import { type CallListener, EtcdError, type Transport, type TransportCall } from "../../../client/mod.ts";
 import { Auth, Cluster, KV, Lease, Maintenance } from "../../../client/messages/mod.ts";
 import type { Clock, Timer } from "../../../io/clock.ts";
+import type { Logger } from "../../../io/log.ts";
 import type { HttpField } from "../../../io/net.ts";
+import { Health, PROBE_ROUND_MS, UpstreamMember } from "./upstream_member.ts";
 
-/** Milliseconds for which a member that did not respond is asked only if no other one is left. */
-const PROXY_MEMBER_REST_MS = 1000;
+/** Milliseconds for which a repeatable call first waits for a failing member. A renewal must move before its lease expires. */
+const CALL_PATIENCE_MS = 1000;
 /** Times that each member is asked for a response that is not older than the last one (etcd's value). */
 const PROXY_OLD_RESPONSES_MAX = 5;
 
@@ -31,8 +33,6 @@ export interface UpstreamCall {
   /** Kept until the call is over. */
   readonly request: Uint8Array;
   readonly headers: readonly HttpField[];
-  /** If its member responds to no call for so long, it moves to another, which gets twice as long. Default: it waits. */
-  readonly silenceMs?: number;
   /** Asked before memory is taken for a response of that size. An error ends the call; a promise pauses its stream. */
   admit?(size: number): EtcdError | Promise<void> | undefined;
   /** Whether another member may have a newer response: the call is then made again. Default: never. */
@@ -43,27 +43,29 @@ export interface UpstreamCall {
 
 export interface UpstreamOptions {
   readonly clock: Clock;
+  readonly log: Logger;
   /** Bytes; a larger request is refused before it is sent. */
   readonly requestSizeMax: number;
 }
 
 export class Upstream {
   readonly #options: UpstreamOptions;
-  #transports: readonly Transport[];
+  #members: readonly UpstreamMember[] = [];
+  /** Also those that `replace` has removed, while they have calls that could move. */
+  readonly #probed = new Set<UpstreamMember>();
+  readonly #timer: Timer;
   /** Index of the member that was asked last. */
   #turn = -1;
-  /** Members that have failed, with the time until which others are asked. */
-  readonly #resting = new Map<Transport, number>();
 
-  /** The number of responses from each member. */
-  readonly responseCounts = new WeakMap<Transport, number>();
   /** When a call or a stream to a member last broke, in monotonic milliseconds. */
   interruptedMs = -Infinity;
 
   /** At least one transport. */
   constructor(transports: readonly Transport[], options: UpstreamOptions) {
-    this.#transports = transports;
     this.#options = options;
+    this.replace(transports);
+    this.#timer = options.clock.every(PROBE_ROUND_MS, () => this.#nextRound());
+    this.#nextRound();
   }
 
   get clock(): Clock {
@@ -71,65 +73,56 @@ export class Upstream {
   }
 
   get transports(): readonly Transport[] {
-    return this.#transports;
+    return this.#members.map(({ transport }) => transport);
   }
 
-  /** The way to the member whose turn it is. */
-  next(): Transport {
-    const { length } = this.#transports;
-    for (let i = 0; i < length; i++) {
-      this.#turn = (this.#turn + 1) % length;
-      if (!this.#isResting(this.#transports[this.#turn])) break;
+  /** The member whose turn it is. */
+  next(): UpstreamMember {
+    const members = this.#members;
+    let best: Health = Health.UNREACHABLE;
+    for (const { health } of members) if (health < best) best = health;
+    do this.#turn = (this.#turn + 1) % members.length; while (members[this.#turn].health !== best);
+    return members[this.#turn];
+  }
+
+  #nextRound(): void {
+    for (const member of this.#probed) {
+      if (!member.hasMovableCalls && !this.#members.includes(member)) this.#probed.delete(member);
     }
-    return this.#transports[this.#turn];
-  }
-
-  #isResting(transport: Transport): boolean {
-    const untilMs = this.#resting.get(transport);
-    if (untilMs === undefined) return false;
-    const nowMs = this.clock.monotonicMs();
-    if (nowMs < untilMs) return true;
-    // A call that opened the connection itself would spend all its time on a member that hangs.
-    if (transport.isConnected === false) {
-      this.#resting.set(transport, nowMs + PROXY_MEMBER_REST_MS);
-      transport.connect!().then(() => this.#resting.delete(transport), () => {});
-      return true;
+    if (this.#probed.size === 1) return;
+    const servedCount = this.#members.filter(({ hasServed }) => hasServed).length;
+    for (const member of this.#probed) {
+      member.endRound(servedCount);
+      void member.beginRound();
     }
-    this.#resting.delete(transport);
-    return false;
   }
 
-  /** The member did not respond: others are asked for a moment, if there are any. */
-  rest(transport: Transport): void {
+  readonly noteInterruption = (): void => {
     this.interruptedMs = this.clock.monotonicMs();
-    this.#resting.set(transport, this.interruptedMs + PROXY_MEMBER_REST_MS);
-  }
+  };
 
   /** From now on other members are asked. What those that are gone still send is waited for. */
   replace(transports: readonly Transport[]): void {
-    this.#turn = -1;
-    this.#resting.clear();
-    this.#transports = transports;
+    this.#members = transports.map((transport) =>
+      this.#members.find((member) => member.transport === transport) ??
+        new UpstreamMember(transport, this.#options.log, this.noteInterruption)
+    );
+    for (const member of this.#members) this.#probed.add(member);
+  }
+
+  close(): void {
+    this.#timer.cancel();
+    for (const { transport } of this.#probed) transport.close();
   }
 
   /** For a client that calls whichever member responds at the moment. */
   asTransport(): Transport {
-    const open = (...[path, headers, listener]: Parameters<Transport["open"]>): TransportCall => {
-      const transport = this.next();
-      return transport.open(path, headers, {
-        onMessage: (message) => listener.onMessage(message),
-        onEnd: (error) => {
-          if (error?.status === "UNAVAILABLE") this.rest(transport);
-          listener.onEnd(error);
-        },
-      });
-    };
     return {
       endpoint: "the cluster",
       isBidirectional: true,
       tellsUnsent: true,
       mayRepeat: false,
-      open,
+      open: (path, headers, listener) => this.next().open(path, headers, listener),
       close() {},
     };
   }
@@ -150,18 +143,19 @@ class Attempts implements CallListener {
   readonly #call: UpstreamCall;
   readonly #untilMs: number;
   #count = 0;
-  #transport!: Transport;
+  #beganMs = 0;
   #current: TransportCall | undefined;
   /** Begins the next attempt. */
   #timer: Timer | undefined;
-  #silenceCount = 0;
   #oldCount = 0;
   #response: Uint8Array | undefined;
+  patienceMs: number | undefined;
 
   constructor(upstream: Upstream, call: UpstreamCall) {
     this.#upstream = upstream;
     this.#call = call;
     this.#untilMs = upstream.clock.monotonicMs() + CLIENT_CONNECT_MS;
+    this.patienceMs = REPEATABLE.has(call.path) ? CALL_PATIENCE_MS : undefined;
     this.#begin();
   }
 
@@ -173,26 +167,11 @@ class Attempts implements CallListener {
   #begin(): void {
     this.#count++;
     this.#response = undefined;
-    this.#transport = this.#upstream.next();
+    this.#beganMs = this.#upstream.clock.monotonicMs();
     const { path, headers, request } = this.#call;
-    this.#watchForSilence();
-    const current = this.#current = this.#transport.open(path, headers, this);
+    const current = this.#current = this.#upstream.next().open(path, headers, this);
     current.send(request);
     current.end();
-  }
-
-  /** The member is judged, not the call, which may only be waiting behind many others. */
-  #watchForSilence(): void {
-    const { silenceMs } = this.#call, { clock, transports, responseCounts } = this.#upstream;
-    if (silenceMs === undefined || transports.length === 1) return;
-    const responseCount = responseCounts.get(this.#transport);
-    this.#timer = clock.after(silenceMs * 2 ** this.#silenceCount, () => {
-      if (responseCounts.get(this.#transport) !== responseCount) return this.#watchForSilence();
-      this.#silenceCount++;
-      this.#current!.cancel();
-      this.#upstream.rest(this.#transport);
-      this.#begin();
-    });
   }
 
   admit(size: number): EtcdError | undefined {
@@ -205,20 +184,18 @@ class Attempts implements CallListener {
   }
 
   onMessage(message: Uint8Array): void {
-    const { responseCounts } = this.#upstream;
-    responseCounts.set(this.#transport, (responseCounts.get(this.#transport) ?? 0) + 1);
     this.#response = message;
   }
 
   onEnd(error: EtcdError | undefined): void {
-    this.#timer?.cancel();
     const outcome = error ?? this.#response ?? new EtcdError("INTERNAL", "the member has sent no response");
-    if (error?.status === "UNAVAILABLE") this.#upstream.rest(this.#transport);
     if (outcome instanceof Uint8Array) {
       if (this.#call.isOld?.(outcome) !== true) return this.#call.onDone(outcome);
       const isHopeless = this.#oldCount++ >= PROXY_OLD_RESPONSES_MAX * this.#upstream.transports.length;
       if (isHopeless) return this.#call.onDone(NO_NEWER_RESPONSE);
     } else if (!this.#mayHelp(outcome)) return this.#call.onDone(outcome);
+    // The call itself may be what keeps a member from responding to probes.
+    this.patienceMs &&= Math.max(this.patienceMs, 2 * (this.#upstream.clock.monotonicMs() - this.#beganMs));
     const quorum = Math.floor(this.#upstream.transports.length / 2) + 1;
     // In a later turn in any case: a transport may refuse from inside `open`.
     const pauseMs = this.#count % quorum !== 0 ? 0 : error?.isUnsent ? 4 * CLIENT_RETRY_MS : CLIENT_RETRY_MS;

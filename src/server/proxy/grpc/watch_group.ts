@@ -8,7 +8,7 @@ import { Backoff } from "../../../base/backoff.ts";
 import { latin1 } from "../../../base/bytes.ts";
 import { CLIENT_RETRY_MS } from "../../../base/limits.ts";
 import { WireError } from "../../../base/varint.ts";
-import { type CallListener, EtcdError, type Transport, type TransportCall } from "../../../client/mod.ts";
+import { type CallListener, EtcdError, type TransportCall } from "../../../client/mod.ts";
 import { type Init, Watch, WatchCreateRequest, type WatchRequest } from "../../../client/messages/mod.ts";
 import type { Timer } from "../../../io/clock.ts";
 import type { HttpField } from "../../../io/net.ts";
@@ -17,6 +17,8 @@ import { readWatchMessage, SharedResponse, type WatchMessage } from "./watch_mes
 
 /** Milliseconds between two requests whether all watches have been sent everything. */
 const PROXY_PROGRESS_MS = 100;
+/** Milliseconds for which a stream waits for a failing member. Moving costs a new login if the token has expired. */
+const WATCH_PATIENCE_MS = 3000;
 
 /** What is watched, and how: equal for watchers that are sent the same events. */
 export interface WatchedRange {
@@ -87,7 +89,6 @@ export class WatchGroup implements CallListener {
   readonly #heads = new Map<string, Feed>();
   readonly #waiting = new Set<ProgressListener>();
   #nextId = 1;
-  #transport: Transport | undefined;
   /** Undefined: there is no stream now. */
   #call: TransportCall | undefined;
   /** A member confirms creations in their order. */
@@ -99,6 +100,7 @@ export class WatchGroup implements CallListener {
   header: Uint8Array = new Uint8Array(0);
   /** Events that were not asked for once more, since a feed had several watchers. */
   sharedEventCount = 0;
+  readonly patienceMs: number = WATCH_PATIENCE_MS;
 
   constructor(options: WatchGroupOptions) {
     this.#options = options;
@@ -142,9 +144,8 @@ export class WatchGroup implements CallListener {
   #open(): void {
     this.#retry = undefined;
     const { upstream, headers } = this.#options;
-    this.#transport = upstream.next();
     this.#pendingFeeds = [];
-    this.#call = this.#transport.open(Watch.watch.path, headers, this);
+    this.#call = upstream.next().open(Watch.watch.path, headers, this);
     for (const feed of this.#feeds.values()) this.#create(feed);
   }
 
@@ -168,7 +169,7 @@ export class WatchGroup implements CallListener {
     const { upstream } = this.#options;
     this.#call = undefined;
     this.#heads.clear();
-    upstream.rest(this.#transport!);
+    upstream.noteInterruption();
     for (const feed of [...this.#feeds.values()]) {
       // Who has half of a revision cannot be sent the rest of it alone.
       if (feed.isCut || (error !== undefined && !this.#canResume(error))) {

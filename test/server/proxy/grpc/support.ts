@@ -34,8 +34,8 @@ export interface TestProxyOptions {
 export async function startProxy(memberUrl: string, options: TestProxyOptions = {}): Promise<TestProxy> {
   const transport = new CountingTransport(new GrpcTransport(memberUrl, { firstWindowSize: PROXY_WINDOW_SIZE }));
   const clock = { ...systemClock, monotonicMs: options.nowMs ?? systemClock.monotonicMs };
-  const upstream = new Upstream([transport], { clock, requestSizeMax: Infinity });
   const log = new RecordingLog();
+  const upstream = new Upstream([transport], { clock, log, requestSizeMax: Infinity });
   const proxy = new GrpcProxy({
     upstream,
     client: new EtcdClient([upstream.asTransport()], {}),
@@ -62,7 +62,7 @@ export async function startProxy(memberUrl: string, options: TestProxyOptions = 
       for (const client of clients) client.close();
       await proxy.stop();
       await doors.stop();
-      transport.close();
+      upstream.close();
     },
   };
 }

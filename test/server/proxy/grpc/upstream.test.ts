@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { EtcdError, type Transport } from "../../../../src/client/mod.ts";
 import { KV } from "../../../../src/client/messages/mod.ts";
 import { Upstream } from "../../../../src/server/proxy/grpc/mod.ts";
+import { RecordingLog } from "../../../harness/recording_log.ts";
 import { SimulatedClock } from "../../../harness/simulated_clock.ts";
 
 /** A member that answers every call with its name, or with an error. */
@@ -11,19 +12,22 @@ class Member implements Transport {
   readonly tellsUnsent = true;
   readonly mayRepeat = false;
   error: EtcdError | undefined;
+  probeError: EtcdError | undefined;
   isSilent = false;
+  readCount = 0;
   callCount = 0;
 
   constructor(name: string) {
     this.endpoint = name;
   }
 
-  open(...[, , listener]: Parameters<Transport["open"]>) {
-    this.callCount++;
+  open(...[path, , listener]: Parameters<Transport["open"]>) {
+    const isProbe = path.includes("Health"), error = this.error ?? (isProbe ? this.probeError : undefined);
+    if (!isProbe) this.callCount++;
     const end = () => {
       if (this.isSilent) return;
-      if (this.error === undefined) listener.onMessage(new TextEncoder().encode(this.endpoint));
-      listener.onEnd(this.error);
+      if (error === undefined) listener.onMessage(new TextEncoder().encode(this.endpoint));
+      listener.onEnd(error);
     };
     return { send() {}, end, cancel() {}, pause() {}, resume() {} };
   }
@@ -34,7 +38,7 @@ class Member implements Transport {
 function start(...names: string[]) {
   const clock = new SimulatedClock();
   const members = names.map((name) => new Member(name));
-  const upstream = new Upstream(members, { clock, requestSizeMax: 100 });
+  const upstream = new Upstream(members, { clock, log: new RecordingLog(), requestSizeMax: 100 });
   const call = (path: string, request = new Uint8Array(1)): Promise<string> =>
     clock.run(
       new Promise((resolve) => {
@@ -46,46 +50,43 @@ function start(...names: string[]) {
   return { clock, members, upstream, call };
 }
 
-test("members are asked in turn, and one that does not answer is left alone for a moment", async () => {
-  const { clock, members, call } = start("a", "b", "c");
-  expect([await call(KV.put.path), await call(KV.put.path), await call(KV.put.path)]).toEqual(["a", "b", "c"]);
-  members[0].error = new EtcdError("UNAVAILABLE", "refused", { isUnsent: true });
-  const answers = [];
-  for (let i = 0; i < 6; i++) answers.push(await call(KV.put.path));
-  expect([answers.includes("a"), members[0].callCount]).toEqual([false, 2]);
-  members[0].error = undefined;
-  await clock.advance(1000);
-  for (let i = 0; i < 3; i++) answers.push(await call(KV.put.path));
-  expect(answers.slice(-3).sort()).toEqual(["a", "b", "c"]);
-});
+const NO_LEADER = new EtcdError("UNAVAILABLE", "etcdserver: no leader");
+const REFUSED = new EtcdError("UNAVAILABLE", "refused", { isUnsent: true });
+const STATES = { up: {}, hung: { isSilent: true }, leaderless: { probeError: NO_LEADER }, down: { error: REFUSED } };
 
-test("a member that has lost its connection gets no call until a new one is open", async () => {
-  const { clock, members: [a], upstream, call } = start("a", "b"), opened = Promise.withResolvers<void>();
-  upstream.rest(Object.assign(a, { isConnected: false, connect: () => opened.promise }));
-  for (let i = 0; i < 4; i++) {
-    await clock.advance(1000);
-    expect(await call(KV.put.path)).toBe("b");
+test.each([
+  ["up up up", "aabbcc"],
+  ["hung up up", "bbbccc"],
+  ["leaderless up up", "bbbccc"],
+  ["leaderless up up, up up up", "aabbcc"],
+  ["down up up, up up up", "aabbcc"],
+  ["leaderless leaderless leaderless", "aabbcc"],
+  ["hung up up, hung leaderless leaderless", "bbbccc"],
+  ["leaderless up up, leaderless down down", "aaaaaa"],
+])("after members were %s without traffic, calls go to %s", async (phases, expected) => {
+  const { clock, members, upstream } = start("a", "b", "c");
+  for (const phase of phases.split(", ")) {
+    for (const [i, state] of phase.split(" ").entries()) {
+      Object.assign(members[i], { error: undefined, probeError: undefined }, STATES[state as "up"]);
+    }
+    await clock.advance(2000);
   }
-  opened.resolve();
-  await opened.promise;
-  expect(await call(KV.put.path)).toBe("a");
+  expect([...expected].map(() => upstream.next().transport.endpoint).sort().join("")).toBe(expected);
 });
 
-test("a call stays while its member responds to others; then it moves on, and the next calls avoid that member", async () => {
-  const { clock, members, upstream, call } = start("a", "b");
-  members[0].isSilent = true;
-  const outcomes: unknown[] = [], onDone = (outcome: unknown) => void outcomes.push(outcome);
-  upstream.call({ path: KV.range.path, request: new Uint8Array(1), headers: [], silenceMs: 1000, onDone });
-  members[0].isSilent = false;
-  expect([await call(KV.range.path), await call(KV.range.path)]).toEqual(["b", "a"]);
-  await clock.advance(1000);
-  expect(outcomes).toEqual([]);
-  await clock.advance(1000);
-  expect([outcomes, await call(KV.range.path), members[0].callCount]).toEqual([
-    [new TextEncoder().encode("b")],
-    "b",
-    2,
-  ]);
+test("a read leaves a member that hangs, but not while data arrives, and a write stays", async () => {
+  const { clock, members: [a, b], upstream } = start("a", "b"), ended: string[] = [];
+  a.isSilent = true;
+  for (const { path } of [KV.range, KV.put]) {
+    upstream.call({ path, request: new Uint8Array(1), headers: [], onDone: () => ended.push(path) });
+    upstream.next();
+  }
+  const transfer = clock.every(100, () => a.readCount++);
+  await clock.advance(3000);
+  expect(ended).toEqual([]);
+  transfer.cancel();
+  await clock.advance(2000);
+  expect([ended, b.callCount]).toEqual([[KV.range.path], 1]);
 });
 
 test("a change that a member may have made is not asked for twice, and a read is", async () => {
@@ -100,7 +101,7 @@ test("a change that a member may have made is not asked for twice, and a read is
 
 test("members that nobody can reach are given up after a while", async () => {
   const { clock, members, call } = start("a", "b");
-  for (const member of members) member.error = new EtcdError("UNAVAILABLE", "refused", { isUnsent: true });
+  for (const member of members) member.error = REFUSED;
   const answer = call(KV.put.path);
   await clock.advance(10_000);
   expect(await answer).toBe("refused");

@@ -13,6 +13,7 @@ import {
 import { Upstream } from "../../../../src/server/proxy/grpc/upstream.ts";
 import { type ProxyWatcher, watchedRange, WatchGroup } from "../../../../src/server/proxy/grpc/watch_group.ts";
 import { idField, type SharedResponse, type WatchMessage } from "../../../../src/server/proxy/grpc/watch_message.ts";
+import { RecordingLog } from "../../../harness/recording_log.ts";
 import { SimulatedClock } from "../../../harness/simulated_clock.ts";
 
 class ScriptedMember implements Transport {
@@ -94,7 +95,7 @@ class RecordingWatcher implements ProxyWatcher {
 function start(headers: readonly (readonly [string, string])[] = []) {
   const member = new ScriptedMember();
   const clock = new SimulatedClock();
-  const upstream = new Upstream([member], { clock, requestSizeMax: Infinity });
+  const upstream = new Upstream([member], { clock, log: new RecordingLog(), requestSizeMax: Infinity });
   const group = new WatchGroup({
     upstream,
     headers,

@@ -1,0 +1,119 @@
+/**
+ * One member behind the proxy, and its health. Probes decide, since calls reveal too little: a client with a short deadline
+ * cancels before anything fails, and a watch on a partitioned member is only quiet.
+ */
+
+import { type CallListener, EtcdError, probe, type Transport, type TransportCall } from "../../../client/mod.ts";
+import type { Logger } from "../../../io/log.ts";
+
+/** Milliseconds between two rounds of probes. */
+export const PROBE_ROUND_MS = 500;
+/** After an election, a healthy member can miss one round by responding just after another. */
+const MISSED_ROUNDS_MAX = 1;
+
+/** Calls go to the members with the lowest value. So without a quorum, those that respond still serve serializable reads. */
+export const Health = {
+  SERVING: 0,
+  /** It has not served the last probe, or has failed a call since. That may be true of the whole cluster. */
+  UNCERTAIN: 1,
+  /** It has not served while others did. */
+  FAILING: 2,
+  UNREACHABLE: 3,
+} as const;
+export type Health = typeof Health[keyof typeof Health];
+
+export class UpstreamMember {
+  readonly transport: Transport;
+  readonly #log: Logger;
+  readonly #onInterrupted: () => void;
+  /** Open calls with a `patienceMs`, which their owners can make elsewhere. */
+  readonly #movable = new Map<CallListener, TransportCall>();
+  #isProbing = false;
+  #isServing = false;
+  #isReachable = true;
+  /** Rounds since its last successful probe in which another member had one. */
+  #missedCount = 0;
+  #readCount: number | undefined;
+  /** A probe has succeeded in this round. */
+  hasServed = false;
+
+  constructor(transport: Transport, log: Logger, onInterrupted: () => void) {
+    this.transport = transport;
+    this.#log = log;
+    this.#onInterrupted = onInterrupted;
+  }
+
+  get health(): Health {
+    if (!this.#isReachable) return Health.UNREACHABLE;
+    if (this.#missedCount > MISSED_ROUNDS_MAX) return Health.FAILING;
+    return this.#isServing ? Health.SERVING : Health.UNCERTAIN;
+  }
+
+  get hasMovableCalls(): boolean {
+    return this.#movable.size > 0;
+  }
+
+  /** As `Transport.open`, except that a call without a `patienceMs` waits for as long as its connection lasts. */
+  open(...[path, headers, listener]: Parameters<Transport["open"]>): TransportCall {
+    let isOver = false;
+    const call = this.transport.open(path, headers, {
+      admit: (size) => listener.admit?.(size),
+      onMessage: (message) => listener.onMessage(message),
+      onEnd: (error) => {
+        isOver = true;
+        this.#end(listener, error);
+      },
+    });
+    if (isOver || listener.patienceMs === undefined) return call;
+    this.#movable.set(listener, call);
+    const cancel = (): void => {
+      this.#movable.delete(listener);
+      call.cancel();
+    };
+    return { ...call, cancel };
+  }
+
+  #end(listener: CallListener, error: EtcdError | undefined): void {
+    this.#movable.delete(listener);
+    if (error?.status === "UNAVAILABLE") {
+      this.#isServing = false;
+      this.#onInterrupted();
+    }
+    listener.onEnd(error);
+  }
+
+  /** Sends a probe, unless the last one still awaits its response. */
+  async beginRound(): Promise<void> {
+    this.hasServed = false;
+    this.#readCount = this.transport.readCount;
+    if (this.#isProbing) return;
+    this.#isProbing = true;
+    const isServing = await probe(this.transport).catch(() => undefined);
+    this.#isProbing = false;
+    this.#isReachable = isServing !== undefined;
+    this.hasServed = this.#isServing = isServing === true;
+    if (!isServing) return;
+    if (this.#missedCount > MISSED_ROUNDS_MAX) {
+      this.#log.info("the member serves again", { endpoint: this.transport.endpoint });
+    }
+    this.#missedCount = 0;
+  }
+
+  /** Only a comparison with the others tells a failed member from an election, or from a pause of the proxy itself. */
+  endRound(servedCount: number): void {
+    if (this.hasServed) return;
+    this.#isServing = false;
+    // On a slow link, the response to a probe waits behind a large one.
+    const isSending = this.#isProbing && (this.transport.readCount ?? 0) > (this.#readCount ?? 0);
+    if (servedCount === 0 || isSending) return;
+    const { endpoint } = this.transport;
+    if (this.#missedCount++ === MISSED_ROUNDS_MAX) {
+      this.#log.warn("the member fails its health checks; calls go to the others until it serves again", { endpoint });
+    }
+    for (const [listener, call] of this.#movable) {
+      if (this.#missedCount * PROBE_ROUND_MS < listener.patienceMs!) continue;
+      call.cancel();
+      this.#end(listener, new EtcdError("UNAVAILABLE", "the member fails its health checks"));
+    }
+  }
+}
