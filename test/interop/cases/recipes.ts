@@ -11,7 +11,8 @@ import { PYTHON_CLIENTS } from "../python.ts";
 import { INTEROP_DIRECTORY, PROJECT_DIRECTORY } from "../tools.ts";
 
 const GO = `package main
-import ("context"; "fmt"; "log"; "os"; "os/signal"; "time"; "go.etcd.io/etcd/client/pkg/v3/transport"
+import ("context"; "fmt"; "log"; "math/rand"; "os"; "os/signal"; "slices"; "time"
+  "go.etcd.io/etcd/client/pkg/v3/transport"
   clientv3 "go.etcd.io/etcd/client/v3"; "go.etcd.io/etcd/client/v3/concurrency")
 RECIPES
 var tokens []int64
