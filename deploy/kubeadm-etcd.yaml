@@ -1,6 +1,10 @@
-# A hardened alternative to kubeadm's manifest for etcd: a read-only root file system and one capability. NODE, ADDRESS and
-# IMAGE are placeholders; see docs/from-etcd.md. kubeadm finds the member by the labels and the annotation, and `kubeadm reset`
-# finds the data by the name of its volume.
+# A hardened alternative to kubeadm's manifest for etcd: a read-only root file system, one capability, and a startup probe
+# that tolerates a rebuild. Fill in the member's current --name and address, and carry over your own flags:
+#
+#   sed "s|NODE|control-1|; s|ADDRESS|10.0.0.1|; s|IMAGE|keelson:VERSION-etcd|" kubeadm-etcd.yaml > etcd.yaml
+#
+# Move etcd.yaml into /etc/kubernetes/manifests, on one node at a time; see docs/from-etcd.md. kubeadm finds the member by the
+# labels and the annotation, and `kubeadm reset` finds the data by the name of its volume.
 apiVersion: v1
 kind: Pod
 metadata:

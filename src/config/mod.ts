@@ -4,6 +4,12 @@
  * It starts nothing. An invalid setting is a `ConfigError` that names the flag and the remedy.
  *
  * Read: flags/, placement, derived (with one reader per feature), config, live_config, config_text.
+ *
+ * Differences from etcd:
+ * - Refused settings: `--max-request-bytes` below 32 or above 511 MiB; a negative `--auto-compaction-retention`, with
+ *   which etcd may drop all history.
+ * - Without effect: `--backend-batch-interval`, `--backend-batch-limit`, `--backend-bbolt-freelist-type`, and the gate
+ *   `StopGRPCServiceOnDefrag`. `SO_REUSEADDR` is always set.
  */
 
 export { addressText, type AutopilotSettings, parseClusterSize } from "./autopilot_settings.ts";

@@ -16,6 +16,10 @@
  * Files, in reading order: `connection_limit`, `listener` and `listeners` (sockets, sniffing), `early_connections`, `refusals`, `socket`, `duplex` and `http1` (node:http), `chunked_outlet`, `request_head` (lenient as Go), `declined_upgrades`, `body_back_pressure`, `exchange` (HTTP/2 exchanges as fetch
  * requests), `app` (Hono's routes), `access` (CORS, hosts), `central` with `seen_requests` and `login_attempts`, `health` and `operations` with `operations_metrics` (pages for operators, also on a server of their own, `operations_server`), `responses`, `stream/` (watches and other streams), `debug/` (profiles), `websocket/`, `gateway/` (etcd's JSON), `keys/` (keys over plain HTTP), `server` (all of it),
  * `relayed` with `held_stream` (the same on a front thread).
+ *
+ * Differences from etcd:
+ * - A JSON request may contain at most 100,000 JSON values, or 40 times `--max-txn-ops` if that is more.
+ * - Connections beyond the descriptor limit are closed; etcd lets them wait.
  */
 
 export { ConnectionLimit } from "./connection_limit.ts";

@@ -10,7 +10,7 @@ import { findTool } from "../../src/cli/tools.ts";
 const DOCS = readdirSync("docs", { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".md"))
   .map((name) => `docs/${name}`);
 /** What users read. */
-const PAGES = ["README.md", "SECURITY.md", "CHANGELOG.md", ...DOCS];
+const PAGES = ["README.md", "SECURITY.md", "CHANGELOG.md", "deploy/helm/other-charts.md", ...DOCS];
 const ALL = [...PAGES, "ARCHITECTURE.md", "CONTRIBUTING.md"];
 const ALERTS = "deploy/alerts.yml";
 const texts = new Map([...ALL, ALERTS].map((page) => [page, readFileSync(page, "utf8")]));

@@ -121,7 +121,8 @@ export const REASONS = {
     applied: "maybe",
     text: "keelson: this client holds too much memory (--max-buffered-bytes); read responses or end calls, then retry",
     cause: "Too many bytes are buffered for the client.",
-    remedy: "Read responses sooner, and request less data at once. Behind an HTTP proxy, raise --max-buffered-bytes.",
+    remedy:
+      "Read responses sooner, and request less data at once. Behind an HTTP proxy, set --max-buffered-bytes to 2.5 times the largest burst of requests, or let the proxy pass TCP through.",
   },
   RESPONSE_TOO_LARGE: {
     status: "RESOURCE_EXHAUSTED",

@@ -16,23 +16,34 @@ import type { Metric } from "../../observability/prometheus/mod.ts";
 import { anything } from "./anything.ts";
 import { cell, code, table } from "./markdown.ts";
 
+/** These keep etcd's help text, but measure something else. */
+const DIFFERENCES: Readonly<Record<string, string>> = {
+  etcd_disk_wal_write_duration_seconds: "equals the fsync duration, since one operation does both.",
+  etcd_disk_backend_commit_duration_seconds: "a checkpoint's sync, which no request waits for.",
+  etcd_mvcc_db_total_size_in_use_in_bytes: "the bytes that count against the quota.",
+  etcd_mvcc_db_open_read_transactions: "long reads that pin old revisions.",
+  etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds: "each compaction's longest step.",
+};
+
 export function metricsPage(): string {
   const metrics = everyMetric().sort((a, b) => a.name < b.name ? -1 : 1);
   const tableOf = (isOurs: boolean) =>
     table(
       ["metric", "type", "labels", "meaning"],
       metrics.filter(({ name }) => name.startsWith("keelson_") === isOurs)
-        .map((metric) => [code(metric.name), metric.type, labelsOf(metric).map(code).join(", "), cell(metric.help)]),
+        .map((metric) => [code(metric.name), metric.type, labelsOf(metric).map(code).join(", "), meaningOf(metric)]),
     );
   return `# Metrics
 
-What \`/metrics\` serves. [Monitoring](../monitoring.md) lists those of etcd's metrics that have a different meaning, and
+What \`/metrics\` serves. [Monitoring](../monitoring.md) says how to scrape it, and
 [alerts.yml](../../deploy/alerts.yml) has alerting rules. A metric without a sample is left out until there is one.
 
 ## Keelson's own
 
 ${tableOf(true)}
 ## etcd's
+
+The \`grpc_server_*\` metrics also count Connect, gRPC-Web and the JSON gateway.
 
 ${tableOf(false)}`;
 }
@@ -58,6 +69,10 @@ function everyMetric(): Metric[] {
     ...auditMetrics(anything()),
     ...frontMetrics([{ relay: undefined, statistics: undefined }]),
   ];
+}
+
+function meaningOf({ name, help }: Metric): string {
+  return name in DIFFERENCES ? `**Differs from etcd:** ${DIFFERENCES[name]}` : cell(help);
 }
 
 function labelsOf({ value }: Metric): string[] {

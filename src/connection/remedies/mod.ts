@@ -111,7 +111,7 @@ export const ETCD_EXPLANATIONS: Readonly<Record<string, readonly [cause: string,
     "Use another member, or retry when `endpoint status` shows that it has caught up.",
   ],
   "etcdserver: too many requests": [
-    "Too many requests are waiting for a commit, a checkpoint or a password check.",
+    "Too many requests are waiting for a commit, a checkpoint or a password check. Puts fail once no checkpoint has advanced for 5 s.",
     "Try again in a moment, and send fewer writes at once. If it lasts, check the member's log and disk.",
   ],
   "etcdserver: corrupt cluster": [

@@ -9,6 +9,9 @@
  * 3. No message fills the log: see `Sampler`.
  *
  * Read in this order: encode, format, sampler, rotation, backups, tidy_backups, log_file, backlog, output, logger.
+ *
+ * Differences from etcd:
+ * - A stalled log reader loses lines beyond 1 MiB; in etcd it blocks requests.
  */
 
 export { newBackupPath, tidyBackups } from "./backups.ts";

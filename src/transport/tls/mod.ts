@@ -20,6 +20,10 @@
  * - Stricter than Go: a keyUsage extension must allow `digitalSignature` (over TLS 1.2, the client gets a reset). A
  *   chain with policy constraints needs its root in the bundle. At most 32 intermediates are tried; Go tries 100.
  * - Looser than Go: the command line and gRPC proxy accept critical directory name constraints.
+ * - Insecure cipher suites (RC4 and two others) are not supported. In `--cipher-suites` they draw a warning, or an error
+ *   if no other suite is listed.
+ * - On Deno, the runtime's verification rules apply, one address cannot serve both `http://` and `https://`, and reloads
+ *   take up to a second.
  */
 
 export { type Certificate, readCertificate } from "./certificate.ts";

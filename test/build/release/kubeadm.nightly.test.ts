@@ -5,7 +5,6 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse } from "yaml";
-import { blocksOf } from "../../docs/page.ts";
 import { Authority } from "../../harness/certificates.ts";
 import { freePorts } from "../../harness/free_ports.ts";
 import { builtExecutable } from "../../runner/executable.ts";
@@ -16,10 +15,7 @@ const DATA = "/var/lib/etcd";
 test("a server with the command line of the manifest answers its probes, and clients with a certificate", async () => {
   const directory = mkdtempSync(join(tmpdir(), "keelson-kubeadm-"));
   const ports = await freePorts(3);
-  // As the page on migrating says.
-  const [block] = blocksOf(readFileSync("docs/from-etcd.md", "utf8"), "bash").filter((code) =>
-    code.includes("kubeadm-etcd")
-  );
+  const [block] = /sed ".*/.exec(readFileSync("deploy/kubeadm-etcd.yaml", "utf8"))!;
   cpSync("deploy/kubeadm-etcd.yaml", join(directory, "kubeadm-etcd.yaml"));
   await $`bash -c ${block!.replace("keelson:VERSION", "images.example:5000/infra/keelson:1")}`.cwd(directory);
   const manifest = readFileSync(join(directory, "etcd.yaml"), "utf8");

@@ -1,4 +1,4 @@
-/** docs/sizing.md#bulk-loads: the checkpoints of a leader stall, while a client loads values. */
+/** TOO_MANY_REQUESTS in docs/reference/errors.md: the checkpoints of a leader stall, while a client loads values. */
 
 import { utf8 } from "../../../../src/base/bytes.ts";
 import { KV, Lease } from "../../../../src/client/messages/mod.ts";

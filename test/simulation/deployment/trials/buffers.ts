@@ -38,7 +38,7 @@ export async function buffers(rig: Rig): Promise<void> {
   await new Buffers(rig, parties, clientLimit).run();
 }
 
-/** docs/protocols.md#bursts-of-large-puts: the refusals that end a proxy's stall spare the waiting calls of other clients. */
+/** docs/limits.md#memory: the refusals that end a proxy's stall spare the waiting calls of other clients. */
 export async function stalledNeighbor(rig: Rig): Promise<void> {
   const { site, random } = rig;
   await rig.start({ "max-buffered-bytes": LIMIT });

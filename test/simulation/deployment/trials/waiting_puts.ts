@@ -11,7 +11,7 @@ const STALL_MS = 3000;
 const VALUE_SIZE = 10_000;
 
 /**
- * docs/sizing.md#bulk-loads: a short stall only slows puts down. One whose client has given up meanwhile is dropped, or
+ * TOO_MANY_REQUESTS in docs/reference/errors.md: a short stall only slows puts down. One whose client has given up meanwhile is dropped, or
  * the retries of a client with a short timeout would all stay in memory, and then all be written.
  */
 export async function shortStall(rig: Rig): Promise<void> {
