@@ -5,17 +5,20 @@ import { blocksOf } from "../../docs/page.ts";
 import { until } from "../../harness/until.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import { Process } from "../../processes/process.ts";
+import { ProxiedNetwork } from "../../robustness/cluster/proxied_network.ts";
+import { Random } from "../../robustness/context.ts";
 import { SecretCluster } from "../cluster/secret_cluster.ts";
 import type { Case } from "../context.ts";
 import { PYTHON_CLIENTS } from "../python.ts";
 import { INTEROP_DIRECTORY, PROJECT_DIRECTORY } from "../tools.ts";
 
 const GO = `package main
-import ("context"; "fmt"; "log"; "math/rand"; "os"; "os/signal"; "slices"; "time"
-  "go.etcd.io/etcd/client/pkg/v3/transport"
+import ("context"; "fmt"; "log"; "os"; "os/signal"; "time"; "google.golang.org/grpc"; "google.golang.org/grpc/backoff"
+  "go.etcd.io/etcd/client/pkg/v3/transport"; "go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
   clientv3 "go.etcd.io/etcd/client/v3"; "go.etcd.io/etcd/client/v3/concurrency")
 RECIPES
 var tokens []int64
+var password = map[string]string{"go-late": "app", "go-3": "app"}[os.Args[1]]
 func upload(_ context.Context, token int64) error { tokens = append(tokens, token); return nil }
 func work(ctx context.Context, _ int64) error { fmt.Println("leads"); <-ctx.Done(); fmt.Println("yields"); return ctx.Err() }
 func show(state map[string]string) { fmt.Println(state["app/phase"], len(state)) }
@@ -50,25 +53,37 @@ const FAILOVER = { timeoutMs: 40_000 };
 
 export const recipes: Case = {
   name: "recipes",
-  about: "the manual's Go and Python, with TLS and a user, through a hanging member, restarts and lost leases",
-  nightly: "takes a minute",
+  about: "the manual's Go and Python, with TLS and a user, through a hang, a partition, restarts and lost leases",
+  nightly: "takes two minutes",
   needs: [PYTHON_CLIENTS],
   async run(context) {
-    const cluster = new SecretCluster(context), flags = ["--secret-file", cluster.secretFile];
+    const network = await ProxiedNetwork.start(
+      {
+        random: new Random(1),
+        takePort: () => context.takePort(),
+        onEnd: (close) => void context.adopt({ stop: async () => await close(), logTail: () => "" }),
+      },
+      3,
+      (member) => cluster.pidOf(cluster.seats[member]),
+    );
+    const cluster: SecretCluster = new SecretCluster(context, network), flags = ["--secret-file", cluster.secretFile];
     const commands = await buildPrograms(cluster), [first, second] = cluster.seats;
     await cluster.setSecrets(await cluster.keelson("secret", "new"));
     await cluster.found(cluster.seats, "https", flags);
-    await cluster.asRoot("user", "add", "app", "--no-password");
+    await cluster.asRoot("user", "add", "app:app");
     await cluster.asRoot("role", "add", "app");
     await cluster.asRoot("role", "grant-permission", "app", "readwrite", "a", "s");
     await cluster.asRoot("user", "grant-role", "app", "app");
     await cluster.issue("app", "certs");
 
+    const launch = (command: string[], name: string) =>
+      context.adopt(new Process(cluster.path(`${name}.log`))).launch([
+        ...command,
+        name,
+        ...cluster.endpoints.split(","),
+      ], { directory: context.directory });
     const groups = Object.entries(commands).map(([language, command]) =>
-      [1, 2, 3].map((number) => {
-        const name = `${language}-${number}`, program = context.adopt(new Process(cluster.path(`${name}.log`)));
-        return program.launch([...command, name, ...cluster.endpoints.split(",")], { directory: context.directory });
-      })
+      [1, 2, 3].map((number) => launch(command, `${language}-${number}`))
     );
     const programs = groups.flat();
     const countOf = (group: Process[], line: string) =>
@@ -76,8 +91,8 @@ export const recipes: Case = {
     /** Every program sees the new value beside all registrations, and each language has one leader. */
     const check = async (phase: string, registeredCount = programs.length): Promise<void> => {
       const put = () => cluster.keelson("put", "app/phase", phase, "--endpoints", second.client, ...flags);
-      // A put is lost if it was forwarded to a leader that hangs.
-      await until(put, "a put", { retriesErrors: phase === "hang" });
+      // A put is lost if it was forwarded to a leader that has just failed.
+      await until(put, "a put", { retriesErrors: ["hang", "partition"].includes(phase) });
       await Promise.all(programs.map((program) => program.logs(`${phase} ${registeredCount + 1}\n`, FAILOVER)));
       for (const group of groups) {
         await until(() => countOf(group, "leads") - countOf(group, "yields") === 1, `one leader after the ${phase}`);
@@ -89,7 +104,15 @@ export const recipes: Case = {
     cluster.signal(first, "SIGSTOP");
     await check("hang");
     cluster.signal(first, "SIGCONT");
+    // Python's programs, which would not notice, have left that member. Go's may have too, so one more starts.
+    await network.isolate(0);
+    await check("partition");
+    const late = launch(commands.go, "go-late");
+    await late.logs(`partition ${programs.length + 2}\n`, FAILOVER);
+    await late.stop("SIGKILL");
+    await network.heal();
     await cluster.roll(["https"], flags);
+    await cluster.asRoot("del", "app/go-late");
     await check("restart");
     const yieldCounts = groups.map((group) => countOf(group, "yields"));
     for (const id of (await cluster.asRoot("lease", "list")).match(/^[0-9a-f]{16}$/gm)!) {
@@ -112,7 +135,13 @@ export const recipes: Case = {
 async function buildPrograms(cluster: SecretCluster): Promise<Record<string, string[]>> {
   const page = readFileSync(join(PROJECT_DIRECTORY, "docs/applications.md"), "utf8");
   const [go, python, built] = ["main.go", "main.py", "main"].map((name) => cluster.path(name));
-  writeFileSync(go, GO.replace("RECIPES", blocksOf(page, "go").join("\n")));
+  writeFileSync(
+    go,
+    GO.replace("RECIPES", blocksOf(page, "go").join("\n")).replace(
+      "TLS: tls,",
+      '$& Username: "app", Password: password,',
+    ),
+  );
   writeFileSync(python, PYTHON.replace("RECIPES", blocksOf(page, "python").join("\n")));
   await executeOrThrow("go", ["build", "-o", built, go], { directory: INTEROP_DIRECTORY });
   return { go: [built], python: [PYTHON_CLIENTS.path, "-u", python] };

@@ -3,6 +3,7 @@ import { mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execute, executeOrThrow, type Execution } from "../../processes/execute.ts";
 import { Process } from "../../processes/process.ts";
+import type { ClusterNetwork } from "../../robustness/cluster/network.ts";
 import type { Context } from "../context.ts";
 import { programPath } from "../tools.ts";
 import { SETTLING } from "./cluster.ts";
@@ -13,6 +14,7 @@ export interface Seat {
   /** host:port */
   readonly client: string;
   readonly peer: string;
+  readonly listenPeer: string;
 }
 
 /** For a busy machine. */
@@ -26,10 +28,13 @@ export class SecretCluster {
   readonly #processes = new Map<Seat, Process>();
   #versionCount = 0;
 
-  constructor(context: Context) {
+  constructor(context: Context, network?: ClusterNetwork) {
     this.#context = context;
     const address = () => `127.0.0.1:${context.takePort()}`;
-    this.seats = ["m1", "m2", "m3"].map((name) => ({ name, client: address(), peer: address() }));
+    this.seats = ["m1", "m2", "m3"].map((name, i) => {
+      const client = address(), peer = network ? new URL(network.peerUrlOf(i)).host : address();
+      return { name, client, peer, listenPeer: network ? new URL(network.listenPeerUrlOf(i)).host : peer };
+    });
     this.secretFile = this.path("mounted", "secret");
   }
 
@@ -99,7 +104,7 @@ export class SecretCluster {
     const command = this.command(
       ...["--name", seat.name, "--data-dir", this.path(seat.name)],
       ...["--listen-client-urls", urls(seat.client), "--advertise-client-urls", urls(seat.client)],
-      ...["--listen-peer-urls", urls(seat.peer), "--initial-advertise-peer-urls", `${schemes[0]}://${seat.peer}`],
+      ...["--listen-peer-urls", urls(seat.listenPeer), "--initial-advertise-peer-urls", `${schemes[0]}://${seat.peer}`],
       ...flags,
     );
     this.#processes.set(seat, this.#context.adopt(new Process(this.path(`${seat.name}.log`)).launch(command)));
@@ -118,6 +123,10 @@ export class SecretCluster {
       await this.launch(seat, schemes, flags);
       await this.ready(seat);
     }
+  }
+
+  pidOf(seat: Seat): number | undefined {
+    return this.#processes.get(seat)?.runningPid;
   }
 
   signal(seat: Seat, signal: NodeJS.Signals): void {

@@ -19,16 +19,15 @@ export const proxyFailover: Case = {
     context.onEnd(async () => void await proxy.stop("SIGKILL"));
     await proxy.listensAt(port);
     await using etcd = connect(address);
-    const lease = await etcd.lease(10), watch = etcd.watch("key", { signal: AbortSignal.timeout(120_000) });
+    const lease = await etcd.lease(10), watch = etcd.watch("key", { signal: AbortSignal.timeout(240_000) });
     await watch.begun;
 
     for (const fault of ["partition", "hang"]) {
       for (const [number, member] of cluster.members.entries()) {
-        const others = [...cluster.members.keys()].filter((other) => other !== number);
         const logs = (text: string) =>
           until(() => proxy.logLines().findLast((line) => line.includes(member.endpoint))?.includes(text), text);
         if (fault === "hang") member.signal("SIGSTOP");
-        else for (const other of others) await Promise.all([network.cut(number, other), network.cut(other, number)]);
+        else await network.isolate(number);
         await logs("fails its health checks");
         for (let i = 0; i < 2 * CLUSTER_SIZE; i++) {
           const revision = await etcd.put("key", fault, { lease, signal: AbortSignal.timeout(3000) });

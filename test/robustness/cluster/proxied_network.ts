@@ -31,7 +31,11 @@ export class ProxiedNetwork implements FaultyNetwork {
   readonly #cut = new Set<string>();
   #isSlow = false;
 
-  static async start(context: Context, size: number, pidOf: PidOf): Promise<ProxiedNetwork> {
+  static async start(
+    context: Pick<Context, "random" | "onEnd" | "takePort">,
+    size: number,
+    pidOf: PidOf,
+  ): Promise<ProxiedNetwork> {
     const network = new ProxiedNetwork(context.random, pidOf);
     context.onEnd(() => network.#close());
     for (let member = 0; member < size; member++) {
@@ -57,6 +61,10 @@ export class ProxiedNetwork implements FaultyNetwork {
 
   async cut(from: number, to: number): Promise<void> {
     this.#cut.add(`${from} ${to}`);
+  }
+
+  async isolate(member: number): Promise<void> {
+    for (const other of this.#proxyPorts.keys()) await Promise.all([this.cut(member, other), this.cut(other, member)]);
   }
 
   async slow(): Promise<void> {
@@ -94,7 +102,10 @@ export class ProxiedNetwork implements FaultyNetwork {
 
   #accept(dialed: Socket, target: number): void {
     dialed.on("error", () => {});
-    const dialer = this.#dialerOf(dialed.remotePort!, this.#proxyPorts[target]!);
+    // A connection that has been reset already has no port.
+    const dialer = dialed.remotePort === undefined
+      ? undefined
+      : this.#dialerOf(dialed.remotePort, this.#proxyPorts[target]!);
     if (dialer === undefined) {
       dialed.destroy();
       return;
