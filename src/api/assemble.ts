@@ -91,7 +91,7 @@ export function serviceMethods(
     ...namespacesService(facade),
     ...inspectService(member, { ...options, console: options.console ?? (() => "off") }),
   ], facade);
-  return [...methods, ...servicesBuiltOn(methods, options.clock, member)];
+  return [...methods, ...servicesBuiltOn(methods, options.clock, member), ...healthService(member)];
 }
 
 /** Services that call only other services, or need no access check. */
@@ -100,7 +100,6 @@ function servicesBuiltOn(methods: readonly ServiceMethod[], clock: Clock, member
   return [
     ...lockService(local),
     ...electionService(local),
-    ...healthService(member),
     ...reflectionService(serviceDescriptors),
     ...browserWatchService(local, clock, member),
     ...browserLeaseService(local),
@@ -108,9 +107,13 @@ function servicesBuiltOn(methods: readonly ServiceMethod[], clock: Clock, member
 }
 
 /** For a server without a member of its own: `methods`, which find out themselves who asks, and what is built on them. */
-export function withBuiltOnServices(methods: readonly Method[], clock: Clock): Method[] {
+export function withBuiltOnServices(
+  methods: readonly Method[],
+  clock: Clock,
+  checkCluster: () => Promise<void>,
+): Method[] {
   const asked = methods.map((method): ServiceMethod => ({ ...method, access: "open" }));
-  return [...methods, ...servicesBuiltOn(asked, clock).map(asAnonymous)];
+  return [...methods, ...[...servicesBuiltOn(asked, clock), ...healthService(checkCluster)].map(asAnonymous)];
 }
 
 function asAnonymous(method: ServiceMethod): Method {

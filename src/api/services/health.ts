@@ -17,9 +17,10 @@ const SERVICE = "/grpc.health.v1.Health/";
 /**
  * grpc.health.v1.Health as grpc-go's health server implements it for etcd: the one service it knows is "", the server as a
  * whole, and that serves as long as it responds at all. (etcd changes that only while defragmenting, behind a feature gate.)
- * With a member, `Check` also knows "linearizable", which responds once this member could serve a linearizable read.
+ * `Check` also knows "linearizable", which responds once this member could serve a linearizable read. A proxy passes a
+ * function instead, which asks its cluster.
  */
-export function healthService(member: Member | undefined): ServiceMethod[] {
+export function healthService(member: Member | (() => Promise<void>)): ServiceMethod[] {
   return [
     {
       kind: "unary",
@@ -28,7 +29,8 @@ export function healthService(member: Member | undefined): ServiceMethod[] {
       handle: (call, request) => {
         const { service } = decodeMessage(HealthCheckRequestSchema, request);
         if (service === "") return call.reply(statusMessage(ServingStatus.SERVING));
-        if (service !== "linearizable" || member === undefined) throw new RpcError(Code.NOT_FOUND, "unknown service");
+        if (service !== "linearizable") throw new RpcError(Code.NOT_FOUND, "unknown service");
+        if (typeof member === "function") return member().then(() => call.reply(statusMessage(ServingStatus.SERVING)));
         if (member.isInQuarantine) throw ApiError.IN_QUARANTINE;
         member.linearizableRead((error) => {
           if (error === undefined) call.reply(statusMessage(ServingStatus.SERVING));

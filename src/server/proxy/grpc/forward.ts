@@ -17,6 +17,7 @@ import {
 import { Parts } from "../../../transport/wire/mod.ts";
 import { passedHeaders, refusalOf } from "./passed_on.ts";
 import type { Upstream } from "./upstream.ts";
+import { CALL_PATIENCE_MS } from "./upstream_member.ts";
 
 /** How messages look on the other side of the proxy. The results may be the messages themselves. */
 export interface Translation {
@@ -187,13 +188,21 @@ class ForwardedStream {
   }
 
   #begin(): void {
-    this.#attempts++;
+    // These streams only read, so another member can take over until the first response.
+    let canMove = ++this.#attempts < this.#upstream.transports.length;
     const current = this.#current = this.#upstream.next().open(this.#call.path, passedHeaders(this.#call), {
-      onMessage: (message) => this.#passOn(message),
+      get patienceMs(): number {
+        return canMove ? CALL_PATIENCE_MS : Infinity;
+      },
+      onMessage: (message) => {
+        canMove = false;
+        this.#passOn(message);
+      },
       onEnd: (error) => {
         if (error === undefined) return this.#call.end();
-        const isRefusal = !error.isUnsent || this.#attempts >= this.#upstream.transports.length;
-        if (!isRefusal) return this.#upstream.clock.defer(() => this.#call.isClosed || this.#begin());
+        if (canMove && error.status === "UNAVAILABLE") {
+          return this.#upstream.clock.defer(() => this.#call.isClosed || this.#begin());
+        }
         const { code, message, details } = refusalOf(error);
         this.#call.fail(code, message, details);
       },

@@ -14,7 +14,7 @@
  *    revokes one deletes all keys on it.
  *
  * Read in this order: upstream_member, upstream, passed_on, admitted_call, forward, header, namespace, range_cache, leasing, kv,
- * watch_message, watch_group, watch, lease, cluster, message_log, proxy.
+ * watch_message, watch_group, watch, lease, cluster, health, message_log, proxy.
  *
  * Differences from etcd:
  * - A slow watcher catches up; etcd's proxy closes it after 50 ms.

@@ -8,6 +8,7 @@ import type { Logger } from "../../../io/log.ts";
 import { type Method, ownError } from "../../../transport/rpc/call/mod.ts";
 import { ProxyList } from "./cluster.ts";
 import { streamingMethod, unaryMethod } from "./forward.ts";
+import { clusterCheck } from "./health.ts";
 import { kvMethods } from "./kv.ts";
 import { Leasing } from "./leasing.ts";
 import { KeepAlives } from "./lease.ts";
@@ -95,7 +96,7 @@ export class GrpcProxy {
     // What a rollback asks before it writes. Usage would name tenants outside this proxy's namespace.
     const checks = [Namespaces.checkPlan, ...names === undefined ? [Namespaces.usage] : []]
       .map(({ path }) => unaryMethod(upstream, path, translations[path]));
-    const methods = withBuiltOnServices([...own, ...forwarded, ...checks], clock);
+    const methods = withBuiltOnServices([...own, ...forwarded, ...checks], clock, clusterCheck(upstream));
     this.methods = options.logsMessages === true ? withMessageLog(methods, serviceDescriptors, log) : methods;
   }
 

@@ -9,17 +9,15 @@ import { Auth, Cluster, KV, Lease, Maintenance } from "../../../client/messages/
 import type { Clock, Timer } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/log.ts";
 import type { HttpField } from "../../../io/net.ts";
-import { Health, PROBE_ROUND_MS, UpstreamMember } from "./upstream_member.ts";
+import { CALL_PATIENCE_MS, Health, PROBE_ROUND_MS, UpstreamMember } from "./upstream_member.ts";
 
-/** Milliseconds for which a repeatable call first waits for a failing member. A renewal must move before its lease expires. */
-const CALL_PATIENCE_MS = 1000;
 /** Times that each member is asked for a response that is not older than the last one (etcd's value). */
 const PROXY_OLD_RESPONSES_MAX = 5;
 
-/** Made twice, these do what they do once: the same methods as in Go's client. */
+/** Made twice, these do what they do once: the same methods as in Go's client, which logs in before each stream. */
 const REPEATABLE: ReadonlySet<string> = new Set(
   [Auth, Cluster, KV, Lease, Maintenance].flatMap((service) => Object.values(service))
-    .filter(({ isRepeatable }) => isRepeatable).map(({ path }) => path),
+    .filter((method) => method.isRepeatable || method === Auth.authenticate).map(({ path }) => path),
 );
 
 /** etcd's text. */
@@ -74,6 +72,10 @@ export class Upstream {
 
   get transports(): readonly Transport[] {
     return this.#members.map(({ transport }) => transport);
+  }
+
+  get isCutOff(): boolean {
+    return this.#members.every(({ health }) => health === Health.UNREACHABLE);
   }
 
   /** The member whose turn it is. */

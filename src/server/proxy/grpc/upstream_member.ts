@@ -8,6 +8,8 @@ import type { Logger } from "../../../io/log.ts";
 
 /** Milliseconds between two rounds of probes. */
 export const PROBE_ROUND_MS = 500;
+/** Milliseconds for which a call that is free to move waits for a failing member. A renewal must move before its lease expires. */
+export const CALL_PATIENCE_MS = 1000;
 /** After an election, a healthy member can miss one round by responding just after another. */
 const MISSED_ROUNDS_MAX = 1;
 
@@ -33,6 +35,7 @@ export class UpstreamMember {
   #isReachable = true;
   /** Rounds since its last successful probe in which another member had one. */
   #missedCount = 0;
+  #isLoggedAsFailing = false;
   #readCount: number | undefined;
   /** A probe has succeeded in this round. */
   hasServed = false;
@@ -88,15 +91,23 @@ export class UpstreamMember {
     this.#readCount = this.transport.readCount;
     if (this.#isProbing) return;
     this.#isProbing = true;
+    const missedCount = this.#missedCount;
     const isServing = await probe(this.transport).catch(() => undefined);
     this.#isProbing = false;
     this.#isReachable = isServing !== undefined;
-    this.hasServed = this.#isServing = isServing === true;
-    if (!isServing) return;
-    if (this.#missedCount > MISSED_ROUNDS_MAX) {
-      this.#log.info("the member serves again", { endpoint: this.transport.endpoint });
-    }
-    this.#missedCount = 0;
+    // A member that is steadily seconds behind the others must not return with each response.
+    this.hasServed = this.#isServing = isServing === true && this.#missedCount - missedCount <= MISSED_ROUNDS_MAX;
+    if (this.hasServed) this.#missedCount = 0;
+    this.#logChange();
+  }
+
+  #logChange(): void {
+    if (this.#isLoggedAsFailing ? this.health !== Health.SERVING : this.health < Health.FAILING) return;
+    this.#isLoggedAsFailing = !this.#isLoggedAsFailing;
+    const fields = { endpoint: this.transport.endpoint };
+    if (this.#isLoggedAsFailing) {
+      this.#log.warn("the member fails its health checks, and is avoided until it passes one", fields);
+    } else this.#log.info("the member serves again", fields);
   }
 
   /** Only a comparison with the others tells a failed member from an election, or from a pause of the proxy itself. */
@@ -106,10 +117,8 @@ export class UpstreamMember {
     // On a slow link, the response to a probe waits behind a large one.
     const isSending = this.#isProbing && (this.transport.readCount ?? 0) > (this.#readCount ?? 0);
     if (servedCount === 0 || isSending) return;
-    const { endpoint } = this.transport;
-    if (this.#missedCount++ === MISSED_ROUNDS_MAX) {
-      this.#log.warn("the member fails its health checks; calls go to the others until it serves again", { endpoint });
-    }
+    this.#missedCount++;
+    this.#logChange();
     for (const [listener, call] of this.#movable) {
       if (this.#missedCount * PROBE_ROUND_MS < listener.patienceMs!) continue;
       call.cancel();

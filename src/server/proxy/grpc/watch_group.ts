@@ -13,12 +13,16 @@ import { type Init, Watch, WatchCreateRequest, type WatchRequest } from "../../.
 import type { Timer } from "../../../io/clock.ts";
 import type { HttpField } from "../../../io/net.ts";
 import type { Upstream } from "./upstream.ts";
+import { CALL_PATIENCE_MS } from "./upstream_member.ts";
 import { readWatchMessage, SharedResponse, type WatchMessage } from "./watch_message.ts";
 
 /** Milliseconds between two requests whether all watches have been sent everything. */
 const PROXY_PROGRESS_MS = 100;
-/** Milliseconds for which a stream waits for a failing member. Moving costs a new login if the token has expired. */
-const WATCH_PATIENCE_MS = 3000;
+/**
+ * Milliseconds for which an established stream waits for a failing member. It outlasts a pause or a defragmentation, since a
+ * move ends the watchers whose position is compacted, or whose token has expired, as a lost connection does.
+ */
+const WATCH_PATIENCE_MS = 15_000;
 
 /** What is watched, and how: equal for watchers that are sent the same events. */
 export interface WatchedRange {
@@ -100,7 +104,7 @@ export class WatchGroup implements CallListener {
   header: Uint8Array = new Uint8Array(0);
   /** Events that were not asked for once more, since a feed had several watchers. */
   sharedEventCount = 0;
-  readonly patienceMs: number = WATCH_PATIENCE_MS;
+  patienceMs: number = CALL_PATIENCE_MS;
 
   constructor(options: WatchGroupOptions) {
     this.#options = options;
@@ -145,6 +149,7 @@ export class WatchGroup implements CallListener {
     this.#retry = undefined;
     const { upstream, headers } = this.#options;
     this.#pendingFeeds = [];
+    this.patienceMs = CALL_PATIENCE_MS;
     this.#call = upstream.next().open(Watch.watch.path, headers, this);
     for (const feed of this.#feeds.values()) this.#create(feed);
   }
@@ -183,7 +188,7 @@ export class WatchGroup implements CallListener {
 
   #canResume({ reason, status }: EtcdError): boolean {
     const needsLeader = this.#options.headers.some(([name]) => name === "hasleader");
-    if (needsLeader && reason === "NO_LEADER") return false;
+    if (needsLeader && (reason === "NO_LEADER" || this.#options.upstream.isCutOff)) return false;
     return status === "UNAVAILABLE" || status === "INTERNAL";
   }
 
@@ -225,6 +230,7 @@ export class WatchGroup implements CallListener {
       return this.onEnd(new EtcdError("INTERNAL", `the member has sent a malformed response: ${error.message}`));
     }
     this.#backoff.reset();
+    this.patienceMs = WATCH_PATIENCE_MS;
     this.header = message.header;
     if (message.isCreated) return this.#created(message);
     if (message.watchId === NO_WATCHER) return this.#progressed(message);

@@ -1,7 +1,7 @@
 /** The gRPC proxy in front of a real member. */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { type Client, EtcdError, version } from "../../../../src/client/mod.ts";
+import { type Client, EtcdError, probe, version } from "../../../../src/client/mod.ts";
 import { Budget } from "../../../../src/transport/admission/budget.ts";
 import { utf8 } from "../../../../src/base/bytes.ts";
 import { Auth, Cluster, KV, Lease, Maintenance, Watch } from "../../../../src/client/messages/mod.ts";
@@ -69,6 +69,16 @@ test("the other doors are served, too", async () => {
   const answer = await ask(proxy.doors.url, "/v3/kv/put", { method: "POST", body });
   expect(answer.status).toBe(200);
   expect((await direct.get("json"))?.text()).toBe("x");
+});
+
+test("a client's probe fails once the proxy is cut off from its cluster", async () => {
+  const link = await CuttingProxy.start(member.port), own = await startProxy(link.url);
+  const transport = new GrpcTransport(own.doors.url);
+  expect(await probe(transport)).toBe(true);
+  link.close();
+  await expect(probe(transport)).rejects.toMatchObject({ status: "UNAVAILABLE" });
+  transport.close();
+  await own.stop();
 });
 
 test("equal watches are one for the member, and each client hears every event once", async () => {

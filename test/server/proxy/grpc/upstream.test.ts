@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { EtcdError, type Transport } from "../../../../src/client/mod.ts";
-import { KV } from "../../../../src/client/messages/mod.ts";
+import { Auth, KV } from "../../../../src/client/messages/mod.ts";
 import { Upstream } from "../../../../src/server/proxy/grpc/mod.ts";
 import { RecordingLog } from "../../../harness/recording_log.ts";
 import { SimulatedClock } from "../../../harness/simulated_clock.ts";
@@ -15,6 +15,7 @@ class Member implements Transport {
   probeError: EtcdError | undefined;
   isSilent = false;
   readCount = 0;
+  delay: (respond: () => void) => unknown = (respond) => respond();
   callCount = 0;
 
   constructor(name: string) {
@@ -29,7 +30,7 @@ class Member implements Transport {
       if (error === undefined) listener.onMessage(new TextEncoder().encode(this.endpoint));
       listener.onEnd(error);
     };
-    return { send() {}, end, cancel() {}, pause() {}, resume() {} };
+    return { send() {}, end: () => void this.delay(end), cancel() {}, pause() {}, resume() {} };
   }
 
   close(): void {}
@@ -74,10 +75,10 @@ test.each([
   expect([...expected].map(() => upstream.next().transport.endpoint).sort().join("")).toBe(expected);
 });
 
-test("a read leaves a member that hangs, but not while data arrives, and a write stays", async () => {
+test("a read or login leaves a member that hangs, but not while data arrives, and a write stays", async () => {
   const { clock, members: [a, b], upstream } = start("a", "b"), ended: string[] = [];
   a.isSilent = true;
-  for (const { path } of [KV.range, KV.put]) {
+  for (const { path } of [KV.range, Auth.authenticate, KV.put]) {
     upstream.call({ path, request: new Uint8Array(1), headers: [], onDone: () => ended.push(path) });
     upstream.next();
   }
@@ -86,7 +87,16 @@ test("a read leaves a member that hangs, but not while data arrives, and a write
   expect(ended).toEqual([]);
   transfer.cancel();
   await clock.advance(2000);
-  expect([ended, b.callCount]).toEqual([[KV.range.path], 1]);
+  expect([ended, b.callCount]).toEqual([[KV.range.path, Auth.authenticate.path], 2]);
+});
+
+test("a member that always responds late stays out", async () => {
+  const { clock, members: [a], upstream } = start("a", "b"), chosen = new Set();
+  a.delay = (respond) => clock.after(1200, respond);
+  await clock.advance(2000);
+  clock.every(50, () => chosen.add(upstream.next().transport.endpoint));
+  await clock.advance(5000);
+  expect([...chosen]).toEqual(["b"]);
 });
 
 test("a change that a member may have made is not asked for twice, and a read is", async () => {

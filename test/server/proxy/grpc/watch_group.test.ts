@@ -23,9 +23,14 @@ class ScriptedMember implements Transport {
   readonly mayRepeat = false;
   readonly requests: WatchRequest[] = [];
   openCount = 0;
+  isSilent = false;
   listener: CallListener | undefined;
 
-  open(...[, , listener]: Parameters<Transport["open"]>) {
+  open(...[path, , listener]: Parameters<Transport["open"]>) {
+    if (path.includes("Health")) {
+      const end = () => this.isSilent || listener.onEnd(new EtcdError("PERMISSION_DENIED", "any response passes"));
+      return { send() {}, end, cancel() {}, pause() {}, resume() {} };
+    }
     this.openCount++;
     this.listener = listener;
     return {
@@ -92,10 +97,10 @@ class RecordingWatcher implements ProxyWatcher {
   }
 }
 
-function start(headers: readonly (readonly [string, string])[] = []) {
+function start(headers: readonly (readonly [string, string])[] = [], others: Transport[] = []) {
   const member = new ScriptedMember();
   const clock = new SimulatedClock();
-  const upstream = new Upstream([member], { clock, log: new RecordingLog(), requestSizeMax: Infinity });
+  const upstream = new Upstream([member, ...others], { clock, log: new RecordingLog(), requestSizeMax: Infinity });
   const group = new WatchGroup({
     upstream,
     headers,
@@ -165,6 +170,20 @@ test("after a lost connection it goes on with the first revision that was not se
   member.put(1n, [15]);
   expect(watcher.seen).toEqual(["created", "11 12", "created", "15"]);
 });
+
+test.each([["new", 0], ["running", 14_000]])(
+  "a %s stream waits %d ms for a silent member, and then moves",
+  async (kind, waitMs) => {
+    const other = new ScriptedMember(), { member, clock, group } = start([], [other]);
+    group.add(new RecordingWatcher());
+    if (kind === "running") member.create(1n, 10);
+    member.isSilent = true;
+    await clock.advance(waitMs);
+    expect(other.openCount).toBe(0);
+    await clock.advance(2000);
+    expect(other.openCount).toBe(1);
+  },
+);
 
 test("who has half of a revision when the connection is lost is told so, instead of getting that half again", () => {
   const { member, group } = start();

@@ -1,0 +1,16 @@
+/** The health check "linearizable" tells of the cluster, so that a client leaves a proxy that is cut off from it. */
+
+import { ApiError } from "../../../api/mod.ts";
+import { type EtcdError, probe } from "../../../client/mod.ts";
+import { refusalOf } from "./passed_on.ts";
+import type { Upstream } from "./upstream.ts";
+
+/** The returned function rejects with an RpcError unless a member serves. Concurrent calls share one probe. */
+export function clusterCheck(upstream: Upstream): () => Promise<void> {
+  let running: Promise<boolean> | undefined;
+  return async () => {
+    running ??= probe(upstream.asTransport()).finally(() => running = undefined);
+    const isServing = await running.catch((error: EtcdError) => Promise.reject(refusalOf(error)));
+    if (!isServing) throw ApiError.NO_LEADER;
+  };
+}
