@@ -96,7 +96,7 @@ export function serviceMethods(
 
 /** Services that call only other services, or need no access check. */
 function servicesBuiltOn(methods: readonly ServiceMethod[], clock: Clock, member?: Member): ServiceMethod[] {
-  const local = new LocalServices(methods, clock);
+  const local = new LocalServices(methods, clock, member !== undefined);
   return [
     ...lockService(local),
     ...electionService(local),

@@ -43,7 +43,7 @@ async function campaign(client: LocalClient, bytes: Uint8Array): Promise<Uint8Ar
   const lease = await sessionLease(client, givenLease);
   const queue = new LeaseQueue(client, name);
   const key = queue.key(lease);
-  using claim = client.claim(key);
+  using claim = await client.claim(key);
   const { header, succeeded, responses } = await client.txn({
     compare: [createdAt(key, 0n)],
     success: [put(key, value, lease)],

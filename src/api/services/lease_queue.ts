@@ -13,6 +13,7 @@ import {
   type RangeRequestSchema,
 } from "../../gen/etcdserverpb/kv_pb.ts";
 import { Event_EventType } from "../../gen/mvccpb/kv_pb.ts";
+import { ApiError } from "../errors.ts";
 import type { LocalClient } from "./local_client.ts";
 
 /** Time to live, in seconds, of the lease that a caller without one is given. */
@@ -61,7 +62,7 @@ export class LeaseQueue {
    * Waits until no key older than `createRevision` is left. Only the one just before is watched, so that a deletion wakes
    * one waiter and not all of them. Throws when the call is cancelled.
    *
-   * This member has applied `createRevision`, and older keys can only disappear. So its own state is new enough.
+   * Older keys can only disappear, so any state that includes `createRevision` is new enough.
    */
   async waitForHead(createRevision: bigint): Promise<void> {
     for (;;) {
@@ -72,16 +73,21 @@ export class LeaseQueue {
         sortTarget: RangeRequest_SortTarget.CREATE,
         maxCreateRevision: createRevision - 1n,
         keysOnly: true,
-        serializable: true,
+        serializable: this.#client.readsOwnWrites,
       });
       if (kvs.length === 0) return;
       await this.#waitForDeletion(kvs[0].key, header!.revision + 1n);
     }
   }
 
+  /** Also returns if a compaction may hide the deletion. */
   async #waitForDeletion(key: Uint8Array, startRevision: bigint): Promise<void> {
-    for await (const { events } of this.#client.watch({ key, startRevision })) {
-      if (events.some((event) => event.type === Event_EventType.DELETE)) return;
+    try {
+      for await (const { events } of this.#client.watch({ key, startRevision })) {
+        if (events.some((event) => event.type === Event_EventType.DELETE)) return;
+      }
+    } catch (error) {
+      if (error !== ApiError.COMPACTED) throw error;
     }
   }
 }

@@ -60,9 +60,12 @@ export class LocalServices {
   /** The requests of these clients pass no socket, so nothing else keeps thousands of them out of one turn. */
   readonly scheduler: Scheduler;
   readonly claims = new QueueClaims();
+  /** A serializable read sees the writes before it. False in a proxy, which has a cache and calls the members in turn. */
+  readonly readsOwnWrites: boolean;
   readonly #methods: ReadonlyMap<string, ServiceMethod>;
 
-  constructor(methods: readonly ServiceMethod[], clock: Clock) {
+  constructor(methods: readonly ServiceMethod[], clock: Clock, readsOwnWrites: boolean) {
+    this.readsOwnWrites = readsOwnWrites;
     this.scheduler = Scheduler.of(clock);
     this.#methods = new Map(methods.map((method) => [method.path, method]));
   }
@@ -104,19 +107,29 @@ export class LocalClient {
     });
   }
 
+  get readsOwnWrites(): boolean {
+    return this.#services.readsOwnWrites;
+  }
+
   /** Throws the cause if the call has been cancelled. */
   throwIfCancelled(): void {
     if (this.#cancelCause !== undefined) throw this.#cancelCause;
   }
 
-  claim(key: Uint8Array): QueueClaim {
-    return this.#services.claims.add(key);
+  /** Waits while an earlier call deletes the key: through a proxy, this call's transaction could overtake the deletion. */
+  async claim(key: Uint8Array): Promise<QueueClaim> {
+    const { claims } = this.#services;
+    while (claims.removalOf(key) !== undefined) {
+      await claims.removalOf(key);
+      this.throwIfCancelled();
+    }
+    return claims.add(key);
   }
 
   /**
    * Gives up a place in a queue by `remove`, unless a later call has taken it over. The request is proposed at once: while it
-   * waited for its turn, a later call could take over the key, and two clients would hold the lock. If it fails, the key
-   * ends with its lease.
+   * waited for its turn, a call at another member could take over the key, and two clients would hold the lock. If it
+   * fails, the key ends with its lease.
    */
   async leave(claim: QueueClaim, remove: () => Promise<unknown>): Promise<void> {
     this.#isLeaving = true;

@@ -31,7 +31,7 @@ async function lock(client: LocalClient, bytes: Uint8Array): Promise<Uint8Array>
   const lease = await sessionLease(client, request.lease);
   const queue = new LeaseQueue(client, request.name);
   const key = queue.key(lease);
-  using claim = client.claim(key);
+  using claim = await client.claim(key);
   const { header, succeeded, responses } = await client.txn({
     compare: [createdAt(key, 0n)],
     // A new key is the last of the queue, so it holds the lock only if it is alone. Counting is cheaper than finding the head.

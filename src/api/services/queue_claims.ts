@@ -21,6 +21,18 @@ type Decision = PromiseWithResolvers<void>;
 export class QueueClaims {
   /** By key, in the order in which the calls came. */
   readonly #claims = new Map<string, Set<Decision>>();
+  readonly #removals = new Map<string, Promise<void>>();
+
+  /** Resolves when the deletion of the key that is in flight has ended, also with an error. */
+  removalOf(key: Uint8Array): Promise<void> | undefined {
+    return this.#removals.get(latin1(key));
+  }
+
+  async #remove(name: string, remove: () => Promise<unknown>): Promise<void> {
+    const removal = remove();
+    this.#removals.set(name, Promise.allSettled([removal]).then(() => void this.#removals.delete(name)));
+    await removal;
+  }
 
   add(key: Uint8Array): QueueClaim {
     const name = latin1(key), claims = this.#claims.get(name) ?? new Set();
@@ -35,11 +47,11 @@ export class QueueClaims {
           claims.delete(earlier);
         }
       },
-      async giveUp(remove) {
+      giveUp: async (remove) => {
         while (claims.has(own)) {
           // A later claim that was confirmed would have removed this one, so the last one is still undecided.
           const last = [...claims].at(-1)!;
-          if (last === own) return void await remove();
+          if (last === own) return await this.#remove(name, remove);
           await last.promise;
         }
       },

@@ -18,7 +18,7 @@ function start() {
     handle: (call) => (deletes.count++, call.reply(EMPTY_BYTES)),
   };
   const call = new LocalUnaryCall({ ...method, handle() {} }, { budget: new Budget().share("10.0.0.1:1") });
-  return { clock, deletes, client: new LocalClient(new LocalServices([method], clock), call, ANONYMOUS) };
+  return { clock, deletes, client: new LocalClient(new LocalServices([method], clock, true), call, ANONYMOUS) };
 }
 
 test("a request waits for its client's turn", async () => {
@@ -29,16 +29,21 @@ test("a request waits for its client's turn", async () => {
   expect(deletes.count).toBe(1);
 });
 
-test("a call that leaves a queue deletes its key before a later call can take it over", () => {
-  const { deletes, client } = start();
-  void client.leave(client.claim(KEY), () => client.deleteKey(KEY));
+test("a call that leaves a queue deletes its key at once, and a later call waits for the outcome", async () => {
+  const { clock, deletes, client } = start(), response = Promise.withResolvers();
+  void client.leave(await client.claim(KEY), () => client.deleteKey(KEY).then(() => response.promise));
   expect(deletes.count).toBe(1);
+  const later = client.claim(KEY);
+  await clock.settle();
+  expect(await Promise.race([later, "waits"])).toBe("waits");
+  response.reject(new Error("timed out"));
+  await later;
 });
 
 test("a call that leaves a queue does not delete a key that a later call has taken over", async () => {
   const { deletes, client } = start();
-  const claim = client.claim(KEY);
-  client.claim(KEY).confirm();
+  const claim = await client.claim(KEY);
+  (await client.claim(KEY)).confirm();
   await client.leave(claim, () => client.deleteKey(KEY));
   expect(deletes.count).toBe(0);
 });

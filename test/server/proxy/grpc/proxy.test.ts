@@ -54,6 +54,21 @@ test("puts, reads, transactions, leases and locks work as with a member", async 
   expect((refusal as EtcdError).code).toBe("etcdserver: mvcc: required revision is a future revision");
 });
 
+test("a waiting Lock call reads no cached queue, and outlasts a compaction while the proxy reconnects", async () => {
+  const link = await CuttingProxy.start(member.port), own = await startProxy(link.url, { nowMs: () => 0 });
+  const held = await direct.lock("queue"), body = JSON.stringify({ name: btoa("queue") });
+  const waiting = fetch(`${own.doors.url}/v3/lock/lock`, { method: "POST", body });
+  await until(() => own.upstream.watcherCount === 1);
+  link.cut();
+  link.freeze();
+  await held.release();
+  await direct.call(KV.compact, { revision: BigInt(await direct.put("other", "")) });
+  link.thaw();
+  expect(await (await waiting).json()).toHaveProperty("key");
+  await own.stop();
+  link.close();
+});
+
 test("a large answer comes through, and the proxy holds nothing of it afterwards", async () => {
   const etcd = proxy.connect();
   const value = new Uint8Array(1_400_000).fill(7);
