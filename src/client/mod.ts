@@ -26,7 +26,8 @@
  *   restart.
  * - A replaced store is recognized by another cluster ID or a lower revision, so not once it has passed the old revision.
  * - A silent connection is noticed within 20 s over Connect and 26 s over gRPC, and a revoked permission after a minute. nginx's
- *   `grpc_pass` responds to pings by itself, and so hides a silent member. With a single URL, there is no other member to compare with.
+ *   `grpc_pass` responds to pings by itself, and so hides a silent member. With a single URL, there is no other
+ *   member to compare with.
  * - Over Connect, a new watch reopens the shared stream at a member without `Watch/Change`. Through the gRPC proxy that happens
  *   once for each expired token, and for most watches if a load balancer spreads a client's requests over several proxies.
  * - After `close`, Node's `fetch` keeps an unfinished TLS handshake with a silent member, and so the process, for 10 s more.

@@ -59,6 +59,11 @@ function refusing(headers: OutgoingHttpHeaders, body?: string): Promise<string> 
   );
 }
 
+test("a stream that ends without a status, as at a stopping etcd, is an interruption", async () => {
+  await using etcd = connect(await refusing({ "content-type": "application/grpc" }, ""));
+  await expect(etcd.put("a", "b")).rejects.toMatchObject({ status: "UNAVAILABLE", applied: "maybe" });
+});
+
 const LEARNER = { "grpc-status": "9", "grpc-message": "etcdserver: rpc not supported for learner" };
 
 test.each([

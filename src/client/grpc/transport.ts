@@ -207,6 +207,10 @@ class ResponseReader implements StreamListener {
     if (kind !== "complete") {
       return new EtcdError("UNAVAILABLE", this.#describe(error!), { cause: error, isUnsent: isUnseen });
     }
+    // etcd with TLS ends its streams this way when it shuts down.
+    if (this.#headers.get(":status") === "200" && this.#headers.get("content-type")?.startsWith("application/grpc")) {
+      return new EtcdError("UNAVAILABLE", "the server closed the stream without a status");
+    }
     const httpStatus = this.#headers.get(":status") ?? trailers.get(":status");
     return proxyError(Number(httpStatus), this.#describe) ?? new EtcdError(
       "UNIMPLEMENTED",
