@@ -97,7 +97,14 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
   const debug = flags.boolean("enable-pprof") ? { log, hasProfiles: true, vars: processVars } : undefined;
   const shared = {
     clock: systemClock,
-    pages: operationsPages({ proxy, client, upstream, tls: toMembers.security.client(), log }),
+    pages: operationsPages({
+      proxy,
+      client,
+      upstream,
+      tls: toMembers.security.client(),
+      scheme: toMembers.isAsked ? "https" : "http",
+      log,
+    }),
     cors: readOrigins(flags.string("cors")),
     hostWhitelist: ["own"],
     ownHosts: [addressOf(withoutScheme(flags.string("advertise-client-url")))?.host ?? ""],

@@ -53,10 +53,14 @@ export interface OperationsOptions {
   readonly upstream: Upstream;
   /** For members that serve their metrics over TLS. */
   readonly tls: TlsClient;
+  /** Of an endpoint that is given as host:port. */
+  readonly scheme: "http" | "https";
   readonly log: Logger;
 }
 
-export function operationsPages({ proxy, client, upstream, tls, log }: OperationsOptions): Record<string, Page> {
+export function operationsPages(
+  { proxy, client, upstream, tls, scheme, log }: OperationsOptions,
+): Record<string, Page> {
   const ask = urlAsker({ network: systemNetwork, clock: systemClock, tls });
   return {
     "/health": (method) => serveHealth(method, () => clusterProblem(client), log),
@@ -65,7 +69,7 @@ export function operationsPages({ proxy, client, upstream, tls, log }: Operation
     "/metrics": (method) =>
       pageOf(method, async () => {
         const { endpoint } = upstream.next().transport;
-        const url = /^https?:/.test(endpoint) ? endpoint : `http://${endpoint}`;
+        const url = /^https?:/.test(endpoint) ? endpoint : `${scheme}://${endpoint}`;
         const request = { method: "GET", path: "/metrics", contentType: "", body: EMPTY_BYTES } as const;
         const response = await ask(url, request, PROXY_HEALTH_MS);
         return response?.status === 200 ? utf8Text(response.body) : undefined;

@@ -70,7 +70,7 @@ test("it speaks TLS to its clients and to the members, and both show who they ar
     ...[`--cert-file=${file("server.pem")}`, `--key-file=${file("server.key")}`, `--trusted-ca-file=${file("ca.pem")}`],
   );
   const plain = await start(
-    `--endpoints=https://${secure.addresses[0]}`,
+    `--endpoints=${secure.addresses[0]}`,
     `--cacert=${file("ca.pem")}`,
     ...[`--cert=${file("client.pem")}`, `--key=${file("client.key")}`],
   );
@@ -78,6 +78,8 @@ test("it speaks TLS to its clients and to the members, and both show who they ar
   running.push(etcd);
   await etcd.put("tls", "both ways");
   expect((await etcd.get("tls"))?.text()).toBe("both ways");
+
+  expect((await ask(`http://${plain.addresses[0]}`, "/metrics")).status).toBe(200);
 
   const shown = connect(`https://${secure.addresses[0]}`, {
     tls: { ca: authority.certificate, cert: client.certificate, key: client.key },

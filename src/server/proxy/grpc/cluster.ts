@@ -3,7 +3,7 @@
  * alone. Clients that follow the list thus stay with the proxies.
  */
 
-import { PROXY_REGISTRATION_RETRY_MS } from "./limits.ts";
+import { PROXY_REGISTRATION_RETRY_MS, PROXY_SYNC_TIMEOUT_MS } from "./limits.ts";
 import type { Client, Entry, Lease, WatchEvent } from "../../../client/mod.ts";
 import { Cluster } from "../../../client/messages/mod.ts";
 import { type Clock, sleep } from "../../../io/clock.ts";
@@ -59,10 +59,10 @@ export class ProxyList {
     };
   }
 
-  /** Leaves the list. */
+  /** Leaves the list; without a quorum, once the lease expires. */
   async stop(): Promise<void> {
     this.#stopped.abort();
-    await this.#lease?.revoke().catch(() => {});
+    await this.#lease?.revoke({ signal: AbortSignal.timeout(PROXY_SYNC_TIMEOUT_MS) }).catch(() => {});
   }
 
   async #forever(failure: string, action: () => Promise<void>): Promise<void> {

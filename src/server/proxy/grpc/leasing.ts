@@ -20,7 +20,12 @@ import {
   utf8,
 } from "../../../base/bytes.ts";
 import { CLIENT_RETRY_MS } from "../../../base/limits.ts";
-import { PROXY_CACHE_SIZE_MAX, PROXY_CACHED_RANGE_SIZE_MAX, PROXY_REGISTRATION_RETRY_MS } from "./limits.ts";
+import {
+  PROXY_CACHE_SIZE_MAX,
+  PROXY_CACHED_RANGE_SIZE_MAX,
+  PROXY_REGISTRATION_RETRY_MS,
+  PROXY_SYNC_TIMEOUT_MS,
+} from "./limits.ts";
 import { type Client, type Entry, EtcdError, type Lease } from "../../../client/mod.ts";
 import {
   DeleteRangeRequest,
@@ -52,8 +57,6 @@ const PROXY_LEASING_TTL = 60;
 const PROXY_LEASING_PAUSE_MS = 2000;
 /** Milliseconds after which a writer looks again whether a key is free, if it has not heard of it. */
 const PROXY_REVOKE_WAIT_MS = 500;
-/** Milliseconds in which the cluster must name its members (etcd's value). */
-export const PROXY_SYNC_TIMEOUT_MS = 5000;
 
 /** What a writer puts into a leasing key (frozen: etcd's proxies look for it). */
 const REVOKE = "REVOKE";

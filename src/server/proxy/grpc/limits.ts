@@ -15,3 +15,5 @@ export const PROXY_CACHE_SIZE_MAX = 64 * 1024 * 1024;
 export const PROXY_CACHED_RANGE_SIZE_MAX = 1024 * 1024;
 /** Milliseconds before a proxy that could not register itself tries again (etcd's value). */
 export const PROXY_REGISTRATION_RETRY_MS = 1000;
+/** Milliseconds in which the cluster must list its members (etcd's value), or revoke the proxy's own lease. */
+export const PROXY_SYNC_TIMEOUT_MS = 5000;

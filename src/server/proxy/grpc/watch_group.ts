@@ -16,8 +16,8 @@ import type { Upstream } from "./upstream.ts";
 import { CALL_PATIENCE_MS } from "./upstream_member.ts";
 import { readWatchMessage, SharedResponse, type WatchMessage } from "./watch_message.ts";
 
-/** Milliseconds between two requests whether all watches have been sent everything. */
-const PROXY_PROGRESS_MS = 100;
+/** Milliseconds between two requests whether all watches have been sent everything: at first, and at most. */
+const PROXY_PROGRESS_MS = 100, PROXY_PROGRESS_MS_MAX = 10_000;
 /**
  * Milliseconds for which an established stream waits for a failing member. It outlasts a pause or a defragmentation, since a
  * move ends the watchers whose position is compacted, or whose token has expired, as a lost connection does.
@@ -100,6 +100,7 @@ export class WatchGroup implements CallListener {
   #retry: Timer | undefined;
   readonly #backoff = new Backoff(CLIENT_RETRY_MS, 40 * CLIENT_RETRY_MS);
   #progress: Timer | undefined;
+  #progressDelayMs = PROXY_PROGRESS_MS;
   /** The newest header that the cluster has sent. */
   header: Uint8Array = new Uint8Array(0);
   /** Events that were not asked for once more, since a feed had several watchers. */
@@ -304,15 +305,24 @@ export class WatchGroup implements CallListener {
 
   // --- Progress: the only way to learn that a quiet range has caught up.
 
-  /** Asks until every feed is synced and no watcher waits: a member does not respond before all of them are. */
-  #seekProgress(): void {
-    if (this.#progress !== undefined || this.#feeds.size === 0) return;
+  /**
+   * Repeats the request with backoff while a client waits or feeds could merge. A member ignores it until all feeds are synced,
+   * and while one starts at a future revision. After a reconnection that can last until the next write.
+   */
+  #seekProgress(delayMs: number = PROXY_PROGRESS_MS): void {
+    if (this.#feeds.size === 0 || (this.#progress !== undefined && this.#progressDelayMs <= delayMs)) return;
+    this.#progress?.cancel();
+    this.#progressDelayMs = delayMs;
     this.#send({ progress_request: {} });
-    this.#progress = this.#options.upstream.clock.after(PROXY_PROGRESS_MS, () => {
+    this.#progress = this.#options.upstream.clock.after(delayMs, () => {
       this.#progress = undefined;
-      const hasUnsynced = this.#feeds.values().some(({ isSynced }) => !isSynced);
-      if (hasUnsynced || this.#waiting.size > 0) this.#seekProgress();
+      if (this.#waiting.size > 0 || this.#couldMerge) this.#seekProgress(Math.min(2 * delayMs, PROXY_PROGRESS_MS_MAX));
     });
+  }
+
+  get #couldMerge(): boolean {
+    return Map.groupBy(this.#feeds.values(), ({ range }) => range.id).values()
+      .some((equal) => equal.length > 1 && equal.some(({ isSynced }) => !isSynced));
   }
 
   #progressed(message: WatchMessage): void {

@@ -156,6 +156,22 @@ test("a quiet range has caught up when the member says that everything was sent"
   expect(member.openIds).toHaveLength(1);
 });
 
+test.each([[1, 1], [2, 12]])(
+  "%d watchers of the past make %d ignored progress requests in a minute",
+  async (count, asked) => {
+    const { member, clock, group } = start();
+    const requests = () => member.requests.filter(({ progress_request }) => progress_request !== undefined);
+    for (let id = 1n; id <= count; id++) {
+      group.add(new RecordingWatcher(3));
+      member.create(id, 10);
+    }
+    await clock.advance(60_000);
+    expect(requests()).toHaveLength(asked);
+    group.awaitProgress({ progressed: () => true });
+    expect(requests()).toHaveLength(asked + 1);
+  },
+);
+
 test("after a lost connection it goes on with the first revision that was not sent", async () => {
   const { member, clock, group } = start();
   const watcher = new RecordingWatcher();
