@@ -1,12 +1,9 @@
-import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
-import { equalBytes } from "../../base/bytes.ts";
+import { create, toBinary } from "@bufbuild/protobuf";
 import type { ResponseHeader } from "../../gen/etcdserverpb/header_pb.ts";
-import type { RequestOpSchema } from "../../gen/etcdserverpb/kv_pb.ts";
 import { Event_EventType, type KeyValue } from "../../gen/mvccpb/kv_pb.ts";
 import {
   CampaignRequestSchema,
   CampaignResponseSchema,
-  type LeaderKey,
   LeaderRequestSchema,
   LeaderResponseSchema,
   ProclaimRequestSchema,
@@ -15,7 +12,7 @@ import {
   ResignResponseSchema,
 } from "../../gen/v3electionpb/election_pb.ts";
 import { Code, RpcError, type StreamCall } from "../../transport/rpc/call/mod.ts";
-import { createdAt, LeaseQueue, sessionLease } from "./lease_queue.ts";
+import { createdAt, LeaseQueue, put, remove, sessionLease } from "./lease_queue.ts";
 import { type LocalClient, type LocalServices, localStreamMethod, localUnaryMethod } from "./local_client.ts";
 import { decodeMessage, decodeStreamMessage } from "../request.ts";
 import type { ServiceMethod } from "../service.ts";
@@ -41,29 +38,9 @@ export function electionService(services: LocalServices): ServiceMethod[] {
 async function campaign(client: LocalClient, bytes: Uint8Array): Promise<Uint8Array> {
   const { name, lease: givenLease, value } = decodeMessage(CampaignRequestSchema, bytes);
   const lease = await sessionLease(client, givenLease);
-  const queue = new LeaseQueue(client, name);
-  const key = queue.key(lease);
-  using claim = await client.claim(key);
-  const { header, succeeded, responses } = await client.txn({
-    compare: [createdAt(key, 0n)],
-    success: [put(key, value, lease)],
-    failure: [{ request: { case: "requestRange", value: { key } } }],
-  });
-  claim.confirm();
-  let rev = header!.revision;
-  try {
-    if (!succeeded) {
-      const [{ response }] = responses;
-      const [own] = response.case === "responseRange" ? response.value.kvs : [];
-      rev = own.createRevision;
-      if (!equalBytes(own.value, value)) await proclaimValue(client, { key, rev, lease }, value);
-    }
-    client.throwIfCancelled();
-    await queue.waitForHead(rev);
-  } catch (reason) {
-    await client.leave(claim, () => resignKey(client, key, rev));
-    throw reason;
-  }
+  const acquired = await new LeaseQueue(client, name).acquire(lease, value);
+  if (acquired === undefined) throw NOT_LEADER;
+  const { joined: header, key, createRevision: rev } = acquired;
   const response = { header, leader: { name, key, rev, lease } };
   return toBinary(CampaignResponseSchema, create(CampaignResponseSchema, response));
 }
@@ -72,18 +49,13 @@ async function proclaim(client: LocalClient, bytes: Uint8Array): Promise<Uint8Ar
   const { leader, value } = decodeMessage(ProclaimRequestSchema, bytes);
   if (leader === undefined) throw LEADER_MISSING;
   const lease = await sessionLease(client, leader.lease);
-  const header = await proclaimValue(client, { key: leader.key, rev: leader.rev, lease }, value);
-  return toBinary(ProclaimResponseSchema, create(ProclaimResponseSchema, { header }));
-}
-
-async function proclaimValue(
-  client: LocalClient,
-  { key, rev, lease }: Pick<LeaderKey, "key" | "rev" | "lease">,
-  value: Uint8Array,
-): Promise<ResponseHeader | undefined> {
-  const { header, succeeded } = await client.txn({ compare: [createdAt(key, rev)], success: [put(key, value, lease)] });
+  const { key, rev } = leader;
+  const { header, succeeded } = await client.txn({
+    compare: [createdAt(key, rev)],
+    success: [put({ key, value, lease })],
+  });
   if (!succeeded) throw NOT_LEADER;
-  return header;
+  return toBinary(ProclaimResponseSchema, create(ProclaimResponseSchema, { header }));
 }
 
 /** Succeeds also when the leadership was lost before, as etcd's. */
@@ -91,15 +63,8 @@ async function resign(client: LocalClient, bytes: Uint8Array): Promise<Uint8Arra
   const { leader } = decodeMessage(ResignRequestSchema, bytes);
   if (leader === undefined) throw LEADER_MISSING;
   await sessionLease(client, leader.lease);
-  const { header } = await resignKey(client, leader.key, leader.rev);
+  const { header } = await client.txn({ compare: [createdAt(leader.key, leader.rev)], success: [remove(leader.key)] });
   return toBinary(ResignResponseSchema, create(ResignResponseSchema, { header }));
-}
-
-function resignKey(client: LocalClient, key: Uint8Array, rev: bigint): ReturnType<LocalClient["txn"]> {
-  return client.txn({
-    compare: [createdAt(key, rev)],
-    success: [{ request: { case: "requestDeleteRange", value: { key } } }],
-  });
 }
 
 async function leader(client: LocalClient, bytes: Uint8Array): Promise<Uint8Array> {
@@ -172,8 +137,4 @@ function sender(call: StreamCall): (message: Uint8Array) => Promise<void> {
 
 function leaderResponse(header: ResponseHeader | undefined, kv: KeyValue): Uint8Array {
   return toBinary(LeaderResponseSchema, create(LeaderResponseSchema, { header, kv }));
-}
-
-function put(key: Uint8Array, value: Uint8Array, lease: bigint): MessageInitShape<typeof RequestOpSchema> {
-  return { request: { case: "requestPut", value: { key, value, lease } } };
 }

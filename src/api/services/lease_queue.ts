@@ -1,16 +1,24 @@
 /**
  * The common part of locks and elections: a queue of keys under one prefix, each attached to its owner's lease, in
  * order of creation. The oldest key is at the head.
+ *
+ * A client repeats a call with the same lease, often at another member, while the first call is still deleting the key. Two
+ * rules keep that deletion from removing a holder's key:
+ * 1. Every call writes the key, and deletes it only while that write is the last one.
+ * 2. A call that finds the key at the head already never deletes it, since another call may have reported it as held.
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { concatBytes, utf8 } from "../../base/bytes.ts";
+import type { ResponseHeader } from "../../gen/etcdserverpb/header_pb.ts";
 import {
   Compare_CompareResult,
   Compare_CompareTarget,
   type CompareSchema,
+  type PutRequestSchema,
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
   type RangeRequestSchema,
+  type RequestOpSchema,
 } from "../../gen/etcdserverpb/kv_pb.ts";
 import { Event_EventType } from "../../gen/mvccpb/kv_pb.ts";
 import { ApiError } from "../errors.ts";
@@ -27,6 +35,16 @@ export async function sessionLease(client: LocalClient, lease: bigint): Promise<
   return lease !== 0n ? lease : await client.grantLease(SESSION_TTL);
 }
 
+/** A key that has reached the head. */
+export interface Acquired {
+  readonly key: Uint8Array;
+  readonly createRevision: bigint;
+  /** Of the write by which the call joined the queue. */
+  readonly joined: ResponseHeader | undefined;
+  /** Of the request that found the key at the head. */
+  readonly header: ResponseHeader | undefined;
+}
+
 /** The keys `<name>/<lease>`, the lease in lower-case hex. */
 export class LeaseQueue {
   readonly #client: LocalClient;
@@ -37,10 +55,6 @@ export class LeaseQueue {
     this.#client = client;
     this.#prefix = concatBytes([name, utf8("/")]);
     this.#prefixEnd = concatBytes([name, utf8("0")]);
-  }
-
-  key(lease: bigint): Uint8Array {
-    return concatBytes([this.#prefix, utf8(lease.toString(16))]);
   }
 
   /** All keys of the queue. */
@@ -59,12 +73,52 @@ export class LeaseQueue {
   }
 
   /**
+   * Joins the queue, or takes up the lease's place again, and waits for the head. Undefined: the key was deleted meanwhile. A call
+   * that fails or is cancelled leaves the queue. Without `value`, an existing key keeps its own.
+   */
+  async acquire(lease: bigint, value?: Uint8Array): Promise<Acquired | undefined> {
+    const client = this.#client, key = concatBytes([this.#prefix, utf8(lease.toString(16))]);
+    const { header: joined, succeeded: isNew, responses } = await client.txn({
+      compare: [createdAt(key, 0n)],
+      // A new key is the last of the queue, so it is at the head only if it is alone. Counting is cheaper than sorting.
+      success: [put({ key, value, lease }), read({ ...this.range, countOnly: true })],
+      failure: [put({ key, value, lease, ignoreValue: value === undefined }), read(this.head), read({ key })],
+    });
+    const [, all, own] = responses.map(({ response }) =>
+      response.case === "responseRange" ? response.value : undefined
+    );
+    const modRevision = joined!.revision, createRevision = isNew ? modRevision : own!.kvs[0].createRevision;
+    const isHead = isNew ? all!.count === 1n : all!.kvs[0].createRevision === createRevision;
+    const acquired = { key, createRevision, joined, header: joined };
+    if (isHead && !isNew) return acquired;
+    try {
+      client.throwIfCancelled();
+      if (isHead) return acquired;
+      await this.#waitForHead(createRevision);
+      const { header, kvs: [found] } = await client.range({ key });
+      client.throwIfCancelled();
+      if (found?.createRevision !== createRevision) return undefined;
+      if (found.modRevision === modRevision) return { ...acquired, header };
+      // Another call has written the key, and could delete it until it is written again.
+      const written = await client.txn({
+        compare: [createdAt(key, createRevision)],
+        success: [put({ key, lease, ignoreValue: true })],
+      });
+      return written.succeeded ? { ...acquired, header: written.header } : undefined;
+    } catch (reason) {
+      // If this fails too, the key ends with its lease.
+      await client.txn({ compare: [modifiedAt(key, modRevision)], success: [remove(key)] }).catch(() => {});
+      throw reason;
+    }
+  }
+
+  /**
    * Waits until no key older than `createRevision` is left. Only the one just before is watched, so that a deletion wakes
    * one waiter and not all of them. Throws when the call is cancelled.
    *
    * Older keys can only disappear, so any state that includes `createRevision` is new enough.
    */
-  async waitForHead(createRevision: bigint): Promise<void> {
+  async #waitForHead(createRevision: bigint): Promise<void> {
     for (;;) {
       const { header, kvs } = await this.#client.range({
         ...this.range,
@@ -100,4 +154,27 @@ export function createdAt(key: Uint8Array, revision: bigint): MessageInitShape<t
     result: Compare_CompareResult.EQUAL,
     targetUnion: { case: "createRevision", value: revision },
   };
+}
+
+function modifiedAt(key: Uint8Array, revision: bigint): MessageInitShape<typeof CompareSchema> {
+  return {
+    key,
+    target: Compare_CompareTarget.MOD,
+    result: Compare_CompareResult.EQUAL,
+    targetUnion: { case: "modRevision", value: revision },
+  };
+}
+
+type Operation = MessageInitShape<typeof RequestOpSchema>;
+
+export function put(value: MessageInitShape<typeof PutRequestSchema>): Operation {
+  return { request: { case: "requestPut", value } };
+}
+
+export function remove(key: Uint8Array): Operation {
+  return { request: { case: "requestDeleteRange", value: { key } } };
+}
+
+function read(value: MessageInitShape<typeof RangeRequestSchema>): Operation {
+  return { request: { case: "requestRange", value } };
 }

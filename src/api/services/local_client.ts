@@ -47,7 +47,6 @@ import {
 } from "../../transport/rpc/call/mod.ts";
 import type { Caller } from "../../member/mod.ts";
 import { ApiError } from "../errors.ts";
-import { type QueueClaim, QueueClaims } from "./queue_claims.ts";
 import type { ServiceMethod } from "../service.ts";
 
 /** What a call of Lock or Election counts, which is a client of this member itself and may wait for as long as its caller. */
@@ -59,7 +58,6 @@ const NO_ROOM = tryLater("TOO_MANY_LOCK_CALLS");
 export class LocalServices {
   /** The requests of these clients pass no socket, so nothing else keeps thousands of them out of one turn. */
   readonly scheduler: Scheduler;
-  readonly claims = new QueueClaims();
   /** A serializable read sees the writes before it. False in a proxy, which has a cache and calls the members in turn. */
   readonly readsOwnWrites: boolean;
   readonly #methods: ReadonlyMap<string, ServiceMethod>;
@@ -95,7 +93,6 @@ export class LocalClient {
   readonly #caller: Caller;
   #watch: LocalStreamCall | undefined;
   #cancelCause: RpcError | undefined;
-  #isLeaving = false;
 
   constructor(services: LocalServices, call: Call, caller: Caller) {
     this.#services = services;
@@ -114,26 +111,6 @@ export class LocalClient {
   /** Throws the cause if the call has been cancelled. */
   throwIfCancelled(): void {
     if (this.#cancelCause !== undefined) throw this.#cancelCause;
-  }
-
-  /** Waits while an earlier call deletes the key: through a proxy, this call's transaction could overtake the deletion. */
-  async claim(key: Uint8Array): Promise<QueueClaim> {
-    const { claims } = this.#services;
-    while (claims.removalOf(key) !== undefined) {
-      await claims.removalOf(key);
-      this.throwIfCancelled();
-    }
-    return claims.add(key);
-  }
-
-  /**
-   * Gives up a place in a queue by `remove`, unless a later call has taken it over. The request is proposed at once: while it
-   * waited for its turn, a call at another member could take over the key, and two clients would hold the lock. If it
-   * fails, the key ends with its lease.
-   */
-  async leave(claim: QueueClaim, remove: () => Promise<unknown>): Promise<void> {
-    this.#isLeaving = true;
-    await claim.giveUp(remove).catch(() => {});
   }
 
   range(request: MessageInitShape<typeof RangeRequestSchema>): Promise<MessageShape<typeof RangeResponseSchema>> {
@@ -187,8 +164,8 @@ export class LocalClient {
     responseSchema: Response,
     request: MessageInitShape<Request>,
   ): Promise<MessageShape<Response>> {
-    // A cancelled call only undoes what it did, and has to be quick: its client may be asking another member already.
-    if (this.#cancelCause === undefined && !this.#isLeaving) {
+    // A cancelled call only undoes what it did, and has to be quick: others wait behind its key.
+    if (this.#cancelCause === undefined) {
       await this.#services.scheduler.wait(this.#call.budget.time);
     }
     const bytes = toBinary(requestSchema, create(requestSchema, request));

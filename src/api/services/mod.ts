@@ -3,8 +3,8 @@
  *
  * They know nothing of transports or interceptors.
  *
- * Read: validation, long_requests, kv, watch, lease, maintenance (snapshot), cluster, auth, namespaces; local_client, lease_queue
- * (queue_claims), lock, election; health, reflection, browser_watch (watch_changes), browser_lease.
+ * Read: validation, long_requests, kv, watch, lease, maintenance (snapshot), cluster, auth, namespaces; local_client, lease_queue,
+ * lock, election; health, reflection, browser_watch (watch_changes), browser_lease.
  *
  * MoveLeader without a deadline times out; etcd waits forever.
  *

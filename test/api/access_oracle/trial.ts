@@ -24,8 +24,6 @@ const REFUSALS = new Set([
   "etcdserver: user name is empty",
   "etcdserver: invalid auth token",
 ]);
-/** Puts a key first, and takes it away again when the queue may not be read. */
-const CAMPAIGN = "/v3electionpb.Election/Campaign";
 
 const CANCELED = new RpcError(Code.CANCELED, "context canceled");
 
@@ -108,7 +106,7 @@ class Trial {
     const tell = (what: string) => `${user} ${what}: ${describe(request)}; ${this.#rights.describe(user)}`;
     if (isAllowed && isRefused) return tell(`was told "${text}"`);
     if (!isAllowed && !isRefused && !isFailedBefore(request, text)) return tell(`was not refused, but told "${text}"`);
-    if (isRefused && store.revision !== revision && request.path !== CAMPAIGN) return tell("changed keys all the same");
+    if (isRefused && store.revision !== revision) return tell("changed keys all the same");
     if (text === "") await this.#onDone(request);
     return undefined;
   }
@@ -179,8 +177,6 @@ function isFailedBefore(request: Request, text: string): boolean {
     case "etcdserver: key not found":
       // A transaction deletes what it then wants to keep a part of.
       return describe(request).includes("requestDeleteRange");
-    case "etcdserver: requested lease not found":
-      return request.path === CAMPAIGN;
     default:
       return false;
   }

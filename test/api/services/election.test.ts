@@ -47,10 +47,9 @@ describe("a campaign", () => {
     const server = await withLeases(1n);
     await elect(server, 1n, "v1");
     const same = await server.call(campaign, { name: utf8("e"), lease: 1n, value: utf8("v1") });
-    expect(same).toMatchObject({ header: { revision: 2n }, leader: { rev: 2n } });
+    expect(same).toMatchObject({ header: { revision: 3n }, leader: { rev: 2n } });
     const other = await server.call(campaign, { name: utf8("e"), lease: 1n, value: utf8("v2") });
-    // The header is that of the look at what was there, as in etcd.
-    expect(other).toMatchObject({ header: { revision: 2n }, leader: { rev: 2n } });
+    expect(other).toMatchObject({ header: { revision: 4n }, leader: { rev: 2n } });
     expect(await records(server)).toBe("e/1=v2");
   });
 
@@ -59,15 +58,17 @@ describe("a campaign", () => {
     const elected: string[] = [];
     for (const lease of [2n, 3n, 1n]) {
       const { response } = await startCampaign(server, lease, "v");
-      response.then(({ header, leader }) => elected.push(`${utf8Text(leader!.key)}@${header!.revision}`));
+      response.then(
+        ({ header, leader }) => elected.push(`${utf8Text(leader!.key)}@${header!.revision}`),
+        ({ message }) => elected.push(message),
+      );
     }
     await server.call(Lease.method.leaseRevoke, { ID: 3n });
     await server.clock.settle();
     expect(elected).toEqual(["e/2@2"]);
     await server.call(Lease.method.leaseRevoke, { ID: 2n });
     await server.clock.settle();
-    // One whose key is gone is elected as well, as in etcd: it finds out when it proclaims.
-    expect(elected.sort()).toEqual(["e/1@4", "e/2@2", "e/3@3"]);
+    expect(elected.sort()).toEqual(["e/1@4", "e/2@2", "election: not leader"]);
     expect(await records(server)).toBe("e/1=v");
   });
 

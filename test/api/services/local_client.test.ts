@@ -28,22 +28,3 @@ test("a request waits for its client's turn", async () => {
   await clock.settle();
   expect(deletes.count).toBe(1);
 });
-
-test("a call that leaves a queue deletes its key at once, and a later call waits for the outcome", async () => {
-  const { clock, deletes, client } = start(), response = Promise.withResolvers();
-  void client.leave(await client.claim(KEY), () => client.deleteKey(KEY).then(() => response.promise));
-  expect(deletes.count).toBe(1);
-  const later = client.claim(KEY);
-  await clock.settle();
-  expect(await Promise.race([later, "waits"])).toBe("waits");
-  response.reject(new Error("timed out"));
-  await later;
-});
-
-test("a call that leaves a queue does not delete a key that a later call has taken over", async () => {
-  const { deletes, client } = start();
-  const claim = await client.claim(KEY);
-  (await client.claim(KEY)).confirm();
-  await client.leave(claim, () => client.deleteKey(KEY));
-  expect(deletes.count).toBe(0);
-});

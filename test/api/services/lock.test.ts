@@ -57,7 +57,7 @@ describe("a lock", () => {
     await server.call(Lock.method.lock, { name: utf8("a"), lease: 1n });
     await server.call(KV.method.put, { key: utf8("other") });
     const { key, header } = await server.call(Lock.method.lock, { name: utf8("a"), lease: 1n });
-    expect([utf8Text(key), header!.revision]).toEqual(["a/1", 3n]);
+    expect([utf8Text(key), header!.revision]).toEqual(["a/1", 4n]);
   });
 
   test("goes to those who wait in the order in which they came", async () => {
@@ -99,6 +99,24 @@ describe("a lock", () => {
     again.call.cancel(CANCELED);
     await server.clock.settle();
     expect(await keys(server)).toBe("a/1");
+  });
+
+  test.each(["first", "repeated"])("keeps its key whenever the %s call gives up during the handover", async (which) => {
+    const outcomes = new Set();
+    for (let turns = 0; turns < 60; turns++) {
+      const server = await withLeases(1n, 2n);
+      await startLock(server, "a", 1n);
+      const calls = [await startLock(server, "a", 2n), await startLock(server, "a", 2n)];
+      const [leaving, staying] = which === "first" ? calls : calls.reverse();
+      server.startCall(Lock.method.unlock, { key: utf8("a/1") });
+      const held = staying.response.then(({ key }) => utf8Text(key), () => "");
+      for (let i = 0; i < turns; i++) await server.clock.turn();
+      leaving.call.cancel(CANCELED);
+      await server.clock.settle();
+      expect(await keys(server)).toBe(await held);
+      outcomes.add(await held);
+    }
+    expect([...outcomes]).toEqual(which === "first" ? ["a/2"] : ["", "a/2"]);
   });
 
   test("is not had by a lease that ended while it waited", async () => {

@@ -160,7 +160,9 @@ func (e *executor) lockQueue(s *step) {
 		return e.ask(s, "/v3lockpb.Lock/Lock", &v3lockpb.LockRequest{Name: name, Lease: id})
 	}
 	first := lock(leases[0])
-	lock(leases[0]) // Held already by this lease: answered at once.
+	// A repeated call writes its key again (docs/differences.md), so etcd gets that write here.
+	e.pair.sides[REFERENCE].call("/etcdserverpb.KV/Put", &pb.PutRequest{Key: lockKey(first), IgnoreValue: true, Lease: leases[0]})
+	lock(leases[0])
 	var second answer
 	var secondDone, thirdDone sync.WaitGroup
 	secondDone.Go(func() { second = lock(leases[1]) })
@@ -230,6 +232,8 @@ func (e *executor) election(s *step) {
 		return e.ask(s, "/v3electionpb.Election/Campaign", &v3electionpb.CampaignRequest{Name: name, Lease: id, Value: []byte(value)})
 	}
 	first := campaign(leases[0], "one")
+	e.pair.sides[REFERENCE].call("/v3electionpb.Election/Proclaim", // As in lockQueue.
+		&v3electionpb.ProclaimRequest{Leader: leaderKey(first), Value: []byte("one again")})
 	first = campaign(leases[0], "one again")
 	e.ask(s, "/v3electionpb.Election/Leader", &v3electionpb.LeaderRequest{Name: name})
 	e.ask(s, "/v3electionpb.Election/Observe", &v3electionpb.LeaderRequest{Name: name})
