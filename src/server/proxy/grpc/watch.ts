@@ -205,8 +205,7 @@ class WatchSession implements ProgressListener {
   }
 
   progressed(message: WatchMessage): boolean {
-    if (this.#behind.size > 0) return false;
-    if (this.#watchers.values().some(({ isCreated, room }) => !isCreated || room !== undefined)) return false;
+    if (!this.#watchers.values().every((watcher) => this.#group.hasSent(watcher, message.revision))) return false;
     this.send(new SharedResponse(message.body), idField(NO_WATCHER));
     return true;
   }

@@ -135,6 +135,12 @@ export class WatchGroup implements CallListener {
     if (feed.watchers.size === 0 && (feed.isCreated || this.#call === undefined)) this.#drop(feed);
   }
 
+  /** Whether the watcher has been sent all its events up to `revision`. */
+  hasSent(watcher: ProxyWatcher, revision: number): boolean {
+    const feed = this.#feedOf.get(watcher);
+    return feed !== undefined && feed.isCreated && feed.next > revision;
+  }
+
   awaitProgress(listener: ProgressListener): void {
     this.#waiting.add(listener);
     this.#seekProgress();

@@ -236,6 +236,8 @@ test("a client without room falls behind alone, and gets the same events later",
   slow.hasRoom = true;
   group.add(slow);
   expect(member.requests.at(-1)!.create_request!.start_revision).toBe(11n);
+  member.say({ watch_id: -1n }, 12);
+  expect([group.hasSent(quick, 12), group.hasSent(slow, 12)]).toEqual([true, false]);
   member.create(3n, 12);
   member.put(3n, [11, 12]);
   expect(slow.seen).toEqual(["created", "created", "11 12"]);
