@@ -13,14 +13,14 @@ import { PYTHON_CLIENTS } from "../python.ts";
 import { INTEROP_DIRECTORY, PROJECT_DIRECTORY } from "../tools.ts";
 
 const GO = `package main
-import ("context"; "errors"; "fmt"; "log"; "os"; "os/signal"; "time"; "google.golang.org/grpc"; "google.golang.org/grpc/backoff"
+import ("context"; "errors"; "fmt"; "log"; "maps";  "os"; "os/signal"; "time"; "google.golang.org/grpc"; "google.golang.org/grpc/backoff"
   "go.etcd.io/etcd/client/pkg/v3/transport"; "go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
   clientv3 "go.etcd.io/etcd/client/v3"; "go.etcd.io/etcd/client/v3/concurrency")
 RECIPES
 var tokens []int64
 var password = map[string]string{"go-late": "app", "go-3": "app"}[os.Args[1]]
 func upload(_ context.Context, token int64) error { tokens = append(tokens, token); return nil }
-func work(ctx context.Context, _ int64) error { fmt.Println("leads"); <-ctx.Done(); fmt.Println("yields"); return nil }
+func work(ctx context.Context, _ clientv3.Cmp, _ int64) error { fmt.Println("leads"); <-ctx.Done(); fmt.Println("yields"); return nil }
 func show(state map[string]string) { fmt.Println(state["app/phase"], len(state)) }
 func main() {
   ctx, name, all := context.Background(), os.Args[1], os.Args[2:]
