@@ -16,7 +16,7 @@
  * Limit: a watcher that starts at a future revision delays the progress responses of all that share its token, until that revision.
  *
  * Read in this order: upstream_member, upstream, passed_on, admitted_call, forward, header, namespace, range_cache, leasing, kv,
- * watch_message, watch_group, watch, lease, cluster, health, message_log, proxy.
+ * watch_message, progress_requests, watch_group, watch, lease, cluster, health, message_log, proxy.
  *
  * Differences from etcd:
  * - A slow watcher catches up; etcd's proxy closes it after 50 ms.

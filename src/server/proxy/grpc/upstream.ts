@@ -131,11 +131,20 @@ export class Upstream {
 
   /** Makes a unary call. The returned function gives it up. */
   call(call: UpstreamCall): () => void {
-    const { requestSizeMax } = this.#options;
-    if (call.request.length <= requestSizeMax) return new Attempts(this, call).cancel;
-    const text = `trying to send message larger than max (${call.request.length} vs. ${requestSizeMax})`;
-    call.onDone(new EtcdError("RESOURCE_EXHAUSTED", text));
+    const tooLarge = this.sizeError(call.request.length);
+    if (tooLarge === undefined) return new Attempts(this, call).cancel;
+    call.onDone(tooLarge);
     return () => {};
+  }
+
+  /** Undefined: a request of this size may be sent. */
+  sizeError(size: number): EtcdError | undefined {
+    const { requestSizeMax } = this.#options;
+    if (size <= requestSizeMax) return undefined;
+    return new EtcdError(
+      "RESOURCE_EXHAUSTED",
+      `trying to send message larger than max (${size} vs. ${requestSizeMax})`,
+    );
   }
 }
 

@@ -35,8 +35,10 @@ const NO_WATCHER = -1n;
 export class WatchService {
   readonly #upstream: Upstream;
   readonly #namespace: Namespace | undefined;
-  /** By the headers of the calls, with the number of sessions. */
-  readonly #groups = new Map<string, { readonly group: WatchGroup; sessionCount: number }>();
+  /** With the number of their sessions. */
+  readonly #groups = new Map<WatchGroup, number>();
+  /** By the headers of the calls: the group that a new session joins, unless it is stalled. */
+  readonly #newest = new Map<string, WatchGroup>();
   #sharedEventCount = 0;
 
   constructor(upstream: Upstream, namespace: Namespace | undefined) {
@@ -50,31 +52,31 @@ export class WatchService {
 
   /** Watchers that need no watcher of the cluster for themselves. */
   get sharingCount(): number {
-    return this.#groups.values().reduce((sum, { group }) => sum + group.sharingCount, 0);
+    return this.#groups.keys().reduce((sum, group) => sum + group.sharingCount, 0);
   }
 
   get sharedEventCount(): number {
-    return this.#groups.values().reduce((sum, { group }) => sum + group.sharedEventCount, this.#sharedEventCount);
+    return this.#groups.keys().reduce((sum, group) => sum + group.sharedEventCount, this.#sharedEventCount);
   }
 
   #serve(call: StreamCall): void {
     const headers = passedHeaders(call);
     const key = headersKey(headers);
-    let entry = this.#groups.get(key);
-    if (entry === undefined) {
-      const group = new WatchGroup({
-        upstream: this.#upstream,
-        headers,
-        request: (request) => this.#namespace?.watch(request) ?? request,
-        response: (message) => this.#namespace?.watchResponse(message) ?? message,
-      });
-      this.#groups.set(key, entry = { group, sessionCount: 0 });
-    }
-    entry.sessionCount++;
-    new WatchSession(call, entry.group, () => {
-      if (--entry.sessionCount > 0) return;
-      this.#groups.delete(key);
-      this.#sharedEventCount += entry.group.sharedEventCount;
+    const newest = this.#newest.get(key);
+    const group = newest !== undefined && !newest.isStalled ? newest : new WatchGroup({
+      upstream: this.#upstream,
+      headers,
+      request: (request) => this.#namespace?.watch(request) ?? request,
+      response: (message) => this.#namespace?.watchResponse(message) ?? message,
+    });
+    this.#newest.set(key, group);
+    this.#groups.set(group, (this.#groups.get(group) ?? 0) + 1);
+    new WatchSession(call, group, () => {
+      const sessionCount = this.#groups.get(group)! - 1;
+      if (sessionCount > 0) return void this.#groups.set(group, sessionCount);
+      this.#groups.delete(group);
+      if (this.#newest.get(key) === group) this.#newest.delete(key);
+      this.#sharedEventCount += group.sharedEventCount;
     });
   }
 }

@@ -12,8 +12,9 @@ import { type CallListener, EtcdError, type TransportCall } from "../../../clien
 import { type Init, Watch, WatchCreateRequest, type WatchRequest } from "../../../client/messages/mod.ts";
 import type { Timer } from "../../../io/clock.ts";
 import type { HttpField } from "../../../io/net.ts";
+import { type Creation, ProgressRequests } from "./progress_requests.ts";
 import type { Upstream } from "./upstream.ts";
-import { CALL_PATIENCE_MS } from "./upstream_member.ts";
+import { CALL_PATIENCE_MS, Health, type UpstreamMember } from "./upstream_member.ts";
 import { readWatchMessage, SharedResponse, type WatchMessage } from "./watch_message.ts";
 
 /** Milliseconds between two requests whether all watches have been sent everything: at first, and at most. */
@@ -66,8 +67,8 @@ interface Feed {
   readonly watchers: Set<ProxyWatcher>;
   /** The first revision that the member has not sent all of. */
   next: number;
-  /** The member has responded to its creation. */
-  isCreated: boolean;
+  /** Undefined until the member has responded to its creation. */
+  creation: Creation | undefined;
   /** The member has sent everything that there was. */
   isSynced: boolean;
   /** The rest of a revision is still to come. */
@@ -95,8 +96,10 @@ export class WatchGroup implements CallListener {
   #nextId = 1;
   /** Undefined: there is no stream now. */
   #call: TransportCall | undefined;
+  #member: UpstreamMember | undefined;
   /** A member confirms creations in their order. */
-  #pendingFeeds: Feed[] = [];
+  #pendingFeeds: { readonly feed: Feed; readonly earlierCount: number }[] = [];
+  #progressRequests = new ProgressRequests();
   #retry: Timer | undefined;
   readonly #backoff = new Backoff(CLIENT_RETRY_MS, 40 * CLIENT_RETRY_MS);
   #progress: Timer | undefined;
@@ -116,10 +119,18 @@ export class WatchGroup implements CallListener {
     return Math.max(0, this.#feedOf.size - this.#feeds.size);
   }
 
+  /** Its stream waits for a member that fails, so a new watcher would wait too. */
+  get isStalled(): boolean {
+    return this.#call !== undefined && this.#member!.health === Health.FAILING;
+  }
+
   add(watcher: ProxyWatcher): void {
     const { range, next } = watcher;
+    // The member would end the stream that others share.
+    const tooLarge = this.#options.upstream.sizeError(range.id.length);
+    if (tooLarge !== undefined) return watcher.failed(tooLarge);
     const id = this.#nextId++;
-    const feed = { id, range, next, watchers: new Set([watcher]), isCreated: false, isSynced: false, isCut: false };
+    const feed = { id, range, next, watchers: new Set([watcher]), creation: undefined, isSynced: false, isCut: false };
     this.#feeds.set(id, feed);
     this.#feedOf.set(watcher, feed);
     if (this.#call !== undefined) this.#create(feed);
@@ -132,13 +143,13 @@ export class WatchGroup implements CallListener {
     this.#feedOf.delete(watcher);
     feed.watchers.delete(watcher);
     // The response to a creation must find its feed.
-    if (feed.watchers.size === 0 && (feed.isCreated || this.#call === undefined)) this.#drop(feed);
+    if (feed.watchers.size === 0 && (feed.creation !== undefined || this.#call === undefined)) this.#drop(feed);
   }
 
   /** Whether the watcher has been sent all its events up to `revision`. */
   hasSent(watcher: ProxyWatcher, revision: number): boolean {
     const feed = this.#feedOf.get(watcher);
-    return feed !== undefined && feed.isCreated && feed.next > revision;
+    return feed?.creation !== undefined && feed.next > revision;
   }
 
   awaitProgress(listener: ProgressListener): void {
@@ -157,12 +168,14 @@ export class WatchGroup implements CallListener {
     const { upstream, headers } = this.#options;
     this.#pendingFeeds = [];
     this.patienceMs = CALL_PATIENCE_MS;
-    this.#call = upstream.next().open(Watch.watch.path, headers, this);
+    this.#progressRequests = new ProgressRequests();
+    this.#member = upstream.next();
+    this.#call = this.#member.open(Watch.watch.path, headers, this);
     for (const feed of this.#feeds.values()) this.#create(feed);
   }
 
   #create(feed: Feed): void {
-    this.#pendingFeeds.push(feed);
+    this.#pendingFeeds.push({ feed, earlierCount: this.#progressRequests.sentCount });
     this.#send({
       create_request: {
         ...this.#options.request(feed.range.request),
@@ -187,7 +200,8 @@ export class WatchGroup implements CallListener {
       if (feed.isCut || (error !== undefined && !this.#canResume(error))) {
         this.#fail(feed, error ?? new EtcdError("UNAVAILABLE", "the connection to the member was lost"));
       } else if (feed.watchers.size === 0) this.#drop(feed);
-      feed.isCreated = feed.isSynced = false;
+      feed.creation = undefined;
+      feed.isSynced = false;
     }
     if (this.#feeds.size === 0) return;
     this.#retry = upstream.clock.after(this.#backoff.next(), () => this.#open());
@@ -215,7 +229,7 @@ export class WatchGroup implements CallListener {
   #drop(feed: Feed): void {
     if (!this.#feeds.delete(feed.id)) return;
     if (this.#heads.get(feed.range.id) === feed) this.#heads.delete(feed.range.id);
-    if (feed.isCreated) this.#send({ cancel_request: { watch_id: BigInt(feed.id) } });
+    if (feed.creation !== undefined) this.#send({ cancel_request: { watch_id: BigInt(feed.id) } });
     if (this.#feeds.size > 0) return;
     this.#call?.cancel();
     this.#call = undefined;
@@ -248,10 +262,11 @@ export class WatchGroup implements CallListener {
   }
 
   #created(message: WatchMessage): void {
-    const feed = this.#pendingFeeds.shift();
-    if (feed === undefined) return;
+    const pending = this.#pendingFeeds.shift();
+    if (pending === undefined) return;
+    const { feed, earlierCount } = pending;
     if (message.isCanceled) return this.#ended(feed, message);
-    feed.isCreated = true;
+    feed.creation = { earlierCount, revision: message.revision };
     if (feed.watchers.size === 0) return this.#drop(feed);
     if (feed.next === 0) feed.next = message.revision + 1;
     feed.isSynced = feed.next > message.revision;
@@ -266,7 +281,7 @@ export class WatchGroup implements CallListener {
   #ended(feed: Feed, message: WatchMessage): void {
     const watchers = [...feed.watchers];
     this.#forgetWatchers(feed);
-    feed.isCreated = false;
+    feed.creation = undefined;
     this.#drop(feed);
     for (const watcher of watchers) watcher.ended(message);
   }
@@ -284,7 +299,8 @@ export class WatchGroup implements CallListener {
       if (watcher.deliver(message, response, isCut)) continue;
       feed.watchers.delete(watcher);
       this.#feedOf.delete(watcher);
-      watcher.next = Math.max(watcher.next, next);
+      // The feed's earlier position may be compacted, although the watcher has missed nothing before this message.
+      watcher.next = Math.max(watcher.next, message.firstRevision);
     }
     if (feed.watchers.size === 0) this.#drop(feed);
     else this.#join(feed);
@@ -319,11 +335,16 @@ export class WatchGroup implements CallListener {
     if (this.#feeds.size === 0 || (this.#progress !== undefined && this.#progressDelayMs <= delayMs)) return;
     this.#progress?.cancel();
     this.#progressDelayMs = delayMs;
-    this.#send({ progress_request: {} });
+    this.#requestProgress();
     this.#progress = this.#options.upstream.clock.after(delayMs, () => {
       this.#progress = undefined;
       if (this.#waiting.size > 0 || this.#couldMerge) this.#seekProgress(Math.min(2 * delayMs, PROXY_PROGRESS_MS_MAX));
     });
+  }
+
+  #requestProgress(): void {
+    this.#progressRequests.sentCount++;
+    this.#send({ progress_request: {} });
   }
 
   get #couldMerge(): boolean {
@@ -332,11 +353,16 @@ export class WatchGroup implements CallListener {
   }
 
   #progressed(message: WatchMessage): void {
-    const feeds = [...this.#feeds.values()].filter(({ isCreated }) => isCreated);
+    const requests = this.#progressRequests;
+    const created = [...this.#feeds.values()].filter(({ creation }) => creation !== undefined);
+    requests.settle(message.revision, created.map(({ creation }) => creation!));
+    const feeds = created.filter(({ creation }) => requests.covers(creation!));
     for (const feed of feeds) {
       feed.next = Math.max(feed.next, message.revision + 1);
       feed.isSynced = true;
     }
+    // The member responds now, and each response raises the bound, so no backoff is needed.
+    if (created.some(({ next }) => next <= message.revision)) this.#requestProgress();
     for (const feed of feeds) this.#join(feed);
     for (const listener of this.#waiting) if (listener.progressed(message)) this.#waiting.delete(listener);
   }

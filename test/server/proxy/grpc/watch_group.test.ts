@@ -11,8 +11,10 @@ import {
   WatchResponse,
 } from "../../../../src/client/messages/mod.ts";
 import { Upstream } from "../../../../src/server/proxy/grpc/upstream.ts";
+import { WatchService } from "../../../../src/server/proxy/grpc/watch.ts";
 import { type ProxyWatcher, watchedRange, WatchGroup } from "../../../../src/server/proxy/grpc/watch_group.ts";
 import { idField, type SharedResponse, type WatchMessage } from "../../../../src/server/proxy/grpc/watch_message.ts";
+import { startStream, type StreamMethod } from "../../../../src/transport/rpc/call/mod.ts";
 import { RecordingLog } from "../../../harness/recording_log.ts";
 import { SimulatedClock } from "../../../harness/simulated_clock.ts";
 
@@ -67,12 +69,13 @@ class ScriptedMember implements Transport {
 }
 
 class RecordingWatcher implements ProxyWatcher {
-  readonly range = watchedRange(WatchCreateRequest.decode(WatchCreateRequest.encode({ key: utf8("k") })));
+  readonly range;
   next: number;
   readonly seen: string[] = [];
   hasRoom = true;
 
-  constructor(next = 0) {
+  constructor(next = 0, key = "k") {
+    this.range = watchedRange(WatchCreateRequest.decode(WatchCreateRequest.encode({ key: utf8(key) })));
     this.next = next;
   }
 
@@ -100,14 +103,15 @@ class RecordingWatcher implements ProxyWatcher {
 function start(headers: readonly (readonly [string, string])[] = [], others: Transport[] = []) {
   const member = new ScriptedMember();
   const clock = new SimulatedClock();
-  const upstream = new Upstream([member, ...others], { clock, log: new RecordingLog(), requestSizeMax: Infinity });
+  const upstream = new Upstream([member, ...others], { clock, log: new RecordingLog(), requestSizeMax: 100 });
   const group = new WatchGroup({
     upstream,
     headers,
     request: (request) => request,
     response: (message) => message,
   });
-  return { member, clock, group };
+  const progressRequests = () => member.requests.filter(({ progress_request }) => progress_request !== undefined);
+  return { member, clock, group, upstream, progressRequests };
 }
 
 test("a second watcher joins the first one, and neither hears anything twice", () => {
@@ -144,23 +148,28 @@ test("one that begins in the past joins when it has caught up, and holds nobody 
   expect([present.seen, past.seen]).toEqual([["created", "11", "12"], ["created", "4 5", "11", "12"]]);
 });
 
-test("a quiet range has caught up when the member says that everything was sent", () => {
-  const { member, group } = start();
-  const [present, past] = [new RecordingWatcher(), new RecordingWatcher(3)];
-  group.add(present);
-  member.create(1n, 10);
-  group.add(past);
-  member.create(2n, 10);
-  expect(member.requests.filter(({ progress_request }) => progress_request !== undefined)).toHaveLength(1);
-  member.say({ watch_id: -1n }, 10);
-  expect(member.openIds).toHaveLength(1);
-});
+test.each([[10, 2], [11, 1]])(
+  "a quiet range has caught up after progress at %d, but not by a response that its creation may have overtaken",
+  (revision, responseCount) => {
+    const { member, group, progressRequests } = start();
+    const watchers = [new RecordingWatcher(), new RecordingWatcher(3), new RecordingWatcher(3)];
+    for (const [index, watcher] of watchers.entries()) {
+      group.add(watcher);
+      member.create(BigInt(index + 1), 10);
+    }
+    for (let count = 1; count <= responseCount; count++) {
+      expect([progressRequests().length, group.hasSent(watchers[2], 10)]).toEqual([count, false]);
+      member.say({ watch_id: -1n }, revision);
+      expect(group.hasSent(watchers[1], 10)).toBe(true);
+    }
+    expect([progressRequests().length, member.openIds]).toEqual([responseCount, [1n]]);
+  },
+);
 
 test.each([[1, 1], [2, 12]])(
   "%d watchers of the past make %d ignored progress requests in a minute",
   async (count, asked) => {
-    const { member, clock, group } = start();
-    const requests = () => member.requests.filter(({ progress_request }) => progress_request !== undefined);
+    const { member, clock, group, progressRequests: requests } = start();
     for (let id = 1n; id <= count; id++) {
       group.add(new RecordingWatcher(3));
       member.create(id, 10);
@@ -201,6 +210,26 @@ test.each([["new", 0], ["running", 14_000]])(
   },
 );
 
+test("a new client's watch does not join a stream that waits for a silent member", async () => {
+  const other = new ScriptedMember(), { member, clock, upstream } = start([], [other]);
+  const method = new WatchService(upstream, undefined).method as StreamMethod;
+  const watch = () => startStream(method, undefined).write(Watch.watch.request.encode({ create_request: {} }));
+  watch();
+  await clock.settle();
+  member.create(1n, 10);
+  member.isSilent = true;
+  await clock.advance(2000);
+  watch();
+  await clock.settle();
+  expect([member.openIds, other.openIds]).toEqual([[1n], [1n]]);
+});
+
+test("a request that is too large never enters the shared stream", () => {
+  const { member, group } = start(), large = new RecordingWatcher(0, "k".repeat(100));
+  group.add(large);
+  expect([large.seen, member.requests]).toEqual([["failed: trying to send message larger than max (102 vs. 100)"], []]);
+});
+
 test("who has half of a revision when the connection is lost is told so, instead of getting that half again", () => {
   const { member, group } = start();
   const watcher = new RecordingWatcher();
@@ -222,13 +251,13 @@ test("without a leader only those end that have asked for one", () => {
   }
 });
 
-test("a client without room falls behind alone, and gets the same events later", () => {
+test("a client without room falls behind alone, and resumes at the first event that it has missed", () => {
   const { member, group } = start();
   const [quick, slow] = [new RecordingWatcher(), new RecordingWatcher()];
   group.add(quick);
-  member.create(1n, 10);
+  member.create(1n, 5);
   group.add(slow);
-  member.create(2n, 10);
+  member.create(2n, 5);
   slow.hasRoom = false;
   member.put(1n, [11]);
   member.put(1n, [12]);
