@@ -1,4 +1,5 @@
 import { create, toBinary } from "@bufbuild/protobuf";
+import { equalBytes } from "../../base/bytes.ts";
 import type { ResponseHeader } from "../../gen/etcdserverpb/header_pb.ts";
 import { Event_EventType, type KeyValue } from "../../gen/mvccpb/kv_pb.ts";
 import {
@@ -12,6 +13,7 @@ import {
   ResignResponseSchema,
 } from "../../gen/v3electionpb/election_pb.ts";
 import { Code, RpcError, type StreamCall } from "../../transport/rpc/call/mod.ts";
+import { ApiError } from "../errors.ts";
 import { createdAt, LeaseQueue, put, remove, sessionLease } from "./lease_queue.ts";
 import { type LocalClient, type LocalServices, localStreamMethod, localUnaryMethod } from "./local_client.ts";
 import { decodeMessage, decodeStreamMessage } from "../request.ts";
@@ -74,19 +76,27 @@ async function leader(client: LocalClient, bytes: Uint8Array): Promise<Uint8Arra
   return leaderResponse(header, kv);
 }
 
-/** Sends the leader and what it proclaims, then its successor, and so on. Any error but a cancellation ends the stream well. */
+/** Sends the leader and what it proclaims, then its successor, and so on. As in etcd, an error ends the stream with OK. */
 async function observe(client: LocalClient, call: StreamCall, bytes: Uint8Array): Promise<void> {
   const { name } = decodeStreamMessage(LeaderRequestSchema, bytes);
   const queue = new LeaseQueue(client, name);
   const send = sender(call);
-  try {
-    for (;;) {
+  let sent: KeyValue | undefined;
+  const report = async (header: ResponseHeader | undefined, kv: KeyValue): Promise<void> => {
+    if (kv.modRevision === sent?.modRevision && equalBytes(kv.key, sent.key)) return;
+    sent = kv;
+    await send(leaderResponse(header, kv));
+  };
+  for (;;) {
+    try {
       const { header, kv } = await currentLeader(client, queue);
-      await send(leaderResponse(header, kv));
-      await sendProclamations(client, kv.key, header.revision + 1n, send);
+      await report(header, kv);
+      await reportProclamations(client, kv.key, header.revision + 1n, report);
+    } catch (error) {
+      client.throwIfCancelled();
+      // A proxy's watch meets a compaction when it moves to another member. The leader is then read again.
+      if (error !== ApiError.COMPACTED) return;
     }
-  } catch {
-    client.throwIfCancelled();
   }
 }
 
@@ -111,16 +121,16 @@ async function currentLeader(client: LocalClient, queue: LeaseQueue): Promise<Ob
 }
 
 /** Returns when the leader's key is deleted. */
-async function sendProclamations(
+async function reportProclamations(
   client: LocalClient,
   key: Uint8Array,
   startRevision: bigint,
-  send: (message: Uint8Array) => Promise<void>,
+  report: (header: ResponseHeader | undefined, kv: KeyValue) => Promise<void>,
 ): Promise<void> {
   for await (const { header, events } of client.watch({ key, startRevision })) {
     for (const event of events) {
       if (event.type === Event_EventType.DELETE) return;
-      await send(leaderResponse(header, event.kv!));
+      await report(header, event.kv!);
     }
   }
 }

@@ -6,6 +6,9 @@
  * rules keep that deletion from removing a holder's key:
  * 1. Every call writes the key, and deletes it only while that write is the last one.
  * 2. A call that finds the key at the head already never deletes it, since another call may have reported it as held.
+ *
+ * Limit: a first call that was delayed can write the key last, and delete it while its repeat waits. The repeat then fails as if
+ * its lease had ended.
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { concatBytes, utf8 } from "../../base/bytes.ts";

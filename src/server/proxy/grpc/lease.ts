@@ -1,6 +1,7 @@
 /**
  * Keep-alives through the proxy. One renewal of a lease is under way at a time, and those that arrive meanwhile share the next.
- * A stream that repeats its renewal, as Go's client does every 500 ms, causes no further one: a backlog would feed itself.
+ * They cannot share the one under way: a client counts the TTL from when it sent its keep-alive. So a stream that repeats its
+ * renewal, as Go's client does every 500 ms, causes one further renewal, and a backlog does not feed itself.
  */
 
 import { decodeStreamed } from "../../../api/mod.ts";
@@ -33,31 +34,28 @@ export class KeepAlives {
     const headers = passedHeaders(call);
     const asker = headersKey(headers);
     const cost = PROXY_RENEWAL_COST + asker.length;
-    /** By lease, the number of this stream's messages that await a response. */
-    const counts = new Map<bigint, number>();
+    let unansweredCount = 0;
     let isLast = false;
     call.onMessage((bytes) => {
       const { ID: id } = decodeStreamed((message) => Lease.keepAlive.request.decode(message), bytes);
       if (!call.budget.tryReserve(cost)) throw NO_ROOM;
-      counts.set(id, (counts.get(id) ?? 0) + 1);
-      if (counts.get(id)! > 1) return;
+      unansweredCount++;
       this.#renew(id, asker, headers, (outcome) => {
-        const count = counts.get(id)!;
-        counts.delete(id);
-        call.budget.release(count * cost);
+        unansweredCount--;
+        call.budget.release(cost);
         if (outcome instanceof EtcdError) {
           const { code, message, details } = refusalOf(outcome);
           return call.fail(code, message, details);
         }
         // Further renewals wait until the client has read the responses.
-        for (let i = 0; i < count; i++) if (!call.send(outcome)) call.pause();
-        if (isLast && counts.size === 0) call.end();
+        if (!call.send(outcome)) call.pause();
+        if (isLast && unansweredCount === 0) call.end();
       });
     });
     call.onDrain(() => call.resume());
     call.onHalfClose(() => {
       isLast = true;
-      if (counts.size === 0) call.end();
+      if (unansweredCount === 0) call.end();
     });
   }
 

@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type Client, EtcdError, probe, version } from "../../../../src/client/mod.ts";
 import { Budget } from "../../../../src/transport/admission/budget.ts";
+import { startStream, type StreamMethod } from "../../../../src/transport/rpc/call/mod.ts";
 import { utf8 } from "../../../../src/base/bytes.ts";
 import { Auth, Cluster, KV, Lease, Maintenance, Watch } from "../../../../src/client/messages/mod.ts";
 import { connect, GrpcTransport } from "../../../../src/client/grpc/mod.ts";
@@ -54,17 +55,21 @@ test("puts, reads, transactions, leases and locks work as with a member", async 
   expect((refusal as EtcdError).code).toBe("etcdserver: mvcc: required revision is a future revision");
 });
 
-test("a waiting Lock call reads no cached queue, and outlasts a compaction while the proxy reconnects", async () => {
+test("Lock and Observe read no cached queue, and outlast a compaction while the proxy reconnects", async () => {
   const link = await CuttingProxy.start(member.port), own = await startProxy(link.url, { nowMs: () => 0 });
   const held = await direct.lock("queue"), body = JSON.stringify({ name: btoa("queue") });
   const waiting = fetch(`${own.doors.url}/v3/lock/lock`, { method: "POST", body });
-  await until(() => own.upstream.watcherCount === 1);
+  const { body: leaders } = await fetch(`${own.doors.url}/v3/election/observe`, { method: "POST", body });
+  await until(() => own.upstream.createdCount === 2);
   link.cut();
   link.freeze();
   await held.release();
   await direct.call(KV.compact, { revision: BigInt(await direct.put("other", "")) });
   link.thaw();
-  expect(await (await waiting).json()).toHaveProperty("key");
+  const { key } = await (await waiting).json();
+  let heard = "";
+  for await (const text of leaders!.pipeThrough(new TextDecoderStream())) if ((heard += text).includes(key)) break;
+  expect([...heard.match(/(?<="key":")[^"]*/g)!]).toEqual([held.key, atob(key)].map((name) => btoa(name)));
   await own.stop();
   link.close();
 });
@@ -200,11 +205,15 @@ test("a watch whose history is gone is told so, as by a member", async () => {
 
 test("keep-alives of one lease that arrive while one is under way share the next", async () => {
   const { ID } = await direct.call(Lease.grant, { TTL: 60n });
-  const path = Lease.keepAlive.path, before = proxy.upstream.calls.get(path) ?? 0;
-  const client = proxy.connect();
-  const answers = await Promise.all(Array.from({ length: 10 }, () => client.call(Lease.keepAlive, { ID })));
-  expect(new Set(answers.map(({ TTL }) => TTL))).toEqual(new Set([60n]));
-  expect(proxy.upstream.calls.get(path)! - before).toBeWithin(2, 10);
+  const { path } = Lease.keepAlive;
+  const method = proxy.proxy.methods.find((each) => each.path === path) as StreamMethod;
+  const streams = [0, 1].map(() => startStream(method, undefined));
+  for (const senders of [Array(10).fill(streams[0]), streams]) {
+    const before = proxy.upstream.calls.get(path) ?? 0;
+    for (const stream of senders) stream.write(Lease.keepAlive.request.encode({ ID }));
+    for (const stream of senders) expect(Lease.keepAlive.response.decode(await stream.receive()).TTL).toBe(60n);
+    expect(proxy.upstream.calls.get(path)! - before).toBe(2);
+  }
   await direct.call(Lease.revoke, { ID });
 });
 
