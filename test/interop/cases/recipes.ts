@@ -25,6 +25,8 @@ func show(state map[string]string) { fmt.Println(state["app/phase"], len(state))
 func main() {
   ctx, name, all := context.Background(), os.Args[1], os.Args[2:]
   if run(ctx, all, report) == nil && run(ctx, all, report) == nil && tokens[0] < tokens[1] { fmt.Println("fenced") }
+  for range 2 { run(ctx, all, func(ctx context.Context, c *clientv3.Client) error {
+    ok, err := replace(ctx, c, name, "new", 0); if err == nil { fmt.Println("replaced", ok) }; return err }) }
   running, _ := signal.NotifyContext(ctx, os.Interrupt)
   go run(running, all, func(ctx context.Context, c *clientv3.Client) error { return register(ctx, c, "app/" + name, "host") })
   go run(ctx, all, func(ctx context.Context, c *clientv3.Client) error { return lead(ctx, c, name, work) })
@@ -43,6 +45,7 @@ async def main(name, *endpoints):
     use_tls()
     for _ in range(2): await run(endpoints, hold, b"locks/report", report)
     if tokens[0] < tokens[1]: print("fenced")
+    for _ in range(2): print("replaced", str(await run(endpoints, replace, name.encode(), b"new", 0)).lower())
     show = lambda state: print(state.get(b"app/phase", b"").decode(), len(state))
     await asyncio.gather(run(endpoints, register, b"app/" + name.encode(), b"host"),
                          run(endpoints, hold, b"leaders/worker", work), run(endpoints, follow, b"app/", show))
@@ -99,7 +102,7 @@ export const recipes: Case = {
       }
     };
 
-    for (const program of programs) await program.logs("fenced");
+    for (const program of programs) await program.logs("fenced\nreplaced true\nreplaced false\n");
     await check("start");
     cluster.signal(first, "SIGSTOP");
     await check("hang");
