@@ -78,6 +78,11 @@ export class Upstream {
     return this.#members.every(({ health }) => health === Health.UNREACHABLE);
   }
 
+  /** Whether the member fails while another serves. */
+  avoids(member: UpstreamMember): boolean {
+    return member.health >= Health.FAILING && this.#members.some(({ health }) => health === Health.SERVING);
+  }
+
   /** The member whose turn it is. */
   next(): UpstreamMember {
     const members = this.#members;
@@ -93,8 +98,9 @@ export class Upstream {
     }
     if (this.#probed.size === 1) return;
     const servedCount = this.#members.filter(({ hasServed }) => hasServed).length;
+    const failed = [...this.#probed].filter((member) => member.endRound(servedCount));
     for (const member of this.#probed) {
-      member.endRound(servedCount);
+      if (failed.length > 0) member.repeatRenewals();
       void member.beginRound();
     }
   }

@@ -4,6 +4,7 @@
  */
 
 import { type CallListener, EtcdError, probe, type Transport, type TransportCall } from "../../../client/mod.ts";
+import { Lease } from "../../../client/messages/mod.ts";
 import type { Logger } from "../../../io/log.ts";
 
 /** Milliseconds between two rounds of probes. */
@@ -29,7 +30,7 @@ export class UpstreamMember {
   readonly #log: Logger;
   readonly #onInterrupted: () => void;
   /** Open calls with a `patienceMs`, which their owners can make elsewhere. */
-  readonly #movable = new Map<CallListener, TransportCall>();
+  readonly #movable = new Map<CallListener, { readonly path: string; readonly call: TransportCall }>();
   #isProbing = false;
   #isServing = false;
   #isReachable = true;
@@ -68,7 +69,7 @@ export class UpstreamMember {
       },
     });
     if (isOver || listener.patienceMs === undefined) return call;
-    this.#movable.set(listener, call);
+    this.#movable.set(listener, { path, call });
     const cancel = (): void => {
       this.#movable.delete(listener);
       call.cancel();
@@ -110,19 +111,36 @@ export class UpstreamMember {
     } else this.#log.info("the member serves again", fields);
   }
 
-  /** Only a comparison with the others tells a failed member from an election, or from a pause of the proxy itself. */
-  endRound(servedCount: number): void {
-    if (this.hasServed) return;
+  /**
+   * Only a comparison with the others tells a failed member from an election, or from a pause of the proxy itself. True: it
+   * has begun to fail in this round.
+   */
+  endRound(servedCount: number): boolean {
+    if (this.hasServed) return false;
     this.#isServing = false;
     // On a slow link, the response to a probe waits behind a large one.
     const isSending = this.#isProbing && (this.transport.readCount ?? 0) > (this.#readCount ?? 0);
-    if (servedCount === 0 || isSending) return;
+    if (servedCount === 0 || isSending) return false;
     this.#missedCount++;
     this.#logChange();
-    for (const [listener, call] of this.#movable) {
+    for (const [listener, { call }] of this.#movable) {
       if (this.#missedCount * PROBE_ROUND_MS < listener.patienceMs!) continue;
       call.cancel();
       this.#end(listener, new EtcdError("UNAVAILABLE", "the member fails its health checks"));
+    }
+    return this.#missedCount === MISSED_ROUNDS_MAX + 1;
+  }
+
+  /**
+   * Another member has failed, and may have led. An etcd follower waits 7 s for the leader to which it has forwarded a renewal,
+   * also after the election. Repeating renewals by their age instead would add to the load of a proxy that is behind.
+   */
+  repeatRenewals(): void {
+    for (const [listener, { path, call }] of this.#movable) {
+      if (path !== Lease.keepAlive.path) continue;
+      call.cancel();
+      this.#movable.delete(listener);
+      listener.onEnd(new EtcdError("UNAVAILABLE", "the leader may have changed"));
     }
   }
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { EtcdError, type Transport } from "../../../../src/client/mod.ts";
-import { Auth, KV } from "../../../../src/client/messages/mod.ts";
+import { Auth, KV, Lease } from "../../../../src/client/messages/mod.ts";
 import { Upstream } from "../../../../src/server/proxy/grpc/mod.ts";
 import { RecordingLog } from "../../../harness/recording_log.ts";
 import { SimulatedClock } from "../../../harness/simulated_clock.ts";
@@ -88,6 +88,18 @@ test("a read or login leaves a member that hangs, but not while data arrives, an
   transfer.cancel();
   await clock.advance(2000);
   expect([ended, b.callCount]).toEqual([[KV.range.path, Auth.authenticate.path], 2]);
+});
+
+test("a renewal that waits at a healthy member is repeated once when another member fails", async () => {
+  const { clock, members: [a, b], upstream } = start("a", "b");
+  a.isSilent = true;
+  upstream.call({ path: Lease.keepAlive.path, request: new Uint8Array(1), headers: [], onDone() {} });
+  a.isSilent = false;
+  await clock.advance(3000);
+  expect(a.callCount).toBe(1);
+  b.isSilent = true;
+  await clock.advance(2000);
+  expect([a.callCount, b.callCount]).toEqual([2, 0]);
 });
 
 test("a member that always responds late stays out", async () => {
