@@ -122,6 +122,7 @@ export class LeaseQueue {
    * Older keys can only disappear, so any state that includes `createRevision` is new enough.
    */
   async #waitForHead(createRevision: bigint): Promise<void> {
+    const { isMember } = this.#client;
     for (;;) {
       const { header, kvs } = await this.#client.range({
         ...this.range,
@@ -130,10 +131,11 @@ export class LeaseQueue {
         sortTarget: RangeRequest_SortTarget.CREATE,
         maxCreateRevision: createRevision - 1n,
         keysOnly: true,
-        serializable: this.#client.readsOwnWrites,
+        serializable: isMember, // Only a member's own state includes the write before.
       });
       if (kvs.length === 0) return;
-      await this.#waitForDeletion(kvs[0].key, header!.revision + 1n);
+      // A start in the future saves a look at the history, but would block the progress requests on a proxy's shared stream.
+      await this.#waitForDeletion(kvs[0].key, header!.revision + (isMember ? 1n : 0n));
     }
   }
 

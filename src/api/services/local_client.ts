@@ -58,12 +58,12 @@ const NO_ROOM = tryLater("TOO_MANY_LOCK_CALLS");
 export class LocalServices {
   /** The requests of these clients pass no socket, so nothing else keeps thousands of them out of one turn. */
   readonly scheduler: Scheduler;
-  /** A serializable read sees the writes before it. False in a proxy, which has a cache and calls the members in turn. */
-  readonly readsOwnWrites: boolean;
+  /** False in a proxy, which caches reads, calls the members in turn, and shares watch streams among its clients. */
+  readonly isMember: boolean;
   readonly #methods: ReadonlyMap<string, ServiceMethod>;
 
-  constructor(methods: readonly ServiceMethod[], clock: Clock, readsOwnWrites: boolean) {
-    this.readsOwnWrites = readsOwnWrites;
+  constructor(methods: readonly ServiceMethod[], clock: Clock, isMember: boolean) {
+    this.isMember = isMember;
     this.scheduler = Scheduler.of(clock);
     this.#methods = new Map(methods.map((method) => [method.path, method]));
   }
@@ -104,8 +104,8 @@ export class LocalClient {
     });
   }
 
-  get readsOwnWrites(): boolean {
-    return this.#services.readsOwnWrites;
+  get isMember(): boolean {
+    return this.#services.isMember;
   }
 
   /** Throws the cause if the call has been cancelled. */

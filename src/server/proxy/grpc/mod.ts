@@ -13,7 +13,8 @@
  * 4. With a namespace no key outside of it can be named, read or watched, by any service. Leases are the whole cluster's: who
  *    revokes one deletes all keys on it.
  *
- * Limit: a watcher that starts at a future revision delays the progress responses of all that share its token, until that revision.
+ * Limit: a watcher that starts or resumes at a future revision delays the progress responses of all that share its token, until
+ * that revision.
  *
  * Read in this order: upstream_member, upstream, passed_on, admitted_call, forward, header, namespace, range_cache, leasing, kv,
  * watch_message, progress_requests, watch_group, watch, lease, cluster, health, message_log, proxy.

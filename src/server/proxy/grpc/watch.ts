@@ -298,7 +298,9 @@ class ClientWatcher implements ProxyWatcher {
   deliver(message: WatchMessage, response: SharedResponse, isRest: boolean): boolean {
     const { firstRevision, lastRevision } = message;
     if (lastRevision === 0) {
-      if (this.#wantsProgress && !this.#session.isBlocked) this.#session.send(response, this.idField);
+      // A client resumes after the revision of a notification, so that must not lie before the watcher's start.
+      const isWanted = this.#wantsProgress && message.revision + 1 >= this.next;
+      if (isWanted && !this.#session.isBlocked) this.#session.send(response, this.idField);
     } else if (this.#session.isBlocked && !isRest) {
       this.#session.fallBehind(this);
       return false;

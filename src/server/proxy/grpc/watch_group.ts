@@ -14,7 +14,7 @@ import type { Timer } from "../../../io/clock.ts";
 import type { HttpField } from "../../../io/net.ts";
 import { type Creation, ProgressRequests } from "./progress_requests.ts";
 import type { Upstream } from "./upstream.ts";
-import { CALL_PATIENCE_MS, Health, type UpstreamMember } from "./upstream_member.ts";
+import { CALL_PATIENCE_MS, type UpstreamMember } from "./upstream_member.ts";
 import { readWatchMessage, SharedResponse, type WatchMessage } from "./watch_message.ts";
 
 /** Milliseconds between two requests whether all watches have been sent everything: at first, and at most. */
@@ -121,7 +121,7 @@ export class WatchGroup implements CallListener {
 
   /** Its stream waits for a member that fails, so a new watcher would wait too. */
   get isStalled(): boolean {
-    return this.#call !== undefined && this.#member!.health === Health.FAILING;
+    return this.#call !== undefined && this.#options.upstream.avoids(this.#member!);
   }
 
   add(watcher: ProxyWatcher): void {
@@ -146,10 +146,10 @@ export class WatchGroup implements CallListener {
     if (feed.watchers.size === 0 && (feed.creation !== undefined || this.#call === undefined)) this.#drop(feed);
   }
 
-  /** Whether the watcher has been sent all its events up to `revision`. */
+  /** Whether the watcher has been sent all its events up to `revision`, and may resume from there. */
   hasSent(watcher: ProxyWatcher, revision: number): boolean {
     const feed = this.#feedOf.get(watcher);
-    return feed?.creation !== undefined && feed.next > revision;
+    return feed?.creation !== undefined && feed.next > revision && watcher.next <= revision + 1;
   }
 
   awaitProgress(listener: ProgressListener): void {
@@ -282,8 +282,11 @@ export class WatchGroup implements CallListener {
     const watchers = [...feed.watchers];
     this.#forgetWatchers(feed);
     feed.creation = undefined;
+    // The feed's position may be compacted, and not that of a watcher which has joined it later.
+    const { ended = [], ahead = [] } = Object.groupBy(watchers, ({ next }) => next > feed.next ? "ahead" : "ended");
+    for (const watcher of ahead) this.add(watcher);
     this.#drop(feed);
-    for (const watcher of watchers) watcher.ended(message);
+    for (const watcher of ended) watcher.ended(message);
   }
 
   #deliver(feed: Feed, message: WatchMessage): void {

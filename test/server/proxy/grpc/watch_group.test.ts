@@ -27,9 +27,11 @@ class ScriptedMember implements Transport {
   openCount = 0;
   isSilent = false;
   listener: CallListener | undefined;
+  prober: CallListener | undefined;
 
   open(...[path, , listener]: Parameters<Transport["open"]>) {
     if (path.includes("Health")) {
+      this.prober = listener;
       const end = () => this.isSilent || listener.onEnd(new EtcdError("PERMISSION_DENIED", "any response passes"));
       return { send() {}, end, cancel() {}, pause() {}, resume() {} };
     }
@@ -158,9 +160,9 @@ test.each([[10, 2], [11, 1]])(
       member.create(BigInt(index + 1), 10);
     }
     for (let count = 1; count <= responseCount; count++) {
-      expect([progressRequests().length, group.hasSent(watchers[2], 10)]).toEqual([count, false]);
+      expect([progressRequests().length, group.hasSent(watchers[2], revision)]).toEqual([count, false]);
       member.say({ watch_id: -1n }, revision);
-      expect(group.hasSent(watchers[1], 10)).toBe(true);
+      expect(group.hasSent(watchers[1], revision)).toBe(true);
     }
     expect([progressRequests().length, member.openIds]).toEqual([responseCount, [1n]]);
   },
@@ -210,7 +212,7 @@ test.each([["new", 0], ["running", 14_000]])(
   },
 );
 
-test("a new client's watch does not join a stream that waits for a silent member", async () => {
+test.each([2000, 7000])("a new client's watch avoids a stream whose member has been silent for %d ms", async (ms) => {
   const other = new ScriptedMember(), { member, clock, upstream } = start([], [other]);
   const method = new WatchService(upstream, undefined).method as StreamMethod;
   const watch = () => startStream(method, undefined).write(Watch.watch.request.encode({ create_request: {} }));
@@ -219,9 +221,24 @@ test("a new client's watch does not join a stream that waits for a silent member
   member.create(1n, 10);
   member.isSilent = true;
   await clock.advance(2000);
+  if (ms > 5000) member.prober!.onEnd(new EtcdError("UNAVAILABLE", "the probe has timed out"));
+  await clock.advance(ms - 2000);
   watch();
   await clock.settle();
   expect([member.openIds, other.openIds]).toEqual([[1n], [1n]]);
+});
+
+test("a watcher that has joined later outlasts the compaction of its feed, and gets no earlier progress", () => {
+  const { member, group } = start(), [early, late] = [new RecordingWatcher(), new RecordingWatcher(21)];
+  group.add(early);
+  member.create(1n, 1);
+  group.add(late);
+  member.create(2n, 10);
+  member.say({ watch_id: -1n }, 10);
+  expect([member.openIds, group.hasSent(early, 10), group.hasSent(late, 10)]).toEqual([[1n], true, false]);
+  member.say({ watch_id: 1n, canceled: true, compact_revision: 16n }, 20);
+  expect([early.seen, late.seen]).toEqual([["created", "ended: "], ["created"]]);
+  expect(member.requests.at(-1)!.create_request!.start_revision).toBe(21n);
 });
 
 test("a request that is too large never enters the shared stream", () => {
