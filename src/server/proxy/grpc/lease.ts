@@ -15,12 +15,25 @@ import type { Upstream } from "./upstream.ts";
 
 const NO_ROOM = ownError("TOO_MANY_KEEP_ALIVES");
 
+/**
+ * Renewals under way at once. An etcd follower needs a connection to its leader for each, so without a limit every delay causes
+ * TLS handshakes, and they cause more delay. With 100 ms for each, this still allows 2,500 a second.
+ */
+export const PROXY_RENEWALS_MAX = 256;
+
 type Listener = (outcome: Uint8Array | EtcdError) => void;
+
+interface Renewal {
+  readonly id: bigint;
+  readonly headers: readonly HttpField[];
+  readonly listeners: Listener[];
+}
 
 export class KeepAlives {
   readonly #upstream: Upstream;
-  /** By lease and asker: those who wait for the renewal after the one that is under way. */
-  readonly #waiting = new Map<string, Listener[]>();
+  /** By lease and asker: the renewals that are not sent yet, oldest first, and those that are under way. */
+  readonly #queued = new Map<string, Renewal>();
+  readonly #sent = new Set<string>();
 
   constructor(upstream: Upstream) {
     this.#upstream = upstream;
@@ -62,22 +75,28 @@ export class KeepAlives {
   /** Not given up with the client that has asked first: others wait for the same response. */
   #renew(id: bigint, asker: string, headers: readonly HttpField[], listener: Listener): void {
     const key = `${id} ${asker}`;
-    const waiting = this.#waiting.get(key);
-    if (waiting !== undefined) return void waiting.push(listener);
-    const send = (listeners: readonly Listener[]): void => {
-      const next: Listener[] = [];
-      this.#waiting.set(key, next);
+    const queued = this.#queued.get(key);
+    if (queued !== undefined) return void queued.listeners.push(listener);
+    this.#queued.set(key, { id, headers, listeners: [listener] });
+    this.#sendQueued();
+  }
+
+  #sendQueued(): void {
+    for (const [key, { id, headers, listeners }] of this.#queued) {
+      if (this.#sent.size >= PROXY_RENEWALS_MAX) return;
+      if (this.#sent.has(key)) continue;
+      this.#queued.delete(key);
+      this.#sent.add(key);
       this.#upstream.call({
         path: Lease.keepAlive.path,
         request: Lease.keepAlive.request.encode({ ID: id }),
         headers,
         onDone: (outcome) => {
-          if (next.length > 0) send(next);
-          else this.#waiting.delete(key);
+          this.#sent.delete(key);
+          this.#sendQueued();
           for (const each of listeners) each(outcome);
         },
       });
-    };
-    send([listener]);
+    }
   }
 }

@@ -20,6 +20,13 @@ const REPEATABLE: ReadonlySet<string> = new Set(
     .filter((method) => method.isRepeatable || method === Auth.authenticate).map(({ path }) => path),
 );
 
+/**
+ * Milliseconds for which a write waits at a failing member: the request timeout, which a member that hangs cannot enforce.
+ * Other calls that change something, such as a defragmentation, may themselves be why it fails its probes.
+ */
+const WRITE_PATIENCE_MS = 7000;
+const WRITES: ReadonlySet<string> = new Set([KV.put, KV.deleteRange, KV.txn].map(({ path }) => path));
+
 /** etcd's text. */
 const NO_NEWER_RESPONSE = new EtcdError(
   "UNKNOWN",
@@ -172,7 +179,8 @@ class Attempts implements CallListener {
     this.#upstream = upstream;
     this.#call = call;
     this.#untilMs = upstream.clock.monotonicMs() + CLIENT_CONNECT_MS;
-    this.patienceMs = REPEATABLE.has(call.path) ? CALL_PATIENCE_MS : undefined;
+    if (REPEATABLE.has(call.path)) this.patienceMs = CALL_PATIENCE_MS;
+    else if (WRITES.has(call.path)) this.patienceMs = WRITE_PATIENCE_MS;
     this.#begin();
   }
 

@@ -29,7 +29,7 @@ export class UpstreamMember {
   readonly transport: Transport;
   readonly #log: Logger;
   readonly #onInterrupted: () => void;
-  /** Open calls with a `patienceMs`, which their owners can make elsewhere. */
+  /** Open calls with a `patienceMs`, which their owners can make elsewhere, or give up. */
   readonly #movable = new Map<CallListener, { readonly path: string; readonly call: TransportCall }>();
   #isProbing = false;
   #isServing = false;

@@ -1,7 +1,9 @@
 import { expect, test } from "bun:test";
 import { EtcdError, type Transport } from "../../../../src/client/mod.ts";
 import { Auth, KV, Lease } from "../../../../src/client/messages/mod.ts";
+import { KeepAlives, PROXY_RENEWALS_MAX } from "../../../../src/server/proxy/grpc/lease.ts";
 import { Upstream } from "../../../../src/server/proxy/grpc/mod.ts";
+import { startStream, type StreamMethod } from "../../../../src/transport/rpc/call/mod.ts";
 import { RecordingLog } from "../../../harness/recording_log.ts";
 import { SimulatedClock } from "../../../harness/simulated_clock.ts";
 
@@ -75,7 +77,7 @@ test.each([
   expect([...expected].map(() => upstream.next().transport.endpoint).sort().join("")).toBe(expected);
 });
 
-test("a read or login leaves a member that hangs, but not while data arrives, and a write stays", async () => {
+test("a read or login leaves a member that hangs, but not while data arrives, and a write times out there", async () => {
   const { clock, members: [a, b], upstream } = start("a", "b"), ended: string[] = [];
   a.isSilent = true;
   for (const { path } of [KV.range, Auth.authenticate, KV.put]) {
@@ -88,6 +90,8 @@ test("a read or login leaves a member that hangs, but not while data arrives, an
   transfer.cancel();
   await clock.advance(2000);
   expect([ended, b.callCount]).toEqual([[KV.range.path, Auth.authenticate.path], 2]);
+  await clock.advance(6000);
+  expect([ended.at(-1), b.callCount]).toEqual([KV.put.path, 2]);
 });
 
 test("a renewal that waits at a healthy member is repeated once when another member fails", async () => {
@@ -100,6 +104,19 @@ test("a renewal that waits at a healthy member is repeated once when another mem
   b.isSilent = true;
   await clock.advance(2000);
   expect([a.callCount, b.callCount]).toEqual([2, 0]);
+});
+
+test("renewals beyond the limit wait in the proxy, where repetitions share them", async () => {
+  const { clock, members: [a], upstream } = start("a"), count = PROXY_RENEWALS_MAX + 1;
+  a.delay = (respond) => clock.after(100, respond);
+  const stream = startStream(new KeepAlives(upstream).method as StreamMethod, undefined);
+  const ids = [...Array(count).keys(), count - 1];
+  for (const id of ids) stream.write(Lease.keepAlive.request.encode({ ID: BigInt(id) }));
+  await clock.settle();
+  expect(a.callCount).toBe(PROXY_RENEWALS_MAX);
+  await clock.advance(200);
+  for (const _ of ids) await clock.run(stream.receive());
+  expect(a.callCount).toBe(count);
 });
 
 test("a member that always responds late stays out", async () => {
