@@ -3,7 +3,7 @@
  *
  * It knows nothing of HTTP or of etcd.
  *
- * Read: call, call_metrics, errors, room, forward, local, tracing.
+ * Read: call, paths, call_metrics, errors, room, forward, local, tracing.
  */
 
 export {
@@ -47,5 +47,6 @@ export {
   type UnaryMethod,
   wholeMessage,
 } from "./local.ts";
+export { type MethodTable, pathOf } from "./paths.ts";
 export { CALL_EVICTED, NO_BUFFER_SPACE, RESPONSE_DROPPED, RESULT_TOO_LARGE, retryWithRoom } from "./room.ts";
 export type { Span, Tracer } from "./tracing.ts";
