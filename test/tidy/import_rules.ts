@@ -156,7 +156,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   "client/grpc": { imports: ["base", "client", "client/messages", "transport/rpc/common"], isAtEdge: true },
   "server/proxy/tcp": { imports: ["base", "io"] },
   "server/proxy/grpc": {
-    imports: ["base", "io", ...RPC, "transport/wire", "api", "client", "client/messages"],
+    imports: ["base", "io", ...RPC, "gen", "transport/wire", "api", "client", "client/messages"],
     packages: PROTOBUF,
   },
 

@@ -1,5 +1,7 @@
 /** Methods that are passed on as they are. */
 
+import type { DescMethod } from "@bufbuild/protobuf";
+import { assert } from "../../../base/assert.ts";
 import { Reservation, Use } from "../../../transport/admission/mod.ts";
 import { AdmittedCall } from "./admitted_call.ts";
 import { PROXY_CALL_COST, PROXY_COPIED_SIZE_MAX } from "./limits.ts";
@@ -10,6 +12,7 @@ import {
   type Method,
   NO_BUFFER_SPACE,
   ownError,
+  pathOf,
   type RpcError,
   type StreamCall,
   type UnaryCall,
@@ -26,7 +29,7 @@ export interface Translation {
   response(message: Uint8Array): Uint8Array;
 }
 
-const AS_IT_IS: Translation = { request: (message) => message, response: (message) => message };
+export const AS_IT_IS: Translation = { request: (message) => message, response: (message) => message };
 
 export interface ForwardOptions {
   /** Default: messages stay as they are. */
@@ -146,25 +149,17 @@ function malformed(error: unknown): RpcError {
   return ownError("INTERNAL_ERROR", { detail: `the member has sent a malformed response: ${error.message}` });
 }
 
-export function unaryMethod(upstream: Upstream, path: string, translation?: Translation): Method {
-  return {
-    kind: "unary",
-    path,
-    handle: (call, request) => forwardCall(upstream, call, request.slice(), { translation }),
-  };
+/** For an RPC with one request. */
+export function forwardedMethod(upstream: Upstream, rpc: DescMethod, translation: Translation = AS_IT_IS): Method {
+  const kind = rpc.methodKind, path = pathOf(rpc);
+  if (kind === "unary") {
+    return { kind, path, handle: (call, request) => forwardCall(upstream, call, request.slice(), { translation }) };
+  }
+  assert(kind === "server_streaming", `${path} takes a stream of requests, so it needs its own handler`);
+  return { kind, path, handle: (call, request) => void new ForwardedStream(upstream, call, request, translation) };
 }
 
 /** One request, many responses. While the client does not read, the member holds back. */
-export function streamingMethod(upstream: Upstream, path: string, translation: Translation = AS_IT_IS): Method {
-  return {
-    kind: "server_streaming",
-    path,
-    handle(call, request) {
-      new ForwardedStream(upstream, call, translation.request(request.slice()), translation);
-    },
-  };
-}
-
 class ForwardedStream {
   readonly #upstream: Upstream;
   readonly #call: StreamCall;
@@ -177,7 +172,7 @@ class ForwardedStream {
   constructor(upstream: Upstream, call: StreamCall, request: Uint8Array, translation: Translation) {
     this.#upstream = upstream;
     this.#call = call;
-    this.#request = request;
+    this.#request = translation.request(request.slice());
     this.#translation = translation;
     call.onDrain(() => {
       this.#isPaused = false;

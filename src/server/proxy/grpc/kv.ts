@@ -1,43 +1,37 @@
 /** etcd's KV service through the proxy: ranges come out of the cache where old responses will do. */
 
 import { decode } from "../../../api/mod.ts";
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import type { Method, UnaryCall } from "../../../transport/rpc/call/mod.ts";
+import type { UnaryCall } from "../../../transport/rpc/call/mod.ts";
 import {
   decodeCompactionRequest,
   decodeDeleteRangeRequest,
   decodePutRequest,
   decodeRangeRequest,
   decodeTxnRequest,
-  type RequestOp,
   responseRevision,
-  type TxnRequest,
 } from "../../../transport/wire/mod.ts";
-import { forwardCall, type ForwardOptions, streamingMethod, type Translation, tryReply } from "./forward.ts";
-import type { Leasing } from "./leasing.ts";
+import { forwardCall, type Translation, tryReply } from "./forward.ts";
+import type { Leasing, Write } from "./leasing.ts";
 import { headersKey, passedHeaders } from "./passed_on.ts";
 import type { RangeCache } from "./range_cache.ts";
 import type { Upstream } from "./upstream.ts";
-
-const SERVICE = "/etcdserverpb.KV/";
+import { writtenBy } from "./written_keys.ts";
 
 /** `request` is the handler's. */
 type Handler = (call: UnaryCall, request: Uint8Array, translation: Translation | undefined) => void | Promise<void>;
+export type KvHandlers = Readonly<Record<"range" | "put" | "deleteRange" | "txn" | "compact", Handler>>;
 
 export interface KvOptions {
   readonly upstream: Upstream;
   /** Its keys are those that clients name. */
   readonly cache: RangeCache;
-  readonly translations: Readonly<Record<string, Translation>>;
   /** No client is given a response that is older than one that was given before, to any client. */
   readonly isOrdered: boolean;
   /** Undefined: every linearizable read asks the cluster. */
   readonly leasing: Leasing | undefined;
 }
 
-export function kvMethods({ upstream, cache, translations, isOrdered, leasing }: KvOptions): Method[] {
-  const forward = (call: UnaryCall, request: Uint8Array, options: ForwardOptions) =>
-    leasing === undefined ? forwardCall(upstream, call, request, options) : leasing.forward(call, request, options);
+export function kvHandlers({ upstream, cache, isOrdered, leasing }: KvOptions): KvHandlers {
   let newestRevision = 0;
   const isOld = isOrdered ? (response: Uint8Array) => responseRevision(response) < newestRevision : undefined;
   const range: Handler = (call, bytes, translation) => {
@@ -54,45 +48,31 @@ export function kvMethods({ upstream, cache, translations, isOrdered, leasing }:
       newestRevision = Math.max(newestRevision, revision);
       cache.add(request, asker, response, revision, askedMs);
     };
-    return forward(call, bytes, { translation, isOld, onOutcome });
+    const options = { translation, isOld, onOutcome };
+    if (leasing === undefined) return forwardCall(upstream, call, bytes, options);
+    return leasing.range(call, bytes, request, options);
   };
-  const put: Handler = (call, bytes, translation) => {
-    const { key } = decode(decodePutRequest, bytes);
-    const onOutcome = (response?: Uint8Array) => cache.forget(key, EMPTY_BYTES, responseRevision(response));
-    return forward(call, bytes, { translation, onOutcome });
-  };
-  const deleteRange: Handler = (call, bytes, translation) => {
-    const { key, rangeEnd } = decode(decodeDeleteRangeRequest, bytes);
-    const onOutcome = (response?: Uint8Array) => cache.forget(key, rangeEnd, responseRevision(response));
-    return forward(call, bytes, { translation, onOutcome });
-  };
-  const txn: Handler = (call, bytes, translation) => {
-    const request = decode(decodeTxnRequest, bytes);
-    const onOutcome = (response?: Uint8Array) => forgetWritten(cache, request, responseRevision(response));
-    return forward(call, bytes, { translation, onOutcome });
+  const write = (decoder: (bytes: Uint8Array) => Write): Handler => (call, bytes, translation) => {
+    const operation = decode(decoder, bytes);
+    const onOutcome = (response?: Uint8Array) => {
+      const revision = responseRevision(response);
+      for (const { key, rangeEnd } of writtenBy(operation)) cache.forget(key, rangeEnd, revision);
+    };
+    if (leasing === undefined) return forwardCall(upstream, call, bytes, { translation, onOutcome });
+    return leasing.write(call, bytes, operation, { translation, onOutcome });
   };
   const compact: Handler = (call, bytes, translation) => {
     const { revision } = decode(decodeCompactionRequest, bytes);
     const onOutcome = (response?: Uint8Array) => {
       if (response !== undefined) cache.compact(revision);
     };
-    return forward(call, bytes, { translation, onOutcome });
+    return forwardCall(upstream, call, bytes, { translation, onOutcome });
   };
-  const handlers = { Range: range, Put: put, DeleteRange: deleteRange, Txn: txn, Compact: compact };
-  const unary = Object.entries(handlers).map(([name, handle]): Method => {
-    const path = `${SERVICE}${name}`;
-    return { kind: "unary", path, handle: (call, request) => handle(call, request.slice(), translations[path]) };
-  });
-  return [...unary, streamingMethod(upstream, `${SERVICE}RangeStream`, translations[`${SERVICE}RangeStream`])];
-}
-
-/** Whichever branch was taken: nothing is lost but a cached response. */
-function forgetWritten(cache: RangeCache, { success, failure }: TxnRequest, revision: number): void {
-  const forget = (operation: RequestOp) => {
-    if (operation.kind === "put") cache.forget(operation.put.key, EMPTY_BYTES, revision);
-    else if (operation.kind === "delete") cache.forget(operation.delete.key, operation.delete.rangeEnd, revision);
-    else if (operation.kind === "txn") forgetWritten(cache, operation.txn, revision);
+  return {
+    range,
+    put: write((bytes) => ({ kind: "put", put: decodePutRequest(bytes) })),
+    deleteRange: write((bytes) => ({ kind: "delete", delete: decodeDeleteRangeRequest(bytes) })),
+    txn: write((bytes) => ({ kind: "txn", txn: decodeTxnRequest(bytes) })),
+    compact,
   };
-  success.forEach(forget);
-  failure.forEach(forget);
 }

@@ -20,6 +20,7 @@ import {
   utf8,
 } from "../../../base/bytes.ts";
 import { CLIENT_RETRY_MS } from "../../../base/limits.ts";
+import { passesFilters, type RangeRequest as Range } from "../../../base/range_request.ts";
 import {
   PROXY_CACHE_SIZE_MAX,
   PROXY_CACHED_RANGE_SIZE_MAX,
@@ -28,12 +29,9 @@ import {
 } from "./limits.ts";
 import { type Client, type Entry, EtcdError, type Lease } from "../../../client/mod.ts";
 import {
-  DeleteRangeRequest,
-  DeleteRangeResponse,
   type Init,
   KV,
-  PutRequest,
-  PutResponse,
+  type Method,
   RangeRequest,
   RangeResponse,
   type RequestOp,
@@ -42,12 +40,15 @@ import {
   TxnRequest,
   TxnResponse,
 } from "../../../client/messages/mod.ts";
+import { Compare_CompareTarget } from "../../../gen/etcdserverpb/kv_pb.ts";
 import { type Clock, sleep } from "../../../io/clock.ts";
 import { Code, factsOf, type RpcError, statusOf, type UnaryCall } from "../../../transport/rpc/call/mod.ts";
+import type { RequestOp as Operation } from "../../../transport/wire/mod.ts";
 import { type Ask, forwardCall, type ForwardOptions, respondBy, type Translation, tryReply } from "./forward.ts";
 import { passedHeaders } from "./passed_on.ts";
 import { CACHE_TTL_MS } from "./range_cache.ts";
 import type { Upstream } from "./upstream.ts";
+import { writtenBy, type WrittenKeys } from "./written_keys.ts";
 
 /** Keys whose reads a proxy with --experimental-leasing-prefix serves by itself. */
 const PROXY_LEASED_KEYS_MAX = 16 * 1024;
@@ -60,8 +61,7 @@ const PROXY_REVOKE_WAIT_MS = 500;
 
 /** What a writer puts into a leasing key (frozen: etcd's proxies look for it). */
 const REVOKE = "REVOKE";
-/** Numbers of etcd's protocol. */
-const CREATE_REVISION = 1, LEASE = 4;
+const { CREATE: CREATE_REVISION, LEASE } = Compare_CompareTarget;
 
 /** A key that this proxy owns. */
 interface Owned {
@@ -75,11 +75,14 @@ interface Owned {
   verifiedMs: number;
 }
 
-/** Keys that a request changes; one without `range_end`. */
-interface Written {
-  readonly key: Uint8Array;
-  readonly range_end: Uint8Array;
-}
+export type Write = Exclude<Operation, { kind: "range" | "none" }>;
+
+/** A client's write becomes an operation of our transaction: its RPC, and its fields in RequestOp and ResponseOp. */
+const OPERATIONS: Record<Write["kind"], [Method<unknown, unknown>, keyof RequestOp, keyof ResponseOp]> = {
+  put: [KV.put, "request_put", "response_put"],
+  delete: [KV.deleteRange, "request_delete_range", "response_delete_range"],
+  txn: [KV.txn, "request_txn", "response_txn"],
+};
 
 /** What a transaction of ours has returned for the client's own operation. */
 interface Responded {
@@ -120,63 +123,51 @@ export class Leasing {
     this.#running = this.#run();
   }
 
-  /** As `forwardCall`, for the calls of KV. */
-  forward(call: UnaryCall, request: Uint8Array, options: ForwardOptions): void | Promise<void> {
-    const { upstream } = this.#options;
-    const respond = (by: (ask: Ask) => Promise<Uint8Array>) =>
-      respondBy(upstream, call, by).then(undefined, (error) => {
-        options.onOutcome?.(undefined);
-        throw error;
-      });
-    const told = (bytes: Uint8Array) => {
-      options.onOutcome?.(bytes);
-      return bytes;
-    };
-    switch (call.path) {
-      case KV.range.path: {
-        const range = RangeRequest.decode(request);
-        const isPlain = range.range_end.length === 0 && range.revision <= 0n && !range.serializable;
-        // Rights are the cluster's to judge, each time.
-        if (!isPlain || range.key.length === 0 || passedHeaders(call).some(([name]) => name !== "hasleader")) break;
-        const owned = this.#owned.get(latin1(range.key));
-        if (owned !== undefined && !this.#isVerified(owned)) {
-          return respond(async (ask) => told(await this.#verify(ask, owned, range, request, options)));
-        }
-        const found = this.#read(range);
-        if (found !== undefined && tryReply(call, told(RangeResponse.encode(found)))) return;
-        if (!this.#mayAcquire(range.key)) break;
-        return respond(async (ask) => told(await this.#acquire(ask, range, request, options)));
+  /** As `forwardCall`; `range` is the decoded `request`. */
+  range(call: UnaryCall, request: Uint8Array, range: Range, options: ForwardOptions): void | Promise<void> {
+    const isCurrentKey = range.key.length > 0 && range.rangeEnd.length === 0 && range.revision <= 0;
+    // The cluster must check the permissions of every call with credentials.
+    if (isCurrentKey && !range.serializable && passedHeaders(call).every(([name]) => name === "hasleader")) {
+      const owned = this.#owned.get(latin1(range.key));
+      if (owned !== undefined && !this.#isVerified(owned)) {
+        return this.#respond(call, options, (ask) => this.#verify(ask, owned, range, request, options));
       }
-      case KV.put.path: {
-        const put = PutRequest.decode(request);
-        if (put.key.length === 0) break;
-        return respond(async (ask) => {
-          const { header, response } = await this.#writeOne(ask, put.key, { request_put: put });
-          return told(PutResponse.encode({ ...response.response_put, header }));
-        });
-      }
-      case KV.deleteRange.path: {
-        const range = DeleteRangeRequest.decode(request);
-        if (range.key.length === 0) break;
-        const operation = { request_delete_range: range };
-        return respond(async (ask) => {
-          const { header, response } = range.range_end.length === 0
-            ? await this.#writeOne(ask, range.key, operation)
-            : await this.#writeMany(ask, [range], operation);
-          return told(DeleteRangeResponse.encode({ ...response.response_delete_range, header }));
-        });
-      }
-      case KV.txn.path: {
-        const txn = TxnRequest.decode(request);
-        const written = writtenBy(txn);
-        if (written.length === 0) break;
-        return respond(async (ask) => {
-          const { header, response } = await this.#writeMany(ask, written, { request_txn: txn });
-          return told(TxnResponse.encode({ ...response.response_txn, header }));
-        });
+      const found = this.#read(range);
+      if (found !== undefined) {
+        options.onOutcome?.(found);
+        if (tryReply(call, found)) return;
+      } else if (this.#mayAcquire(range.key)) {
+        return this.#respond(call, options, (ask) => this.#acquire(ask, range, request, options));
       }
     }
-    forwardCall(upstream, call, request, options);
+    forwardCall(this.#options.upstream, call, request, options);
+  }
+
+  /** As `forwardCall`; `write` is the decoded `request`. */
+  write(call: UnaryCall, request: Uint8Array, write: Write, options: ForwardOptions): void | Promise<void> {
+    const written = writtenBy(write), isTxn = write.kind === "txn";
+    // The cluster refuses an empty key.
+    const changesNothing = isTxn ? written.length === 0 : written[0].key.length === 0;
+    if (changesNothing) return forwardCall(this.#options.upstream, call, request, options);
+    const [rpc, requestField, responseField] = OPERATIONS[write.kind];
+    const operation = { [requestField]: rpc.request.decode(request) };
+    return this.#respond(call, options, async (ask) => {
+      const { header, response } = isTxn || written[0].rangeEnd.length > 0
+        ? await this.#writeMany(ask, written, operation)
+        : await this.#writeOne(ask, written[0].key, operation);
+      return rpc.response.encode({ ...response[responseField], header });
+    });
+  }
+
+  #respond(call: UnaryCall, options: ForwardOptions, by: (ask: Ask) => Promise<Uint8Array>): Promise<void> {
+    return respondBy(this.#options.upstream, call, async (ask) => {
+      const response = await by(ask);
+      options.onOutcome?.(response);
+      return response;
+    }).catch((error) => {
+      options.onOutcome?.(undefined);
+      throw error;
+    });
   }
 
   async #txn(ask: Ask, request: Init<TxnRequest>): Promise<TxnResponse> {
@@ -190,18 +181,10 @@ export class Leasing {
   // Reading
 
   /** Undefined: the cluster has to be asked. */
-  #read({ key, keys_only, count_only, ...bounds }: RangeRequest): RangeResponse | undefined {
-    const owned = this.#owned.get(latin1(key));
+  #read(range: Range): Uint8Array | undefined {
+    const owned = this.#owned.get(latin1(range.key));
     if (owned === undefined || owned.writeCount > 0 || this.#lease?.isHeld !== true) return undefined;
-    const { response } = owned;
-    const kvs = count_only
-      ? []
-      : response.kvs.filter(({ mod_revision: mod, create_revision: create }) =>
-        mod >= bounds.min_mod_revision && (bounds.max_mod_revision <= 0n || mod <= bounds.max_mod_revision) &&
-        create >= bounds.min_create_revision &&
-        (bounds.max_create_revision <= 0n || create <= bounds.max_create_revision)
-      );
-    return { ...response, kvs: keys_only ? kvs.map((kv) => ({ ...kv, value: EMPTY_BYTES })) : kvs };
+    return resultOf(range, owned.response);
   }
 
   /** A member also breaks our watch when authentication is enabled, so an interruption ends the trust early. */
@@ -214,7 +197,7 @@ export class Leasing {
   async #verify(
     ask: Ask,
     owned: Owned,
-    range: RangeRequest,
+    range: Range,
     request: Uint8Array,
     { translation }: ForwardOptions,
   ): Promise<Uint8Array> {
@@ -222,8 +205,7 @@ export class Leasing {
     const askedMs = this.#options.clock.monotonicMs();
     this.#renew(key, owned, RangeResponse.decode(await ask(KV.range.path, RangeRequest.encode({ key }), translation)));
     owned.verifiedMs = askedMs;
-    const found = this.#read(range);
-    return found === undefined ? await ask(KV.range.path, request, translation) : RangeResponse.encode(found);
+    return this.#read(range) ?? await ask(KV.range.path, request, translation);
   }
 
   #mayAcquire(key: Uint8Array): boolean {
@@ -236,7 +218,7 @@ export class Leasing {
   }
 
   /** Reads a key, and owns it from then on if no other proxy does. */
-  async #acquire(ask: Ask, range: RangeRequest, request: Uint8Array, options: ForwardOptions): Promise<Uint8Array> {
+  async #acquire(ask: Ask, range: Range, request: Uint8Array, options: ForwardOptions): Promise<Uint8Array> {
     const { key } = range;
     const id = latin1(key), leasingKey = this.#leasingKey(key), lease = this.#lease!;
     const verifiedMs = this.#options.clock.monotonicMs();
@@ -256,7 +238,7 @@ export class Leasing {
       if (isOurs && this.#hasRoomFor(response)) {
         this.#owned.set(id, { revision: header!.revision, response, writeCount: 0, verifiedMs });
         this.#size += sizeOf(response);
-        return RangeResponse.encode(this.#read(range) ?? response);
+        return resultOf(range, response);
       }
       if (succeeded) void this.#release(key, header!.revision);
     } catch (error) {
@@ -305,8 +287,8 @@ export class Leasing {
   }
 
   /** Changes whatever `operation` does, once no proxy owns a key of `written`. */
-  async #writeMany(ask: Ask, written: readonly Written[], operation: Init<RequestOp>): Promise<Responded> {
-    const ranges = written.map(({ key, range_end: end }) => ({
+  async #writeMany(ask: Ask, written: readonly WrittenKeys[], operation: Init<RequestOp>): Promise<Responded> {
+    const ranges = written.map(({ key, rangeEnd: end }) => ({
       key: this.#leasingKey(key),
       range_end: end.length === 0 ? end : isFromKey(end) ? prefixEnd(this.#options.prefix) : this.#leasingKey(end),
     }));
@@ -460,20 +442,18 @@ function sizeOf({ kvs }: RangeResponse): number {
   return kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
 }
 
-/** The keys that a transaction may change, whichever branch it takes. */
-function writtenBy({ success, failure }: TxnRequest): Written[] {
-  return [...success, ...failure].flatMap(({ request_put: put, request_delete_range: deleted, request_txn: txn }) =>
-    put !== undefined
-      ? [{ key: put.key, range_end: EMPTY_BYTES }]
-      : deleted !== undefined
-      ? [{ key: deleted.key, range_end: deleted.range_end }]
-      : txn !== undefined
-      ? writtenBy(txn)
-      : []
-  );
+/** The encoded response to `range`, given the response to a plain read of its one key. */
+function resultOf(range: Range, plain: RangeResponse): Uint8Array {
+  const kvs = range.countOnly
+    ? []
+    : plain.kvs.filter((kv) => passesFilters(range, Number(kv.mod_revision), Number(kv.create_revision)));
+  return RangeResponse.encode({
+    ...plain,
+    kvs: range.keysOnly ? kvs.map((kv) => ({ ...kv, value: EMPTY_BYTES })) : kvs,
+  });
 }
 
-function isIn(key: Uint8Array, { key: first, range_end: end }: Written): boolean {
+function isIn(key: Uint8Array, { key: first, rangeEnd: end }: WrittenKeys): boolean {
   if (end.length === 0) return compareBytes(key, first) === 0;
   return compareBytes(key, first) >= 0 && (isFromKey(end) || compareBytes(key, end) < 0);
 }

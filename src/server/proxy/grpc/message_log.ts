@@ -1,6 +1,7 @@
 /** Every message in the log, as etcd's proxy writes it; those with passwords are left out. */
 
-import { type DescMessage, type DescService, fromBinary, toJsonString } from "@bufbuild/protobuf";
+import { type DescMessage, type DescMethod, type DescService, fromBinary, toJsonString } from "@bufbuild/protobuf";
+import { assert } from "../../../base/assert.ts";
 import type { Logger } from "../../../io/log.ts";
 import {
   type Call,
@@ -8,40 +9,35 @@ import {
   ForwardedUnaryCall,
   type MessageBody,
   type Method,
+  pathOf,
 } from "../../../transport/rpc/call/mod.ts";
 
 /** Size of a message that is written to the log in full. */
 const PROXY_LOGGED_SIZE_MAX = 4096;
 
 export function withMessageLog(methods: readonly Method[], services: readonly DescService[], log: Logger): Method[] {
-  const known = new Map<string, Messages>();
-  for (const { typeName, methods } of services) {
-    for (const method of methods) known.set(`/${typeName}/${method.name}`, method);
-  }
+  const rpcs = new Map(services.flatMap((service) => service.methods).map((rpc) => [pathOf(rpc), rpc]));
   return methods.map((method): Method => {
     const { kind, path } = method;
-    const { input, output } = known.get(path)!;
-    const writerOf = (call: Call) => new MessageWriter(call, { input, output }, log);
+    const rpc = rpcs.get(path);
+    assert(rpc !== undefined, `${path} has no descriptor`);
+    const writerOf = (call: Call, request?: Uint8Array): MessageWriter => {
+      const writer = new MessageWriter(call, rpc, log);
+      if (request !== undefined) writer.request(request);
+      return writer;
+    };
     switch (kind) {
       case "unary":
         return {
           kind,
           path,
-          handle(call, request) {
-            const writer = writerOf(call);
-            writer.request(request);
-            return method.handle(new LoggedUnaryCall(call, writer), request);
-          },
+          handle: (call, request) => method.handle(new LoggedUnaryCall(call, writerOf(call, request)), request),
         };
       case "server_streaming":
         return {
           kind,
           path,
-          handle(call, request) {
-            const writer = writerOf(call);
-            writer.request(request);
-            return method.handle(new LoggedStreamCall(call, writer), request);
-          },
+          handle: (call, request) => method.handle(new LoggedStreamCall(call, writerOf(call, request)), request),
         };
       default:
         return { kind, path, handle: (call) => method.handle(new LoggedStreamCall(call, writerOf(call))) };
@@ -49,31 +45,25 @@ export function withMessageLog(methods: readonly Method[], services: readonly De
   });
 }
 
-interface Messages {
-  readonly input: DescMessage;
-  readonly output: DescMessage;
-}
-
 class MessageWriter {
-  readonly #messages: Messages;
+  readonly #rpc: DescMethod;
   readonly #log: Logger;
   readonly #fields: Readonly<Record<string, string>>;
 
-  constructor({ path, peer }: Call, messages: Messages, log: Logger) {
-    const [, service, method] = path.split("/");
-    this.#messages = messages;
+  constructor({ peer }: Call, rpc: DescMethod, log: Logger) {
+    this.#rpc = rpc;
     this.#log = log;
-    this.#fields = { "grpc.service": service, "grpc.method": method, "peer.address": peer };
+    this.#fields = { "grpc.service": rpc.parent.typeName, "grpc.method": rpc.name, "peer.address": peer };
   }
 
   request(message: Uint8Array): void {
-    const content = textOf(this.#messages.input, message);
+    const content = textOf(this.#rpc.input, message);
     const fields = { "grpc.request.content": content, ...this.#fields };
     this.#log.info("received payload logged as grpc.request.content field", fields);
   }
 
   response(message: Uint8Array): void {
-    this.#respond(textOf(this.#messages.output, message));
+    this.#respond(textOf(this.#rpc.output, message));
   }
 
   largeResponse({ size }: MessageBody): void {

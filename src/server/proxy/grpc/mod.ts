@@ -16,8 +16,8 @@
  * Limit: a watcher that starts or resumes at a future revision delays the progress responses of all that share its token, until
  * that revision.
  *
- * Read in this order: upstream_member, upstream, passed_on, admitted_call, forward, header, namespace, range_cache, leasing, kv,
- * watch_message, progress_requests, watch_group, watch, lease, cluster, health, message_log, proxy.
+ * Read in this order: routes, upstream_member, upstream, passed_on, admitted_call, forward, namespace, range_cache, written_keys,
+ * leasing, kv, watch_message, progress_requests, watch_group, watch, lease, cluster, health, message_log, proxy.
  *
  * Differences from etcd:
  * - A slow watcher catches up; etcd's proxy closes it after 50 ms.

@@ -1,207 +1,102 @@
 /**
  * Keys with a prefix that clients do not see: each request gets it, each response loses it. Nothing outside the prefix can be
  * read, watched or changed, whatever range is asked for.
+ *
+ * Each message type that holds keys has one rule, which applies wherever the type is nested. A translated message loses its
+ * unknown fields, since a newer member could read keys from them.
  */
 
+import { assert } from "../../../base/assert.ts";
 import { concatBytes, isFromKey } from "../../../base/bytes.ts";
 import { TXN_DEPTH_MAX, txnDepth } from "../../../transport/wire/mod.ts";
 import { prefixEnd } from "../../../client/mod.ts";
-import {
-  CheckPlanRequest,
-  DeleteRangeRequest,
-  DeleteRangeResponse,
-  type KeyValue,
-  LeaseTimeToLiveResponse,
-  PutRequest,
-  PutResponse,
-  RangeRequest,
-  RangeResponse,
-  RangeStreamResponse,
-  type RequestOp,
-  type ResponseOp,
-  type Schema,
-  TxnRequest,
-  TxnResponse,
-  type WatchCreateRequest,
-  WatchResponse,
-} from "../../../client/messages/mod.ts";
+import * as messages from "../../../client/messages/mod.ts";
+import type { Method, RangeRequest, Schema } from "../../../client/messages/mod.ts";
 import { Code, RpcError } from "../../../transport/rpc/call/mod.ts";
 import type { Translation } from "./forward.ts";
 
+/** The codecs of the services that have translated RPCs. */
+const CODECS: readonly Method<unknown, unknown>[] = [messages.KV, messages.Watch, messages.Lease, messages.Namespaces]
+  .flatMap((service) => Object.values(service));
+
+const FIRST_KEY = Uint8Array.of(0);
 const EMPTY_KEY = new RpcError(Code.INVALID_ARGUMENT, "etcdserver: key is not provided");
 const TOO_MANY_OPERATIONS = new RpcError(Code.INVALID_ARGUMENT, "etcdserver: too many operations in txn request");
 
-interface Keys {
-  readonly key: Uint8Array;
-  readonly range_end: Uint8Array;
+type Keys = Pick<RangeRequest, "key" | "range_end">;
+type Bytes = Uint8Array | readonly Uint8Array[] | undefined;
+type BytesFields<Message> = { [Name in keyof Message as Message[Name] extends Bytes ? Name : never]: Message[Name] };
+type Rule = (message: unknown) => object;
+
+/** Any bytes field may be a key, so `translate` must return them all: a new one is a type error. */
+function rule<Message>(
+  schema: Schema<Message>,
+  translate: (message: Message) => NoInfer<BytesFields<Message>>,
+): [Schema<unknown>, Rule] {
+  return [schema, translate as Rule];
 }
 
 export class Namespace {
-  readonly #prefix: Uint8Array;
-  /** The first key after all those with the prefix; one zero byte where there is none. */
-  readonly #end: Uint8Array;
+  readonly rules: ReadonlyMap<Schema<unknown>, Rule>;
 
   /** `prefix` is not empty. */
   constructor(prefix: Uint8Array) {
-    this.#prefix = prefix;
-    this.#end = prefixEnd(prefix);
+    const add = (key: Uint8Array): Uint8Array => concatBytes([prefix, key]);
+    const remove = (key: Uint8Array): Uint8Array => key.subarray(prefix.length);
+    const isInside = (key: Uint8Array): boolean => prefix.every((byte, i) => key[i] === byte);
+    const range = ({ key, range_end: end }: Keys): Keys => ({
+      key: add(required(key)),
+      range_end: end.length === 0 ? end : isFromKey(end) ? prefixEnd(prefix) : add(end),
+    });
+    this.rules = new Map([
+      rule(messages.RangeRequest, range),
+      rule(messages.DeleteRangeRequest, range),
+      rule(messages.Compare, (compare) => ({ ...range(compare), value: compare.value })),
+      rule(messages.PutRequest, ({ key, value }) => ({ key: add(required(key)), value })),
+      // An empty key stands for the first one.
+      rule(messages.WatchCreateRequest, (watch) => range(watch.key.length > 0 ? watch : { ...watch, key: FIRST_KEY })),
+      // The other keys of this RPC are relative to its prefix.
+      rule(messages.CheckPlanRequest, (request) => ({ prefix: add(request.prefix) })),
+      rule(messages.KeyValue, ({ key, value }) => ({ key: remove(key), value })),
+      rule(messages.LeaseTimeToLiveResponse, ({ keys }) => ({ keys: keys.filter(isInside).map(remove) })),
+    ]);
   }
 
-  /** By path, for the calls whose messages hold keys. */
-  translations(): Readonly<Record<string, Translation>> {
-    const range = (request: RangeRequest) => this.#range(request);
-    const rangeResponse = (response: RangeResponse) => this.#rangeResponse(response);
-    return {
-      "/etcdserverpb.KV/Range": translation(RangeRequest, range, RangeResponse, rangeResponse),
-      "/etcdserverpb.KV/RangeStream": translation(RangeRequest, range, RangeStreamResponse, ({ range_response }) => ({
-        range_response: range_response && this.#rangeResponse(range_response),
-      })),
-      "/etcdserverpb.KV/Put": translation(
-        PutRequest,
-        (request) => this.#put(request),
-        PutResponse,
-        (response) => this.#putResponse(response),
-      ),
-      "/etcdserverpb.KV/DeleteRange": translation(
-        DeleteRangeRequest,
-        (request) => this.#deleteRange(request),
-        DeleteRangeResponse,
-        (response) => this.#deleteResponse(response),
-      ),
-      "/etcdserverpb.KV/Txn": {
-        request: (message) => {
-          // Decoding goes into nested transactions, and must come back.
-          if (txnDepth(message) > TXN_DEPTH_MAX) throw TOO_MANY_OPERATIONS;
-          return TxnRequest.encode(this.#txn(TxnRequest.decode(message)));
-        },
-        response: (message) => TxnResponse.encode(this.#txnResponse(TxnResponse.decode(message))),
-      },
-      // Its other keys are relative to the prefix.
-      "/keelson.v1.Namespaces/CheckPlan": {
-        request: (message) => {
-          const request = CheckPlanRequest.decode(message);
-          return CheckPlanRequest.encode({ ...request, prefix: concatBytes([this.#prefix, request.prefix]) });
-        },
-        response: (message) => message,
-      },
-      "/etcdserverpb.Lease/LeaseTimeToLive": {
-        request: (message) => message,
-        response: (message) => {
-          const response = LeaseTimeToLiveResponse.decode(message);
-          const keys = response.keys.filter((key) => this.#has(key)).map((key) => this.#without(key));
-          return LeaseTimeToLiveResponse.encode({ ...response, keys });
-        },
-      },
+  translation(path: string): Translation {
+    const method = CODECS.find((each) => each.path === path);
+    assert(method !== undefined, `the service of ${path} is missing from the proxy's CODECS`);
+    return { request: this.#translator(method.request), response: this.#translator(method.response) };
+  }
+
+  #translator(schema: Schema<unknown>): (message: Uint8Array) => Uint8Array {
+    if (typesIn(schema).isDisjointFrom(this.rules)) return (message) => message;
+    return (message) => {
+      // Decoding is recursive, so deep nesting would overflow the stack.
+      if (schema === messages.TxnRequest && txnDepth(message) > TXN_DEPTH_MAX) throw TOO_MANY_OPERATIONS;
+      return schema.encode(this.#rewrite(schema, schema.decode(message)));
     };
   }
 
-  watch(request: WatchCreateRequest): WatchCreateRequest {
-    // An empty key stands for the first one.
-    const key = request.key.length === 0 ? Uint8Array.of(0) : request.key;
-    return { ...request, ...this.#keys({ key, range_end: request.range_end }) };
-  }
-
-  watchResponse(message: Uint8Array): Uint8Array {
-    const response = WatchResponse.decode(message);
-    const events = response.events.map((event) => ({
-      ...event,
-      kv: this.#entry(event.kv),
-      prev_kv: this.#entry(event.prev_kv),
-    }));
-    return WatchResponse.encode({ ...response, events });
-  }
-
-  #range<Request extends Keys>(request: Request): Request {
-    if (request.key.length === 0) throw EMPTY_KEY;
-    return { ...request, ...this.#keys(request) };
-  }
-
-  #rangeResponse(response: RangeResponse): RangeResponse {
-    return { ...response, kvs: this.#entries(response.kvs) };
-  }
-
-  #put(request: PutRequest): PutRequest {
-    if (request.key.length === 0) throw EMPTY_KEY;
-    return { ...request, key: this.#with(request.key) };
-  }
-
-  #putResponse(response: PutResponse): PutResponse {
-    return { ...response, prev_kv: this.#entry(response.prev_kv) };
-  }
-
-  #deleteRange(request: DeleteRangeRequest): DeleteRangeRequest {
-    return this.#range(request);
-  }
-
-  #deleteResponse(response: DeleteRangeResponse): DeleteRangeResponse {
-    return { ...response, prev_kvs: this.#entries(response.prev_kvs) };
-  }
-
-  #txn({ compare, success, failure }: TxnRequest): TxnRequest {
-    return {
-      compare: compare.map((each) => this.#range(each)),
-      success: success.map((each) => this.#operation(each)),
-      failure: failure.map((each) => this.#operation(each)),
-    };
-  }
-
-  #operation({ request_range, request_put, request_delete_range, request_txn }: RequestOp): RequestOp {
-    return {
-      request_range: request_range && this.#range(request_range),
-      request_put: request_put && this.#put(request_put),
-      request_delete_range: request_delete_range && this.#deleteRange(request_delete_range),
-      request_txn: request_txn && this.#txn(request_txn),
-    };
-  }
-
-  #txnResponse(response: TxnResponse): TxnResponse {
-    return { ...response, responses: response.responses.map((each) => this.#operationResponse(each)) };
-  }
-
-  #operationResponse(response: ResponseOp): ResponseOp {
-    const { response_range, response_put, response_delete_range, response_txn } = response;
-    return {
-      response_range: response_range && this.#rangeResponse(response_range),
-      response_put: response_put && this.#putResponse(response_put),
-      response_delete_range: response_delete_range && this.#deleteResponse(response_delete_range),
-      response_txn: response_txn && this.#txnResponse(response_txn),
-    };
-  }
-
-  #entries(entries: readonly KeyValue[]): KeyValue[] {
-    return entries.map((entry) => this.#entry(entry)!);
-  }
-
-  #entry(entry: KeyValue | undefined): KeyValue | undefined {
-    return entry && { ...entry, key: this.#without(entry.key) };
-  }
-
-  #keys({ key, range_end }: Keys): Keys {
-    const end = range_end.length === 0 ? range_end : isFromKey(range_end) ? this.#end : this.#with(range_end);
-    return { key: this.#with(key), range_end: end };
-  }
-
-  #with(key: Uint8Array): Uint8Array {
-    return concatBytes([this.#prefix, key]);
-  }
-
-  #without(key: Uint8Array): Uint8Array {
-    return key.subarray(this.#prefix.length);
-  }
-
-  #has(key: Uint8Array): boolean {
-    return this.#prefix.every((byte, i) => key[i] === byte);
+  /** Changes a decoded message in place, and returns it. */
+  #rewrite(schema: Schema<unknown>, message: unknown): object {
+    const values = message as Record<string, unknown>;
+    for (const [name, field] of schema.fields) {
+      if (field.schema === undefined || values[name] === undefined) continue;
+      const value = values[name];
+      for (const nested of Array.isArray(value) ? value : [value]) this.#rewrite(field.schema(), nested);
+    }
+    return Object.assign(values, this.rules.get(schema)?.(message));
   }
 }
 
-function translation<Request, Response>(
-  request: Schema<Request>,
-  ask: (message: Request) => Request,
-  response: Schema<Response>,
-  respond: (message: Response) => Response,
-): Translation {
-  return {
-    request: (message) => request.encode(ask(request.decode(message)) as Parameters<typeof request.encode>[0]),
-    response: (message) => response.encode(respond(response.decode(message)) as Parameters<typeof response.encode>[0]),
-  };
+/** A message type, and all that are nested in it. */
+function typesIn(schema: Schema<unknown>): Set<Schema<unknown>> {
+  const types = new Set([schema]);
+  for (const { fields } of types) for (const [, field] of fields) if (field.schema) types.add(field.schema());
+  return types;
+}
+
+function required(key: Uint8Array): Uint8Array {
+  if (key.length === 0) throw EMPTY_KEY;
+  return key;
 }

@@ -1,20 +1,19 @@
-import type { DescService } from "@bufbuild/protobuf";
 import { serviceDescriptors, withBuiltOnServices } from "../../../api/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { Namespaces } from "../../../client/messages/mod.ts";
+import { KV } from "../../../client/messages/mod.ts";
 import type { Client } from "../../../client/mod.ts";
 import type { Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/log.ts";
-import { type Method, ownError } from "../../../transport/rpc/call/mod.ts";
-import { ProxyList } from "./cluster.ts";
-import { streamingMethod, unaryMethod } from "./forward.ts";
+import type { Method } from "../../../transport/rpc/call/mod.ts";
+import { ProxyList, type RegistrationOptions } from "./cluster.ts";
 import { clusterCheck } from "./health.ts";
-import { kvMethods } from "./kv.ts";
+import { kvHandlers } from "./kv.ts";
 import { Leasing } from "./leasing.ts";
 import { KeepAlives } from "./lease.ts";
 import { withMessageLog } from "./message_log.ts";
 import { Namespace } from "./namespace.ts";
 import { RangeCache } from "./range_cache.ts";
+import { routedMethods } from "./routes.ts";
 import type { Upstream } from "./upstream.ts";
 import { WatchService } from "./watch.ts";
 
@@ -36,13 +35,7 @@ export interface GrpcProxyOptions {
   readonly advertised: ProxyAddress | undefined;
 }
 
-/** See `RegistrationOptions`. */
-export interface ProxyAddress {
-  readonly address: string;
-  readonly prefix: string;
-  readonly ttl: number;
-  readonly hostName: string;
-}
+export type ProxyAddress = Omit<RegistrationOptions, "clock" | "log">;
 
 /** Statistics of etcd's proxy, by its names for them. */
 export interface ProxyStatistics {
@@ -52,15 +45,6 @@ export interface ProxyStatistics {
   readonly cacheHits: number;
   readonly cacheMisses: number;
 }
-
-/** With a namespace. etcd's proxy hands out everything. */
-const NO_SNAPSHOT: Method = {
-  kind: "server_streaming",
-  path: "/etcdserverpb.Maintenance/Snapshot",
-  handle() {
-    throw ownError("SNAPSHOT_OUTSIDE_NAMESPACE");
-  },
-};
 
 export class GrpcProxy {
   /** Every service of a member, for the protocol handlers of `http`. */
@@ -73,30 +57,16 @@ export class GrpcProxy {
   constructor(options: GrpcProxyOptions) {
     const { upstream, client, clock, log, namespace, advertised, isOrdered = false } = options;
     const names = namespace.length === 0 ? undefined : new Namespace(namespace);
-    const translations = names?.translations() ?? {};
-    this.#watch = new WatchService(upstream, names);
+    this.#watch = new WatchService(upstream);
     this.#list = advertised && new ProxyList(client, { ...advertised, clock, log });
     const { leasingPrefix: prefix = EMPTY_BYTES } = options;
     this.#leasing = prefix.length === 0 ? undefined : new Leasing({
       ...{ upstream, client, clock, prefix, namespace },
-      translation: translations["/etcdserverpb.KV/Txn"],
+      translation: names?.translation(KV.txn.path),
     });
-    const own = [
-      ...kvMethods({ upstream, cache: this.#cache, translations, isOrdered, leasing: this.#leasing }),
-      this.#watch.method,
-      new KeepAlives(upstream).method,
-      ...this.#list === undefined ? [] : [this.#list.method],
-      ...names === undefined ? [] : [NO_SNAPSHOT],
-    ];
-    const ownPaths = new Set(own.map(({ path }) => path));
-    const forwarded = serviceDescriptors.filter(({ typeName }) => typeName.startsWith("etcdserverpb."))
-      .flatMap(pathsOf).filter(({ path }) => !ownPaths.has(path)).map(({ path, isUnary }) =>
-        isUnary ? unaryMethod(upstream, path, translations[path]) : streamingMethod(upstream, path, translations[path])
-      );
-    // What a rollback asks before it writes. Usage would name tenants outside this proxy's namespace.
-    const checks = [Namespaces.checkPlan, ...names === undefined ? [Namespaces.usage] : []]
-      .map(({ path }) => unaryMethod(upstream, path, translations[path]));
-    const methods = withBuiltOnServices([...own, ...forwarded, ...checks], clock, clusterCheck(upstream));
+    const kv = kvHandlers({ upstream, cache: this.#cache, isOrdered, leasing: this.#leasing });
+    const handlers = { kv, watch: this.#watch, keepAlives: new KeepAlives(upstream), list: this.#list };
+    const methods = withBuiltOnServices(routedMethods(upstream, handlers, names), clock, clusterCheck(upstream));
     this.methods = options.logsMessages === true ? withMessageLog(methods, serviceDescriptors, log) : methods;
   }
 
@@ -115,8 +85,4 @@ export class GrpcProxy {
     await this.#leasing?.stop();
     await this.#list?.stop();
   }
-}
-
-function pathsOf({ typeName, methods }: DescService): { readonly path: string; readonly isUnary: boolean }[] {
-  return methods.map(({ name, methodKind }) => ({ path: `/${typeName}/${name}`, isUnary: methodKind === "unary" }));
 }

@@ -25,7 +25,9 @@ const REPEATABLE: ReadonlySet<string> = new Set(
  * Other calls that change something, such as a defragmentation, may themselves be why it fails its probes.
  */
 const WRITE_PATIENCE_MS = 7000;
-const WRITES: ReadonlySet<string> = new Set([KV.put, KV.deleteRange, KV.txn].map(({ path }) => path));
+const WRITES: ReadonlySet<string> = new Set(
+  Object.values(KV).filter((method) => !method.isRepeatable && method !== KV.compact).map(({ path }) => path),
+);
 
 /** etcd's text. */
 const NO_NEWER_RESPONSE = new EtcdError(

@@ -8,8 +8,7 @@ import { cancellationOf, EtcdError, isTokenError } from "../../../client/mod.ts"
 import { type Init, Watch, type WatchCreateRequest, WatchResponse } from "../../../client/messages/mod.ts";
 import { type Method, ownError, type StreamCall } from "../../../transport/rpc/call/mod.ts";
 import { Parts } from "../../../transport/wire/mod.ts";
-import { withHeader } from "./header.ts";
-import type { Namespace } from "./namespace.ts";
+import { AS_IT_IS, type Translation } from "./forward.ts";
 import { asUpstreamError, headersKey, passedHeaders, refusalOf } from "./passed_on.ts";
 import type { Upstream } from "./upstream.ts";
 import {
@@ -19,7 +18,7 @@ import {
   watchedRange,
   WatchGroup,
 } from "./watch_group.ts";
-import { eventsFrom, idField, SharedResponse, type WatchMessage } from "./watch_message.ts";
+import { eventsFrom, idField, SharedResponse, type WatchMessage, withHeader } from "./watch_message.ts";
 
 /** etcd's texts, and one of ours. */
 const COMPACTED = "etcdserver: mvcc: required revision has been compacted";
@@ -34,20 +33,18 @@ const NO_WATCHER = -1n;
 
 export class WatchService {
   readonly #upstream: Upstream;
-  readonly #namespace: Namespace | undefined;
   /** With the number of their sessions. */
   readonly #groups = new Map<WatchGroup, number>();
   /** By the headers of the calls: the group that a new session joins, unless it is stalled. */
   readonly #newest = new Map<string, WatchGroup>();
   #sharedEventCount = 0;
 
-  constructor(upstream: Upstream, namespace: Namespace | undefined) {
+  constructor(upstream: Upstream) {
     this.#upstream = upstream;
-    this.#namespace = namespace;
   }
 
-  get method(): Method {
-    return { kind: "bidi_streaming", path: Watch.watch.path, handle: (call) => this.#serve(call) };
+  method(translation: Translation = AS_IT_IS): Method {
+    return { kind: "bidi_streaming", path: Watch.watch.path, handle: (call) => this.#serve(call, translation) };
   }
 
   /** Watchers that need no watcher of the cluster for themselves. */
@@ -59,16 +56,13 @@ export class WatchService {
     return this.#groups.keys().reduce((sum, group) => sum + group.sharedEventCount, this.#sharedEventCount);
   }
 
-  #serve(call: StreamCall): void {
+  #serve(call: StreamCall, translation: Translation): void {
     const headers = passedHeaders(call);
     const key = headersKey(headers);
     const newest = this.#newest.get(key);
-    const group = newest !== undefined && !newest.isStalled ? newest : new WatchGroup({
-      upstream: this.#upstream,
-      headers,
-      request: (request) => this.#namespace?.watch(request) ?? request,
-      response: (message) => this.#namespace?.watchResponse(message) ?? message,
-    });
+    const group = newest !== undefined && !newest.isStalled
+      ? newest
+      : new WatchGroup({ upstream: this.#upstream, headers, translation });
     this.#newest.set(key, group);
     this.#groups.set(group, (this.#groups.get(group) ?? 0) + 1);
     new WatchSession(call, group, () => {

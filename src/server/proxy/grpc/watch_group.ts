@@ -12,6 +12,7 @@ import { type CallListener, EtcdError, type TransportCall } from "../../../clien
 import { type Init, Watch, WatchCreateRequest, type WatchRequest } from "../../../client/messages/mod.ts";
 import type { Timer } from "../../../io/clock.ts";
 import type { HttpField } from "../../../io/net.ts";
+import type { Translation } from "./forward.ts";
 import { type Creation, ProgressRequests } from "./progress_requests.ts";
 import type { Upstream } from "./upstream.ts";
 import { CALL_PATIENCE_MS, type UpstreamMember } from "./upstream_member.ts";
@@ -81,9 +82,7 @@ const NO_WATCHER = -1;
 export interface WatchGroupOptions {
   readonly upstream: Upstream;
   readonly headers: readonly HttpField[];
-  /** How requests and responses look on the other side of the proxy. */
-  request(request: WatchCreateRequest): WatchCreateRequest;
-  response(message: Uint8Array): Uint8Array;
+  readonly translation: Translation;
 }
 
 export class WatchGroup implements CallListener {
@@ -178,7 +177,7 @@ export class WatchGroup implements CallListener {
     this.#pendingFeeds.push({ feed, earlierCount: this.#progressRequests.sentCount });
     this.#send({
       create_request: {
-        ...this.#options.request(feed.range.request),
+        ...feed.range.request,
         start_revision: BigInt(feed.next),
         watch_id: BigInt(feed.id),
         progress_notify: true,
@@ -187,7 +186,7 @@ export class WatchGroup implements CallListener {
   }
 
   #send(request: Init<WatchRequest>): void {
-    this.#call?.send(Watch.watch.request.encode(request));
+    this.#call?.send(this.#options.translation.request(Watch.watch.request.encode(request)));
   }
 
   onEnd(error: EtcdError | undefined): void {
@@ -244,7 +243,7 @@ export class WatchGroup implements CallListener {
   onMessage(bytes: Uint8Array): void {
     let message: WatchMessage;
     try {
-      message = readWatchMessage(this.#options.response(bytes));
+      message = readWatchMessage(this.#options.translation.response(bytes));
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       this.#call?.cancel();

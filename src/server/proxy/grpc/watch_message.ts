@@ -4,13 +4,16 @@
  */
 
 import { concatBytes, utf8Text } from "../../../base/bytes.ts";
-import { WIRE_VARINT, WireReader, wireTag, writeVarint64 } from "../../../base/varint.ts";
+import { WIRE_VARINT, WireReader, wireTag, WireWriter, writeVarint64 } from "../../../base/varint.ts";
+import { WatchResponseSchema } from "../../../gen/etcdserverpb/watch_pb.ts";
+import { EventSchema, KeyValueSchema } from "../../../gen/mvccpb/kv_pb.ts";
 import { responseRevision } from "../../../transport/wire/mod.ts";
 
-/** Fields of WatchResponse, Event and KeyValue (frozen). */
-const HEADER = 1, WATCH_ID = 2, CREATED = 3, CANCELED = 4, CANCEL_REASON = 6, FRAGMENT = 7, EVENTS = 11;
-const EVENT_KV = 2;
-const MOD_REVISION = 3;
+const FIELDS = WatchResponseSchema.field;
+const HEADER = FIELDS.header.number, WATCH_ID = FIELDS.watchId.number, CREATED = FIELDS.created.number;
+const CANCELED = FIELDS.canceled.number, CANCEL_REASON = FIELDS.cancelReason.number;
+const FRAGMENT = FIELDS.fragment.number, EVENTS = FIELDS.events.number;
+const EVENT_KV = EventSchema.field.kv.number, MOD_REVISION = KeyValueSchema.field.modRevision.number;
 
 /** An id takes a tag and at most ten bytes. */
 const ID_SIZE_MAX = 11;
@@ -91,21 +94,18 @@ export function eventsFrom({ body, lastRevision }: WatchMessage, revision: numbe
 }
 
 function modRevision(event: Uint8Array): number {
-  const reader = new WireReader(event);
-  for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-    if (tag >>> 3 === EVENT_KV) return modRevisionOf(reader.view());
-    reader.skip(tag);
-  }
-  return 0;
+  const kv = readerAt(EVENT_KV, event)?.view();
+  return (kv && readerAt(MOD_REVISION, kv)?.int64()) ?? 0;
 }
 
-function modRevisionOf(entry: Uint8Array): number {
-  const reader = new WireReader(entry);
+/** A reader at the value of a field; undefined if the field is absent. */
+function readerAt(number: number, message: Uint8Array): WireReader | undefined {
+  const reader = new WireReader(message);
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-    if (tag >>> 3 === MOD_REVISION) return reader.int64();
+    if (tag >>> 3 === number) return reader;
     reader.skip(tag);
   }
-  return 0;
+  return undefined;
 }
 
 /** One response for many watchers: each gets it with its own id behind it. */
@@ -134,4 +134,12 @@ export function idField(watchId: bigint): Uint8Array {
   const field = new Uint8Array(ID_SIZE_MAX);
   field[0] = wireTag(WATCH_ID, WIRE_VARINT);
   return field.subarray(0, watchId === 0n ? 0 : writeVarint64(field, 1, watchId));
+}
+
+/** Prepends an encoded header, unless it is empty, to a response that has none. */
+export function withHeader(header: Uint8Array, response: Uint8Array): Uint8Array {
+  const writer = new WireWriter(header.length + response.length + 8);
+  writer.messageField(HEADER, header);
+  writer.raw(response);
+  return writer.view();
 }

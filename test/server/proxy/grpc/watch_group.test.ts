@@ -10,6 +10,7 @@ import {
   type WatchRequest,
   WatchResponse,
 } from "../../../../src/client/messages/mod.ts";
+import { AS_IT_IS } from "../../../../src/server/proxy/grpc/forward.ts";
 import { Upstream } from "../../../../src/server/proxy/grpc/upstream.ts";
 import { WatchService } from "../../../../src/server/proxy/grpc/watch.ts";
 import { type ProxyWatcher, watchedRange, WatchGroup } from "../../../../src/server/proxy/grpc/watch_group.ts";
@@ -109,8 +110,7 @@ function start(headers: readonly (readonly [string, string])[] = [], others: Tra
   const group = new WatchGroup({
     upstream,
     headers,
-    request: (request) => request,
-    response: (message) => message,
+    translation: AS_IT_IS,
   });
   const progressRequests = () => member.requests.filter(({ progress_request }) => progress_request !== undefined);
   return { member, clock, group, upstream, progressRequests };
@@ -214,7 +214,7 @@ test.each([["new", 0], ["running", 14_000]])(
 
 test.each([2000, 7000])("a new client's watch avoids a stream whose member has been silent for %d ms", async (ms) => {
   const other = new ScriptedMember(), { member, clock, upstream } = start([], [other]);
-  const method = new WatchService(upstream, undefined).method as StreamMethod;
+  const method = new WatchService(upstream).method() as StreamMethod;
   const watch = () => startStream(method, undefined).write(Watch.watch.request.encode({ create_request: {} }));
   watch();
   await clock.settle();

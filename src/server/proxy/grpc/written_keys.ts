@@ -1,0 +1,25 @@
+/** The keys that a write may change. The cache drops its ranges of them, and key leasing waits for their owners. */
+
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import type { RequestOp } from "../../../transport/wire/mod.ts";
+
+/** As in a RangeRequest. */
+export interface WrittenKeys {
+  readonly key: Uint8Array;
+  readonly rangeEnd: Uint8Array;
+}
+
+/** Includes both branches of a transaction. */
+export function writtenBy(operation: RequestOp): WrittenKeys[] {
+  switch (operation.kind) {
+    case "put":
+      return [{ key: operation.put.key, rangeEnd: EMPTY_BYTES }];
+    case "delete":
+      return [operation.delete];
+    case "txn":
+      return [...operation.txn.success, ...operation.txn.failure].flatMap(writtenBy);
+    case "range":
+    case "none":
+      return [];
+  }
+}
