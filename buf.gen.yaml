@@ -7,3 +7,9 @@ plugins:
     opt:
       - target=ts
       - import_extension=ts
+  - local: [node_modules/.bin/bun, proto/plugins/codecs/main.ts]
+    out: src/gen
+    strategy: all
+    opt:
+      - target=ts
+      - import_extension=ts

@@ -1,13 +1,9 @@
-/**
- * The options of a Range, for the codec, the MVCC store and the proxy's cache alike. A new one is declared in
- * `newRangeRequest`: the type and the cache key follow from that.
- */
+/** What the fields of a RangeRequest mean, for the MVCC store, the API and the proxy alike. */
 
-import { EMPTY_BYTES, latin1 } from "./bytes.ts";
+import { type RangeRequest, SortOrder, SortTarget } from "../gen/fields/etcdserverpb.ts";
+import { latin1 } from "./bytes.ts";
 
-/** RangeRequest.SortOrder and SortTarget (frozen). Unknown numbers are kept as they came, for the validation to refuse. */
-export const SortOrder = { NONE: 0, ASCEND: 1, DESCEND: 2 } as const;
-export const SortTarget = { KEY: 0, VERSION: 1, CREATE: 2, MOD: 3, VALUE: 4 } as const;
+export { type RangeRequest, SortOrder, SortTarget };
 
 /**
  * Metadata that makes a Range a page, as for a list over plain HTTP: it ends at PAGE_SIZE_MAX. A caller that cut the response
@@ -16,34 +12,17 @@ export const SortTarget = { KEY: 0, VERSION: 1, CREATE: 2, MOD: 3, VALUE: 4 } as
 export const PAGE_METADATA = "keelson-page";
 export const PAGE_SIZE_MAX = 256 * 1024;
 
-/** A plain range at the head. int64 fields are clamped numbers. */
-export function newRangeRequest(key: Uint8Array = EMPTY_BYTES, rangeEnd: Uint8Array = EMPTY_BYTES) {
-  return {
-    key,
-    /** Empty: the single key. One zero byte: every key from `key` on. Otherwise exclusive. */
-    rangeEnd,
-    /** 0 or negative: no limit. */
-    limit: 0,
-    /** Bytes of records, as a second limit that lets the first record pass; 0: none. It is no field of the message. */
-    sizeMax: 0,
-    /** 0 or negative: the head. */
-    revision: 0,
-    sortOrder: 0,
-    sortTarget: 0,
-    serializable: false,
-    keysOnly: false,
-    countOnly: false,
-    /** Filters; 0 is off. */
-    minModRevision: 0,
-    maxModRevision: 0,
-    minCreateRevision: 0,
-    maxCreateRevision: 0,
-  };
-}
-
-export type RangeRequest = ReturnType<typeof newRangeRequest>;
 /** What decides the result at a given state. */
 export type RangeQuery = Readonly<Omit<RangeRequest, "serializable">>;
+
+/**
+ * The fields that drop records from the result. A new filter belongs here, in `hasFilters` and in `passesFilters`. The store's
+ * fast paths, RangeStream and the proxy use those functions, and a test checks both against this list.
+ */
+export const RANGE_FILTERS = ["minModRevision", "maxModRevision", "minCreateRevision", "maxCreateRevision"] as const;
+
+/** The rest of a query. Each implementation of Range handles these fields itself. */
+export type RangeOptions = Omit<RangeQuery, typeof RANGE_FILTERS[number]>;
 
 /** Equal for requests with equal queries, and only for those. */
 export function rangeQueryId({ key, rangeEnd, serializable: _, ...options }: RangeRequest): string {

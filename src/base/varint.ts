@@ -30,6 +30,8 @@ const GROUP_DEPTH_MAX = 100;
 
 const TWO_32 = 4294967296;
 
+const strictDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
 /** A bigint's 64 bits as two halves: taking it apart with BigInt arithmetic costs ten times as much. */
 const halves = new DataView(new ArrayBuffer(8));
 
@@ -243,6 +245,16 @@ export class WireReader {
     const start = this.position;
     this.position = start + length;
     return this.bytes.slice(start, start + length);
+  }
+
+  /** A string field. Invalid UTF-8 is refused, as in Go; `what` names the field in that error. */
+  string(what: string = "a string"): string {
+    const bytes = this.view();
+    try {
+      return strictDecoder.decode(bytes);
+    } catch {
+      throw new WireError(`${what} is not UTF-8`);
+    }
   }
 
   /** A reader of a message field; this one continues behind it. */

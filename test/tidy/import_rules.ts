@@ -42,7 +42,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   base: { imports: [] },
   io: { imports: ["base"] },
   "transport/admission": { imports: ["base", "io"] },
-  "transport/wire": { imports: ["base", "transport/admission"] },
+  "transport/wire": { imports: ["base", "gen", "transport/admission"] },
   "io/outbound": { imports: [], isAtEdge: true },
   "io/stores": {
     imports: ["base", "io", "io/outbound"],
@@ -330,6 +330,8 @@ export function checkStateReads(files: ReadonlyMap<string, string>): string[] {
 
 /** Folders whose code nobody writes by hand. */
 const GENERATED = "gen";
+/** Field numbers, enum values and types. They import nothing, so every module may import them. */
+const GENERATED_CONSTANTS = "gen/fields/";
 
 /** `files` maps paths below src ("base/bytes.ts") to sources. Returns one line per offence, with path and line number. */
 export function checkImports(files: ReadonlyMap<string, string>): string[] {
@@ -428,6 +430,7 @@ function judge(
   const target = normalize(join(dirname(path), specifier));
   if (target.startsWith("..")) return "src must not import from outside src";
   if (!/\.tsx?$|^package\/.*\.js$/.test(target)) return "imports name their file, with .ts";
+  if (target.startsWith(GENERATED_CONSTANTS)) return undefined;
   const targetModule = moduleOf(target);
   if (targetModule !== module && !rule.imports.includes(targetModule)) {
     return `${module} must not import ${targetModule}`;

@@ -3,6 +3,8 @@
  * the client both read them here.
  */
 
+import { AnyField, DurationField } from "../../gen/fields/google.protobuf.ts";
+import { ErrorInfoField, RetryInfoField, StatusField } from "../../gen/fields/google.rpc.ts";
 import { EMPTY_BYTES, utf8Text } from "../bytes.ts";
 import { WIRE_BYTES, WIRE_VARINT, WireError, WireReader } from "../varint.ts";
 
@@ -26,15 +28,19 @@ export interface ErrorFacts {
 
 /** The details in a serialized google.rpc.Status. */
 export function detailsOf(status: Uint8Array = EMPTY_BYTES): ErrorDetails {
-  return new Map(pairsOf(status, 3).map(([url, value]) => [url.slice(url.lastIndexOf("/") + 1), value]));
+  return new Map(
+    pairsOf(status, StatusField.details).map(([url, value]) => [url.slice(url.lastIndexOf("/") + 1), value]),
+  );
 }
 
 /** Undefined unless the details have an `ErrorInfo` of Keelson. */
 export function errorInfoOf(details: ErrorDetails): ErrorFacts | undefined {
   const info = details.get(ERROR_INFO) ?? EMPTY_BYTES;
-  if (utf8Text(bytesOf(info, 2)) !== ERROR_DOMAIN) return undefined;
-  const { applied, ...metadata } = Object.fromEntries(pairsOf(info, 3).map(([name, text]) => [name, utf8Text(text)]));
-  const reason = utf8Text(bytesOf(info, 1));
+  if (utf8Text(bytesOf(info, ErrorInfoField.domain)) !== ERROR_DOMAIN) return undefined;
+  const { applied, ...metadata } = Object.fromEntries(
+    pairsOf(info, ErrorInfoField.metadata).map(([name, text]) => [name, utf8Text(text)]),
+  );
+  const reason = utf8Text(bytesOf(info, ErrorInfoField.reason));
   return { reason, applied: applied === "no" || applied === "yes" ? applied : "maybe", metadata };
 }
 
@@ -42,14 +48,16 @@ export function errorInfoOf(details: ErrorDetails): ErrorFacts | undefined {
 export function retryDelayOf(details: ErrorDetails): number | undefined {
   const info = details.get(RETRY_INFO);
   if (info === undefined) return undefined;
-  const [[seconds = 0], [nanos = 0]] = [1, 2].map((field) => valuesOf(bytesOf(info, 1), field, WIRE_VARINT));
+  const delay = bytesOf(info, RetryInfoField.retryDelay);
+  const [seconds = 0] = valuesOf(delay, DurationField.seconds, WIRE_VARINT);
+  const [nanos = 0] = valuesOf(delay, DurationField.nanos, WIRE_VARINT);
   return Number(seconds) * 1000 + Number(nanos) / 1_000_000;
 }
 
-/** A repeated field of map entries or of `Any`s: both have a name and a value. */
+/** A repeated field of map entries or of `Any`s: both have a name and a value, with the same field numbers. */
 function pairsOf(message: Uint8Array, field: number): [string, Uint8Array][] {
   const pairs = valuesOf(message, field, WIRE_BYTES) as Uint8Array[];
-  return pairs.map((pair) => [utf8Text(bytesOf(pair, 1)), bytesOf(pair, 2)]);
+  return pairs.map((pair) => [utf8Text(bytesOf(pair, AnyField.typeUrl)), bytesOf(pair, AnyField.value)]);
 }
 
 function bytesOf(message: Uint8Array, field: number): Uint8Array {

@@ -4,12 +4,11 @@
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import { newRangeRequest } from "../../base/range_request.ts";
 import type { Steps } from "../../base/steps.ts";
 import { RESPONSE_COPY_SIZE_MAX, TXN_STEP_OPERATIONS } from "../../state/apply/mod.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { NO_ROW, RECORD_FULL } from "../../state/mvcc/mod.ts";
-import type { RangeRequest, RequestOp, TxnRequest } from "../../transport/wire/mod.ts";
+import { newRangeRequest, type RangeRequest, type RequestOp, type TxnRequest } from "../../transport/wire/mod.ts";
 
 /** A row takes 8 bytes in a list that doubles as it grows. */
 const ROW_SIZE = 16;

@@ -1,7 +1,7 @@
 import type { Steps } from "../../base/steps.ts";
+import { newRangeRequest } from "../../transport/wire/mod.ts";
 import type { ApplyError } from "../../state/apply/mod.ts";
 import type { KeySpan } from "../../state/auth/mod.ts";
-import { newRangeRequest } from "../../base/range_request.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { DeferredCopy, type RangeJob, RecordView, type Store } from "../../state/mvcc/mod.ts";
 import { type Caller, permittedSpans, type Replica } from "../core/mod.ts";

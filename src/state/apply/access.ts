@@ -5,6 +5,7 @@
  */
 import { fromBinary } from "@bufbuild/protobuf";
 import { AuthRoleGetRequestSchema } from "../../gen/etcdserverpb/auth_pb.ts";
+import type { Handles } from "../../base/handles.ts";
 import type { AuthError, AuthStore, Requester } from "../auth/mod.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
@@ -14,6 +15,9 @@ import { RaftOperation, type RequestOp, TxnDecoder, type TxnRequest } from "../.
 import type { Steps } from "../../base/steps.ts";
 import { StepBudget } from "./outcome.ts";
 import { changesAccess, type EntryRequest, readRequest } from "./request.ts";
+
+// An operation that is not handled here would need no permission.
+true satisfies Handles<Record<RequestOp["kind"], unknown>, "range" | "put" | "delete" | "txn" | "none">;
 
 /** Undefined: allowed. */
 type Access = AuthError | undefined;

@@ -1,14 +1,27 @@
+import type { Handles } from "../../base/handles.ts";
+import { LeaseGrantResponseField } from "../../gen/fields/etcdserverpb.ts";
+import { encode } from "./message.ts";
 import type { AuthError, Requester } from "../auth/mod.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { Reservation } from "../../transport/admission/mod.ts";
 import { clampInt64, WireWriter } from "../../base/varint.ts";
 import type { LeaseCheckpoint, LeaseGrantRequest } from "../../gen/etcdserverpb/lease_pb.ts";
-import { type AlarmRequest, AlarmRequest_AlarmAction } from "../../gen/etcdserverpb/maintenance_pb.ts";
-import { type Alarm, AlarmType, encodeAlarm, type Keyspace, LEASE_COST } from "../keyspace/mod.ts";
+import {
+  type AlarmRequest,
+  AlarmRequest_AlarmAction,
+  AlarmResponseSchema,
+} from "../../gen/etcdserverpb/maintenance_pb.ts";
+import { type Alarm, AlarmType, type Keyspace, LEASE_COST } from "../keyspace/mod.ts";
 import { type Membership, MembershipError } from "../../cluster/membership/mod.ts";
 import { NO_ROW, type WriteTransaction } from "../mvcc/mod.ts";
-import { type DeleteRangeRequest, type PutRequest, RaftOperation, type TxnRequest } from "../../transport/wire/mod.ts";
+import {
+  type CompactionRequest,
+  type DeleteRangeRequest,
+  newDeleteRangeRequest,
+  type PutRequest,
+  RaftOperation,
+  type TxnRequest,
+} from "../../transport/wire/mod.ts";
 import { checkAccess } from "./access.ts";
 import type { AuthOperation } from "./auth.ts";
 import type { ClusterOperation } from "./cluster.ts";
@@ -21,6 +34,9 @@ import { type EntryRequest, readLongTxn, readRequest } from "./request.ts";
 import { deletedBody, previousBody } from "./response.ts";
 import { applyTxn } from "./txn.ts";
 import { withValue } from "./values.ts";
+
+true satisfies Handles<CompactionRequest, "revision" | "physical">;
+true satisfies Handles<typeof LeaseGrantResponseField, "header" | "ID" | "TTL" | "error">;
 
 /**
  * Longer transactions may have so many operations that they take several steps. Shorter ones have at most 8,000, all of them
@@ -188,8 +204,8 @@ export class Applier {
     const granted = lessor.grant(ID, clampInt64(TTL), context.nowMs);
     if (typeof granted === "string") return failed(granted);
     const writer = new WireWriter(32);
-    writer.integer64Field(2, ID);
-    writer.integerField(3, granted);
+    writer.integer64Field(LeaseGrantResponseField.ID, ID);
+    writer.integerField(LeaseGrantResponseField.TTL, granted);
     const outcome = succeeded(store.revision, [writer.finish()]);
     return hasRoom ? outcome : withoutSpace(outcome);
   }
@@ -202,7 +218,7 @@ export class Applier {
     while (!revocation.step(JOB_STEP_BUDGET)) yield;
     const write = store.beginWrite();
     for (let i = 0; i < revocation.count; i++) {
-      const request = { key: revocation.key(i), rangeEnd: EMPTY_BYTES, prevKv: false };
+      const request = newDeleteRangeRequest(revocation.key(i));
       yield* deleteSteps(this.#keyspace, write, request, undefined);
       if (i % KEYS_PER_STEP === KEYS_PER_STEP - 1) yield;
     }
@@ -229,9 +245,8 @@ export class Applier {
       const cleared = alarms.deactivate(memberID, alarm);
       if (cleared !== undefined) members = [cleared];
     }
-    const writer = new WireWriter();
-    for (const member of members) writer.messageField(2, encodeAlarm(member));
-    return succeeded(store.revision, [writer.finish()]);
+    const listed = members.map(({ memberId, type }) => ({ memberID: memberId, alarm: type }));
+    return succeeded(store.revision, [encode(AlarmResponseSchema, { alarms: listed })]);
   }
 }
 

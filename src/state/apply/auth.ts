@@ -1,5 +1,5 @@
 /** The operations on users and roles. */
-import { create, type DescMessage, type MessageInitShape, type MessageShape, toBinary } from "@bufbuild/protobuf";
+import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import type { AuthError, AuthStore, Login, Permission, Requester } from "../auth/mod.ts";
 import {
   AuthDisableRequestSchema,
@@ -28,7 +28,7 @@ import {
 import { InternalAuthenticateRequestSchema } from "../../gen/etcdserverpb/raft_internal_pb.ts";
 import type { Permission as PermissionMessage } from "../../gen/authpb/auth_pb.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import { decodeMessage } from "./message.ts";
+import { decodeMessage, encode } from "./message.ts";
 
 /** An error, or the response after its header: nothing, for most. */
 export type AuthResponse = AuthError | Uint8Array | undefined;
@@ -165,8 +165,4 @@ function fromMessage({ permType, key, rangeEnd }: PermissionMessage): Permission
 
 function toMessage({ type, key, rangeEnd }: Permission) {
   return { permType: type, key, rangeEnd };
-}
-
-function encode<Message extends DescMessage>(schema: Message, init: MessageInitShape<Message>): Uint8Array {
-  return toBinary(schema, create(schema, init));
 }

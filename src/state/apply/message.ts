@@ -1,4 +1,11 @@
-import { type DescMessage, fromBinary, type MessageShape } from "@bufbuild/protobuf";
+import {
+  create,
+  type DescMessage,
+  fromBinary,
+  type MessageInitShape,
+  type MessageShape,
+  toBinary,
+} from "@bufbuild/protobuf";
 import { WireError, WireReader } from "../../base/varint.ts";
 
 /** A text field holds bytes that are not UTF-8. */
@@ -25,4 +32,8 @@ export function decodeMessage<Desc extends DescMessage>(schema: Desc, bytes: Uin
     // The decoder of texts throws a TypeError of its own.
     throw error instanceof TypeError ? new TextError() : new WireError((error as Error).message);
   }
+}
+
+export function encode<Desc extends DescMessage>(schema: Desc, init: MessageInitShape<Desc>): Uint8Array {
+  return toBinary(schema, create(schema, init));
 }

@@ -1,15 +1,18 @@
 /** Put and delete inside a write transaction, with the lease attachments they change. */
 import { assert } from "../../base/assert.ts";
-import { newRangeRequest } from "../../base/range_request.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
+import type { Handles } from "../../base/handles.ts";
+import { DeleteRangeResponseTag } from "../../gen/fields/etcdserverpb.ts";
 import { RESPONSE_COPY_SIZE_MAX } from "./limits.ts";
 import type { Reservation } from "../../transport/admission/mod.ts";
-import { WIRE_BYTES, wireTag } from "../../base/varint.ts";
 import type { Keyspace } from "../keyspace/mod.ts";
 import { NO_ROW, type RangeJob, RecordView, type WriteTransaction } from "../mvcc/mod.ts";
-import type { DeleteRangeRequest, PutRequest } from "../../transport/wire/mod.ts";
+import { type DeleteRangeRequest, newRangeRequest, type PutRequest } from "../../transport/wire/mod.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { DeletedResult } from "./response.ts";
+
+true satisfies Handles<PutRequest, "key" | "value" | "lease" | "prevKv" | "ignoreValue" | "ignoreLease">;
+true satisfies Handles<DeleteRangeRequest, "key" | "rangeEnd" | "prevKv">;
 
 const previous = new RecordView();
 
@@ -68,7 +71,7 @@ export function* deleteSteps(
   const prevKvs = request.prevKv && reservation !== undefined
     ? yield* previousRecords(write, request.key, request.rangeEnd, reservation)
     : undefined;
-  if (prevKvs !== undefined) prevKvs.tag = wireTag(3, WIRE_BYTES);
+  if (prevKvs !== undefined) prevKvs.tag = DeleteRangeResponseTag.prevKvs;
   const job = write.deleteRange(request.key, request.rangeEnd);
   while (!job.step(JOB_STEP_BUDGET)) yield;
   if (job.leasedCount > 0) yield* detachDeleted(keyspace, job.firstRow, job.endRow);

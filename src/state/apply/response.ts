@@ -3,12 +3,28 @@
  * store until there is space for them on the wire.
  */
 import { varintSize, WIRE_BYTES, WireWriter } from "../../base/varint.ts";
+import type { Handles } from "../../base/handles.ts";
+import {
+  DeleteRangeResponseField,
+  type PutResponseField,
+  RangeResponseField,
+  ResponseHeaderField,
+  ResponseOpField,
+  TxnResponseField,
+} from "../../gen/fields/etcdserverpb.ts";
 import { RESPONSE_COPY_SIZE_MAX } from "./limits.ts";
 import type { Reservation } from "../../transport/admission/mod.ts";
 import { DeferredCopy, type RangeJob, RECORD_FULL, type Store } from "../mvcc/mod.ts";
 import type { PartSource } from "../../transport/wire/mod.ts";
 import type { Steps } from "../../base/steps.ts";
 import { type BodyPart, StepBudget } from "./outcome.ts";
+
+// A new field must be written, and also counted in the sizes at the end of this file.
+true satisfies Handles<typeof RangeResponseField, "header" | "kvs" | "more" | "count">;
+true satisfies Handles<typeof PutResponseField, "header" | "prevKv">;
+true satisfies Handles<typeof DeleteRangeResponseField, "header" | "deleted" | "prevKvs">;
+true satisfies Handles<typeof TxnResponseField, "header" | "succeeded" | "responses">;
+true satisfies Handles<typeof ResponseOpField, "responseRange" | "responsePut" | "responseDeleteRange" | "responseTxn">;
 
 /** Records that a read has found, as its response takes them out of the store: all at once, or piece by piece. */
 export interface FoundRange extends PartSource {
@@ -51,8 +67,12 @@ export interface TxnResult {
   readonly operations: readonly OperationResult[];
 }
 
-/** Response fields of ResponseOp (frozen). */
-const OPERATION_FIELD = { range: 1, put: 2, delete: 3, txn: 4 } as const;
+const OPERATION_FIELD = {
+  range: ResponseOpField.responseRange,
+  put: ResponseOpField.responsePut,
+  delete: ResponseOpField.responseDeleteRange,
+  txn: ResponseOpField.responseTxn,
+} as const;
 
 /** `revision` is that of the response's header. */
 export function rangeResult(job: RangeJob, revision: number): OperationResult {
@@ -73,7 +93,7 @@ export function nestedTxnResult(txn: TxnResult): OperationResult {
   return { kind: "txn", txn, size: 2 + txnBodySize(txn) };
 }
 
-/** RangeResponse without its header: kvs(2), more(3), count(4). */
+/** RangeResponse without its header. */
 export function rangeBody(found: FoundRange): BodyPart[] {
   const writer = new PartWriter();
   writer.rangeBody(found);
@@ -83,8 +103,8 @@ export function rangeBody(found: FoundRange): BodyPart[] {
 /** The same, of a range with few records, behind what is in `writer`; the range is closed. */
 export function writeSmallRange(writer: WireWriter, found: SmallRange): void {
   copyRecords(writer, found);
-  writer.boolField(3, found.more);
-  writer.integerField(4, found.count);
+  writer.boolField(RangeResponseField.more, found.more);
+  writer.integerField(RangeResponseField.count, found.count);
 }
 
 function copyRecords(writer: WireWriter, found: SmallRange): void {
@@ -93,7 +113,7 @@ function copyRecords(writer: WireWriter, found: SmallRange): void {
   found.close();
 }
 
-/** DeleteRangeResponse without its header: deleted(2), prev_kvs(3). */
+/** DeleteRangeResponse without its header. */
 export function deletedBody(deleted: DeletedResult): BodyPart[] {
   const writer = new PartWriter();
   writer.deletedBody(deleted);
@@ -101,7 +121,7 @@ export function deletedBody(deleted: DeletedResult): BodyPart[] {
 }
 
 /**
- * TxnResponse without its header: succeeded(2), responses(3). Undefined where `reservation` is over, perhaps since the last step: its
+ * TxnResponse without its header. Undefined where `reservation` is over, perhaps since the last step: its
  * records are not held any more.
  */
 export function* txnBody(txn: TxnResult, reservation: Reservation): Steps<BodyPart[] | undefined> {
@@ -110,7 +130,7 @@ export function* txnBody(txn: TxnResult, reservation: Reservation): Steps<BodyPa
   return (yield* writer.txnBody(txn, reservation, new StepBudget())) ? writer.finish() : undefined;
 }
 
-/** PutResponse without its header: prev_kv(2). */
+/** PutResponse without its header. */
 export function previousBody(store: Store, row: number): BodyPart[] {
   if (store.hasStubs && !store.isInMemory(row)) return [partOf(DeferredCopy.of(store, [row], "scan"))];
   const bytes = new Uint8Array(store.recordSize(row, RECORD_FULL));
@@ -136,21 +156,21 @@ class PartWriter {
 
   rangeBody(found: FoundRange): void {
     this.#records(found);
-    this.#writer.boolField(3, found.more);
-    this.#writer.integerField(4, found.count);
+    this.#writer.boolField(RangeResponseField.more, found.more);
+    this.#writer.integerField(RangeResponseField.count, found.count);
   }
 
   deletedBody(deleted: DeletedResult): void {
-    this.#writer.integerField(2, deleted.deleted);
+    this.#writer.integerField(DeleteRangeResponseField.deleted, deleted.deleted);
     if (deleted.prevKvs !== undefined) this.#records(deleted.prevKvs);
   }
 
   /** False: `reservation` is over. */
   *txnBody(txn: TxnResult, reservation: Reservation, pace: StepBudget): Steps<boolean> {
-    this.#writer.boolField(2, txn.succeeded);
+    this.#writer.boolField(TxnResponseField.succeeded, txn.succeeded);
     for (const operation of txn.operations) {
       const writer = this.#writer;
-      writer.tag(3, WIRE_BYTES);
+      writer.tag(TxnResponseField.responses, WIRE_BYTES);
       writer.varint(operationSize(operation));
       writer.tag(OPERATION_FIELD[operation.kind], WIRE_BYTES);
       writer.varint(operation.size);
@@ -174,9 +194,9 @@ class PartWriter {
   }
 
   #header(revision: number): void {
-    this.#writer.tag(1, WIRE_BYTES);
+    this.#writer.tag(TxnResponseField.header, WIRE_BYTES);
     this.#writer.varint(revision === 0 ? 0 : 1 + varintSize(revision));
-    this.#writer.integerField(3, revision);
+    this.#writer.integerField(ResponseHeaderField.revision, revision);
   }
 
   /** Copies a few records, and lets go of them; many stay in the store until there is space for them on the wire. */

@@ -2,10 +2,10 @@
  * Transactions with etcd's rules: the branches of the whole tree are chosen on the state before it, then the chosen
  * operations are checked, and only when all of them can succeed is anything written.
  */
-import { newRangeRequest } from "../../base/range_request.ts";
 import { assert } from "../../base/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
+import type { Handles } from "../../base/handles.ts";
 import type { Reservation } from "../../transport/admission/mod.ts";
 import type { Keyspace } from "../keyspace/mod.ts";
 import {
@@ -24,6 +24,7 @@ import {
   CompareResult,
   CompareTarget,
   type DeleteRangeRequest,
+  newRangeRequest,
   type PutRequest,
   type RequestOp,
   type TxnRequest,
@@ -42,6 +43,9 @@ import {
 } from "./response.ts";
 import { DeletedRanges } from "./txn_writes.ts";
 import { withValue } from "./values.ts";
+
+true satisfies Handles<TxnRequest, "compare" | "success" | "failure">;
+true satisfies Handles<Record<RequestOp["kind"], unknown>, "range" | "put" | "delete" | "txn" | "none">;
 
 /** The state that a transaction reads: the store at one revision, or the write transaction with its own writes. */
 interface View {
@@ -247,28 +251,32 @@ function tryHold(reservation: Reservation | undefined, size: number): boolean {
   return false;
 }
 
+true satisfies Handles<
+  Compare,
+  "result" | "target" | "key" | "rangeEnd" | "version" | "createRevision" | "modRevision" | "value" | "lease"
+>;
+true satisfies Handles<typeof CompareTarget, "VERSION" | "CREATE" | "MOD" | "VALUE" | "LEASE">;
+true satisfies Handles<typeof CompareResult, "EQUAL" | "GREATER" | "LESS" | "NOT_EQUAL">;
+
 /** A missing key compares as one whose numbers are all 0, except that no comparison of its value holds. */
 function compareRow({ store, pace }: Choice, compare: Compare, row: number): boolean {
   const exists = row !== NO_ROW;
   if (exists) store.readHead(row, record);
-  const isUnion = compare.union === compare.target;
-  const revision = isUnion ? compare.revision : 0;
   switch (compare.target) {
     case CompareTarget.VALUE:
       if (!exists) return false;
       store.readRecord(row, record);
       pace.spend(record.valueSize >> 8);
-      return isResult(compare, compareBytes(record.value(), isUnion ? compare.value : EMPTY_BYTES));
+      return isResult(compare, compareBytes(record.value(), compare.value));
     case CompareTarget.CREATE:
-      return isResult(compare, (exists ? record.createRevision : 0) - revision);
+      return isResult(compare, (exists ? record.createRevision : 0) - compare.createRevision);
     case CompareTarget.MOD:
-      return isResult(compare, (exists ? record.modRevision : 0) - revision);
+      return isResult(compare, (exists ? record.modRevision : 0) - compare.modRevision);
     case CompareTarget.VERSION:
-      return isResult(compare, (exists ? record.version : 0) - revision);
+      return isResult(compare, (exists ? record.version : 0) - compare.version);
     case CompareTarget.LEASE: {
       const lease = exists ? record.lease : 0n;
-      const expected = isUnion ? compare.lease : 0n;
-      return isResult(compare, lease < expected ? -1 : lease > expected ? 1 : 0);
+      return isResult(compare, lease < compare.lease ? -1 : lease > compare.lease ? 1 : 0);
     }
     default:
       // An undefined target compares equal, as in etcd.

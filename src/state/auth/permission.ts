@@ -1,9 +1,10 @@
 import { partitionPoint } from "../../base/binary_search.ts";
 import { compareBytes, equalBytes, isFromKey, successor } from "../../base/bytes.ts";
+import { Type } from "../../gen/fields/authpb.ts";
 import { goSort } from "./go_sort.ts";
 
-/** authpb.Permission.Type (frozen). Other numbers are kept as they came and permit nothing. */
-export const PermissionType = { READ: 0, WRITE: 1, READWRITE: 2 } as const;
+/** Unknown numbers are kept as they came and permit nothing. */
+export const PermissionType = Type;
 
 /** What a role may do with a range of keys. */
 export interface Permission {

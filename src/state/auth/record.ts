@@ -9,8 +9,24 @@
  * by etcd 3.3 or before have none.
  */
 import { utf8 } from "../../base/bytes.ts";
-import { WireError, WireReader, WireWriter } from "../../base/varint.ts";
+import { WireReader, WireWriter } from "../../base/varint.ts";
+import type { Handles } from "../../base/handles.ts";
+import {
+  PermissionField,
+  PermissionTag,
+  RoleField,
+  RoleTag,
+  UserAddOptionsField,
+  UserAddOptionsTag,
+  UserField,
+  UserTag,
+} from "../../gen/fields/authpb.ts";
 import type { Permission } from "./permission.ts";
+
+true satisfies Handles<typeof UserField, "name" | "password" | "roles" | "options">;
+true satisfies Handles<typeof UserAddOptionsField, "noPassword">;
+true satisfies Handles<typeof RoleField, "name" | "keyPermission">;
+true satisfies Handles<typeof PermissionField, "permType" | "key" | "rangeEnd">;
 
 export interface User {
   readonly name: string;
@@ -34,30 +50,30 @@ export interface Role {
 
 export function encodeUser(user: User): Uint8Array {
   const writer = new WireWriter(160);
-  writer.bytesField(1, utf8(user.name));
-  writer.bytesField(2, user.password);
-  for (const role of user.roles) writer.messageField(3, utf8(role));
+  writer.bytesField(UserField.name, utf8(user.name));
+  writer.bytesField(UserField.password, user.password);
+  for (const role of user.roles) writer.messageField(UserField.roles, utf8(role));
   if (user.options !== undefined) {
     const options = new WireWriter(2);
-    options.boolField(1, user.options.noPassword);
-    writer.messageField(4, options.view());
+    options.boolField(UserAddOptionsField.noPassword, user.options.noPassword);
+    writer.messageField(UserField.options, options.view());
   }
   return writer.finish();
 }
 
 export function encodeRole(role: Role): Uint8Array {
   const writer = new WireWriter();
-  writer.bytesField(1, utf8(role.name));
-  for (const permission of role.permissions) writer.messageField(2, encodePermission(permission));
+  writer.bytesField(RoleField.name, utf8(role.name));
+  for (const permission of role.permissions) writer.messageField(RoleField.keyPermission, encodePermission(permission));
   return writer.finish();
 }
 
 /** authpb.Permission: inside a role, and in responses about one. */
 function encodePermission({ type, key, rangeEnd }: Permission): Uint8Array {
   const writer = new WireWriter(64);
-  writer.integerField(1, type);
-  writer.bytesField(2, key);
-  writer.bytesField(3, rangeEnd);
+  writer.integerField(PermissionField.permType, type);
+  writer.bytesField(PermissionField.key, key);
+  writer.bytesField(PermissionField.rangeEnd, rangeEnd);
   return writer.finish();
 }
 
@@ -69,10 +85,10 @@ export function decodeUser(bytes: Uint8Array): User {
   const roles: string[] = [];
   const reader = new WireReader(bytes);
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-    if (tag === 10) name = readText(reader);
-    else if (tag === 18) password = reader.copy();
-    else if (tag === 26) roles.push(readText(reader));
-    else if (tag === 34) options = readOptions(reader.view(), options);
+    if (tag === UserTag.name) name = reader.string("a name");
+    else if (tag === UserTag.password) password = reader.copy();
+    else if (tag === UserTag.roles) roles.push(reader.string("a name"));
+    else if (tag === UserTag.options) options = readOptions(reader.view(), options);
     else reader.skip(tag);
   }
   return { name, password, roles, options };
@@ -83,8 +99,8 @@ export function decodeRole(bytes: Uint8Array): Role {
   const permissions: Permission[] = [];
   const reader = new WireReader(bytes);
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-    if (tag === 10) name = readText(reader);
-    else if (tag === 18) permissions.push(readPermission(reader.view()));
+    if (tag === RoleTag.name) name = reader.string("a name");
+    else if (tag === RoleTag.keyPermission) permissions.push(readPermission(reader.view()));
     else reader.skip(tag);
   }
   return { name, permissions };
@@ -94,7 +110,7 @@ function readOptions(bytes: Uint8Array, before: UserOptions | undefined): UserOp
   let noPassword = before?.noPassword ?? false;
   const reader = new WireReader(bytes);
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-    if (tag === 8) noPassword = reader.bool();
+    if (tag === UserAddOptionsTag.noPassword) noPassword = reader.bool();
     else reader.skip(tag);
   }
   return { noPassword };
@@ -106,22 +122,10 @@ function readPermission(bytes: Uint8Array): Permission {
   let rangeEnd: Uint8Array = key;
   const reader = new WireReader(bytes);
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-    if (tag === 8) type = reader.int32();
-    else if (tag === 18) key = reader.copy();
-    else if (tag === 26) rangeEnd = reader.copy();
+    if (tag === PermissionTag.permType) type = reader.int32();
+    else if (tag === PermissionTag.key) key = reader.copy();
+    else if (tag === PermissionTag.rangeEnd) rangeEnd = reader.copy();
     else reader.skip(tag);
   }
   return { type, key, rangeEnd };
-}
-
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-
-/** Names are kept as text, so that one which is none cannot be kept at all. */
-function readText(reader: WireReader): string {
-  try {
-    return decoder.decode(reader.view());
-  } catch (error) {
-    if (error instanceof WireError) throw error;
-    throw new WireError("a name is not UTF-8");
-  }
 }

@@ -1,7 +1,10 @@
 import { WireWriter } from "../../base/varint.ts";
+import type { Handles } from "../../base/handles.ts";
+import { AlarmMemberField, AlarmType } from "../../gen/fields/etcdserverpb.ts";
 
-/** etcdserverpb.AlarmType (frozen). */
-export const AlarmType = { NONE: 0, NOSPACE: 1, CORRUPT: 2 } as const;
+true satisfies Handles<typeof AlarmMemberField, "memberID" | "alarm">;
+
+export { AlarmType };
 
 /** How etcd writes the type of an alarm where people read it. */
 export function alarmName(type: number): string {
@@ -13,11 +16,11 @@ export interface Alarm {
   readonly type: number;
 }
 
-/** etcdserverpb.AlarmMember: in responses, and a key of etcd's alarm bucket (frozen). */
+/** etcdserverpb.AlarmMember, as a key of etcd's alarm bucket (frozen). */
 export function encodeAlarm({ memberId, type }: Alarm): Uint8Array {
   const writer = new WireWriter(24);
-  writer.integer64Field(1, memberId);
-  writer.integerField(2, type);
+  writer.integer64Field(AlarmMemberField.memberID, memberId);
+  writer.integerField(AlarmMemberField.alarm, type);
   return writer.finish();
 }
 

@@ -7,6 +7,10 @@
  * name the lease.
  */
 import { WireError, WireReader, type WireWriter } from "../../base/varint.ts";
+import type { Handles } from "../../base/handles.ts";
+import { LeaseField, LeaseTag } from "../../gen/fields/leasepb.ts";
+
+true satisfies Handles<typeof LeaseField, "ID" | "TTL" | "RemainingTTL">;
 
 /** What is saved of a lease. */
 export interface LeaseRecord {
@@ -18,9 +22,9 @@ export interface LeaseRecord {
 }
 
 export function writeLease(writer: WireWriter, { id, ttl, remainingTtl }: LeaseRecord): void {
-  writer.integer64Field(1, id);
-  writer.integerField(2, ttl);
-  writer.integerField(3, remainingTtl);
+  writer.integer64Field(LeaseField.ID, id);
+  writer.integerField(LeaseField.TTL, ttl);
+  writer.integerField(LeaseField.RemainingTTL, remainingTtl);
 }
 
 /** Reads what etcd wrote. Throws WireError, also for a lease without an id. */
@@ -30,9 +34,9 @@ export function decodeLease(bytes: Uint8Array): LeaseRecord {
   let remainingTtl = 0;
   const reader = new WireReader(bytes);
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-    if (tag === 8) id = reader.exactInt64();
-    else if (tag === 16) ttl = reader.int64();
-    else if (tag === 24) remainingTtl = reader.int64();
+    if (tag === LeaseTag.ID) id = reader.exactInt64();
+    else if (tag === LeaseTag.TTL) ttl = reader.int64();
+    else if (tag === LeaseTag.RemainingTTL) remainingTtl = reader.int64();
     else reader.skip(tag);
   }
   if (id === 0n) throw new WireError("a lease without an id");

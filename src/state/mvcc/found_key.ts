@@ -1,6 +1,13 @@
-import { hasFilters } from "../../base/range_request.ts";
+import { hasFilters, type RangeOptions } from "../../base/range_request.ts";
+import type { Handles } from "../../base/handles.ts";
 import type { StoreState } from "./state.ts";
 import { NO_ROW, type RangeQuery, RECORD_FULL } from "./types.ts";
+
+// A new filter is not listed here, but in RANGE_FILTERS (base/range_request.ts).
+true satisfies Handles<
+  RangeOptions,
+  "key" | "rangeEnd" | "revision" | "limit" | "sizeMax" | "sortOrder" | "sortTarget" | "keysOnly" | "countOnly"
+>;
 
 /** Whether a query asks for the whole record of one key, without a filter. Limit and order change nothing for one key. */
 export function isPlainGet(query: RangeQuery): boolean {

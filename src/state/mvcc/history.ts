@@ -23,6 +23,7 @@
 import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { updateCrc32c } from "../../base/crc32c.ts";
+import { KeyValueTag } from "../../gen/fields/mvccpb.ts";
 import {
   COPIED,
   EVICTABLE,
@@ -204,7 +205,7 @@ export class History {
     at++;
     this.keyBytes = bytes;
     // A tombstone of the empty key has no byte behind its length, 0: what follows is not its own.
-    if (bytes[at - 1] === 0 || bytes[at] !== 0x0a) {
+    if (bytes[at - 1] === 0 || bytes[at] !== KeyValueTag.key) {
       this.keyStart = at;
       this.keySize = 0;
       return;

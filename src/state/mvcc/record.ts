@@ -13,14 +13,14 @@
 
 import { varint64Size, varintSize, writeVarint, writeVarint64 } from "../../base/varint.ts";
 import { WireError, WireReader } from "../../base/varint.ts";
+import type { Handles } from "../../base/handles.ts";
+import { RangeResponseTag } from "../../gen/fields/etcdserverpb.ts";
+import { KeyValueTag } from "../../gen/fields/mvccpb.ts";
 
-const TAG_FRAME = 0x12;
-const TAG_KEY = 0x0a;
-const TAG_CREATE = 0x10;
-const TAG_MOD = 0x18;
-const TAG_VERSION = 0x20;
-const TAG_VALUE = 0x2a;
-const TAG_LEASE = 0x30;
+true satisfies Handles<typeof KeyValueTag, "key" | "createRevision" | "modRevision" | "version" | "value" | "lease">;
+
+/** Also the tag of `PutResponse.prev_kv` and `Event.kv`. */
+const TAG_FRAME = RangeResponseTag.kvs;
 const VARINT_SIZE_MAX = 10;
 
 /** The size of the KeyValue of a put. Revisions and version are above zero. */
@@ -58,25 +58,25 @@ export function writePut(
   target[offset] = TAG_FRAME;
   let at = writeVarint(target, offset + 1, size);
   if (key.length > 0) {
-    target[at] = TAG_KEY;
+    target[at] = KeyValueTag.key;
     at = writeVarint(target, at + 1, key.length);
     target.set(key, at);
     at += key.length;
   }
-  target[at] = TAG_CREATE;
+  target[at] = KeyValueTag.createRevision;
   at = writeVarint(target, at + 1, create);
-  target[at] = TAG_MOD;
+  target[at] = KeyValueTag.modRevision;
   at = writeVarint(target, at + 1, mod);
-  target[at] = TAG_VERSION;
+  target[at] = KeyValueTag.version;
   at = writeVarint(target, at + 1, version);
   if (value.length > 0) {
-    target[at] = TAG_VALUE;
+    target[at] = KeyValueTag.value;
     at = writeVarint(target, at + 1, value.length);
     target.set(value, at);
     at += value.length;
   }
   if (lease !== 0n) {
-    target[at] = TAG_LEASE;
+    target[at] = KeyValueTag.lease;
     writeVarint64(target, at + 1, lease);
   }
 }
@@ -91,7 +91,7 @@ export function writeWithValue(target: Uint8Array, offset: number, view: RecordV
   const { bytes, headEnd, end } = view;
   let at = writeFrame(target, offset, sizeWithValue(view, value));
   for (let i = view.start; i < headEnd; i++) target[at++] = bytes[i];
-  target[at] = TAG_VALUE;
+  target[at] = KeyValueTag.value;
   at = writeVarint(target, at + 1, value.length);
   for (let i = 0; i < value.length; i++) target[at++] = value[i];
   for (let i = view.leaseStart; i < end; i++) target[at++] = bytes[i];
@@ -119,7 +119,7 @@ export function writeTombstone(
   target[offset] = TAG_FRAME;
   let at = writeVarint(target, offset + 1, tombstoneSize(keySize));
   if (keySize === 0) return;
-  target[at] = TAG_KEY;
+  target[at] = KeyValueTag.key;
   at = writeVarint(target, at + 1, keySize);
   target.set(source.subarray(start, start + keySize), at);
 }
@@ -131,7 +131,7 @@ export function writeDeleteEvent(target: Uint8Array, offset: number, view: Recor
   let at = writeVarint(target, offset + 1, tombstone + 1 + varintSize(mod));
   target.set(view.bytes.subarray(view.start, view.end), at);
   at += tombstone;
-  target[at] = TAG_MOD;
+  target[at] = KeyValueTag.modRevision;
   return writeVarint(target, at + 1, mod);
 }
 
@@ -204,24 +204,24 @@ export class RecordView {
     this.createRevision = 0;
     this.modRevision = 0;
     this.version = 0;
-    if (at < end && bytes[at] === TAG_KEY) {
+    if (at < end && bytes[at] === KeyValueTag.key) {
       this.#position = at + 1;
       const keySize = this.#varint();
       this.keyStart = this.#position;
       at = this.keyStart + keySize;
       this.keyEnd = at;
     }
-    if (at < end && bytes[at] === TAG_CREATE) {
+    if (at < end && bytes[at] === KeyValueTag.createRevision) {
       this.#position = at + 1;
       this.createRevision = this.#varint();
       at = this.#position;
     }
-    if (at < end && bytes[at] === TAG_MOD) {
+    if (at < end && bytes[at] === KeyValueTag.modRevision) {
       this.#position = at + 1;
       this.modRevision = this.#varint();
       at = this.#position;
     }
-    if (at < end && bytes[at] === TAG_VERSION) {
+    if (at < end && bytes[at] === KeyValueTag.version) {
       this.#position = at + 1;
       this.version = this.#varint();
       at = this.#position;
@@ -229,7 +229,7 @@ export class RecordView {
     this.headEnd = at;
     this.valueStart = at;
     this.valueEnd = at;
-    if (at < end && bytes[at] === TAG_VALUE) {
+    if (at < end && bytes[at] === KeyValueTag.value) {
       this.#position = at + 1;
       const valueSize = this.#varint();
       this.valueStart = this.#position;
@@ -288,8 +288,11 @@ export function checkKeyValue(bytes: Uint8Array, start: number, end: number): vo
     const tag = bytes[at++];
     if (tag <= previous) throw new WireError("fields of a KeyValue are out of order");
     previous = tag;
-    const isBytes = tag === TAG_KEY || tag === TAG_VALUE;
-    if (!isBytes && tag !== TAG_CREATE && tag !== TAG_MOD && tag !== TAG_VERSION && tag !== TAG_LEASE) {
+    const isBytes = tag === KeyValueTag.key || tag === KeyValueTag.value;
+    if (
+      !isBytes && tag !== KeyValueTag.createRevision && tag !== KeyValueTag.modRevision &&
+      tag !== KeyValueTag.version && tag !== KeyValueTag.lease
+    ) {
       throw new WireError(`a KeyValue has an unknown field: tag ${tag}`);
     }
     let value = 0;

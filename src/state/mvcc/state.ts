@@ -1,5 +1,6 @@
 /** The data that the parts of a store share. Other folders see only `Store`. */
 
+import { RangeResponseTag } from "../../gen/fields/etcdserverpb.ts";
 import { History } from "./history.ts";
 import { CREATE, EVICTABLE, HAS_LEASE, TOMBSTONE } from "./history_chunk.ts";
 import { KeyIndex } from "./key_index.ts";
@@ -122,7 +123,7 @@ export class StoreState {
     if (form === RECORD_EVENT) return writeDeleteEvent(target, offset, view, chunk.mainAt(position));
     const head = view.headEnd - view.start;
     const lease = form === RECORD_KEYS_ONLY ? 0 : view.end - view.leaseStart;
-    target[offset] = 0x12;
+    target[offset] = RangeResponseTag.kvs;
     let at = writeVarint(target, offset + 1, head + lease);
     target.set(bytes.subarray(view.start, view.headEnd), at);
     at += head;

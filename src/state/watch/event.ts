@@ -5,13 +5,13 @@
  */
 
 import { varintSize, writeVarint } from "../../base/varint.ts";
+import type { Handles } from "../../base/handles.ts";
+import { WatchResponseTag } from "../../gen/fields/etcdserverpb.ts";
+import { EventTag, EventType } from "../../gen/fields/mvccpb.ts";
 import { NO_ROW, RECORD_EVENT, RECORD_FULL } from "../mvcc/mod.ts";
 import type { Copier, WatchedStore } from "./watched_store.ts";
 
-const TAG_EVENTS = 0x5a;
-const TAG_TYPE = 0x08;
-const TYPE_DELETE = 1;
-const TAG_PREV_KV = 0x1a;
+true satisfies Handles<typeof EventTag, "type" | "kv" | "prevKv">;
 
 /** Bytes that `writeEvent` writes. `previous` is the row of prev_kv, or NO_ROW. */
 export function eventSize(history: WatchedStore, row: number, previous: number): number {
@@ -31,7 +31,7 @@ export function writeEvent(
   const at = copier.copyRecord(row, RECORD_EVENT, target, writeHead(history, row, previous, target, offset));
   if (previous === NO_ROW) return at;
   const end = copier.copyRecord(previous, RECORD_FULL, target, at);
-  target[at] = TAG_PREV_KV;
+  target[at] = EventTag.prevKv;
   return end;
 }
 
@@ -54,7 +54,7 @@ export function eventSpans(history: WatchedStore, row: number, previous: number)
   // The record of a deletion is not stored as it is sent, and has no value.
   const isDeletion = history.isTombstone(row);
   const records = isDeletion ? [] : [recordSpan(row, 0)];
-  if (previous !== NO_ROW) records.push(spanOf(Uint8Array.of(TAG_PREV_KV)), recordSpan(previous, 1));
+  if (previous !== NO_ROW) records.push(spanOf(Uint8Array.of(EventTag.prevKv)), recordSpan(previous, 1));
   const head = new Uint8Array(records.reduce((left, { size }) => left - size, eventSize(history, row, previous)));
   const at = writeHead(history, row, previous, head, 0);
   if (isDeletion) history.copyRecord(row, RECORD_EVENT, head, at);
@@ -62,11 +62,11 @@ export function eventSpans(history: WatchedStore, row: number, previous: number)
 }
 
 function writeHead(history: WatchedStore, row: number, previous: number, target: Uint8Array, offset: number): number {
-  target[offset] = TAG_EVENTS;
+  target[offset] = WatchResponseTag.events;
   const at = writeVarint(target, offset + 1, contentSize(history, row, previous));
   if (!history.isTombstone(row)) return at;
-  target[at] = TAG_TYPE;
-  target[at + 1] = TYPE_DELETE;
+  target[at] = EventTag.type;
+  target[at + 1] = EventType.DELETE;
   return at + 2;
 }
 

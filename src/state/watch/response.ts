@@ -9,15 +9,19 @@
 
 import { utf8 } from "../../base/bytes.ts";
 import { varint64Size, varintSize, WireWriter, writeVarint, writeVarint64 } from "../../base/varint.ts";
+import type { Handles } from "../../base/handles.ts";
+import { WatchResponseField, WatchResponseTag } from "../../gen/fields/etcdserverpb.ts";
+
+true satisfies Handles<
+  typeof WatchResponseField,
+  "header" | "watchId" | "created" | "canceled" | "compactRevision" | "cancelReason" | "fragment" | "events"
+>;
 
 /**
  * Supplies the header field of a response: tag 0x0a, size and ResponseHeader with this revision (0: left out). The bytes
  * never change: the same array means the same header.
  */
 export type HeaderWriter = (revision: number) => Uint8Array;
-
-const TAG_WATCH_ID = 0x10;
-const TAG_FRAGMENT = 0x38;
 
 /** What `writeFragmentMark` writes. */
 export const FRAGMENT_MARK_SIZE = 2;
@@ -33,13 +37,13 @@ export function watchIdSize(id: number | bigint): number {
 /** Writes the watch id's field, if it has one, and returns the offset after it. */
 export function writeWatchId(id: number | bigint, target: Uint8Array, offset: number): number {
   if (id === 0) return offset;
-  target[offset] = TAG_WATCH_ID;
+  target[offset] = WatchResponseTag.watchId;
   return typeof id === "number" ? writeVarint(target, offset + 1, id) : writeVarint64(target, offset + 1, id);
 }
 
 /** Says that another part of the same response follows. */
 export function writeFragmentMark(target: Uint8Array, offset: number): number {
-  target[offset] = TAG_FRAGMENT;
+  target[offset] = WatchResponseTag.fragment;
   target[offset + 1] = 1;
   return offset + 2;
 }
@@ -55,10 +59,10 @@ export interface ControlFields {
 export function controlResponse(header: Uint8Array, id: number | bigint, fields: ControlFields): Uint8Array {
   const writer = new WireWriter(64);
   writer.raw(header);
-  writer.integer64Field(2, BigInt(id));
-  writer.boolField(3, fields.created ?? false);
-  writer.boolField(4, fields.canceled ?? false);
-  writer.integerField(5, fields.compactRevision ?? 0);
-  writer.bytesField(6, utf8(fields.cancelReason ?? ""));
+  writer.integer64Field(WatchResponseField.watchId, BigInt(id));
+  writer.boolField(WatchResponseField.created, fields.created ?? false);
+  writer.boolField(WatchResponseField.canceled, fields.canceled ?? false);
+  writer.integerField(WatchResponseField.compactRevision, fields.compactRevision ?? 0);
+  writer.bytesField(WatchResponseField.cancelReason, utf8(fields.cancelReason ?? ""));
   return writer.finish();
 }

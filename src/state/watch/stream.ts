@@ -1,4 +1,6 @@
 import { compareBytes, isFromKey } from "../../base/bytes.ts";
+import type { Handles } from "../../base/handles.ts";
+import type { WatchCancelRequest, WatchCreateRequest } from "../../gen/fields/etcdserverpb.ts";
 import { WATCH_CHORE_WATCHERS } from "./limits.ts";
 import type { WatchHub } from "./hub.ts";
 import type { WatchBody } from "./large_response.ts";
@@ -7,23 +9,13 @@ import { NO_WATCH_ID } from "./response.ts";
 import { SELECT_NO_DELETES, SELECT_NO_PUTS, SELECT_PREVIOUS } from "./selection.ts";
 import type { Client, Watcher } from "./watcher.ts";
 
-/** The fields of a WatchCreateRequest. */
-export interface WatchCreateRequest {
-  /** Empty: one zero byte. */
-  readonly key: Uint8Array;
-  /** Empty: the single key. One zero byte: every key from `key` on. */
-  readonly rangeEnd: Uint8Array;
-  /** Clamped to the safe integers. 0: from now on. */
-  readonly startRevision: number;
-  readonly progressNotify: boolean;
-  /** Filters. */
-  readonly noPut: boolean;
-  readonly noDelete: boolean;
-  readonly prevKv: boolean;
-  /** 0: the stream chooses. */
-  readonly watchId: bigint;
-  readonly fragment: boolean;
-}
+true satisfies Handles<
+  WatchCreateRequest,
+  "key" | "rangeEnd" | "startRevision" | "progressNotify" | "noPut" | "noDelete" | "prevKv" | "watchId" | "fragment"
+>;
+true satisfies Handles<WatchCancelRequest, "watchId">;
+
+export type { WatchCreateRequest };
 
 export interface WatchStreamOptions extends OutboxOptions {
   /** Between automatic progress notifications, the stream's own jitter (up to a tenth) included. */

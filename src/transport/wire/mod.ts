@@ -1,7 +1,7 @@
 /**
- * The hot messages of etcdserverpb by hand: requests read from wire form into plain objects whose byte fields are views
- * of the input, and responses assembled from parts without ever building the messages. Used below (apply, which reads
- * them from log entries) and above (api, which reads them from calls); everything that is not hot uses src/gen.
+ * The hot messages of etcdserverpb without the protobuf library. Requests are decoded into plain objects whose byte fields are
+ * views of the input, and responses are assembled from encoded parts. `state/apply` reads requests from log entries, and `api`
+ * from calls. proto/plugins/codecs generates the decoders of flat requests, and the field numbers for the rest.
  *
  * It knows nothing of stores, calls or errors of etcd.
  *
@@ -11,9 +11,28 @@
  * 2. int64 that are only compared are clamped numbers; lease ids are exact bigints, 0n when absent.
  * 3. A decoded object is valid as long as the bytes it was decoded from.
  *
- * Read: requests, watch_request, raft_request, v2_request, response.
+ * Read: txn_request, watch_request, raft_request, v2_request, response.
  */
-export * from "./requests.ts";
+export {
+  decodeCompactionRequest,
+  decodeDeleteRangeRequest,
+  decodePutRequest,
+  decodeRangeRequest,
+  newDeleteRangeRequest,
+  newRangeRequest,
+} from "../../gen/codecs/etcdserverpb.ts";
+export {
+  type CompactionRequest,
+  type Compare,
+  CompareResult,
+  CompareTarget,
+  type DeleteRangeRequest,
+  type PutRequest,
+  type RangeRequest,
+  SortOrder,
+  SortTarget,
+} from "../../gen/fields/etcdserverpb.ts";
+export * from "./txn_request.ts";
 export {
   countWatchCreates,
   decodeWatchRequest,
@@ -24,4 +43,3 @@ export {
 export * from "./raft_request.ts";
 export * from "./v2_request.ts";
 export * from "./response.ts";
-export { TXN_DEPTH_MAX, TXN_DEPTH_VALID_MAX } from "./requests.ts";

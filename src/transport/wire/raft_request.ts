@@ -7,6 +7,15 @@
  */
 import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
 import { varintSize, WIRE_BYTES, WireReader, wireTag, WireWriter, writeVarint } from "../../base/varint.ts";
+import type { Handles } from "../../base/handles.ts";
+import {
+  InternalRaftRequestField,
+  RaftOperation as DefinedOperation,
+  RequestHeaderField,
+  RequestHeaderTag,
+} from "../../gen/fields/etcdserverpb.ts";
+
+true satisfies Handles<typeof RequestHeaderField, "ID" | "username" | "authRevision">;
 
 /** Bytes of the blocks that small entries of the log are cut out of; one above a sixteenth gets an array of its own. */
 const ENTRY_BLOCK_SIZE = 256 * 1024;
@@ -18,44 +27,11 @@ const REQUESTER_KNOWN_SIZE_MAX = 64;
 export const RaftOperation = {
   /** A request of the API before this one: see `v2_request.ts`. The field is gone since etcd 3.6. */
   V2: 2,
-  RANGE: 3,
-  PUT: 4,
-  DELETE_RANGE: 5,
-  TXN: 6,
-  COMPACTION: 7,
-  LEASE_GRANT: 8,
-  LEASE_REVOKE: 9,
-  ALARM: 10,
-  LEASE_CHECKPOINT: 11,
-  AUTH_ENABLE: 1000,
-  AUTH_DISABLE: 1011,
-  AUTHENTICATE: 1012,
-  AUTH_STATUS: 1013,
-  AUTH_USER_ADD: 1100,
-  AUTH_USER_DELETE: 1101,
-  AUTH_USER_GET: 1102,
-  AUTH_USER_CHANGE_PASSWORD: 1103,
-  AUTH_USER_GRANT_ROLE: 1104,
-  AUTH_USER_REVOKE_ROLE: 1105,
-  AUTH_USER_LIST: 1106,
-  AUTH_ROLE_LIST: 1107,
-  AUTH_ROLE_ADD: 1200,
-  AUTH_ROLE_DELETE: 1201,
-  AUTH_ROLE_GET: 1202,
-  AUTH_ROLE_GRANT_PERMISSION: 1203,
-  AUTH_ROLE_REVOKE_PERMISSION: 1204,
-  CLUSTER_VERSION_SET: 1300,
-  CLUSTER_MEMBER_ATTR_SET: 1301,
-  DOWNGRADE_INFO_SET: 1302,
-  /** For tests of etcd's own version detection; it does nothing. */
-  DOWNGRADE_VERSION_TEST: 9900,
+  ...DefinedOperation,
 } as const;
 
-const FIELD_ID = 1;
 /** Every other field with content is an operation. */
-export const HEADER_FIELD = 100;
-const FIELD_USERNAME = 2;
-const FIELD_AUTH_REVISION = 3;
+export const HEADER_FIELD: number = InternalRaftRequestField.header;
 const TWO_48 = 2 ** 48;
 
 /**
@@ -105,7 +81,7 @@ export function encodeRaftRequest(
   bytes.set(body, offset);
   offset = writeVarint(bytes, offset + body.length, wireTag(HEADER_FIELD, WIRE_BYTES));
   offset = writeVarint(bytes, offset, headerSize);
-  bytes[offset++] = wireTag(FIELD_ID, 0);
+  bytes[offset++] = RequestHeaderTag.ID;
   offset = writeRequestId(bytes, offset, id);
   if (requester.length > 0) bytes.set(requester, offset);
   return bytes;
@@ -118,8 +94,8 @@ export function encodeRequester(requester: Requester): Uint8Array {
   let bytes = encodedRequesters.get(requester);
   if (bytes === undefined) {
     const writer = new WireWriter(32);
-    writer.bytesField(FIELD_USERNAME, utf8(username));
-    writer.integerField(FIELD_AUTH_REVISION, authRevision);
+    writer.bytesField(RequestHeaderField.username, utf8(username));
+    writer.integerField(RequestHeaderField.authRevision, authRevision);
     encodedRequesters.set(requester, bytes = writer.finish());
   }
   return bytes;
@@ -168,7 +144,7 @@ function readHeader(outer: WireReader, request: RaftRequest): void {
   let position = outer.position;
   outer.position = end;
   // The common form, exactly as written above, without building a bigint.
-  if (position < end && bytes[position] === wireTag(FIELD_ID, 0)) {
+  if (position < end && bytes[position] === RequestHeaderTag.ID) {
     position++;
     let low = 0;
     let scale = 1;
@@ -210,8 +186,8 @@ function readRequester(bytes: Uint8Array, start: number, end: number, request: R
   }
   const reader = new WireReader(bytes, start, end);
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-    if (tag === wireTag(FIELD_USERNAME, WIRE_BYTES)) request.username = utf8Text(reader.view());
-    else if (tag === wireTag(FIELD_AUTH_REVISION, 0)) request.authRevision = reader.uint64();
+    if (tag === RequestHeaderTag.username) request.username = utf8Text(reader.view());
+    else if (tag === RequestHeaderTag.authRevision) request.authRevision = reader.uint64();
     else reader.skip(tag);
   }
   if (!isKept) return;

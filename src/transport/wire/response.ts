@@ -2,12 +2,17 @@
  * Responses as parts: runs of bytes already in wire form, and sources that copy large contents out of the store only when
  * there is space for them on the wire.
  */
+import type { Handles } from "../../base/handles.ts";
+import { RangeResponseTag, ResponseHeaderField, ResponseHeaderTag } from "../../gen/fields/etcdserverpb.ts";
 import type { Reservation } from "../admission/mod.ts";
 import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { WIRE_BYTES, WIRE_VARINT, WireReader, wireTag, WireWriter } from "../../base/varint.ts";
+import { WireReader, WireWriter } from "../../base/varint.ts";
 
-const HEADER_TAG = wireTag(1, WIRE_BYTES), REVISION_TAG = wireTag(3, WIRE_VARINT);
+true satisfies Handles<typeof ResponseHeaderField, "clusterId" | "memberId" | "revision" | "raftTerm">;
+
+/** All of etcd's responses have their header under the same tag. */
+const HEADER_TAG = RangeResponseTag.header;
 const reader = new WireReader(EMPTY_BYTES);
 
 /** The revision in the header that a response begins with; 0 if there is none. The rest of the response may be missing. */
@@ -17,14 +22,14 @@ export function responseRevision(response: Uint8Array = EMPTY_BYTES): number {
   const size = reader.uint64();
   reader.end = Math.min(reader.end, reader.position + size);
   let tag = reader.nextTag();
-  for (; tag !== 0 && tag !== REVISION_TAG; tag = reader.nextTag()) reader.skip(tag);
+  for (; tag !== 0 && tag !== ResponseHeaderTag.revision; tag = reader.nextTag()) reader.skip(tag);
   const revision = tag === 0 ? 0 : reader.int64();
   // It would keep a large response in memory.
   reader.reset(EMPTY_BYTES);
   return revision;
 }
 
-/** A part of a response that is produced on demand. `size` is exact, and the methods are as in io/rpc's MessageBody. */
+/** A part of a response that is produced on demand. `size` is exact, and the methods are as in `MessageBody`. */
 export interface PartSource {
   readonly size: number;
   read(target: Uint8Array): number;
@@ -97,8 +102,8 @@ export class HeaderIdentity {
 
   constructor(clusterId: bigint, memberId: bigint) {
     const writer = new WireWriter(32);
-    writer.integer64Field(1, clusterId);
-    writer.integer64Field(2, memberId);
+    writer.integer64Field(ResponseHeaderField.clusterId, clusterId);
+    writer.integer64Field(ResponseHeaderField.memberId, memberId);
     this.bytes = writer.finish();
   }
 }
@@ -115,8 +120,8 @@ export function writeResponseHeader(
   writer.reserve(2);
   writer.position = start + 2;
   writer.raw(identity.bytes);
-  writer.integerField(3, revision);
-  writer.integerField(4, raftTerm);
-  writer.bytes[start] = 0x0a;
+  writer.integerField(ResponseHeaderField.revision, revision);
+  writer.integerField(ResponseHeaderField.raftTerm, raftTerm);
+  writer.bytes[start] = HEADER_TAG;
   writer.bytes[start + 1] = writer.position - start - 2;
 }

@@ -1,6 +1,7 @@
 /** What the store's tests share: a seeded generator, queries, and jobs stepped to their end. */
 import { expect } from "bun:test";
 import { type HashJob, type KeyValueHash, RangeJob, type RangeQuery, type Store } from "../../../src/state/mvcc/mod.ts";
+import { newRangeRequest } from "../../../src/gen/codecs/etcdserverpb.ts";
 
 /** A small generator of our own, so that a failing seed can be run again. */
 export class Random {
@@ -23,22 +24,7 @@ export class Random {
 export const ALL = Uint8Array.of(0);
 
 export function query(fields: Partial<RangeQuery>): RangeQuery {
-  return {
-    key: ALL,
-    rangeEnd: ALL,
-    revision: 0,
-    limit: 0,
-    sortOrder: 0,
-    sortTarget: 0,
-    keysOnly: false,
-    countOnly: false,
-    minModRevision: 0,
-    maxModRevision: 0,
-    minCreateRevision: 0,
-    maxCreateRevision: 0,
-    sizeMax: 0,
-    ...fields,
-  };
+  return { ...newRangeRequest(ALL, ALL), ...fields };
 }
 
 /** Opens a range that must be readable. */

@@ -12,6 +12,7 @@ import {
 } from "../../../src/state/watch/outbox.ts";
 import { WatchResponseSchema } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { CompactedError } from "../../../src/state/mvcc/mod.ts";
+import { newWatchCreateRequest } from "../../../src/gen/codecs/etcdserverpb.ts";
 import { Client, readBody, World } from "./world.ts";
 
 function start(): { world: World; client: Client } {
@@ -872,17 +873,7 @@ test("a watcher's bytes are what protobuf makes of the response", () => {
   client.watch("k", { watchId: 300n, prevKv: true });
   world.put("k", "1");
   const key = utf8("k");
-  client.stream.create({
-    key,
-    rangeEnd: Uint8Array.of(0),
-    startRevision: 2,
-    progressNotify: false,
-    noPut: false,
-    noDelete: false,
-    prevKv: false,
-    watchId: -5n,
-    fragment: false,
-  });
+  client.stream.create({ ...newWatchCreateRequest(key, Uint8Array.of(0)), startRevision: 2, watchId: -5n });
   world.put("k", "2");
   world.settle();
   expect(client.take()).toEqual([

@@ -8,6 +8,7 @@ import { type WatchResponse, WatchResponseSchema } from "../../../src/gen/etcdse
 import { type Event, Event_EventType } from "../../../src/gen/mvccpb/kv_pb.ts";
 import { type CompactionJob, mainOfKey, Store, subOfKey, TOMBSTONE_KEY_SIZE } from "../../../src/state/mvcc/mod.ts";
 import { type WatchBody, type WatchCreateRequest, WatchHub, WatchStream } from "../../../src/state/watch/mod.ts";
+import { newWatchCreateRequest } from "../../../src/gen/codecs/etcdserverpb.ts";
 
 const TERM = 3n;
 /** Bodies of large messages are read in portions of this size. */
@@ -150,15 +151,7 @@ export class Client {
   watch(key: string, options: Partial<WatchCreateRequest> & { end?: string; denied?: string } = {}): void {
     const { end, denied, ...fields } = options;
     this.stream.create({
-      key: utf8(key),
-      rangeEnd: end === undefined ? EMPTY_BYTES : utf8(end),
-      startRevision: 0,
-      progressNotify: false,
-      noPut: false,
-      noDelete: false,
-      prevKv: false,
-      watchId: 0n,
-      fragment: false,
+      ...newWatchCreateRequest(utf8(key), end === undefined ? EMPTY_BYTES : utf8(end)),
       ...fields,
     }, denied);
     this.drain();

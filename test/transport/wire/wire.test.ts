@@ -92,8 +92,8 @@ describe("requests", () => {
       }),
     );
     const txn = decodeTxnRequest(bytes);
-    expect(txn.compare[0]).toMatchObject({ union: 3, value: utf8("x"), result: 1 });
-    expect(txn.compare[1]).toMatchObject({ union: 4, lease: INT64_MIN, rangeEnd: utf8("e") });
+    expect(txn.compare[0]).toMatchObject({ target: 3, value: utf8("x"), result: 1 });
+    expect(txn.compare[1]).toMatchObject({ target: 4, lease: INT64_MIN, rangeEnd: utf8("e") });
     expect(txn.success.map((op) => op.kind)).toEqual(["put", "none"]);
     const nested = txn.failure[0];
     expect(nested.kind === "txn" && nested.txn.success[0].kind).toBe("delete");

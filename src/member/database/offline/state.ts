@@ -4,11 +4,11 @@
  * throw DiskError.
  */
 
-import { newRangeRequest } from "../../../base/range_request.ts";
 import { utf8Text } from "../../../base/bytes.ts";
 import { updateCrc32c } from "../../../base/crc32c.ts";
 import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
 import { type Logger, silentLogger } from "../../../io/log.ts";
+import { newRangeRequest } from "../../../transport/wire/mod.ts";
 import { Keyspace } from "../../../state/keyspace/mod.ts";
 import { type ClusterMember, Membership } from "../../../cluster/membership/mod.ts";
 import type { File } from "../../../io/disk.ts";

@@ -2,6 +2,7 @@
 
 import { assert } from "../../../base/assert.ts";
 import { SortTarget } from "../../../base/range_request.ts";
+import { RangeResponseTag } from "../../../gen/fields/etcdserverpb.ts";
 import type { Pin } from "../pin.ts";
 import type { StoreState } from "../state.ts";
 import {
@@ -33,7 +34,7 @@ export class RangeJob {
   readonly revision: number;
   readonly form: RecordForm;
   /** The first byte of each record that is copied out: the field it has in the response. */
-  tag = 0x12;
+  tag: number = RangeResponseTag.kvs;
   /** Bytes of the framed records together. Only when done. */
   size = 0;
   /** Units that the last step took. Only when done. */

@@ -8,13 +8,27 @@
  */
 
 import { compareBytes, freeBuffer, isFromKey } from "../../../base/bytes.ts";
-import { hasFilters, isIndexOrder, passesFilters, SortOrder, SortTarget } from "../../../base/range_request.ts";
+import {
+  hasFilters,
+  isIndexOrder,
+  passesFilters,
+  type RangeOptions,
+  SortOrder,
+  SortTarget,
+} from "../../../base/range_request.ts";
+import type { Handles } from "../../../base/handles.ts";
 import { CREATE, TOMBSTONE } from "../history_chunk.ts";
 import type { Leaf } from "../key_index.ts";
 import type { StoreState } from "../state.ts";
 import { NO_ROW, type RangeQuery, type RecordForm } from "../types.ts";
 import { RowSort } from "./row_sort.ts";
 import { ValueSort } from "./value_sort.ts";
+
+// A new filter is not listed here, but in RANGE_FILTERS (base/range_request.ts).
+true satisfies Handles<
+  RangeOptions,
+  "key" | "rangeEnd" | "revision" | "limit" | "sizeMax" | "sortOrder" | "sortTarget" | "keysOnly" | "countOnly"
+>;
 
 const COLLECT = 0;
 const COUNT_INDEX = 1;

@@ -5,8 +5,11 @@
 
 import { MergeSort } from "../../../base/merge_sort.ts";
 import { SortTarget } from "../../../base/range_request.ts";
+import type { Handles } from "../../../base/handles.ts";
 import { RecordView } from "../record.ts";
 import type { StoreState } from "../state.ts";
+
+true satisfies Handles<typeof SortTarget, "KEY" | "VERSION" | "CREATE" | "MOD" | "VALUE">;
 
 export class RowSort {
   readonly #state: StoreState;

@@ -5,13 +5,14 @@
  */
 
 import { assert } from "../../../base/assert.ts";
+import { RangeResponseTag } from "../../../gen/fields/etcdserverpb.ts";
 import type { Load, LoadKind } from "./loads.ts";
 import { framedSize } from "../record.ts";
 import { CompactedError, RECORD_EVENT, RECORD_FULL, type RecordForm } from "../types.ts";
 import type { ValueSource } from "./value_source.ts";
 
 /** The first byte of a stored record. */
-const RECORD_TAG = 0x12;
+const RECORD_TAG = RangeResponseTag.kvs;
 
 export class DeferredCopy {
   /** Complete once there is neither `wait` nor `error`. */

@@ -19,6 +19,8 @@ import { factsOfText } from "../../../base/errors/texts.ts";
 import { type OwnReason, REASONS } from "../../../base/errors/reasons.ts";
 import { WireWriter } from "../../../base/varint.ts";
 import { CLIENT_WAIT_MS } from "../../admission/mod.ts";
+import { AnyField, DurationField } from "../../../gen/fields/google.protobuf.ts";
+import { ErrorInfoField, RetryInfoField, StatusField } from "../../../gen/fields/google.rpc.ts";
 import { Code, RpcError } from "./call.ts";
 
 const TYPE_URL_PREFIX = "type.googleapis.com/";
@@ -35,9 +37,11 @@ export interface OwnErrorOptions {
 export function ownError(reason: OwnReason, { detail = "", metadata, waitMs }: OwnErrorOptions = {}): RpcError {
   const { status, applied, text } = REASONS[reason];
   const info = new WireWriter(128);
-  info.bytesField(1, utf8(reason));
-  info.bytesField(2, utf8(ERROR_DOMAIN));
-  for (const [name, value] of Object.entries({ applied, ...metadata })) info.messageField(3, pair(name, utf8(value)));
+  info.bytesField(ErrorInfoField.reason, utf8(reason));
+  info.bytesField(ErrorInfoField.domain, utf8(ERROR_DOMAIN));
+  for (const [name, value] of Object.entries({ applied, ...metadata })) {
+    info.messageField(ErrorInfoField.metadata, pair(name, utf8(value)));
+  }
   const details = new Map([[ERROR_INFO, info.view()]]);
   if (waitMs !== undefined) details.set(RETRY_INFO, retryInfo(Math.ceil(waitMs)));
   return errorWithDetails(Code[status], text.replace("#", () => String(detail)), details);
@@ -51,9 +55,9 @@ export function tryLater(reason: OwnReason, options: OwnErrorOptions = {}): RpcE
 export function errorWithDetails(code: Code, message: string, details: ErrorDetails): RpcError {
   if (details.size === 0) return new RpcError(code, message);
   const status = new WireWriter(256);
-  status.integerField(1, code);
-  status.bytesField(2, utf8(message));
-  for (const [type, value] of details) status.messageField(3, pair(TYPE_URL_PREFIX + type, value));
+  status.integerField(StatusField.code, code);
+  status.bytesField(StatusField.message, utf8(message));
+  for (const [type, value] of details) status.messageField(StatusField.details, pair(TYPE_URL_PREFIX + type, value));
   return new RpcError(code, message, status.finish());
 }
 
@@ -80,17 +84,17 @@ export function retryAfterHeader(waitMs: number): string {
 
 function retryInfo(waitMs: number): Uint8Array {
   const duration = new WireWriter(16);
-  duration.integerField(1, Math.floor(waitMs / 1000));
-  duration.integerField(2, waitMs % 1000 * 1_000_000);
+  duration.integerField(DurationField.seconds, Math.floor(waitMs / 1000));
+  duration.integerField(DurationField.nanos, waitMs % 1000 * 1_000_000);
   const info = new WireWriter(32);
-  info.messageField(1, duration.view());
+  info.messageField(RetryInfoField.retryDelay, duration.view());
   return info.view();
 }
 
-/** A map entry, or an `Any`. */
+/** A map entry, or an `Any`: their field numbers are the same. */
 function pair(name: string, value: Uint8Array): Uint8Array {
   const writer = new WireWriter(64 + value.length);
-  writer.bytesField(1, utf8(name));
-  writer.bytesField(2, value);
+  writer.bytesField(AnyField.typeUrl, utf8(name));
+  writer.bytesField(AnyField.value, value);
   return writer.view();
 }

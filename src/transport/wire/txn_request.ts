@@ -1,0 +1,175 @@
+/** Transactions, decoded in steps and without recursion. Generated code reads their comparisons and operations. */
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { JOB_STEP_BUDGET } from "../../base/limits.ts";
+import { WireError, WireReader } from "../../base/varint.ts";
+import type { Handles } from "../../base/handles.ts";
+import {
+  newCompare,
+  newDeleteRangeRequest,
+  newPutRequest,
+  newRangeRequest,
+  readCompare,
+  readDeleteRangeRequest,
+  readPutRequest,
+  readRangeRequest,
+} from "../../gen/codecs/etcdserverpb.ts";
+import {
+  type Compare,
+  type DeleteRangeRequest,
+  type PutRequest,
+  type RangeRequest,
+  RequestOpTag,
+  TxnRequestTag,
+} from "../../gen/fields/etcdserverpb.ts";
+
+/**
+ * Levels of nested transactions that are decoded, well within the stack of every runtime. Deeper ones are rejected with "too
+ * many operations", which `--max-txn-ops` says far earlier.
+ */
+export const TXN_DEPTH_MAX = 1000;
+/** Deeper still it is malformed input: Go's parser counts two messages a level and stops at 10,000. */
+export const TXN_DEPTH_VALID_MAX = 4999;
+
+export type RequestOp =
+  | { readonly kind: "range"; readonly range: RangeRequest }
+  | { readonly kind: "put"; readonly put: PutRequest }
+  | { readonly kind: "delete"; readonly delete: DeleteRangeRequest }
+  | { readonly kind: "txn"; readonly txn: TxnRequest }
+  | { readonly kind: "none" };
+
+export interface TxnRequest {
+  compare: Compare[];
+  success: RequestOp[];
+  failure: RequestOp[];
+}
+
+/** Transactions nested deeper than they are decoded. */
+export class DepthError extends WireError {
+  constructor() {
+    super("transactions nested too deeply");
+    this.name = "DepthError";
+  }
+}
+
+/** Whether a `range_end` is present and empty. etcd 3.5 and 3.6 take that in an entry for "all keys from here on". */
+export function hasEmptyEnd(request: TxnRequest | { readonly rangeEnd: Uint8Array }): boolean {
+  if ("rangeEnd" in request) return request.rangeEnd.length === 0 && request.rangeEnd !== EMPTY_BYTES;
+  const has = (one: RequestOp): boolean =>
+    one.kind === "txn"
+      ? hasEmptyEnd(one.txn)
+      : one.kind === "range"
+      ? hasEmptyEnd(one.range)
+      : one.kind === "delete" && hasEmptyEnd(one.delete);
+  return request.compare.some(hasEmptyEnd) || request.success.some(has) || request.failure.some(has);
+}
+
+/** Levels of nested transactions, counted without recursion; the request may be malformed. */
+export function txnDepth(bytes: Uint8Array): number {
+  const steps = countDepth(bytes);
+  for (let step = steps.next();; step = steps.next()) if (step.done === true) return step.value;
+}
+
+/** The same, pausing after each so many fields. */
+export function* countDepth(bytes: Uint8Array): Generator<undefined, number, undefined> {
+  let depthMax = 0;
+  const open = [new WireReader(bytes)];
+  for (let count = 1; open.length > 0; count++) {
+    if (count % JOB_STEP_BUDGET === 0) yield;
+    const reader = open[open.length - 1];
+    const tag = reader.nextTag();
+    // Transactions and their operations alternate: at even positions a transaction is open.
+    const isTxn = open.length % 2 === 1;
+    if (tag === 0) open.pop();
+    else if (isTxn ? tag === TxnRequestTag.success || tag === TxnRequestTag.failure : tag === RequestOpTag.requestTxn) {
+      open.push(reader.message());
+      depthMax = Math.max(depthMax, open.length >> 1);
+    } else reader.skip(tag);
+  }
+  return depthMax;
+}
+
+export function decodeTxnRequest(bytes: Uint8Array): TxnRequest {
+  const decoder = new TxnDecoder(bytes);
+  decoder.step(Infinity);
+  return decoder.request;
+}
+
+true satisfies Handles<typeof TxnRequestTag, "compare" | "success" | "failure">;
+true satisfies Handles<typeof RequestOpTag, "requestRange" | "requestPut" | "requestDeleteRange" | "requestTxn">;
+
+/** A transaction whose operations are still to be read. */
+interface UnreadTxn {
+  readonly reader: WireReader;
+  readonly request: TxnRequest;
+  readonly depth: number;
+}
+
+/** Reads a transaction, so many comparisons and operations at a time. Nested ones come after those that they are part of. */
+export class TxnDecoder {
+  /** Complete after the last step. */
+  readonly request = newTxnRequest();
+  readonly #unread: UnreadTxn[];
+  #position = 0;
+
+  constructor(bytes: Uint8Array) {
+    this.#unread = [{ reader: new WireReader(bytes), request: this.request, depth: 0 }];
+  }
+
+  /** True: all is read. Throws a WireError for a malformed request. */
+  step(countMax: number): boolean {
+    for (let count = 0; this.#position < this.#unread.length; this.#position++) {
+      const { reader, request, depth } = this.#unread[this.#position];
+      for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
+        if (tag === TxnRequestTag.compare) request.compare.push(readCompare(reader.message(), newCompare()));
+        else if (tag === TxnRequestTag.success) request.success.push(this.#readOperation(reader, depth));
+        else if (tag === TxnRequestTag.failure) request.failure.push(this.#readOperation(reader, depth));
+        else reader.skip(tag);
+        if (++count === countMax) return false;
+      }
+    }
+    return true;
+  }
+
+  #readOperation(outer: WireReader, depth: number): RequestOp {
+    const reader = outer.message();
+    let op: RequestOp = NO_OP;
+    for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
+      switch (tag) {
+        case RequestOpTag.requestRange: {
+          const range = op.kind === "range" ? op.range : newRangeRequest();
+          readRangeRequest(reader.message(), range);
+          op = { kind: "range", range };
+          break;
+        }
+        case RequestOpTag.requestPut: {
+          const put = op.kind === "put" ? op.put : newPutRequest();
+          readPutRequest(reader.message(), put);
+          op = { kind: "put", put };
+          break;
+        }
+        case RequestOpTag.requestDeleteRange: {
+          const deletion = op.kind === "delete" ? op.delete : newDeleteRangeRequest();
+          readDeleteRangeRequest(reader.message(), deletion);
+          op = { kind: "delete", delete: deletion };
+          break;
+        }
+        case RequestOpTag.requestTxn: {
+          if (depth === TXN_DEPTH_MAX) throw new DepthError();
+          const txn = op.kind === "txn" ? op.txn : newTxnRequest();
+          this.#unread.push({ reader: reader.message(), request: txn, depth: depth + 1 });
+          op = { kind: "txn", txn };
+          break;
+        }
+        default:
+          reader.skip(tag);
+      }
+    }
+    return op;
+  }
+}
+
+function newTxnRequest(): TxnRequest {
+  return { compare: [], success: [], failure: [] };
+}
+
+const NO_OP: RequestOp = { kind: "none" };
