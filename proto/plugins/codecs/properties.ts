@@ -22,8 +22,6 @@ const SCALARS: Readonly<Partial<Record<ScalarType, Scalar>>> = {
   [ScalarType.BOOL]: { type: "boolean", method: "bool" },
   [ScalarType.BYTES]: { type: "Uint8Array", method: "view" },
   [ScalarType.STRING]: { type: "string", method: "string" },
-  [ScalarType.DOUBLE]: { type: "number", method: "double" },
-  [ScalarType.FLOAT]: { type: "number", method: "float" },
   [ScalarType.INT32]: { type: "number", method: "int32" },
   [ScalarType.UINT32]: { type: "number", method: "uint32" },
   [ScalarType.INT64]: { type: "number", method: "int64" },

@@ -1,15 +1,23 @@
 import { describe, expect, test } from "bun:test";
-import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { create, type DescMessage, fromBinary, toBinary } from "@bufbuild/protobuf";
 import fc from "fast-check";
-import { decodeMessage } from "../../../src/state/apply/mod.ts";
 import { InternalRaftRequestSchema } from "../../../src/gen/etcdserverpb/raft_internal_pb.ts";
-import { PutRequestSchema, RangeRequestSchema, TxnRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import {
+  CompactionRequestSchema,
+  CompareSchema,
+  DeleteRangeRequestSchema,
+  PutRequestSchema,
+  RangeRequestSchema,
+  TxnRequestSchema,
+} from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { WatchRequestSchema } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { Budget } from "../../../src/transport/admission/budget.ts";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { Reservation } from "../../../src/transport/admission/reservation.ts";
-import { CLAMP_MAX, clampInt64, WireError, WireWriter } from "../../../src/base/varint.ts";
+import { CLAMP_MAX, WIRE_FIXED32, WireError, WireWriter } from "../../../src/base/varint.ts";
 import {
+  decodeCompactionRequest,
+  decodeDeleteRangeRequest,
   decodePutRequest,
   decodeRaftRequest,
   decodeRangeRequest,
@@ -18,11 +26,16 @@ import {
   DepthError,
   encodeRaftRequest,
   encodeRequester,
+  newRangeRequest,
   Parts,
   RaftOperation,
   txnDepth,
-  type WatchRequest,
 } from "../../../src/transport/wire/mod.ts";
+import { decodeCompare } from "../../../src/gen/codecs/etcdserverpb.ts";
+import { PutResponseTag, RangeResponseTag, WatchRequestTag } from "../../../src/gen/fields/etcdserverpb.ts";
+import { EventTag } from "../../../src/gen/fields/mvccpb.ts";
+import { WatchRequestTag as BrowserRequestTag } from "../../../src/gen/fields/keelson.v1.ts";
+import { decodeByLibrary, encodings } from "./descriptors.ts";
 
 const INT64_MAX = 9223372036854775807n;
 const INT64_MIN = -9223372036854775808n;
@@ -48,6 +61,7 @@ describe("requests", () => {
       }),
     );
     expect(decodeRangeRequest(bytes)).toEqual({
+      ...newRangeRequest(),
       key: utf8("a"),
       rangeEnd: utf8("b"),
       limit: CLAMP_MAX,
@@ -125,48 +139,49 @@ describe("requests", () => {
   });
 });
 
-/** What generated code makes of the same bytes, in our terms; undefined where it refuses them. */
-function readByGeneratedCode(bytes: Uint8Array): WatchRequest | undefined {
+const DECODERS: readonly [DescMessage, (bytes: Uint8Array) => object][] = [
+  [RangeRequestSchema, decodeRangeRequest],
+  [PutRequestSchema, decodePutRequest],
+  [DeleteRangeRequestSchema, decodeDeleteRangeRequest],
+  [CompareSchema, decodeCompare],
+  [TxnRequestSchema, decodeTxnRequest],
+  [CompactionRequestSchema, decodeCompactionRequest],
+  [WatchRequestSchema, decodeWatchRequest],
+];
+
+function orRefused(decode: () => object): object | "refused" {
   try {
-    const { requestUnion: { case: kind, value } } = decodeMessage(WatchRequestSchema, bytes);
-    if (kind === undefined) return { kind: "none" };
-    if (kind === "progressRequest") return { kind: "progress" };
-    if (kind === "cancelRequest") return { kind: "cancel", watchId: value.watchId };
-    const { $typeName: _, $unknown: _unknown, filters, startRevision, ...fields } = value;
-    const [noPut, noDelete] = [filters.includes(0), filters.includes(1)];
-    return { kind: "create", create: { ...fields, startRevision: clampInt64(startRevision), noPut, noDelete } };
-  } catch {
-    return undefined;
+    return decode();
+  } catch (error) {
+    if (error instanceof WireError) return "refused";
+    throw error;
   }
 }
 
-test("requests for watchers read as by generated code, whatever the bytes", () => {
-  const bytes = fc.uint8Array({ maxLength: 5 });
-  const int64 = fc.bigInt({ min: INT64_MIN, max: INT64_MAX });
-  const watcher = fc.record({
-    ...{ key: bytes, rangeEnd: bytes, startRevision: int64, watchId: int64, filters: fc.array(fc.integer({ max: 3 })) },
-    ...{ progressNotify: fc.boolean(), prevKv: fc.boolean(), fragment: fc.boolean() },
-  });
-  const request = fc.oneof(
-    watcher.map((value) => ({ requestUnion: { case: "createRequest", value } } as const)),
-    int64.map((watchId) => ({ requestUnion: { case: "cancelRequest", value: { watchId } } } as const)),
-    fc.constant({ requestUnion: { case: "progressRequest", value: {} } } as const),
-    fc.constant({}),
-  ).map((init) => toBinary(WatchRequestSchema, create(WatchRequestSchema, init)));
-  fc.assert(
-    // Parts of one request merge, and of different ones the last counts. What is cut off is refused, or a shorter message.
-    fc.property(fc.array(request, { maxLength: 3 }), fc.nat(100), (parts, size) => {
-      const message = new Uint8Array(Buffer.concat(parts)).subarray(0, size);
-      let decoded: WatchRequest | undefined;
-      try {
-        decoded = decodeWatchRequest(message);
-      } catch (error) {
-        expect(error).toBeInstanceOf(WireError);
+for (const [schema, decode] of DECODERS) {
+  test(`every field of ${schema.name} reads as in the library: reordered, repeated or truncated`, () => {
+    const readsAlike = fc.property(encodings(schema), fc.nat(100), (whole, size) => {
+      for (const bytes of [whole, whole.subarray(0, size)]) {
+        expect(orRefused(() => decode(bytes))).toEqual(orRefused(() => decodeByLibrary(schema, bytes)));
       }
-      expect(decoded as unknown).toEqual(readByGeneratedCode(message));
-    }),
-    { numRuns: 1000 },
-  );
+    });
+    fc.assert(readsAlike, { numRuns: 500 });
+  });
+
+  test(`a field of ${schema.name} with the wrong wire type is skipped, as in Go`, () => {
+    const writer = new WireWriter();
+    for (const { number } of schema.fields) {
+      writer.tag(number, WIRE_FIXED32);
+      writer.float(1);
+    }
+    expect(decode(writer.finish())).toEqual(decode(new Uint8Array(0)));
+  });
+}
+
+test("fields that are copied between messages as bytes have the same tag", () => {
+  expect<number>(PutResponseTag.prevKv).toBe(RangeResponseTag.kvs);
+  expect<number>(EventTag.kv).toBe(RangeResponseTag.kvs);
+  expect<number>(BrowserRequestTag.creates).toBe(WatchRequestTag.createRequest);
 });
 
 describe("log entries", () => {
