@@ -19,8 +19,9 @@ import {
   prefixEnd,
   utf8,
 } from "../../../base/bytes.ts";
+import type { Handles } from "../../../base/handles.ts";
 import { CLIENT_RETRY_MS } from "../../../base/limits.ts";
-import { passesFilters, type RangeRequest as Range } from "../../../base/range_request.ts";
+import { hasFilters, type RangeOptions, type RangeRequest as Range } from "../../../base/range_request.ts";
 import {
   PROXY_CACHE_SIZE_MAX,
   PROXY_CACHED_RANGE_SIZE_MAX,
@@ -40,7 +41,7 @@ import {
   TxnRequest,
   TxnResponse,
 } from "../../../client/messages/mod.ts";
-import { Compare_CompareTarget } from "../../../gen/etcdserverpb/kv_pb.ts";
+import { CompareTarget } from "../../../gen/fields/etcdserverpb.ts";
 import { type Clock, sleep } from "../../../io/clock.ts";
 import { Code, factsOf, type RpcError, statusOf, type UnaryCall } from "../../../transport/rpc/call/mod.ts";
 import type { RequestOp as Operation } from "../../../transport/wire/mod.ts";
@@ -61,7 +62,7 @@ const PROXY_REVOKE_WAIT_MS = 500;
 
 /** What a writer puts into a leasing key (frozen: etcd's proxies look for it). */
 const REVOKE = "REVOKE";
-const { CREATE: CREATE_REVISION, LEASE } = Compare_CompareTarget;
+const { CREATE: CREATE_REVISION, LEASE } = CompareTarget;
 
 /** A key that this proxy owns. */
 interface Owned {
@@ -125,9 +126,9 @@ export class Leasing {
 
   /** As `forwardCall`; `range` is the decoded `request`. */
   range(call: UnaryCall, request: Uint8Array, range: Range, options: ForwardOptions): void | Promise<void> {
-    const isCurrentKey = range.key.length > 0 && range.rangeEnd.length === 0 && range.revision <= 0;
+    const isPlain = range.key.length > 0 && range.rangeEnd.length === 0 && range.revision <= 0 && !hasFilters(range);
     // The cluster must check the permissions of every call with credentials.
-    if (isCurrentKey && !range.serializable && passedHeaders(call).every(([name]) => name === "hasleader")) {
+    if (isPlain && !range.serializable && passedHeaders(call).every(([name]) => name === "hasleader")) {
       const owned = this.#owned.get(latin1(range.key));
       if (owned !== undefined && !this.#isVerified(owned)) {
         return this.#respond(call, options, (ask) => this.#verify(ask, owned, range, request, options));
@@ -442,15 +443,14 @@ function sizeOf({ kvs }: RangeResponse): number {
   return kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
 }
 
-/** The encoded response to `range`, given the response to a plain read of its one key. */
-function resultOf(range: Range, plain: RangeResponse): Uint8Array {
-  const kvs = range.countOnly
-    ? []
-    : plain.kvs.filter((kv) => passesFilters(range, Number(kv.mod_revision), Number(kv.create_revision)));
-  return RangeResponse.encode({
-    ...plain,
-    kvs: range.keysOnly ? kvs.map((kv) => ({ ...kv, value: EMPTY_BYTES })) : kvs,
-  });
+// Limits and sorting do not affect one key. A range with a filter is forwarded, so only members evaluate filters.
+type Irrelevant = "limit" | "sizeMax" | "sortOrder" | "sortTarget";
+true satisfies Handles<RangeOptions, "key" | "rangeEnd" | "revision" | "keysOnly" | "countOnly" | Irrelevant>;
+
+/** The encoded response to a range of one key, given the response to a plain read of that key. */
+function resultOf({ countOnly, keysOnly }: Range, plain: RangeResponse): Uint8Array {
+  const kvs = countOnly ? [] : plain.kvs.map((kv) => keysOnly ? { ...kv, value: EMPTY_BYTES } : kv);
+  return RangeResponse.encode({ ...plain, kvs });
 }
 
 function isIn(key: Uint8Array, { key: first, rangeEnd: end }: WrittenKeys): boolean {

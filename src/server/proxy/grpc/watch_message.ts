@@ -5,15 +5,9 @@
 
 import { concatBytes, utf8Text } from "../../../base/bytes.ts";
 import { WIRE_VARINT, WireReader, wireTag, WireWriter, writeVarint64 } from "../../../base/varint.ts";
-import { WatchResponseSchema } from "../../../gen/etcdserverpb/watch_pb.ts";
-import { EventSchema, KeyValueSchema } from "../../../gen/mvccpb/kv_pb.ts";
+import { WatchResponseField as Field } from "../../../gen/fields/etcdserverpb.ts";
+import { EventField, KeyValueField } from "../../../gen/fields/mvccpb.ts";
 import { responseRevision } from "../../../transport/wire/mod.ts";
-
-const FIELDS = WatchResponseSchema.field;
-const HEADER = FIELDS.header.number, WATCH_ID = FIELDS.watchId.number, CREATED = FIELDS.created.number;
-const CANCELED = FIELDS.canceled.number, CANCEL_REASON = FIELDS.cancelReason.number;
-const FRAGMENT = FIELDS.fragment.number, EVENTS = FIELDS.events.number;
-const EVENT_KV = EventSchema.field.kv.number, MOD_REVISION = KeyValueSchema.field.modRevision.number;
 
 /** An id takes a tag and at most ten bytes. */
 const ID_SIZE_MAX = 11;
@@ -45,26 +39,26 @@ export function readWatchMessage(bytes: Uint8Array): WatchMessage {
   let last: Uint8Array | undefined;
   for (let start = 0, tag = reader.nextTag(); tag !== 0; start = reader.position, tag = reader.nextTag()) {
     switch (tag >>> 3) {
-      case HEADER:
+      case Field.header:
         header = reader.copy();
         break;
-      case WATCH_ID:
+      case Field.watchId:
         watchId = reader.int64();
         [idStart, idEnd] = [start, reader.position];
         break;
-      case CREATED:
+      case Field.created:
         isCreated = reader.bool();
         break;
-      case CANCELED:
+      case Field.canceled:
         isCanceled = reader.bool();
         break;
-      case CANCEL_REASON:
+      case Field.cancelReason:
         cancelReason = utf8Text(reader.view());
         break;
-      case FRAGMENT:
+      case Field.fragment:
         isFragment = reader.bool();
         break;
-      case EVENTS:
+      case Field.events:
         last = reader.view();
         if (firstRevision === 0) firstRevision = modRevision(last);
         break;
@@ -86,16 +80,16 @@ export function eventsFrom({ body, lastRevision }: WatchMessage, revision: numbe
   const reader = new WireReader(body);
   const kept: Uint8Array[] = [];
   for (let start = 0, tag = reader.nextTag(); tag !== 0; start = reader.position, tag = reader.nextTag()) {
-    const isOld = tag >>> 3 === EVENTS && modRevision(reader.view()) < revision;
-    if (tag >>> 3 !== EVENTS) reader.skip(tag);
+    const isOld = tag >>> 3 === Field.events && modRevision(reader.view()) < revision;
+    if (tag >>> 3 !== Field.events) reader.skip(tag);
     if (!isOld) kept.push(body.subarray(start, reader.position));
   }
   return concatBytes(kept);
 }
 
 function modRevision(event: Uint8Array): number {
-  const kv = readerAt(EVENT_KV, event)?.view();
-  return (kv && readerAt(MOD_REVISION, kv)?.int64()) ?? 0;
+  const kv = readerAt(EventField.kv, event)?.view();
+  return (kv && readerAt(KeyValueField.modRevision, kv)?.int64()) ?? 0;
 }
 
 /** A reader at the value of a field; undefined if the field is absent. */
@@ -132,14 +126,14 @@ export class SharedResponse {
 /** A watcher's id as a field of the response. */
 export function idField(watchId: bigint): Uint8Array {
   const field = new Uint8Array(ID_SIZE_MAX);
-  field[0] = wireTag(WATCH_ID, WIRE_VARINT);
+  field[0] = wireTag(Field.watchId, WIRE_VARINT);
   return field.subarray(0, watchId === 0n ? 0 : writeVarint64(field, 1, watchId));
 }
 
 /** Prepends an encoded header, unless it is empty, to a response that has none. */
 export function withHeader(header: Uint8Array, response: Uint8Array): Uint8Array {
   const writer = new WireWriter(header.length + response.length + 8);
-  writer.messageField(HEADER, header);
+  writer.messageField(Field.header, header);
   writer.raw(response);
   return writer.view();
 }
