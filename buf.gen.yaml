@@ -7,6 +7,17 @@ plugins:
     opt:
       - target=ts
       - import_extension=ts
+    # Only the plugins below read these options. Reflection and `keelson/descriptors` show the API without them.
+    exclude_types:
+      - keelson.options.v1
+  - local: [node_modules/.bin/bun, proto/plugins/gateway.ts]
+    out: src/gen
+    strategy: all
+    opt: target=ts
+  - local: [node_modules/.bin/bun, proto/plugins/client/main.ts]
+    out: src/client/messages/gen
+    strategy: all
+    opt: target=ts
   - local: [node_modules/.bin/bun, proto/plugins/codecs/main.ts]
     out: src/gen
     strategy: all

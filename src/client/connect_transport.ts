@@ -6,6 +6,7 @@
 import { bytesFromBase64, concatBytes, utf8Text } from "../base/bytes.ts";
 import { EtcdError, STATUS_NAMES, type StatusName } from "./error.ts";
 import { failureText, fetchFailure, isOldBun, TELLS_REASONS } from "./failure.ts";
+import { ENDLESS_STREAMS, STREAMS } from "./messages/gen/paths/mod.ts";
 import {
   appliedAfter,
   type CallListener,
@@ -154,22 +155,6 @@ function isUrl(endpoint: string): boolean {
     return false;
   }
 }
-
-/** Calls that stay open for as long as the caller listens. */
-const ENDLESS_STREAMS: ReadonlySet<string> = new Set([
-  "/keelson.v1.Watch/Watch",
-  "/keelson.v1.Inspect/Overview",
-  "/keelson.v1.Inspect/SlowCalls",
-]);
-
-/** Calls with a stream of responses. */
-const STREAMS: ReadonlySet<string> = new Set([
-  ...ENDLESS_STREAMS,
-  "/etcdserverpb.KV/RangeStream",
-  "/etcdserverpb.Maintenance/Snapshot",
-  "/keelson.v1.Inspect/Search",
-  "/keelson.v1.Inspect/Space",
-]);
 
 /** Lets the reader wait while the listener has enough. */
 class Gate {

@@ -2,6 +2,7 @@
 
 import { utf8 } from "../base/bytes.ts";
 import { EtcdError, type StatusName } from "./error.ts";
+import { ETCDSERVERPB_CLUSTER_MEMBER_LIST, GRPC_HEALTH_V1_HEALTH_CHECK } from "./messages/gen/paths/mod.ts";
 import {
   type CallListener,
   callUnary,
@@ -21,9 +22,9 @@ const PATIENCE_MS = 15_000;
 const TRUST_MS = 5000;
 const PROBE_MS_MAX = 5000;
 /** A health check of the service "linearizable". It needs no login, and is exempt from rate limits and the audit log. */
-const PROBE_PATH = "/grpc.health.v1.Health/Check", PROBE = utf8("\n\x0clinearizable");
+const PROBE = utf8("\n\x0clinearizable");
 /** For etcd, which knows no such service: a linearizable member list. It completes the read before it checks the login. */
-const ETCD_PROBE_PATH = "/etcdserverpb.Cluster/MemberList", ETCD_PROBE = Uint8Array.of(8, 1);
+const ETCD_PROBE = Uint8Array.of(8, 1);
 const ACCESS_REFUSALS: readonly StatusName[] = ["INVALID_ARGUMENT", "UNAUTHENTICATED", "PERMISSION_DENIED"];
 
 /** The cause of the error with which a call leaves a silent member. */
@@ -176,8 +177,8 @@ export class Endpoint implements Transport {
       return callUnary(transport, path, request, REQUIRES_LEADER, deadline, SUSPICION_MS);
     };
     try {
-      await ask(PROBE_PATH, PROBE).catch((error: EtcdError) =>
-        error.status === "NOT_FOUND" ? ask(ETCD_PROBE_PATH, ETCD_PROBE) : Promise.reject(error)
+      await ask(GRPC_HEALTH_V1_HEALTH_CHECK, PROBE).catch((error: EtcdError) =>
+        error.status === "NOT_FOUND" ? ask(ETCDSERVERPB_CLUSTER_MEMBER_LIST, ETCD_PROBE) : Promise.reject(error)
       );
     } catch (error) {
       const { code, status } = error as EtcdError;

@@ -3,6 +3,7 @@
 import { wrongType } from "./arguments.ts";
 import type { Endpoints } from "./endpoints.ts";
 import { EtcdError, isMomentary } from "./error.ts";
+import { ETCDSERVERPB_AUTH_AUTHENTICATE } from "./messages/gen/paths/mod.ts";
 import { AuthenticateRequest, AuthenticateResponse } from "./messages/mod.ts";
 import { callUnary, type Headers } from "./transport.ts";
 import { unlessAborted } from "./waiting.ts";
@@ -14,9 +15,6 @@ export interface LoginOptions {
   /** Instead of user and password. A function is called for the first token, and again when a server refuses that. */
   readonly token?: string | (() => string | Promise<string>);
 }
-
-/** `Auth.authenticate` would bring all messages of that service into a page. */
-const LOGIN_PATH = "/etcdserverpb.Auth/Authenticate";
 
 /** New tokens that one request asks a token function for. More would only load the identity provider. */
 const RENEWALS_MAX = 2;
@@ -105,7 +103,7 @@ export class Login {
     try {
       const reply = await this.#endpoints.attempt({
         call: (transport, headers, patienceMs) =>
-          callUnary(transport, LOGIN_PATH, bytes, headers, undefined, patienceMs),
+          callUnary(transport, ETCDSERVERPB_AUTH_AUTHENTICATE, bytes, headers, undefined, patienceMs),
         repeatsAt: (error) => isMomentary(error) ? "next" : undefined,
         isRepeatable: true,
         sinceMs: performance.now() + timeoutMs - this.#endpoints.connectTimeoutMs,

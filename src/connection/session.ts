@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Caller, type CallOptions, EtcdError } from "../client/mod.ts";
 import { CLIENT_RETRY_MS } from "../base/limits.ts";
-import type { Init, Method } from "../client/messages/mod.ts";
+import { type Init, Maintenance, type Method } from "../client/messages/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../terminal/command_line/mod.ts";
 import { type Display, displayOf, type Kind, type Responses } from "../terminal/output/mod.ts";
 import { explain, withFirstLine } from "./explain.ts";
@@ -23,7 +23,8 @@ export interface SessionCallOptions extends CallOptions {
 /** Members respond for themselves, and serializable reads from what they have. */
 function needsLeader(method: Method<unknown, unknown>, request: unknown): boolean {
   const { serializable, linearizable } = request as { serializable?: boolean; linearizable?: boolean };
-  return !method.path.includes(".Maintenance/") && serializable !== true && linearizable !== false;
+  const isMaintenance = Object.values(Maintenance).some(({ path }) => path === method.path);
+  return !isMaintenance && serializable !== true && linearizable !== false;
 }
 
 export class Session {

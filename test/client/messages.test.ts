@@ -1,7 +1,5 @@
 import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
-import { readFileSync } from "node:fs";
-import { TABLES_FILE, tablesText } from "../../proto/client_messages.ts";
 import { serviceDescriptors } from "../../src/api/mod.ts";
 import { Inspect as InspectService } from "../../src/gen/keelson/v1/inspect_pb.ts";
 import * as messages from "../../src/client/messages/mod.ts";
@@ -51,10 +49,6 @@ test("every table has the fields of the protocol, and every method its messages"
     compare(method.response as Schema<unknown>, descriptor!.output, seen);
   }
   expect(seen.size).toBeGreaterThan(60);
-});
-
-test("the tables are what `npm run generate` writes", () => {
-  expect(readFileSync(TABLES_FILE, "utf8")).toBe(tablesText());
 });
 
 test("a message that was written reads back, whatever its numbers", () => {

@@ -151,8 +151,9 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   "client/rollback": { imports: ["base", "client", "client/messages"], isAtEdge: "browser" },
   "client/kubernetes": { imports: ["base"], isAtEdge: "browser" },
-  client: { imports: ["base", "client/messages"], isAtEdge: "browser" },
+  client: { imports: ["base", "client/messages", "client/messages/gen/paths"], isAtEdge: "browser" },
   "client/messages": { imports: ["base"] },
+  "client/messages/gen/paths": { imports: [] },
   "client/grpc": { imports: ["base", "client", "client/messages", "transport/rpc/common"], isAtEdge: true },
   "server/proxy/tcp": { imports: ["base", "io"] },
   "server/proxy/grpc": {

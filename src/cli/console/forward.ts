@@ -5,7 +5,14 @@ import { type Caller, EtcdError } from "../../client/mod.ts";
 import { Inspect, type Method as ClientMethod } from "../../client/messages/mod.ts";
 import { ConsoleMode } from "../../gen/keelson/v1/inspect_pb.ts";
 import { refusalOf } from "../../server/proxy/grpc/mod.ts";
-import { type Call, type Method, ownError, type StreamCall, type UnaryCall } from "../../transport/rpc/call/mod.ts";
+import {
+  type Call,
+  type Method,
+  ownError,
+  pathOf,
+  type StreamCall,
+  type UnaryCall,
+} from "../../transport/rpc/call/mod.ts";
 import type { Links } from "./links.ts";
 
 const NO_SESSION = ownError("CONSOLE_SESSION_MISSING");
@@ -21,13 +28,11 @@ export interface ForwardOptions {
 
 export function forwardedMethods(options: ForwardOptions): Method[] {
   const methods: Method[] = [];
-  for (const { typeName, methods: descriptors } of serviceDescriptors) {
-    for (const { name, methodKind: kind } of descriptors) {
-      const path = `/${typeName}/${name}`;
-      if (kind === "unary") methods.push({ kind, path, handle: (call, bytes) => forwardUnary(call, bytes, options) });
-      if (kind === "server_streaming") {
-        methods.push({ kind, path, handle: (call, bytes) => forwardStream(call, bytes, options) });
-      }
+  for (const descriptor of serviceDescriptors.flatMap((service) => service.methods)) {
+    const kind = descriptor.methodKind, path = pathOf(descriptor);
+    if (kind === "unary") methods.push({ kind, path, handle: (call, bytes) => forwardUnary(call, bytes, options) });
+    if (kind === "server_streaming") {
+      methods.push({ kind, path, handle: (call, bytes) => forwardStream(call, bytes, options) });
     }
   }
   return methods;

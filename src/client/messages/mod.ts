@@ -1,23 +1,12 @@
 /**
  * etcd's messages and calls, as small tables: what a client needs of the protocol, without protobuf descriptors.
  *
- * Knows nothing of connections. `npm run generate` writes the tables from proto/.
+ * Knows nothing of connections. `npm run generate` writes gen/ from proto/.
  *
- * Read in this order: schema, tables, methods.
+ * Read in this order: schema, method, gen/.
  */
 
-export * from "./tables.ts";
-export {
-  Auth,
-  Cluster,
-  Inspect,
-  KeelsonLease,
-  KeelsonWatch,
-  KV,
-  Lease,
-  Maintenance,
-  type Method,
-  Namespaces,
-  Watch,
-} from "./methods.ts";
+export * from "./gen/tables.ts";
+export * from "./gen/methods.ts";
+export { type Method } from "./method.ts";
 export { type Init, type Schema } from "./schema.ts";

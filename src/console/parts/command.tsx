@@ -55,8 +55,8 @@ export function plainHttp(kind: "key" | "prefix", bytes: Uint8Array, ...options:
 }
 
 /** A call of a method that only Connect offers. */
-export function inspect(method: string, body: object, isStream = false): string {
-  const url = `${origin}/keelson.v1.Inspect/${method}`;
+export function curlCall({ path }: { readonly path: string }, body: object, isStream = false): string {
+  const url = origin + path;
   const json = JSON.stringify(body);
   if (!isStream) return `curl ${url} -H 'content-type: application/json' -d ${word(json)}`;
   // Streams have a byte of flags and the size before each message.

@@ -2,7 +2,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { Inspect, type SeriesResponse } from "../../client/messages/mod.ts";
 import { overview } from "../cluster.ts";
 import type { ChartLine } from "../parts/charts/chart.ts";
-import { type Commands, inspect, typescript } from "../parts/command.tsx";
+import { type Commands, curlCall, typescript } from "../parts/command.tsx";
 import { count, id, ms, size, time } from "../parts/format.ts";
 import { Choice, Empty, Head, Problem } from "../parts/screen.tsx";
 import { isDark } from "../parts/theme.ts";
@@ -167,7 +167,7 @@ function Chart({ plan, series, cursor, onCursor }: ChartProps) {
 function commandsOf(isDay: boolean): Commands {
   const request = isDay ? { isDay } : {};
   return {
-    curl: `${inspect("Series", request)}\ncurl ${location.origin}/metrics`,
+    curl: `${curlCall(Inspect.series, request)}\ncurl ${location.origin}/metrics`,
     typescript: typescript(
       `const { lines } = await etcd.call(Inspect.series, { is_day: ${isDay} });`,
       "Inspect",

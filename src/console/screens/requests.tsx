@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import { equalBytes } from "../../base/bytes.ts";
 import { Inspect, type Phases, type SlowCall } from "../../client/messages/mod.ts";
 import { prefixEnd, STATUS_NAMES } from "../../client/mod.ts";
-import { type Commands, inspect, typescript } from "../parts/command.tsx";
+import { type Commands, curlCall, typescript } from "../parts/command.tsx";
 import { follow } from "../parts/follow.ts";
 import { counted, ms, shortTime, size, time } from "../parts/format.ts";
 import { keyText } from "../../base/text/key_text.ts";
@@ -19,7 +19,7 @@ interface Seen {
 }
 
 const COMMANDS: Commands = {
-  curl: inspect("SlowCalls", {}, true),
+  curl: curlCall(Inspect.slowCalls, {}, true),
   typescript: typescript(
     "for await (const call of etcd.stream(Inspect.slowCalls, {})) console.log(call.method, call.duration_ms);",
     "Inspect",
@@ -100,7 +100,7 @@ export function Requests() {
   );
 }
 
-/** "/etcdserverpb.KV/Range" */
+/** The last part of the RPC's path, such as "Range". */
 function nameOf({ method }: SlowCall): string {
   return method.slice(method.lastIndexOf("/") + 1);
 }

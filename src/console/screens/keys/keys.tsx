@@ -1,5 +1,6 @@
+import { Inspect } from "../../../client/messages/mod.ts";
 import { overview } from "../../cluster.ts";
-import { base64, type Commands, gateway, inspect, plainHttp, typescript, word } from "../../parts/command.tsx";
+import { base64, type Commands, curlCall, gateway, plainHttp, typescript, word } from "../../parts/command.tsx";
 import { keyBytes } from "../../../base/text/key_text.ts";
 import { Empty, Head } from "../../parts/screen.tsx";
 import { useShortcuts } from "../../parts/shortcuts.ts";
@@ -72,13 +73,13 @@ function commandsOf(key: string, folder: string, find: string, revision: string)
   if (find !== "") {
     return {
       etcdctl: `etcdctl get "" --prefix --keys-only | grep -i -F ${word(find)}`,
-      curl: inspect("Search", { text: base64(find) }, true),
+      curl: curlCall(Inspect.search, { text: base64(find) }, true),
     };
   }
   return {
     etcdctl: `etcdctl get ${word(folder) || '""'} --prefix --keys-only${at}`,
     curl: plainHttp("prefix", keyBytes(folder), "children", past) ??
-      inspect("ListFolder", { prefix: base64(keyBytes(folder)), ...revision === "" ? {} : { revision } }),
+      curlCall(Inspect.listFolder, { prefix: base64(keyBytes(folder)), ...revision === "" ? {} : { revision } }),
     typescript: typescript(`const entries = await etcd.list(${JSON.stringify(folder)});`),
   };
 }

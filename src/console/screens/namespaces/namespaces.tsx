@@ -1,5 +1,6 @@
 import { keyBytes } from "../../../base/text/key_text.ts";
-import { base64, type Commands, origin, word } from "../../parts/command.tsx";
+import { Namespaces as Service } from "../../../client/messages/mod.ts";
+import { base64, type Commands, curlCall, word } from "../../parts/command.tsx";
 import { Empty, Head } from "../../parts/screen.tsx";
 import { route } from "../../route.ts";
 import { who } from "../../session.ts";
@@ -28,12 +29,10 @@ export function Namespaces() {
 }
 
 function commandsOf(name: string): Commands {
-  const [method, body] = name === "" ? ["List", {}] : ["Get", { name: base64(keyBytes(name)) }];
   // The command reads the escapes itself, so the shell must pass them on unchanged.
   const argument = name.includes("\\") ? `'${name.replaceAll("'", "'\\''")}'` : word(name);
-  const url = `${origin}/keelson.v1.Namespaces/${method}`;
   return {
     keelson: name === "" ? "keelson namespace list" : `keelson namespace get ${argument}`,
-    curl: `curl ${url} -H 'content-type: application/json' -d ${word(JSON.stringify(body))}`,
+    curl: name === "" ? curlCall(Service.list, {}) : curlCall(Service.get, { name: base64(keyBytes(name)) }),
   };
 }

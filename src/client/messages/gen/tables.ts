@@ -17,32 +17,15 @@ import {
   uint64,
   type Of,
   Schema,
-} from "./schema.ts";
+} from "../schema.ts";
 
-export const RangeRequest = /* @__PURE__ */ schema("RangeRequest", () => ({
-  key: bytes(1),
-  range_end: bytes(2),
-  limit: int64(3),
-  revision: int64(4),
-  sort_order: enumeration(5),
-  sort_target: enumeration(6),
-  serializable: bool(7),
-  keys_only: bool(8),
-  count_only: bool(9),
-  min_mod_revision: int64(10),
-  max_mod_revision: int64(11),
-  min_create_revision: int64(12),
-  max_create_revision: int64(13),
-}));
-export type RangeRequest = Of<typeof RangeRequest>;
+export const EmptyRequest = /* @__PURE__ */ schema("EmptyRequest", () => ({}));
+export type EmptyRequest = Of<typeof EmptyRequest>;
 
-export const RangeResponse = /* @__PURE__ */ schema("RangeResponse", () => ({
+export const HeaderResponse = /* @__PURE__ */ schema("HeaderResponse", () => ({
   header: message(1, () => ResponseHeader),
-  kvs: repeated(message(2, () => KeyValue)),
-  more: bool(3),
-  count: int64(4),
 }));
-export type RangeResponse = Of<typeof RangeResponse>;
+export type HeaderResponse = Of<typeof HeaderResponse>;
 
 export const ResponseHeader = /* @__PURE__ */ schema("ResponseHeader", () => ({
   cluster_id: uint64(1),
@@ -51,379 +34,6 @@ export const ResponseHeader = /* @__PURE__ */ schema("ResponseHeader", () => ({
   raft_term: uint64(4),
 }));
 export type ResponseHeader = Of<typeof ResponseHeader>;
-
-export const KeyValue = /* @__PURE__ */ schema("KeyValue", () => ({
-  key: bytes(1),
-  create_revision: int64(2),
-  mod_revision: int64(3),
-  version: int64(4),
-  value: bytes(5),
-  lease: int64(6),
-}));
-export type KeyValue = Of<typeof KeyValue>;
-
-export const RangeStreamResponse = /* @__PURE__ */ schema("RangeStreamResponse", () => ({
-  range_response: message(1, () => RangeResponse),
-}));
-export type RangeStreamResponse = Of<typeof RangeStreamResponse>;
-
-export const PutRequest = /* @__PURE__ */ schema("PutRequest", () => ({
-  key: bytes(1),
-  value: bytes(2),
-  lease: int64(3),
-  prev_kv: bool(4),
-  ignore_value: bool(5),
-  ignore_lease: bool(6),
-}));
-export type PutRequest = Of<typeof PutRequest>;
-
-export const PutResponse = /* @__PURE__ */ schema("PutResponse", () => ({
-  header: message(1, () => ResponseHeader),
-  prev_kv: message(2, () => KeyValue),
-}));
-export type PutResponse = Of<typeof PutResponse>;
-
-export const DeleteRangeRequest = /* @__PURE__ */ schema("DeleteRangeRequest", () => ({
-  key: bytes(1),
-  range_end: bytes(2),
-  prev_kv: bool(3),
-}));
-export type DeleteRangeRequest = Of<typeof DeleteRangeRequest>;
-
-export const DeleteRangeResponse = /* @__PURE__ */ schema("DeleteRangeResponse", () => ({
-  header: message(1, () => ResponseHeader),
-  deleted: int64(2),
-  prev_kvs: repeated(message(3, () => KeyValue)),
-}));
-export type DeleteRangeResponse = Of<typeof DeleteRangeResponse>;
-
-export interface TxnRequest {
-  readonly compare: readonly Compare[];
-  readonly success: readonly RequestOp[];
-  readonly failure: readonly RequestOp[];
-}
-export const TxnRequest: Schema<TxnRequest> = /* @__PURE__ */ new Schema("TxnRequest", () => ({
-  compare: repeated(message(1, () => Compare)),
-  success: repeated(message(2, () => RequestOp)),
-  failure: repeated(message(3, () => RequestOp)),
-}));
-
-export const Compare = /* @__PURE__ */ schema("Compare", () => ({
-  result: enumeration(1),
-  target: enumeration(2),
-  key: bytes(3),
-  version: optional(int64(4)),
-  create_revision: optional(int64(5)),
-  mod_revision: optional(int64(6)),
-  value: optional(bytes(7)),
-  lease: optional(int64(8)),
-  range_end: bytes(64),
-}));
-export type Compare = Of<typeof Compare>;
-
-export interface RequestOp {
-  readonly request_range: RangeRequest | undefined;
-  readonly request_put: PutRequest | undefined;
-  readonly request_delete_range: DeleteRangeRequest | undefined;
-  readonly request_txn: TxnRequest | undefined;
-}
-export const RequestOp: Schema<RequestOp> = /* @__PURE__ */ new Schema("RequestOp", () => ({
-  request_range: message(1, () => RangeRequest),
-  request_put: message(2, () => PutRequest),
-  request_delete_range: message(3, () => DeleteRangeRequest),
-  request_txn: message(4, () => TxnRequest),
-}));
-
-export interface TxnResponse {
-  readonly header: ResponseHeader | undefined;
-  readonly succeeded: boolean;
-  readonly responses: readonly ResponseOp[];
-}
-export const TxnResponse: Schema<TxnResponse> = /* @__PURE__ */ new Schema("TxnResponse", () => ({
-  header: message(1, () => ResponseHeader),
-  succeeded: bool(2),
-  responses: repeated(message(3, () => ResponseOp)),
-}));
-
-export interface ResponseOp {
-  readonly response_range: RangeResponse | undefined;
-  readonly response_put: PutResponse | undefined;
-  readonly response_delete_range: DeleteRangeResponse | undefined;
-  readonly response_txn: TxnResponse | undefined;
-}
-export const ResponseOp: Schema<ResponseOp> = /* @__PURE__ */ new Schema("ResponseOp", () => ({
-  response_range: message(1, () => RangeResponse),
-  response_put: message(2, () => PutResponse),
-  response_delete_range: message(3, () => DeleteRangeResponse),
-  response_txn: message(4, () => TxnResponse),
-}));
-
-export const CompactionRequest = /* @__PURE__ */ schema("CompactionRequest", () => ({
-  revision: int64(1),
-  physical: bool(2),
-}));
-export type CompactionRequest = Of<typeof CompactionRequest>;
-
-export const HeaderResponse = /* @__PURE__ */ schema("HeaderResponse", () => ({
-  header: message(1, () => ResponseHeader),
-}));
-export type HeaderResponse = Of<typeof HeaderResponse>;
-
-export const WatchRequest = /* @__PURE__ */ schema("WatchRequest", () => ({
-  create_request: message(1, () => WatchCreateRequest),
-  cancel_request: message(2, () => WatchCancelRequest),
-  progress_request: message(3, () => EmptyRequest),
-}));
-export type WatchRequest = Of<typeof WatchRequest>;
-
-export const WatchCreateRequest = /* @__PURE__ */ schema("WatchCreateRequest", () => ({
-  key: bytes(1),
-  range_end: bytes(2),
-  start_revision: int64(3),
-  progress_notify: bool(4),
-  filters: repeated(enumeration(5)),
-  prev_kv: bool(6),
-  watch_id: int64(7),
-  fragment: bool(8),
-}));
-export type WatchCreateRequest = Of<typeof WatchCreateRequest>;
-
-export const WatchCancelRequest = /* @__PURE__ */ schema("WatchCancelRequest", () => ({
-  watch_id: int64(1),
-}));
-export type WatchCancelRequest = Of<typeof WatchCancelRequest>;
-
-export const EmptyRequest = /* @__PURE__ */ schema("EmptyRequest", () => ({}));
-export type EmptyRequest = Of<typeof EmptyRequest>;
-
-export const WatchResponse = /* @__PURE__ */ schema("WatchResponse", () => ({
-  header: message(1, () => ResponseHeader),
-  watch_id: int64(2),
-  created: bool(3),
-  canceled: bool(4),
-  compact_revision: int64(5),
-  cancel_reason: string(6),
-  fragment: bool(7),
-  events: repeated(message(11, () => Event)),
-}));
-export type WatchResponse = Of<typeof WatchResponse>;
-
-export const Event = /* @__PURE__ */ schema("Event", () => ({
-  type: enumeration(1),
-  kv: message(2, () => KeyValue),
-  prev_kv: message(3, () => KeyValue),
-}));
-export type Event = Of<typeof Event>;
-
-export const LeaseGrantRequest = /* @__PURE__ */ schema("LeaseGrantRequest", () => ({
-  TTL: int64(1),
-  ID: int64(2),
-}));
-export type LeaseGrantRequest = Of<typeof LeaseGrantRequest>;
-
-export const LeaseGrantResponse = /* @__PURE__ */ schema("LeaseGrantResponse", () => ({
-  header: message(1, () => ResponseHeader),
-  ID: int64(2),
-  TTL: int64(3),
-  error: string(4),
-}));
-export type LeaseGrantResponse = Of<typeof LeaseGrantResponse>;
-
-export const LeaseRevokeRequest = /* @__PURE__ */ schema("LeaseRevokeRequest", () => ({
-  ID: int64(1),
-}));
-export type LeaseRevokeRequest = Of<typeof LeaseRevokeRequest>;
-
-export const LeaseKeepAliveRequest = /* @__PURE__ */ schema("LeaseKeepAliveRequest", () => ({
-  ID: int64(1),
-}));
-export type LeaseKeepAliveRequest = Of<typeof LeaseKeepAliveRequest>;
-
-export const LeaseKeepAliveResponse = /* @__PURE__ */ schema("LeaseKeepAliveResponse", () => ({
-  header: message(1, () => ResponseHeader),
-  ID: int64(2),
-  TTL: int64(3),
-}));
-export type LeaseKeepAliveResponse = Of<typeof LeaseKeepAliveResponse>;
-
-export const LeaseTimeToLiveRequest = /* @__PURE__ */ schema("LeaseTimeToLiveRequest", () => ({
-  ID: int64(1),
-  keys: bool(2),
-}));
-export type LeaseTimeToLiveRequest = Of<typeof LeaseTimeToLiveRequest>;
-
-export const LeaseTimeToLiveResponse = /* @__PURE__ */ schema("LeaseTimeToLiveResponse", () => ({
-  header: message(1, () => ResponseHeader),
-  ID: int64(2),
-  TTL: int64(3),
-  grantedTTL: int64(4),
-  keys: repeated(bytes(5)),
-}));
-export type LeaseTimeToLiveResponse = Of<typeof LeaseTimeToLiveResponse>;
-
-export const LeaseLeasesResponse = /* @__PURE__ */ schema("LeaseLeasesResponse", () => ({
-  header: message(1, () => ResponseHeader),
-  leases: repeated(message(2, () => LeaseStatus)),
-}));
-export type LeaseLeasesResponse = Of<typeof LeaseLeasesResponse>;
-
-export const LeaseStatus = /* @__PURE__ */ schema("LeaseStatus", () => ({
-  ID: int64(1),
-}));
-export type LeaseStatus = Of<typeof LeaseStatus>;
-
-export const MemberAddRequest = /* @__PURE__ */ schema("MemberAddRequest", () => ({
-  peerURLs: repeated(string(1)),
-  isLearner: bool(2),
-}));
-export type MemberAddRequest = Of<typeof MemberAddRequest>;
-
-export const MemberAddResponse = /* @__PURE__ */ schema("MemberAddResponse", () => ({
-  header: message(1, () => ResponseHeader),
-  member: message(2, () => Member),
-  members: repeated(message(3, () => Member)),
-}));
-export type MemberAddResponse = Of<typeof MemberAddResponse>;
-
-export const Member = /* @__PURE__ */ schema("Member", () => ({
-  ID: uint64(1),
-  name: string(2),
-  peerURLs: repeated(string(3)),
-  clientURLs: repeated(string(4)),
-  isLearner: bool(5),
-}));
-export type Member = Of<typeof Member>;
-
-export const MemberRemoveRequest = /* @__PURE__ */ schema("MemberRemoveRequest", () => ({
-  ID: uint64(1),
-}));
-export type MemberRemoveRequest = Of<typeof MemberRemoveRequest>;
-
-export const MemberRemoveResponse = /* @__PURE__ */ schema("MemberRemoveResponse", () => ({
-  header: message(1, () => ResponseHeader),
-  members: repeated(message(2, () => Member)),
-}));
-export type MemberRemoveResponse = Of<typeof MemberRemoveResponse>;
-
-export const MemberUpdateRequest = /* @__PURE__ */ schema("MemberUpdateRequest", () => ({
-  ID: uint64(1),
-  peerURLs: repeated(string(2)),
-}));
-export type MemberUpdateRequest = Of<typeof MemberUpdateRequest>;
-
-export const MemberUpdateResponse = /* @__PURE__ */ schema("MemberUpdateResponse", () => ({
-  header: message(1, () => ResponseHeader),
-  members: repeated(message(2, () => Member)),
-}));
-export type MemberUpdateResponse = Of<typeof MemberUpdateResponse>;
-
-export const MemberListRequest = /* @__PURE__ */ schema("MemberListRequest", () => ({
-  linearizable: bool(1),
-}));
-export type MemberListRequest = Of<typeof MemberListRequest>;
-
-export const MemberListResponse = /* @__PURE__ */ schema("MemberListResponse", () => ({
-  header: message(1, () => ResponseHeader),
-  members: repeated(message(2, () => Member)),
-}));
-export type MemberListResponse = Of<typeof MemberListResponse>;
-
-export const MemberPromoteRequest = /* @__PURE__ */ schema("MemberPromoteRequest", () => ({
-  ID: uint64(1),
-}));
-export type MemberPromoteRequest = Of<typeof MemberPromoteRequest>;
-
-export const MemberPromoteResponse = /* @__PURE__ */ schema("MemberPromoteResponse", () => ({
-  header: message(1, () => ResponseHeader),
-  members: repeated(message(2, () => Member)),
-}));
-export type MemberPromoteResponse = Of<typeof MemberPromoteResponse>;
-
-export const AlarmRequest = /* @__PURE__ */ schema("AlarmRequest", () => ({
-  action: enumeration(1),
-  memberID: uint64(2),
-  alarm: enumeration(3),
-}));
-export type AlarmRequest = Of<typeof AlarmRequest>;
-
-export const AlarmResponse = /* @__PURE__ */ schema("AlarmResponse", () => ({
-  header: message(1, () => ResponseHeader),
-  alarms: repeated(message(2, () => AlarmMember)),
-}));
-export type AlarmResponse = Of<typeof AlarmResponse>;
-
-export const AlarmMember = /* @__PURE__ */ schema("AlarmMember", () => ({
-  memberID: uint64(1),
-  alarm: enumeration(2),
-}));
-export type AlarmMember = Of<typeof AlarmMember>;
-
-export const StatusResponse = /* @__PURE__ */ schema("StatusResponse", () => ({
-  header: message(1, () => ResponseHeader),
-  version: string(2),
-  dbSize: int64(3),
-  leader: uint64(4),
-  raftIndex: uint64(5),
-  raftTerm: uint64(6),
-  raftAppliedIndex: uint64(7),
-  errors: repeated(string(8)),
-  dbSizeInUse: int64(9),
-  isLearner: bool(10),
-  storageVersion: string(11),
-  dbSizeQuota: int64(12),
-  downgradeInfo: message(13, () => DowngradeInfo),
-}));
-export type StatusResponse = Of<typeof StatusResponse>;
-
-export const DowngradeInfo = /* @__PURE__ */ schema("DowngradeInfo", () => ({
-  enabled: bool(1),
-  targetVersion: string(2),
-}));
-export type DowngradeInfo = Of<typeof DowngradeInfo>;
-
-export const HashResponse = /* @__PURE__ */ schema("HashResponse", () => ({
-  header: message(1, () => ResponseHeader),
-  hash: uint32(2),
-}));
-export type HashResponse = Of<typeof HashResponse>;
-
-export const HashKVRequest = /* @__PURE__ */ schema("HashKVRequest", () => ({
-  revision: int64(1),
-}));
-export type HashKVRequest = Of<typeof HashKVRequest>;
-
-export const HashKVResponse = /* @__PURE__ */ schema("HashKVResponse", () => ({
-  header: message(1, () => ResponseHeader),
-  hash: uint32(2),
-  compact_revision: int64(3),
-  hash_revision: int64(4),
-}));
-export type HashKVResponse = Of<typeof HashKVResponse>;
-
-export const SnapshotResponse = /* @__PURE__ */ schema("SnapshotResponse", () => ({
-  header: message(1, () => ResponseHeader),
-  remaining_bytes: uint64(2),
-  blob: bytes(3),
-  version: string(4),
-}));
-export type SnapshotResponse = Of<typeof SnapshotResponse>;
-
-export const MoveLeaderRequest = /* @__PURE__ */ schema("MoveLeaderRequest", () => ({
-  targetID: uint64(1),
-}));
-export type MoveLeaderRequest = Of<typeof MoveLeaderRequest>;
-
-export const DowngradeRequest = /* @__PURE__ */ schema("DowngradeRequest", () => ({
-  action: enumeration(1),
-  version: string(2),
-}));
-export type DowngradeRequest = Of<typeof DowngradeRequest>;
-
-export const DowngradeResponse = /* @__PURE__ */ schema("DowngradeResponse", () => ({
-  header: message(1, () => ResponseHeader),
-  version: string(2),
-}));
-export type DowngradeResponse = Of<typeof DowngradeResponse>;
 
 export const AuthStatusResponse = /* @__PURE__ */ schema("AuthStatusResponse", () => ({
   header: message(1, () => ResponseHeader),
@@ -545,35 +155,395 @@ export const AuthRoleRevokePermissionRequest = /* @__PURE__ */ schema("AuthRoleR
 }));
 export type AuthRoleRevokePermissionRequest = Of<typeof AuthRoleRevokePermissionRequest>;
 
-export const KeelsonWatchRequest = /* @__PURE__ */ schema("WatchRequest", () => ({
-  creates: repeated(message(1, () => WatchCreateRequest)),
-  stream_id: bytes(2),
+export const MemberAddRequest = /* @__PURE__ */ schema("MemberAddRequest", () => ({
+  peerURLs: repeated(string(1)),
+  isLearner: bool(2),
 }));
-export type KeelsonWatchRequest = Of<typeof KeelsonWatchRequest>;
+export type MemberAddRequest = Of<typeof MemberAddRequest>;
 
-export const KeelsonWatchResponse = /* @__PURE__ */ schema("WatchResponse", () => ({
-  response: message(1, () => WatchResponse),
-  heartbeat: message(2, () => Heartbeat),
-  member_id: optional(uint64(3)),
+export const MemberAddResponse = /* @__PURE__ */ schema("MemberAddResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  member: message(2, () => Member),
+  members: repeated(message(3, () => Member)),
 }));
-export type KeelsonWatchResponse = Of<typeof KeelsonWatchResponse>;
+export type MemberAddResponse = Of<typeof MemberAddResponse>;
 
-export const Heartbeat = /* @__PURE__ */ schema("Heartbeat", () => ({
+export const Member = /* @__PURE__ */ schema("Member", () => ({
+  ID: uint64(1),
+  name: string(2),
+  peerURLs: repeated(string(3)),
+  clientURLs: repeated(string(4)),
+  isLearner: bool(5),
+}));
+export type Member = Of<typeof Member>;
+
+export const MemberRemoveRequest = /* @__PURE__ */ schema("MemberRemoveRequest", () => ({
+  ID: uint64(1),
+}));
+export type MemberRemoveRequest = Of<typeof MemberRemoveRequest>;
+
+export const MemberRemoveResponse = /* @__PURE__ */ schema("MemberRemoveResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  members: repeated(message(2, () => Member)),
+}));
+export type MemberRemoveResponse = Of<typeof MemberRemoveResponse>;
+
+export const MemberUpdateRequest = /* @__PURE__ */ schema("MemberUpdateRequest", () => ({
+  ID: uint64(1),
+  peerURLs: repeated(string(2)),
+}));
+export type MemberUpdateRequest = Of<typeof MemberUpdateRequest>;
+
+export const MemberUpdateResponse = /* @__PURE__ */ schema("MemberUpdateResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  members: repeated(message(2, () => Member)),
+}));
+export type MemberUpdateResponse = Of<typeof MemberUpdateResponse>;
+
+export const MemberListRequest = /* @__PURE__ */ schema("MemberListRequest", () => ({
+  linearizable: bool(1),
+}));
+export type MemberListRequest = Of<typeof MemberListRequest>;
+
+export const MemberListResponse = /* @__PURE__ */ schema("MemberListResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  members: repeated(message(2, () => Member)),
+}));
+export type MemberListResponse = Of<typeof MemberListResponse>;
+
+export const MemberPromoteRequest = /* @__PURE__ */ schema("MemberPromoteRequest", () => ({
+  ID: uint64(1),
+}));
+export type MemberPromoteRequest = Of<typeof MemberPromoteRequest>;
+
+export const MemberPromoteResponse = /* @__PURE__ */ schema("MemberPromoteResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  members: repeated(message(2, () => Member)),
+}));
+export type MemberPromoteResponse = Of<typeof MemberPromoteResponse>;
+
+export const RangeRequest = /* @__PURE__ */ schema("RangeRequest", () => ({
+  key: bytes(1),
+  range_end: bytes(2),
+  limit: int64(3),
+  revision: int64(4),
+  sort_order: enumeration(5),
+  sort_target: enumeration(6),
+  serializable: bool(7),
+  keys_only: bool(8),
+  count_only: bool(9),
+  min_mod_revision: int64(10),
+  max_mod_revision: int64(11),
+  min_create_revision: int64(12),
+  max_create_revision: int64(13),
+}));
+export type RangeRequest = Of<typeof RangeRequest>;
+
+export const RangeResponse = /* @__PURE__ */ schema("RangeResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  kvs: repeated(message(2, () => KeyValue)),
+  more: bool(3),
+  count: int64(4),
+}));
+export type RangeResponse = Of<typeof RangeResponse>;
+
+export const KeyValue = /* @__PURE__ */ schema("KeyValue", () => ({
+  key: bytes(1),
+  create_revision: int64(2),
+  mod_revision: int64(3),
+  version: int64(4),
+  value: bytes(5),
+  lease: int64(6),
+}));
+export type KeyValue = Of<typeof KeyValue>;
+
+export const RangeStreamResponse = /* @__PURE__ */ schema("RangeStreamResponse", () => ({
+  range_response: message(1, () => RangeResponse),
+}));
+export type RangeStreamResponse = Of<typeof RangeStreamResponse>;
+
+export const PutRequest = /* @__PURE__ */ schema("PutRequest", () => ({
+  key: bytes(1),
+  value: bytes(2),
+  lease: int64(3),
+  prev_kv: bool(4),
+  ignore_value: bool(5),
+  ignore_lease: bool(6),
+}));
+export type PutRequest = Of<typeof PutRequest>;
+
+export const PutResponse = /* @__PURE__ */ schema("PutResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  prev_kv: message(2, () => KeyValue),
+}));
+export type PutResponse = Of<typeof PutResponse>;
+
+export const DeleteRangeRequest = /* @__PURE__ */ schema("DeleteRangeRequest", () => ({
+  key: bytes(1),
+  range_end: bytes(2),
+  prev_kv: bool(3),
+}));
+export type DeleteRangeRequest = Of<typeof DeleteRangeRequest>;
+
+export const DeleteRangeResponse = /* @__PURE__ */ schema("DeleteRangeResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  deleted: int64(2),
+  prev_kvs: repeated(message(3, () => KeyValue)),
+}));
+export type DeleteRangeResponse = Of<typeof DeleteRangeResponse>;
+
+export interface TxnRequest {
+  readonly compare: readonly Compare[];
+  readonly success: readonly RequestOp[];
+  readonly failure: readonly RequestOp[];
+}
+export const TxnRequest: Schema<TxnRequest> = /* @__PURE__ */ new Schema("TxnRequest", () => ({
+  compare: repeated(message(1, () => Compare)),
+  success: repeated(message(2, () => RequestOp)),
+  failure: repeated(message(3, () => RequestOp)),
+}));
+
+export const Compare = /* @__PURE__ */ schema("Compare", () => ({
+  result: enumeration(1),
+  target: enumeration(2),
+  key: bytes(3),
+  version: optional(int64(4)),
+  create_revision: optional(int64(5)),
+  mod_revision: optional(int64(6)),
+  value: optional(bytes(7)),
+  lease: optional(int64(8)),
+  range_end: bytes(64),
+}));
+export type Compare = Of<typeof Compare>;
+
+export interface RequestOp {
+  readonly request_range: RangeRequest | undefined;
+  readonly request_put: PutRequest | undefined;
+  readonly request_delete_range: DeleteRangeRequest | undefined;
+  readonly request_txn: TxnRequest | undefined;
+}
+export const RequestOp: Schema<RequestOp> = /* @__PURE__ */ new Schema("RequestOp", () => ({
+  request_range: message(1, () => RangeRequest),
+  request_put: message(2, () => PutRequest),
+  request_delete_range: message(3, () => DeleteRangeRequest),
+  request_txn: message(4, () => TxnRequest),
+}));
+
+export interface TxnResponse {
+  readonly header: ResponseHeader | undefined;
+  readonly succeeded: boolean;
+  readonly responses: readonly ResponseOp[];
+}
+export const TxnResponse: Schema<TxnResponse> = /* @__PURE__ */ new Schema("TxnResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  succeeded: bool(2),
+  responses: repeated(message(3, () => ResponseOp)),
+}));
+
+export interface ResponseOp {
+  readonly response_range: RangeResponse | undefined;
+  readonly response_put: PutResponse | undefined;
+  readonly response_delete_range: DeleteRangeResponse | undefined;
+  readonly response_txn: TxnResponse | undefined;
+}
+export const ResponseOp: Schema<ResponseOp> = /* @__PURE__ */ new Schema("ResponseOp", () => ({
+  response_range: message(1, () => RangeResponse),
+  response_put: message(2, () => PutResponse),
+  response_delete_range: message(3, () => DeleteRangeResponse),
+  response_txn: message(4, () => TxnResponse),
+}));
+
+export const CompactionRequest = /* @__PURE__ */ schema("CompactionRequest", () => ({
+  revision: int64(1),
+  physical: bool(2),
+}));
+export type CompactionRequest = Of<typeof CompactionRequest>;
+
+export const LeaseGrantRequest = /* @__PURE__ */ schema("LeaseGrantRequest", () => ({
+  TTL: int64(1),
+  ID: int64(2),
+}));
+export type LeaseGrantRequest = Of<typeof LeaseGrantRequest>;
+
+export const LeaseGrantResponse = /* @__PURE__ */ schema("LeaseGrantResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  ID: int64(2),
+  TTL: int64(3),
+  error: string(4),
+}));
+export type LeaseGrantResponse = Of<typeof LeaseGrantResponse>;
+
+export const LeaseRevokeRequest = /* @__PURE__ */ schema("LeaseRevokeRequest", () => ({
+  ID: int64(1),
+}));
+export type LeaseRevokeRequest = Of<typeof LeaseRevokeRequest>;
+
+export const LeaseKeepAliveRequest = /* @__PURE__ */ schema("LeaseKeepAliveRequest", () => ({
+  ID: int64(1),
+}));
+export type LeaseKeepAliveRequest = Of<typeof LeaseKeepAliveRequest>;
+
+export const LeaseKeepAliveResponse = /* @__PURE__ */ schema("LeaseKeepAliveResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  ID: int64(2),
+  TTL: int64(3),
+}));
+export type LeaseKeepAliveResponse = Of<typeof LeaseKeepAliveResponse>;
+
+export const LeaseTimeToLiveRequest = /* @__PURE__ */ schema("LeaseTimeToLiveRequest", () => ({
+  ID: int64(1),
+  keys: bool(2),
+}));
+export type LeaseTimeToLiveRequest = Of<typeof LeaseTimeToLiveRequest>;
+
+export const LeaseTimeToLiveResponse = /* @__PURE__ */ schema("LeaseTimeToLiveResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  ID: int64(2),
+  TTL: int64(3),
+  grantedTTL: int64(4),
+  keys: repeated(bytes(5)),
+}));
+export type LeaseTimeToLiveResponse = Of<typeof LeaseTimeToLiveResponse>;
+
+export const LeaseLeasesResponse = /* @__PURE__ */ schema("LeaseLeasesResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  leases: repeated(message(2, () => LeaseStatus)),
+}));
+export type LeaseLeasesResponse = Of<typeof LeaseLeasesResponse>;
+
+export const LeaseStatus = /* @__PURE__ */ schema("LeaseStatus", () => ({
+  ID: int64(1),
+}));
+export type LeaseStatus = Of<typeof LeaseStatus>;
+
+export const AlarmRequest = /* @__PURE__ */ schema("AlarmRequest", () => ({
+  action: enumeration(1),
+  memberID: uint64(2),
+  alarm: enumeration(3),
+}));
+export type AlarmRequest = Of<typeof AlarmRequest>;
+
+export const AlarmResponse = /* @__PURE__ */ schema("AlarmResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  alarms: repeated(message(2, () => AlarmMember)),
+}));
+export type AlarmResponse = Of<typeof AlarmResponse>;
+
+export const AlarmMember = /* @__PURE__ */ schema("AlarmMember", () => ({
+  memberID: uint64(1),
+  alarm: enumeration(2),
+}));
+export type AlarmMember = Of<typeof AlarmMember>;
+
+export const StatusResponse = /* @__PURE__ */ schema("StatusResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  version: string(2),
+  dbSize: int64(3),
+  leader: uint64(4),
+  raftIndex: uint64(5),
+  raftTerm: uint64(6),
+  raftAppliedIndex: uint64(7),
+  errors: repeated(string(8)),
+  dbSizeInUse: int64(9),
+  isLearner: bool(10),
+  storageVersion: string(11),
+  dbSizeQuota: int64(12),
+  downgradeInfo: message(13, () => DowngradeInfo),
+}));
+export type StatusResponse = Of<typeof StatusResponse>;
+
+export const DowngradeInfo = /* @__PURE__ */ schema("DowngradeInfo", () => ({
+  enabled: bool(1),
+  targetVersion: string(2),
+}));
+export type DowngradeInfo = Of<typeof DowngradeInfo>;
+
+export const HashResponse = /* @__PURE__ */ schema("HashResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  hash: uint32(2),
+}));
+export type HashResponse = Of<typeof HashResponse>;
+
+export const HashKVRequest = /* @__PURE__ */ schema("HashKVRequest", () => ({
   revision: int64(1),
 }));
-export type Heartbeat = Of<typeof Heartbeat>;
+export type HashKVRequest = Of<typeof HashKVRequest>;
 
-export const WatchChangeRequest = /* @__PURE__ */ schema("WatchChangeRequest", () => ({
-  creates: repeated(message(1, () => WatchCreateRequest)),
-  stream_id: bytes(2),
-  member_id: uint64(3),
-  sequence: uint64(4),
-  cancels: repeated(int64(5)),
+export const HashKVResponse = /* @__PURE__ */ schema("HashKVResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  hash: uint32(2),
+  compact_revision: int64(3),
+  hash_revision: int64(4),
 }));
-export type WatchChangeRequest = Of<typeof WatchChangeRequest>;
+export type HashKVResponse = Of<typeof HashKVResponse>;
 
-export const WatchChangeResponse = /* @__PURE__ */ schema("WatchChangeResponse", () => ({}));
-export type WatchChangeResponse = Of<typeof WatchChangeResponse>;
+export const SnapshotResponse = /* @__PURE__ */ schema("SnapshotResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  remaining_bytes: uint64(2),
+  blob: bytes(3),
+  version: string(4),
+}));
+export type SnapshotResponse = Of<typeof SnapshotResponse>;
+
+export const MoveLeaderRequest = /* @__PURE__ */ schema("MoveLeaderRequest", () => ({
+  targetID: uint64(1),
+}));
+export type MoveLeaderRequest = Of<typeof MoveLeaderRequest>;
+
+export const DowngradeRequest = /* @__PURE__ */ schema("DowngradeRequest", () => ({
+  action: enumeration(1),
+  version: string(2),
+}));
+export type DowngradeRequest = Of<typeof DowngradeRequest>;
+
+export const DowngradeResponse = /* @__PURE__ */ schema("DowngradeResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  version: string(2),
+}));
+export type DowngradeResponse = Of<typeof DowngradeResponse>;
+
+export const WatchRequest = /* @__PURE__ */ schema("WatchRequest", () => ({
+  create_request: message(1, () => WatchCreateRequest),
+  cancel_request: message(2, () => WatchCancelRequest),
+  progress_request: message(3, () => EmptyRequest),
+}));
+export type WatchRequest = Of<typeof WatchRequest>;
+
+export const WatchCreateRequest = /* @__PURE__ */ schema("WatchCreateRequest", () => ({
+  key: bytes(1),
+  range_end: bytes(2),
+  start_revision: int64(3),
+  progress_notify: bool(4),
+  filters: repeated(enumeration(5)),
+  prev_kv: bool(6),
+  watch_id: int64(7),
+  fragment: bool(8),
+}));
+export type WatchCreateRequest = Of<typeof WatchCreateRequest>;
+
+export const WatchCancelRequest = /* @__PURE__ */ schema("WatchCancelRequest", () => ({
+  watch_id: int64(1),
+}));
+export type WatchCancelRequest = Of<typeof WatchCancelRequest>;
+
+export const WatchResponse = /* @__PURE__ */ schema("WatchResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  watch_id: int64(2),
+  created: bool(3),
+  canceled: bool(4),
+  compact_revision: int64(5),
+  cancel_reason: string(6),
+  fragment: bool(7),
+  events: repeated(message(11, () => Event)),
+}));
+export type WatchResponse = Of<typeof WatchResponse>;
+
+export const Event = /* @__PURE__ */ schema("Event", () => ({
+  type: enumeration(1),
+  kv: message(2, () => KeyValue),
+  prev_kv: message(3, () => KeyValue),
+}));
+export type Event = Of<typeof Event>;
 
 export const WhoAmIRequest = /* @__PURE__ */ schema("WhoAmIRequest", () => ({}));
 export type WhoAmIRequest = Of<typeof WhoAmIRequest>;
@@ -1018,3 +988,33 @@ export const NamespaceDeleteRequest = /* @__PURE__ */ schema("NamespaceDeleteReq
   name: bytes(1),
 }));
 export type NamespaceDeleteRequest = Of<typeof NamespaceDeleteRequest>;
+
+export const KeelsonWatchRequest = /* @__PURE__ */ schema("WatchRequest", () => ({
+  creates: repeated(message(1, () => WatchCreateRequest)),
+  stream_id: bytes(2),
+}));
+export type KeelsonWatchRequest = Of<typeof KeelsonWatchRequest>;
+
+export const KeelsonWatchResponse = /* @__PURE__ */ schema("WatchResponse", () => ({
+  response: message(1, () => WatchResponse),
+  heartbeat: message(2, () => Heartbeat),
+  member_id: optional(uint64(3)),
+}));
+export type KeelsonWatchResponse = Of<typeof KeelsonWatchResponse>;
+
+export const Heartbeat = /* @__PURE__ */ schema("Heartbeat", () => ({
+  revision: int64(1),
+}));
+export type Heartbeat = Of<typeof Heartbeat>;
+
+export const WatchChangeRequest = /* @__PURE__ */ schema("WatchChangeRequest", () => ({
+  creates: repeated(message(1, () => WatchCreateRequest)),
+  stream_id: bytes(2),
+  member_id: uint64(3),
+  sequence: uint64(4),
+  cancels: repeated(int64(5)),
+}));
+export type WatchChangeRequest = Of<typeof WatchChangeRequest>;
+
+export const WatchChangeResponse = /* @__PURE__ */ schema("WatchChangeResponse", () => ({}));
+export type WatchChangeResponse = Of<typeof WatchChangeResponse>;
