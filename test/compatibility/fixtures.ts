@@ -14,6 +14,8 @@
  *                           acme.json  acme.yaml  from 0.3.0 on: the same as text; data/ then has member/failover
  *                           rollback.plan         from 0.2.0 on: the plan of a finished rollback of /plan/
  *                           hash.txt              the KV hash
+ *                           held/                 from 0.4.0 on: the data of another member, with a hold in member/history
+ *                           hold.json             the code and facts that this member reported
  *
  * A state is the output of test/interop/state: keys, events, the KV hash, leases, members, users and roles. Where
  * authentication is enabled, the user is root:root.
@@ -21,6 +23,8 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import type { Hold } from "../../src/cluster/membership/standing.ts";
+import { until } from "../harness/until.ts";
 
 export const FIXTURE_DIRECTORY: string = join(import.meta.dirname, "fixtures");
 /** The members advertised this client port and the next as peer port; their ids are hashes of that URL. */
@@ -28,6 +32,9 @@ export const FIXTURE_ADVERTISED_PORT = 21390;
 /** The peer address of the self-managing member; its client port is one less. */
 export const MANAGED_ADDRESS = "127.0.0.1:21393";
 export const MANAGED_ENDPOINT = "https://127.0.0.1:21392";
+/** The held member has the same address, and no TLS. */
+export const HELD_ENDPOINT = "http://127.0.0.1:21392";
+const SINGLE_MEMBER = ["--cluster-peers", MANAGED_ADDRESS, "--cluster-size", "1", "--cluster-address", MANAGED_ADDRESS];
 export const EXPORT_NAMES = ["acme.export", "acme.json", "acme.yaml"];
 /** Enough values of 1 MiB for an index file. */
 export const MANAGED_LARGE_COUNT = 80;
@@ -38,8 +45,23 @@ export function managedLargeValue(number: number): string {
 
 /** The command of the self-managing member in `folder`. */
 export function managedFlags(folder: string): string[] {
-  const cluster = ["--cluster-peers", MANAGED_ADDRESS, "--cluster-size", "1", "--cluster-address", MANAGED_ADDRESS];
-  return [...cluster, "--data-dir", join(folder, "data"), "--secret-file", join(folder, "secret")];
+  return [...SINGLE_MEMBER, "--data-dir", join(folder, "data"), "--secret-file", join(folder, "secret")];
+}
+
+export function heldFlags(dataDirectory: string): string[] {
+  return [...SINGLE_MEMBER, "--name", "held", "--data-dir", dataDirectory];
+}
+
+/** Waits until the member reports a hold. Leaves out the commands, which name the directory and are not read from it. */
+export async function waitForHold(): Promise<Hold> {
+  const { code, facts } = await until(async () => {
+    const response = await fetch(`${HELD_ENDPOINT}/readyz?format=json`, { signal: AbortSignal.timeout(2000) }).catch(
+      () => undefined,
+    );
+    const report = await response?.json() as { conditions: Hold[] } | undefined;
+    return report?.conditions.find(({ code }) => code.startsWith("HELD_"));
+  }, "the member reports a hold");
+  return { code, facts: Object.fromEntries(Object.entries(facts).filter(([name]) => !name.endsWith("Command"))) };
 }
 
 /** Such as "data-552e87d". */

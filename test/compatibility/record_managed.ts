@@ -2,15 +2,19 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { executeOrThrow } from "../processes/execute.ts";
+import { until } from "../harness/until.ts";
+import { execute, executeOrThrow } from "../processes/execute.ts";
 import { Process } from "../processes/process.ts";
 import {
   EXPORT_NAMES,
   FIXTURE_DIRECTORY,
+  HELD_ENDPOINT,
+  heldFlags,
   MANAGED_ENDPOINT,
   MANAGED_LARGE_COUNT,
   managedFlags,
   managedLargeValue,
+  waitForHold,
 } from "./fixtures.ts";
 
 const [commit, executable] = process.argv.slice(2);
@@ -42,6 +46,7 @@ try {
   await run(["cert", "issue", "root", ...secret, "--out", join(folder, "certs"), "--lifetime", "438000h"]);
   writeFileSync(join(folder, "hash.txt"), await call(["endpoint", "hashkv"]));
   await member.stop("SIGTERM");
+  await recordHold();
   const options = ["--sparse", "--sort=name", "--numeric-owner", "-I", "gzip -9"];
   await executeOrThrow("tar", [
     ...options,
@@ -54,4 +59,32 @@ try {
 } finally {
   await member.stop("SIGKILL");
   rmSync(directory, { recursive: true });
+}
+
+/** A member restores its backup on an empty volume, and takes a write. When the old volume returns, it is held. */
+async function recordHold(): Promise<void> {
+  const store = join(directory, "store"), url = `file://${store}`, oldVolume = join(folder, "held");
+  const runOn = async (volume: string, flags: string[], work: () => Promise<void>) => {
+    const command = [executable, ...heldFlags(volume), "--backup-to", url, "--backup-interval", "500ms", ...flags];
+    const member = new Process(join(directory, "held.log")).launch(command);
+    await work().finally(() => member.stop("SIGTERM"));
+  };
+  const untilSuccess = (args: string[]) =>
+    until(
+      async () => {
+        const { code, stdout } = await execute(executable, args);
+        return code === 0 && { stdout };
+      },
+      args.join(" "),
+      { pollMs: 500 },
+    );
+  const putAndBackUp = async (value: string) => {
+    const { stdout } = await untilSuccess(["put", "volume", value, "-w", "json", "--endpoints", HELD_ENDPOINT]);
+    const revision = String(JSON.parse(stdout).header.revision);
+    await untilSuccess(["backup", "restore", "--from", url, "--to-revision", revision, "--dry-run"]);
+  };
+  mkdirSync(store);
+  await runOn(oldVolume, [], () => putAndBackUp("old"));
+  await runOn(join(directory, "new"), ["--restore-if-empty"], () => putAndBackUp("new"));
+  await runOn(oldVolume, [], async () => writeFileSync(join(folder, "hold.json"), JSON.stringify(await waitForHold())));
 }

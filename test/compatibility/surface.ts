@@ -14,13 +14,13 @@ export const RELEASED_PATH: string = join(import.meta.dirname, "released.txt");
 
 /** Routes that the reference of the API does not list. */
 const OPERATIONAL_ROUTES = [
-  ...["/version", "/metrics", "/health", "/console/", "/debug/vars", "/debug/pprof/"],
+  ...["/version", "/metrics", "/health", "/console/", "/debug/vars", "/debug/pprof/", "/kv?prefix=a"],
   ...["/livez", "/livez/serializable_read", "/readyz"],
   ...["data_corruption", "serializable_read", "linearizable_read", "non_learner", "disk", "quarantine"]
     .map((check) => `/readyz/${check}`),
 ];
 /** Switch on the optional routes. */
-export const SURFACE_FLAGS = ["--enable-pprof"];
+export const SURFACE_FLAGS = ["--enable-pprof", "--http-keys"];
 
 const CLIENT_ENTRIES = { "keelson": "mod", "keelson/grpc": "grpc/mod", "keelson/messages": "messages/mod" };
 

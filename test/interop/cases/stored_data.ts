@@ -1,17 +1,21 @@
-import { match } from "node:assert/strict";
+import { deepEqual, match } from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import {
   EXPORT_NAMES,
   FIXTURE_ADVERTISED_PORT,
   fixtureNames,
+  HELD_ENDPOINT,
+  heldFlags,
   MANAGED_ENDPOINT,
   MANAGED_LARGE_COUNT,
   managedFlags,
   managedLargeValue,
   revisionOf,
   unpackFixture,
+  waitForHold,
 } from "../../compatibility/fixtures.ts";
+import { until } from "../../harness/until.ts";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
 import { Process } from "../../processes/process.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
@@ -98,6 +102,19 @@ async function openManaged(context: Context, folder: string): Promise<void> {
     await keelson(context, ["rollback", "--undo", plan, "--yes", ...connection]);
     expectEqual("the plan has changed", "green\n", await values());
   }
+  await member.stop("SIGKILL");
+  if (existsSync(join(folder, "held"))) await openHeld(context, folder);
+}
+
+/** The backup that caused the hold is gone, so the member can know its facts only from the disk. */
+async function openHeld(context: Context, folder: string): Promise<void> {
+  const directory = join(folder, "held");
+  const command = [...context.settings.subject.split(/\s+/), ...heldFlags(directory)];
+  const member = context.adopt(new Process(`${directory}.log`).launch(command));
+  deepEqual(await waitForHold(), JSON.parse(readFileSync(join(folder, "hold.json"), "utf8")));
+  await keelson(context, ["resolve", "--data-dir", directory, "--keep"]);
+  const get = () => execute(programPath("etcdctl"), ["get", "volume", "--endpoints", HELD_ENDPOINT]);
+  await until(async () => (await get()).stdout === "volume\nold\n", "the held data is served");
   await member.stop("SIGKILL");
 }
 

@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
-import { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3 } from "../cluster/releases.ts";
+import { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4 } from "../cluster/releases.ts";
 import { Traffic } from "../cluster/traffic.ts";
 import { Trio } from "../cluster/trio.ts";
 import type { Case, Context } from "../context.ts";
@@ -34,6 +34,14 @@ export const upgradeFromThirdRelease: Case = {
   nightly: TIER_REASON,
   needs: [RELEASE_0_3],
   run: (context) => upgradeFrom(context, [RELEASE_0_3.path]),
+};
+
+export const upgradeFromFourthRelease: Case = {
+  name: "upgrade_0_4",
+  about: "the same from 0.4.0",
+  nightly: TIER_REASON,
+  needs: [RELEASE_0_4],
+  run: (context) => upgradeFrom(context, [RELEASE_0_4.path]),
 };
 
 async function upgradeFrom(context: Context, released: string[]): Promise<string> {
