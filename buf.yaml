@@ -16,3 +16,7 @@ lint:
     - RPC_REQUEST_STANDARD_NAME
     - RPC_RESPONSE_STANDARD_NAME
     - SERVICE_SUFFIX
+breaking:
+  # Users generate code from these files, so names and locations count, and not only the encoding.
+  use:
+    - FILE
