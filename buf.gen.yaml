@@ -24,3 +24,7 @@ plugins:
     opt:
       - target=ts
       - import_extension=ts
+  - local: [node_modules/.bin/bun, proto/plugins/public_api.ts]
+    out: src/gen
+    strategy: all
+    opt: target=ts

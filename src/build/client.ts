@@ -15,6 +15,7 @@ const SOURCES = join(ROOT, "src/client");
 /** Modules of the client, by what stands behind the package's name where they are imported. */
 const ENTRIES: Readonly<Record<string, string>> = { ".": "mod", "./grpc": "grpc/mod", "./messages": "messages/mod" };
 const FILES = Object.values(ENTRIES).map((module) => join(SOURCES, `${module}.ts`));
+const PROTOBUF = "@bufbuild/protobuf";
 
 async function buildModules(): Promise<void> {
   const { outputs } = await Bun.build({
@@ -33,6 +34,18 @@ async function buildModules(): Promise<void> {
   }
 }
 
+/** `keelson/descriptors` is built separately, so that no other module can import its dependency. */
+async function buildDescriptors(): Promise<void> {
+  const outdir = join(OUTPUT, "descriptors");
+  await Bun.build({
+    entrypoints: [join(ROOT, "src/gen/descriptors.ts")],
+    outdir,
+    target: "browser",
+    external: [PROTOBUF],
+  });
+  await buildTypes("gen", ["descriptors"], outdir);
+}
+
 async function manifest(): Promise<object> {
   const { name, version, license } = JSON.parse(await readFile(join(ROOT, "package.json"), "utf8"));
   return {
@@ -43,8 +56,11 @@ async function manifest(): Promise<object> {
     type: "module",
     sideEffects: false,
     engines: { node: ">=20.3" },
+    // Any version: npm would otherwise refuse to install the client into a project that uses version 1 for something else.
+    peerDependencies: { [PROTOBUF]: "*" },
+    peerDependenciesMeta: { [PROTOBUF]: { optional: true } },
     exports: Object.fromEntries(
-      Object.entries(ENTRIES).map(([name, module]) => [
+      Object.entries({ ...ENTRIES, "./descriptors": "descriptors/descriptors" }).map(([name, module]) => [
         name,
         { types: `./${module}.d.ts`, default: `./${module}.js` },
       ]),
@@ -64,6 +80,7 @@ async function sizeOfPage(): Promise<number> {
 await rm(OUTPUT, { recursive: true, force: true });
 await mkdir(OUTPUT, { recursive: true });
 await buildModules();
+await buildDescriptors();
 await buildTypes("client", Object.values(ENTRIES), OUTPUT);
 await writeFile(join(OUTPUT, "package.json"), JSON.stringify(await manifest(), undefined, 2));
 await copyFile(join(ROOT, "LICENSE"), join(OUTPUT, "LICENSE"));

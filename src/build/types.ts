@@ -5,6 +5,13 @@ import { tmpdir } from "node:os";
 import { dirname, join, normalize, relative } from "node:path";
 import { compile, declarationFiles } from "./reference/mod.ts";
 
+const PROTOBUF = join(import.meta.dirname, "../../node_modules/@bufbuild/protobuf/dist/esm");
+/** The output may be outside the checkout, where the compiler would not find this peer dependency. */
+const PEER_PATHS = {
+  "@bufbuild/protobuf": [join(PROTOBUF, "index.d.ts")],
+  "@bufbuild/protobuf/*": [join(PROTOBUF, "*/index.d.ts")],
+};
+
 /** Writes the declarations of `entries`, modules of src/`folder`, and of all modules that they refer to. */
 export async function buildTypes(folder: string, entries: readonly string[], output: string): Promise<void> {
   const files = await declarationFiles(entries.map((module) => join(folder, module)));
@@ -27,7 +34,14 @@ export async function buildTypes(folder: string, entries: readonly string[], out
     }
     // A project that uses them has neither our settings nor the types of Bun.
     await compile(made, {
-      compilerOptions: { strict: true, noEmit: true, module: "nodenext", lib: ["ES2022", "DOM"], types: [] },
+      compilerOptions: {
+        strict: true,
+        noEmit: true,
+        module: "nodenext",
+        lib: ["ES2022", "DOM"],
+        types: [],
+        paths: PEER_PATHS,
+      },
       files: entries.map((module) => join(output, `${module}.d.ts`)),
     });
   } finally {

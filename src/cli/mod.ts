@@ -8,7 +8,7 @@
  *
  * Read: run, tool_root, tools, run_tool; ctl/ (etcdctl's commands, with snapshot_file); utl/, recover/ and backup/ (tools
  * that work on files); health/ and overview/ (status, doctor); proxy/; playground/ (dev, demo); trust/ (secret, cert);
- * completion/.
+ * proto/; completion/.
  *
  * Differences from etcd:
  * - Unreachable endpoints fail at once where waiting cannot help, such as an unknown host or rejected certificate.

@@ -23,6 +23,7 @@ import {
 import { HEALTH_COMMANDS } from "./health/mod.ts";
 import { PLAYGROUND_COMMANDS } from "./playground/mod.ts";
 import { POD } from "./pod/mod.ts";
+import { PROTO } from "./proto/mod.ts";
 import { RECOVER, RESOLVE } from "./recover/mod.ts";
 import { ROLLBACK_COMMANDS } from "./rollback/mod.ts";
 import { TRUST_COMMANDS } from "./trust/mod.ts";
@@ -189,6 +190,7 @@ const KEELSON: Command = {
     ...PLAYGROUND_COMMANDS,
     BENCH,
     CONFIG,
+    PROTO,
     ...completionCommands("keelson", () => KEELSON),
     OPTIONS,
     {

@@ -18,7 +18,7 @@ export function methodsPage(contracts: readonly string[]): string {
   const services = Map.groupBy(serviceMethods(anything(), anything()), ({ path }) => path.split("/")[1]);
   let text = `# The API, by protocol
 
-One port serves every method in four ways. The messages are in the files below [proto](../../proto); \`grpcurl\` and other tools
+One port serves every method in four ways. The messages are in the files below [proto](../../proto), which \`keelson proto DIR\` writes; \`grpcurl\` and other tools
 can ask the server for them.
 
 | protocol | request |

@@ -1,18 +1,13 @@
-import { lstatSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { lstatSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { readSecretFile } from "../../connection/mod.ts";
 import { badArguments, CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { commonNamesIn, derivedBundle, DerivedCa, type Secrets, watchSecrets } from "../../transport/tls/mod.ts";
+import { type OutputFile, replaceAll } from "../output_files.ts";
 
 /** RFC 5280's limit for a common name. */
 const NAME_LENGTH_MAX = 64;
 const LIFETIME_MS_MIN = 1000;
-
-interface OutputFile {
-  readonly path: string;
-  readonly text: string;
-  readonly mode: number;
-}
 
 export async function printCa(invocation: Invocation): Promise<number> {
   const realm = invocation.flags.boolean("peer") ? "peer" : "client";
@@ -84,16 +79,5 @@ function hasSameCas({ path, text }: OutputFile): boolean {
     return commonNamesIn(readFileSync(path, "utf8")).sort().join() === commonNamesIn(text).sort().join();
   } catch {
     return false;
-  }
-}
-
-/** All are written before any is renamed, so a full disk does not leave a new key beside an old certificate. */
-function replaceAll(files: readonly OutputFile[]): void {
-  const temporary = (path: string): string => `${path}.${process.pid}.new`;
-  try {
-    for (const { path, text, mode } of files) writeFileSync(temporary(path), text, { mode, flag: "wx", flush: true });
-    for (const { path } of files) renameSync(temporary(path), path);
-  } finally {
-    for (const { path } of files) rmSync(temporary(path), { force: true });
   }
 }

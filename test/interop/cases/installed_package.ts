@@ -13,7 +13,9 @@ import type { Case } from "../context.ts";
 import { INTEROP_DIRECTORY, PROJECT_DIRECTORY } from "../tools.ts";
 
 const INSTALL_MS_MAX = 600_000;
-const [BUN, DENO, TSC] = ["bun", "deno", "tsc"].map((name) => join(PROJECT_DIRECTORY, "node_modules/.bin", name));
+const [BUF, BUN, DENO, TSC] = ["buf", "bun", "deno", "tsc"].map((name) =>
+  join(PROJECT_DIRECTORY, "node_modules/.bin", name)
+);
 
 export const installedPackage: Case = {
   name: "installed_package",
@@ -139,6 +141,8 @@ class User {
     if (!this.#commits.some((commit) => version.includes(`Git SHA: ${commit}`))) {
       throw new Error(`the command does not know its commit:\n${version}`);
     }
+    await this.run(directory, program, ...args, "proto", "api");
+    await this.run(directory, BUF, "build", "api");
     const [port] = await freePorts(1);
     const dev = spawn(program, [...args, "dev", "--port", String(port)], {
       cwd: directory,

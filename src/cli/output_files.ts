@@ -1,0 +1,20 @@
+/** Writes several small files that belong together. */
+
+import { renameSync, rmSync, writeFileSync } from "node:fs";
+
+export interface OutputFile {
+  readonly path: string;
+  readonly text: string;
+  readonly mode: number;
+}
+
+/** All are written before any is renamed, so a full disk does not leave new files beside old ones. */
+export function replaceAll(files: readonly OutputFile[]): void {
+  const temporary = (path: string): string => `${path}.${process.pid}.new`;
+  try {
+    for (const { path, text, mode } of files) writeFileSync(temporary(path), text, { mode, flag: "wx", flush: true });
+    for (const { path } of files) renameSync(temporary(path), path);
+  } finally {
+    for (const { path } of files) rmSync(temporary(path), { force: true });
+  }
+}
