@@ -1,19 +1,17 @@
 import { expect, test } from "bun:test";
 import { runThrough } from "../../../src/base/steps.ts";
 import { objectionToTxn } from "../../../src/state/apply/mod.ts";
-import { EMPTY_BYTES, utf8 } from "../../../src/base/bytes.ts";
+import { utf8 } from "../../../src/base/bytes.ts";
 import type { RequestOp } from "../../../src/transport/wire/mod.ts";
 import { AccessCounter } from "../../harness/counting.ts";
+import { newDeleteRangeRequest, newPutRequest } from "../../../src/gen/codecs/etcdserverpb.ts";
 
 function put(key: string, ignoreValue = false): RequestOp {
-  return {
-    kind: "put",
-    put: { key: utf8(key), value: EMPTY_BYTES, lease: 0n, prevKv: false, ignoreValue, ignoreLease: false },
-  };
+  return { kind: "put", put: { ...newPutRequest(utf8(key)), ignoreValue } };
 }
 
 function remove(key: string, rangeEnd = ""): RequestOp {
-  return { kind: "delete", delete: { key: utf8(key), rangeEnd: utf8(rangeEnd), prevKv: false } };
+  return { kind: "delete", delete: newDeleteRangeRequest(utf8(key), utf8(rangeEnd)) };
 }
 
 function txn(success: RequestOp[], failure: RequestOp[] = []): RequestOp {
@@ -41,7 +39,7 @@ test("what a transaction writes twice is found with work that grows with its siz
     const names = Array.from({ length: count }, (_, i) => String(i).padStart(4, "0"));
     const operations = names.flatMap((name): RequestOp[] => [
       put(`p${name}`),
-      { kind: "delete", delete: { key: utf8(`d${name}`), rangeEnd: accesses.wrap(utf8(`d${name}~`)), prevKv: false } },
+      { kind: "delete", delete: newDeleteRangeRequest(utf8(`d${name}`), accesses.wrap(utf8(`d${name}~`))) },
     ]);
     const objectionTo = (success: RequestOp[]) =>
       runThrough(objectionToTxn({ compare: [], success, failure: [] }, Infinity));

@@ -7,6 +7,7 @@
 import { expect, test } from "bun:test";
 import { compareBytes, EMPTY_BYTES, latin1, utf8 } from "../../../src/base/bytes.ts";
 import { type Event, Event_EventType } from "../../../src/gen/mvccpb/kv_pb.ts";
+import { newWatchCreateRequest } from "../../../src/gen/codecs/etcdserverpb.ts";
 import { Client, World, type Write } from "./world.ts";
 
 const SEEDS = 40;
@@ -126,6 +127,7 @@ function run(seed: number): void {
     if (watcher.end.length > 1 || watcher.end[0] > 0) { if (compareBytes(watcher.key, watcher.end) >= 0) return; }
     watched.push(watcher);
     client.stream.create({
+      ...newWatchCreateRequest(),
       key: watcher.key,
       rangeEnd: watcher.end,
       startRevision: start,
