@@ -10,11 +10,13 @@ import {
   RESPONSE_DROPPED,
   RESULT_TOO_LARGE,
   RpcError,
+  tryLater,
 } from "../transport/rpc/call/mod.ts";
 import {
   type DowngradeError,
   type LoginError,
   type MemberError,
+  type NamespaceRefusal,
   type ReadError,
   type ReconfigurationError,
   type TransferError,
@@ -222,6 +224,24 @@ const FROM_READ: Record<ReadError, RpcError> = {
 
 export function fromRead(error: ReadError): RpcError {
   return FROM_READ[error];
+}
+
+export function fromRefusal({ cause, text: detail, waitMs }: NamespaceRefusal): RpcError {
+  if (cause === "reserved") return fromApply("permission_denied");
+  if (waitMs > 0) return tryLater("NAMESPACE_RATE_LIMIT_EXCEEDED", { detail, waitMs });
+  if (cause === "readOnly") return ownError("NAMESPACE_READ_ONLY", { detail });
+  if (cause === "share") return ownError("NAMESPACE_SHARE_EXCEEDED", { detail });
+  return ownError("NAMESPACE_QUOTA_EXCEEDED", { detail, metadata: { limit: cause } });
+}
+
+/** Waits for an operation of the member that calls back with its error, if any. Rejects with an RpcError. */
+export function completion<Reason>(
+  errorOf: (reason: Reason) => RpcError,
+  start: (settle: (reason: Reason | undefined) => void) => void,
+): Promise<void> {
+  return new Promise((resolve, reject) =>
+    start((reason) => reason === undefined ? resolve() : reject(errorOf(reason)))
+  );
 }
 
 /** Every error above, once, for those who explain them. */

@@ -1,26 +1,26 @@
 /**
- * etcd's services, one file each, as lists of Methods with protobuf bytes in and out: validation, errors with etcd's
- * texts, response headers. Every transport (native gRPC, Connect, gRPC-Web, the JSON gateway) calls these same methods.
+ * etcd's and Keelson's services, each an implementation of its generated descriptor. `implement` turns them into `Method`s,
+ * which every transport calls: native gRPC, Connect, gRPC-Web and the JSON gateway.
  *
- * It knows nothing of transports, and holds no state of its own beyond open streams. What it asks about keys, leases and
- * watches, it asks the member's facade.
+ * It knows nothing of transports, and holds no state beyond open calls. It reaches keys, leases and watches only through the
+ * member's facade.
  *
  * Invariants
- * 1. A request gets its response exactly once; what it still holds of the store is released when its call ends early.
- * 2. No request can trip an assertion: numbers of clients are clamped where they are compared, and exact where they are
+ * 1. A request gets exactly one response. What it holds of the store is released if its call ends early.
+ * 2. No request can trip an assertion: a client's numbers are clamped where they are compared, and exact where they are
  *    echoed or used as keys.
- * 3. What is not built yet returns UNIMPLEMENTED and says so; nothing is pretended.
+ * 3. A write that need not wait is proposed before its handler first yields, so a connection's writes keep their order.
+ * 4. Everything about a method is declared in its service. No interceptor knows a method by name.
  *
- * Read: errors, statistics, header, request, validation, service, access_checks, metadata_checks, kv, watch, lease, maintenance, cluster,
- * auth; local_client, lease_queue, lock,
- * election; health, reflection, descriptors; browser_watch, browser_lease; client_limits, audit/ (read_only), slow_calls; inspect/;
- * services.
+ * Read: services/cluster, as an example; declaration, implementation, implement (request, response, message_streams), service;
+ * writes/, services/, inspect/; catalog, interceptors/, assemble.
  */
-export { serviceDescriptors } from "./descriptors.ts";
-export { serviceMethods, services, withBuiltOnServices } from "./assemble.ts";
-export { allErrors, ApiError } from "./errors.ts";
 export { ApiMetrics } from "./api_metrics.ts";
+export { services, withBuiltOnServices } from "./assemble.ts";
+export { declaredMethods, serviceDescriptors } from "./catalog.ts";
+export { allErrors, ApiError } from "./errors.ts";
+export { implement } from "./implement.ts";
 export { ClusterEvents, type ConsoleSetting } from "./inspect/mod.ts";
 export { AUDIT_NAME_SIZE_MAX, withoutChanges } from "./interceptors/mod.ts";
 export { decode, decodeStreamed } from "./request.ts";
-export { AUTHENTICATE } from "./service.ts";
+export { calledBy } from "./service.ts";

@@ -1,42 +1,38 @@
-import type { StreamCall, UnaryCall } from "../transport/rpc/call/mod.ts";
+import type { DescMethod, DescService } from "@bufbuild/protobuf";
 import type { Caller } from "../member/mod.ts";
+import type { Method, StreamCall, StreamMethod, UnaryCall } from "../transport/rpc/call/mod.ts";
+import { EMPTY_BYTES } from "../base/bytes.ts";
+import type { Declaration } from "./declaration.ts";
 
-type Done = void | Promise<void>;
+/** The result of `implement`. `Host` is what its handlers need of the process that serves it. */
+export interface Service<Host> {
+  readonly descriptor: DescService;
+  readonly declarations: readonly DeclaredMethod[];
+  readonly methods: (host: Host) => ServiceMethod[];
+}
 
-/** Who may call a method while access control is enabled. */
-export type Access =
-  /** Every caller, without authentication. */
-  | "open"
-  /** A caller that may do what the request asks for: the handler passes the caller on to where that is decided. */
-  | "request"
-  /** Any authenticated user. */
-  | "user"
-  /** Users with the root role. */
-  | "admin";
+/** A declaration whose functions take protobuf bytes. They throw an RpcError for a malformed message. */
+export interface DeclaredMethod extends Declaration<Uint8Array, Uint8Array> {
+  readonly descriptor: DescMethod;
+  readonly path: string;
+}
 
-/**
- * A `Method` of io/rpc behind the checks that all calls go through (`metadata_checks`): these find out who asks, once for
- * each call, and its handler passes that on to the facade.
- */
-export type ServiceMethod =
+/** As the handler of a `Method`, once the caller is identified. `request` is empty if the client streams its requests. */
+export type CallHandler =
+  | { readonly kind: "unary"; handle(call: UnaryCall, request: Uint8Array, caller: Caller): void | Promise<void> }
   | {
-    readonly kind: "unary";
-    readonly path: string;
-    readonly access: Access;
-    readonly mayBlock?: true;
-    handle(call: UnaryCall, request: Uint8Array, caller: Caller): Done;
-  }
-  | {
-    readonly kind: "server_streaming";
-    readonly path: string;
-    readonly access: Access;
-    handle(call: StreamCall, request: Uint8Array, caller: Caller): Done;
-  }
-  | {
-    readonly kind: "client_streaming" | "bidi_streaming";
-    readonly path: string;
-    readonly access: Access;
-    handle(call: StreamCall, caller: Caller): Done;
+    readonly kind: StreamMethod["kind"];
+    handle(call: StreamCall, request: Uint8Array, caller: Caller): void | Promise<void>;
   };
 
-export const AUTHENTICATE = "/etcdserverpb.Auth/Authenticate";
+/** A method as the interceptors see it. */
+export type ServiceMethod = DeclaredMethod & CallHandler;
+
+/** For a wrapper that passes a call of either kind on to the handler of the same method, and does not respond itself. */
+export type EitherCall = UnaryCall & StreamCall;
+
+/** The method with every call made by `caller`. */
+export function calledBy(caller: Caller, method: ServiceMethod): Method {
+  const handle = (call: EitherCall, request: Uint8Array = EMPTY_BYTES) => method.handle(call, request, caller);
+  return { kind: method.kind, path: method.path, handle };
+}

@@ -4,9 +4,8 @@
  * a client would get around them with a new connection.
  */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import { AUTHENTICATE } from "../api/mod.ts";
 import { find } from "../base/conditions/condition.ts";
-import { AuthenticateRequestSchema, AuthenticateResponseSchema } from "../gen/etcdserverpb/auth_pb.ts";
+import { Auth, AuthenticateRequestSchema, AuthenticateResponseSchema } from "../gen/etcdserverpb/auth_pb.ts";
 import {
   type Call,
   callUnary,
@@ -14,6 +13,7 @@ import {
   factsOf,
   type Method,
   ownError,
+  pathOf,
   RpcError,
   statusOf,
   tryLater,
@@ -58,7 +58,7 @@ export class OwnCentral implements Central {
   constructor(options: CentralOptions) {
     this.#options = options;
     this.#attempts = new LoginAttempts(options.clock);
-    this.#authenticate = options.methods.find(({ path }) => path === AUTHENTICATE) as UnaryMethod;
+    this.#authenticate = options.methods.find(({ path }) => path === pathOf(Auth.method.authenticate)) as UnaryMethod;
   }
 
   async page(path: string, request: Request): Promise<Response> {

@@ -1,19 +1,21 @@
 /** keelson.v1.Inspect: requests about keys that are served at once. */
-import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { utf8 } from "../../base/bytes.ts";
 import { clampInt64 } from "../../base/varint.ts";
-import {
-  HistoryRequestSchema,
+import type {
+  HistoryRequest,
   HistoryResponseSchema,
-  ListFolderRequestSchema,
+  ListFolderRequest,
   ListFolderResponseSchema,
 } from "../../gen/keelson/v1/inspect_pb.ts";
 import type { KeyValueSchema } from "../../gen/mvccpb/kv_pb.ts";
-import type { UnaryCall } from "../../transport/rpc/call/mod.ts";
-import type { Caller, KeyHead, StateFacade } from "../../member/mod.ts";
+import type { KeyHead, Member } from "../../member/mod.ts";
 import { fromApply } from "../errors.ts";
-import { replyWithMessage } from "../header.ts";
-import { decodeMessage, fail } from "../request.ts";
+import type { CallContext } from "../implementation.ts";
+
+export interface InspectContext extends CallContext {
+  readonly member: Member;
+}
 
 const SLASH = utf8("/");
 const LIMIT_MAX = 1000;
@@ -39,54 +41,37 @@ export function keyValueOf(head: KeyHead): MessageInitShape<typeof KeyValueSchem
   };
 }
 
-export function listFolder(facade: StateFacade, call: UnaryCall, bytes: Uint8Array, caller: Caller): void {
-  // A copy: the response may take several turns.
-  const request = decodeMessage(ListFolderRequestSchema, bytes.slice());
-  const query = {
+export async function listFolder(
+  request: ListFolderRequest,
+  { member, call, caller }: InspectContext,
+): Promise<MessageInitShape<typeof ListFolderResponseSchema>> {
+  const page = await member.facade.inspection.folder(caller, call, {
     prefix: request.prefix,
     delimiter: delimiterOf(request),
     after: request.after,
     limit: limitOf(request.limit, 100),
     revision: Math.max(clampInt64(request.revision), 0),
-  };
-  facade.inspection.folder(caller, call, query, (page) => {
-    if (typeof page === "string") return fail(call, fromApply(page));
-    const { items, more, revision, keyCount } = page;
-    const response = create(ListFolderResponseSchema, {
-      items: items.map(({ name, keyCount, head }) =>
-        head === undefined
-          ? { name, keyCount: BigInt(keyCount) }
-          : { name, key: keyValueOf(head), valueSize: BigInt(head.valueSize) }
-      ),
-      more,
-      revision: BigInt(revision),
-      keyCount: BigInt(keyCount),
-    });
-    replyWithMessage(call, toBinary(ListFolderResponseSchema, response));
   });
+  if (typeof page === "string") throw fromApply(page);
+  const items = page.items.map(({ name, keyCount, head }) =>
+    head === undefined
+      ? { name, keyCount: BigInt(keyCount) }
+      : { name, key: keyValueOf(head), valueSize: BigInt(head.valueSize) }
+  );
+  return { items, more: page.more, revision: BigInt(page.revision), keyCount: BigInt(page.keyCount) };
 }
 
-export function history(
-  facade: StateFacade,
-  call: UnaryCall,
-  bytes: Uint8Array,
-  caller: Caller,
-  timeOf: (revision: number) => number,
-): void {
-  const { key, beforeRevision, limit } = decodeMessage(HistoryRequestSchema, bytes);
+export async function history(
+  { key, beforeRevision, limit }: HistoryRequest,
+  { member, call, caller }: InspectContext,
+): Promise<MessageInitShape<typeof HistoryResponseSchema>> {
   const query = { key, beforeRevision: clampInt64(beforeRevision), limit: limitOf(limit, 20) };
-  facade.inspection.changes(caller, call, query, (found) => {
-    if (typeof found === "string") return fail(call, fromApply(found));
-    const { changes, compactRevision, more } = found;
-    const response = create(HistoryResponseSchema, {
-      changes: changes.map(({ head, value, isDelete }) => ({
-        kv: { ...keyValueOf(head), value },
-        isDelete,
-        timeMs: BigInt(timeOf(head.modRevision)),
-      })),
-      compactRevision: BigInt(compactRevision),
-      more,
-    });
-    replyWithMessage(call, toBinary(HistoryResponseSchema, response));
-  });
+  const found = await member.facade.inspection.changes(caller, call, query);
+  if (typeof found === "string") throw fromApply(found);
+  const changes = found.changes.map(({ head, value, isDelete }) => ({
+    kv: { ...keyValueOf(head), value },
+    isDelete,
+    timeMs: BigInt(member.timeOf(head.modRevision)),
+  }));
+  return { changes, compactRevision: BigInt(found.compactRevision), more: found.more };
 }

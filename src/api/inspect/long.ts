@@ -1,80 +1,62 @@
 /** keelson.v1.Inspect: what has to go through many keys. */
-import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
-import {
-  SearchRequestSchema,
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type {
+  SearchRequest,
   SearchResponseSchema,
-  SpaceRequestSchema,
+  SpaceRequest,
   SpaceResponseSchema,
-  type UseSchema,
+  UseSchema,
 } from "../../gen/keelson/v1/inspect_pb.ts";
-import { ownError, type StreamCall } from "../../transport/rpc/call/mod.ts";
-import type { Caller, SearchProgress, SpaceProgress, SpaceUse, StateFacade } from "../../member/mod.ts";
-import { decodeStreamMessage } from "../request.ts";
-import { delimiterOf, keyValueOf, limitOf } from "./keys.ts";
-import type { LongOperations, Reporting } from "./progress.ts";
+import type { SpaceUse } from "../../member/mod.ts";
+import { ownError } from "../../transport/rpc/call/mod.ts";
+import { delimiterOf, type InspectContext, keyValueOf, limitOf } from "./keys.ts";
+import type { LongOperations } from "./progress.ts";
 
 /** Size of the text that is searched for. */
 const SEARCH_TEXT_SIZE_MAX = 1024;
 
-const SEARCHING: Reporting<SearchProgress> = {
-  isNews: ({ matches }) => matches.length > 0,
-  encode: ({ matches, searchedKeys, totalKeys, more }, isDone) => {
-    const response = create(SearchResponseSchema, {
-      matches: matches.map(({ head, excerpt, excerptOffset }) => ({
+interface LongContext extends InspectContext {
+  readonly operations: LongOperations;
+}
+
+export async function* search(
+  { prefix, text, inValues, limit }: SearchRequest,
+  { member, operations, call, caller }: LongContext,
+): AsyncGenerator<MessageInitShape<typeof SearchResponseSchema>> {
+  if (text.length === 0 || text.length > SEARCH_TEXT_SIZE_MAX) {
+    throw ownError("INVALID_REQUEST", { detail: `search for a text of 1 to ${SEARCH_TEXT_SIZE_MAX} bytes` });
+  }
+  const steps = member.facade.inspection.search(caller, { prefix, text, inValues, limit: limitOf(limit, 100) });
+  for await (const { state, isDone } of operations.run(call, steps, ({ matches }) => matches.length > 0)) {
+    yield {
+      matches: state.matches.map(({ head, excerpt, excerptOffset }) => ({
         key: keyValueOf(head),
         valueSize: BigInt(head.valueSize),
         excerpt,
         excerptOffset: BigInt(excerptOffset),
       })),
-      searchedKeys: BigInt(searchedKeys),
-      totalKeys: BigInt(totalKeys),
+      searchedKeys: BigInt(state.searchedKeys),
+      totalKeys: BigInt(state.totalKeys),
       isDone,
-      more,
-    });
-    return toBinary(SearchResponseSchema, response);
-  },
-};
-
-const MEASURING: Reporting<SpaceProgress> = {
-  isNews: () => false,
-  encode: ({ uses, total, countedRevisions, totalRevisions }, isDone) => {
-    const response = create(SpaceResponseSchema, {
-      uses: uses().map(useOf),
-      total: useOf(total),
-      countedRevisions: BigInt(countedRevisions),
-      totalRevisions: BigInt(totalRevisions),
-      isDone,
-    });
-    return toBinary(SpaceResponseSchema, response);
-  },
-};
-
-export function search(
-  facade: StateFacade,
-  works: LongOperations,
-  call: StreamCall,
-  bytes: Uint8Array,
-  caller: Caller,
-): void {
-  // Copies, here and below, as the work outlives this call of the handler.
-  const { prefix, text, inValues, limit } = decodeStreamMessage(SearchRequestSchema, bytes.slice());
-  if (text.length === 0 || text.length > SEARCH_TEXT_SIZE_MAX) {
-    throw ownError("INVALID_REQUEST", { detail: `search for a text of 1 to ${SEARCH_TEXT_SIZE_MAX} bytes` });
+      more: state.more,
+    };
   }
-  works.run(call, facade.inspection.search(caller, { prefix, text, inValues, limit: limitOf(limit, 100) }), SEARCHING);
 }
 
-export function space(
-  facade: StateFacade,
-  works: LongOperations,
-  call: StreamCall,
-  bytes: Uint8Array,
-  caller: Caller,
-): void {
-  const request = decodeStreamMessage(SpaceRequestSchema, bytes.slice());
-  const { prefix, limit } = request;
-  const query = { prefix, delimiter: delimiterOf(request), limit: limitOf(limit, 50) };
-  works.run(call, facade.inspection.space(caller, query), MEASURING);
+export async function* space(
+  request: SpaceRequest,
+  { member, operations, call, caller }: LongContext,
+): AsyncGenerator<MessageInitShape<typeof SpaceResponseSchema>> {
+  const query = { prefix: request.prefix, delimiter: delimiterOf(request), limit: limitOf(request.limit, 50) };
+  for await (const { state, isDone } of operations.run(call, member.facade.inspection.space(caller, query))) {
+    yield {
+      uses: state.uses().map(useOf),
+      total: useOf(state.total),
+      countedRevisions: BigInt(state.countedRevisions),
+      totalRevisions: BigInt(state.totalRevisions),
+      isDone,
+    };
+  }
 }
 
 function useOf(use: SpaceUse): MessageInitShape<typeof UseSchema> {

@@ -6,6 +6,6 @@
  * Read: who_am_i, keys, progress, long, overview, request_heads, slow_calls, service.
  */
 export { ClusterEvents } from "./events.ts";
-export { inspectService } from "./service.ts";
+export { type InspectHost, type InspectOptions, inspectService } from "./service.ts";
 export { SlowCalls } from "./slow_calls.ts";
 export type { ConsoleSetting } from "./who_am_i.ts";

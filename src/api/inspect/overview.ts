@@ -1,20 +1,18 @@
 /** keelson.v1.Inspect/Overview: all members at a glance, for as many as look. */
-import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { asConditions, type Condition, conditionOf, jsonOf } from "../../base/conditions/condition.ts";
 import { fromRefusal, fromStatusErrors } from "../../base/conditions/older_texts.ts";
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import {
-  type FindingSchema,
   type MemberState,
   MemberStateSchema,
-  OverviewRequestSchema,
   type OverviewResponse,
   OverviewResponseSchema,
   Role,
   Severity,
 } from "../../gen/keelson/v1/inspect_pb.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
-import type { StreamCall } from "../../transport/rpc/call/mod.ts";
+import type { Call } from "../../transport/rpc/call/mod.ts";
 import { type Caller, LEASE_COST, type Member } from "../../member/mod.ts";
 import {
   clockOffsetOf,
@@ -26,7 +24,7 @@ import {
   summaryOf,
 } from "../../cluster/membership/mod.ts";
 import { fromApply } from "../errors.ts";
-import { decodeStreamMessage, fail } from "../request.ts";
+import { Wakeup } from "../message_streams.ts";
 import type { ClusterEvent, ClusterEvents } from "./events.ts";
 
 /** Milliseconds between two overviews of the cluster, and between two looks whether there is reason for one at once. */
@@ -55,7 +53,7 @@ export class Overviews {
   readonly #member: Member;
   readonly #clock: Clock;
   readonly #events: ClusterEvents | undefined;
-  readonly #watching = new Map<StreamCall, Caller>();
+  readonly #followers = new Set<Wakeup>();
   #timer: Timer | undefined;
   #latest: OverviewResponse | undefined;
   #lookedMs = -Infinity;
@@ -68,21 +66,30 @@ export class Overviews {
     this.#clock = clock;
   }
 
-  open(call: StreamCall, request: Uint8Array, caller: Caller): void {
-    decodeStreamMessage(OverviewRequestSchema, request);
-    this.#watching.set(call, caller);
-    call.onCancel(() => this.#close(call));
-    if (this.#timer === undefined) this.#timer = this.#clock.every(OVERVIEW_LOOK_MS, () => this.#tick());
-    else if (this.#latest !== undefined) this.#send(call, caller, this.#latest);
+  /** The latest overview, and then each new one. A client that reads slowly skips some. */
+  async *follow(call: Call, caller: Caller): AsyncGenerator<OverviewResponse> {
+    const wakeup = new Wakeup(call);
+    this.#followers.add(wakeup);
+    if (this.#timer === undefined) {
+      this.#latest = undefined;
+      this.#timer = this.#clock.every(OVERVIEW_LOOK_MS, () => this.#tick());
+    }
     this.#tick();
+    try {
+      for (let sent: OverviewResponse | undefined; !call.isClosed;) {
+        if (this.#latest === undefined || this.#latest === sent) await wakeup.wait();
+        else yield await this.#viewOf(sent = this.#latest, call, caller);
+      }
+    } finally {
+      this.#unfollow(wakeup);
+    }
   }
 
-  #close(call: StreamCall): void {
-    this.#watching.delete(call);
-    if (this.#watching.size > 0) return;
+  #unfollow(wakeup: Wakeup): void {
+    this.#followers.delete(wakeup);
+    if (this.#followers.size > 0) return;
     this.#timer?.cancel();
     this.#timer = undefined;
-    this.#latest = undefined;
     this.#lookedMs = -Infinity;
   }
 
@@ -104,24 +111,19 @@ export class Overviews {
       const state = await this.#member.stateOf(member.id);
       return { member, state, tookMs: this.#clock.monotonicMs() - sinceMs, atMs: this.#clock.wallMs() };
     }));
-    const overview = this.#latest = create(OverviewResponseSchema, this.#overviewOf(seen));
-    for (const [call, caller] of this.#watching) {
-      const denied = this.#member.facade.access.checkUser(caller);
-      if (denied !== undefined) {
-        this.#close(call);
-        fail(call, fromApply(denied));
-      } else if (call.queuedSize === 0) this.#send(call, caller, overview); // Else the client reads more slowly: it gets a later one.
-    }
+    this.#latest = create(OverviewResponseSchema, this.#overviewOf(seen));
+    for (const { wake } of this.#followers) wake();
   }
 
-  /** With the number of keys that this caller may read. */
-  #send(call: StreamCall, caller: Caller, overview: OverviewResponse): void {
+  /** A user other than root sees only the number of keys that it may read, and no location of a backup. */
+  async #viewOf(overview: OverviewResponse, call: Call, caller: Caller): Promise<OverviewResponse> {
     const { access, inspection } = this.#member.facade;
-    const isAdmin = access.checkAdmin(caller) === undefined;
-    const shown = isAdmin ? overview : withoutLocation({ ...overview, members: overview.members.map(withoutLocation) });
-    const send = (keyCount: bigint) => void call.send(toBinary(OverviewResponseSchema, { ...shown, keyCount }));
-    if (isAdmin) return send(overview.keyCount);
-    inspection.folder(caller, call, ALL_KEYS, (page) => send(typeof page === "string" ? 0n : BigInt(page.keyCount)));
+    const denied = access.checkUser(caller);
+    if (denied !== undefined) throw fromApply(denied);
+    if (access.checkAdmin(caller) === undefined) return overview;
+    const page = await inspection.folder(caller, call, ALL_KEYS);
+    const keyCount = typeof page === "string" ? 0n : BigInt(page.keyCount);
+    return withoutLocation({ ...overview, members: overview.members.map(withoutLocation), keyCount });
   }
 
   #overviewOf(seen: readonly Seen[]): MessageInitShape<typeof OverviewResponseSchema> {
@@ -136,14 +138,14 @@ export class Overviews {
       members: seen.map((one) => stateOf(one, newest, leaderOf(seen))),
       findings: findingsOf(health).filter(({ severity }) => severity !== "fine").map((
         { code, severity, about, text, remedy },
-      ): MessageInitShape<typeof FindingSchema> => ({
+      ) => ({
         severity: severity === "problem" ? Severity.PROBLEM : Severity.WARNING,
         code,
         what: text,
         remedy,
         about,
         memberId: seen.find(({ member }) => nameOf(member) === about)?.member.id,
-      })).sort((a, b) => a.severity! - b.severity!),
+      })).sort((a, b) => a.severity - b.severity),
       quota: {
         limit: BigInt(Math.max(0, usage.quotaLimit)),
         used: BigInt(usage.quotaUsed),

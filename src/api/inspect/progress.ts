@@ -1,96 +1,77 @@
 import { clientAddress } from "../../transport/admission/mod.ts";
-import type { ReportingSteps } from "../../base/steps.ts";
+import type { JobState, ReportingSteps } from "../../base/steps.ts";
 import type { Clock } from "../../io/clock.ts";
-import { type StreamCall, tryLater } from "../../transport/rpc/call/mod.ts";
+import { type Call, tryLater } from "../../transport/rpc/call/mod.ts";
 import { InspectionError, type StateFacade } from "../../member/mod.ts";
 import { fromApply } from "../errors.ts";
-import { fail } from "../request.ts";
 
-/** Searches and countings that clients may have under way at once; each goes through all that is stored. */
+/** Searches and measurements that may run at once, in all and for one client address. Each walks the whole store. */
 const INSPECTIONS_MAX = 16;
-/** The same for one client address. */
 const INSPECTIONS_OF_CLIENT_MAX = 4;
-/** Milliseconds between two responses that say how far they are. */
+/** The interval between responses that only report progress. */
 const INSPECTION_PROGRESS_MS = 250;
-
-/** How the states of long work become messages. */
-export interface Reporting<T> {
-  /** Whether a state is worth a message before it is time for one. */
-  readonly isNews: (state: T) => boolean;
-  readonly encode: (state: T, isDone: boolean) => Uint8Array;
-}
 
 const TOO_MANY = tryLater("TOO_MANY_SEARCHES");
 
-/** Works that go through all that is stored, a step at a time, and tell their clients how far they are. */
+/** Runs walks of the whole store a step at a time, in the CPU time of their clients. */
 export class LongOperations {
-  readonly #facade: StateFacade;
+  readonly #facade: Pick<StateFacade, "runJob">;
   readonly #clock: Clock;
-  /** How many each client address has under way. */
-  readonly #open = new Map<string, number>();
-  #openCount = 0;
+  readonly #open = new Set<Call>();
 
-  constructor(facade: StateFacade, clock: Clock) {
+  constructor(facade: Pick<StateFacade, "runJob">, clock: Clock) {
     this.#facade = facade;
     this.#clock = clock;
   }
 
-  run<T>(call: StreamCall, progress: ReportingSteps<T>, { isNews, encode }: Reporting<T>): void {
-    const close = this.#enter(clientAddress(call.peer));
-    let sentMs = this.#clock.monotonicMs();
-    // Sent with the next state, or as the last one.
-    let state: T | undefined;
-    let isBlocked = false;
-    const step = () => {
-      if (call.isClosed) return close();
-      let next;
-      try {
-        next = progress.next();
-      } catch (error) {
-        if (!(error instanceof InspectionError)) throw error;
-        fail(call, fromApply(error.reason));
-        return close();
+  /** Yields the last state, each one that `isUrgent`, and others at intervals. It pauses while the consumer does. */
+  async *run<T>(
+    call: Call,
+    steps: ReportingSteps<T>,
+    isUrgent?: (state: T) => boolean,
+  ): AsyncGenerator<{ readonly state: T; readonly isDone: boolean }> {
+    this.#enter(call);
+    try {
+      let sentMs = this.#clock.monotonicMs();
+      for (let state = await this.#nextState(call, steps); state !== undefined;) {
+        // Only the following state, or its absence, tells whether this one is the last.
+        const next = await this.#nextState(call, steps), nowMs = this.#clock.monotonicMs();
+        if (next === undefined || isUrgent?.(state) || nowMs - sentMs >= INSPECTION_PROGRESS_MS) {
+          sentMs = nowMs;
+          yield { state, isDone: next === undefined };
+        }
+        state = next;
       }
-      if (next.done === true) {
-        if (state !== undefined) call.send(encode(state, true));
-        call.end();
-        return close();
-      }
-      if (next.value === undefined) return "running";
-      if (next.value instanceof Promise) return next.value;
-      const nowMs = this.#clock.monotonicMs();
-      if (state !== undefined && (isNews(state) || nowMs - sentMs >= INSPECTION_PROGRESS_MS)) {
-        sentMs = nowMs;
-        isBlocked = !call.send(encode(state, false));
-      }
-      state = next.value;
-      // A client that does not read is not worked for.
-      return isBlocked ? "done" : "running";
-    };
-    call.onCancel(close);
-    call.onDrain(() => {
-      if (!isBlocked) return;
-      isBlocked = false;
-      this.#facade.runJob({ step }, call.budget.time);
-    });
-    this.#facade.runJob({ step }, call.budget.time);
+    } finally {
+      this.#open.delete(call);
+    }
   }
 
-  /** Returns what notes the end of the work; called again it does nothing. */
-  #enter(address: string): () => "done" {
-    const count = this.#open.get(address) ?? 0;
-    if (count >= INSPECTIONS_OF_CLIENT_MAX || this.#openCount >= INSPECTIONS_MAX) throw TOO_MANY;
-    this.#open.set(address, count + 1);
-    this.#openCount++;
-    let isOpen = true;
-    return () => {
-      if (!isOpen) return "done";
-      isOpen = false;
-      this.#openCount--;
-      const left = this.#open.get(address)! - 1;
-      if (left === 0) this.#open.delete(address);
-      else this.#open.set(address, left);
-      return "done";
-    };
+  #enter(call: Call): void {
+    const address = clientAddress(call.peer);
+    const ownCount = [...this.#open].filter(({ peer }) => clientAddress(peer) === address).length;
+    if (ownCount >= INSPECTIONS_OF_CLIENT_MAX || this.#open.size >= INSPECTIONS_MAX) throw TOO_MANY;
+    this.#open.add(call);
+    call.onCancel(() => this.#open.delete(call));
+  }
+
+  /** Undefined once the steps or the call have ended. */
+  #nextState<T>(call: Call, steps: ReportingSteps<T>): Promise<T | undefined> {
+    return new Promise((resolve, reject) => {
+      const step = (): JobState => {
+        try {
+          const next = call.isClosed ? undefined : steps.next();
+          if (next === undefined || next.done) resolve(undefined);
+          else if (next.value === undefined) return "running";
+          else if (next.value instanceof Promise) return next.value;
+          else resolve(next.value);
+        } catch (error) {
+          if (!(error instanceof InspectionError)) throw error;
+          reject(fromApply(error.reason));
+        }
+        return "done";
+      };
+      this.#facade.runJob({ step }, call.budget.time);
+    });
   }
 }

@@ -1,14 +1,17 @@
+import type { DescMessage } from "@bufbuild/protobuf";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { WIRE_BYTES, WireError, WireReader } from "../../base/varint.ts";
+import { WIRE_BYTES, WireError, WireReader, wireTag } from "../../base/varint.ts";
+import { KV, PutRequestSchema } from "../../gen/etcdserverpb/kv_pb.ts";
+import { pathOf } from "../../transport/rpc/call/mod.ts";
 
 /** Of each request under way so many bytes are kept, to name its keys if it turns out to be slow; so many places are used again. */
 const REQUEST_HEAD_SIZE = 160;
 const REQUEST_HEADS_MAX = 4096;
 
-const KV = "/etcdserverpb.KV/";
-const PUT_PATH = `${KV}Put`;
-/** Field 1, bytes; the next byte is the size, where that is below 128. */
-const KEY_TAG = 0x0a;
+/** The requests that name keys, by path. */
+const SCHEMAS: ReadonlyMap<string, DescMessage> = new Map(KV.methods.map((rpc) => [pathOf(rpc), rpc.input]));
+/** The byte after this tag is the size of a put's key, if that is below 128. */
+const KEY_TAG = wireTag(PutRequestSchema.field.key.number, WIRE_BYTES);
 
 export type HeadKeeper = (request: Uint8Array) => Uint8Array;
 
@@ -21,8 +24,8 @@ export class RequestHeads {
 
   /** What keeps the beginning of each request of a method. Undefined: its requests name no keys. */
   keeperOf(path: string): HeadKeeper | undefined {
-    const isPut = path === PUT_PATH;
-    return path.startsWith(KV) ? (request) => this.#keep(request, isPut) : undefined;
+    const isPut = SCHEMAS.get(path) === PutRequestSchema;
+    return SCHEMAS.has(path) ? (request) => this.#keep(request, isPut) : undefined;
   }
 
   #keep(request: Uint8Array, isPut: boolean): Uint8Array {
@@ -48,39 +51,22 @@ export interface NamedKeys {
   readonly rangeEnd: Uint8Array;
 }
 
-/** The fields of messages that lead to keys (frozen: on the wire). */
-interface Shape {
-  readonly key?: number;
-  readonly rangeEnd?: number;
-  readonly inner?: Readonly<Record<number, Shape>>;
-}
-
-const RANGE: Shape = { key: 1, rangeEnd: 2 };
-const PUT: Shape = { key: 1 };
-const OPERATION: Shape = { inner: { 1: RANGE, 2: PUT, 3: RANGE } };
-const SHAPES: Readonly<Record<string, Shape>> = {
-  Range: RANGE,
-  Put: PUT,
-  DeleteRange: RANGE,
-  Txn: { inner: { 1: { key: 3, rangeEnd: 64 }, 2: OPERATION, 3: OPERATION } },
-};
-
 /** The keys that the beginning of a request names; undefined where it does not get that far. */
 export function keysIn(path: string, head: Uint8Array): NamedKeys | undefined {
-  const shape = SHAPES[path.slice(KV.length)];
+  const schema = SCHEMAS.get(path);
   try {
-    return shape && keysOf(new WireReader(head, 0, head[REQUEST_HEAD_SIZE]), shape);
+    return schema && keysOf(new WireReader(head, 0, head[REQUEST_HEAD_SIZE]), schema);
   } catch (error) {
     if (error instanceof WireError) return undefined;
     throw error;
   }
 }
 
-function keysOf(reader: WireReader, shape: Shape): NamedKeys | undefined {
+function keysOf(reader: WireReader, schema: DescMessage): NamedKeys | undefined {
   let key: Uint8Array | undefined;
   let rangeEnd = EMPTY_BYTES;
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-    const field = tag >>> 3;
+    const field = schema.fields.find(({ number }) => number === tag >>> 3);
     if ((tag & 7) !== WIRE_BYTES) {
       reader.skip(tag);
       continue;
@@ -88,14 +74,14 @@ function keysOf(reader: WireReader, shape: Shape): NamedKeys | undefined {
     const size = reader.uint64();
     const start = reader.position;
     const isWhole = start + size <= reader.end;
-    const inner = shape.inner?.[field];
+    const inner = field?.message;
     // A message that continues behind the head may still begin with its keys.
     const found = inner && keysOf(new WireReader(reader.bytes, start, Math.min(start + size, reader.end)), inner);
     if (found !== undefined) return found;
     // A range without its end would look like a single key.
-    if (!isWhole) return field === shape.rangeEnd ? undefined : withKey(key, rangeEnd);
-    if (field === shape.key) key = reader.bytes.slice(start, start + size);
-    else if (field === shape.rangeEnd) rangeEnd = reader.bytes.slice(start, start + size);
+    if (!isWhole) return field?.name === "range_end" ? undefined : withKey(key, rangeEnd);
+    if (field?.name === "key") key = reader.bytes.slice(start, start + size);
+    else if (field?.name === "range_end") rangeEnd = reader.bytes.slice(start, start + size);
     reader.position = start + size;
   }
   return withKey(key, rangeEnd);

@@ -1,16 +1,16 @@
 /** keelson.v1.Inspect/SlowCalls: the last ones, and each new one as it ends. */
-import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
-import { SlowCallSchema, SlowCallsRequestSchema } from "../../gen/keelson/v1/inspect_pb.ts";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { type SlowCall, SlowCallSchema } from "../../gen/keelson/v1/inspect_pb.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { Call, StreamCall } from "../../transport/rpc/call/mod.ts";
+import { Scheduler } from "../../transport/admission/mod.ts";
+import type { Call } from "../../transport/rpc/call/mod.ts";
 import { type Caller, clientNameOf, type StateFacade } from "../../member/mod.ts";
 import { fromApply } from "../errors.ts";
-import { decodeStreamMessage, fail } from "../request.ts";
+import type { ResponseStream } from "../implementation.ts";
+import { Wakeup } from "../message_streams.ts";
 import { keysIn, type NamedKeys, RequestHeads } from "./request_heads.ts";
 
-/** Slow calls that are remembered, and bytes of them that may wait for a client that watches them. */
 const SLOW_CALLS_KEPT = 200;
-const SLOW_CALLS_QUEUED_SIZE_MAX = 256 * 1024;
 
 /** A call that has taken long. */
 export interface SlowCallFacts {
@@ -24,9 +24,8 @@ export interface SlowCallFacts {
 }
 
 interface Noted {
-  readonly user: string;
   readonly keys: NamedKeys | undefined;
-  readonly message: Uint8Array;
+  readonly message: SlowCall;
 }
 
 export class SlowCalls {
@@ -34,7 +33,9 @@ export class SlowCalls {
   readonly #facade: StateFacade;
   readonly #clock: Clock;
   readonly #noted: Noted[] = [];
-  readonly #watching = new Map<StreamCall, Caller>();
+  /** The number of calls that were removed from the front of `#noted`. */
+  #droppedCount = 0;
+  readonly #followers = new Set<Wakeup>();
 
   constructor(facade: StateFacade, clock: Clock) {
     this.#facade = facade;
@@ -63,20 +64,34 @@ export class SlowCalls {
       code,
     };
     void this.#userOf(call).then((user) => {
-      const message = toBinary(SlowCallSchema, create(SlowCallSchema, { ...facts, user }));
-      const noted = { user, keys, message };
-      this.#noted.push(noted);
-      if (this.#noted.length > SLOW_CALLS_KEPT) this.#noted.shift();
-      for (const [stream, caller] of this.#watching) this.#show(stream, caller, noted);
+      this.#noted.push({ keys, message: create(SlowCallSchema, { ...facts, user }) });
+      this.#droppedCount += this.#noted.splice(0, this.#noted.length - SLOW_CALLS_KEPT).length;
+      for (const { wake } of this.#followers) wake();
     });
   }
 
-  open(call: StreamCall, request: Uint8Array, caller: Caller): void {
-    decodeStreamMessage(SlowCallsRequestSchema, request);
-    this.#watching.set(call, caller);
-    call.onCancel(() => this.#watching.delete(call));
+  /** A client that falls behind by more calls than are kept misses some. */
+  async *follow(call: ResponseStream, caller: Caller): AsyncGenerator<SlowCall> {
+    const wakeup = new Wakeup(call);
+    this.#followers.add(wakeup);
     call.sendHeaders();
-    for (const noted of this.#noted) this.#show(call, caller, noted);
+    try {
+      for (let position = 0; !call.isClosed;) {
+        position = Math.max(position, this.#droppedCount);
+        const noted = this.#noted.at(position - this.#droppedCount);
+        if (noted === undefined) {
+          await wakeup.wait();
+          continue;
+        }
+        position++;
+        const denied = this.#facade.access.checkUser(caller);
+        if (denied !== undefined) throw fromApply(denied);
+        if (this.#isVisible(noted, caller)) yield noted.message;
+        await Scheduler.of(this.#clock).pace(call.budget.time);
+      }
+    } finally {
+      this.#followers.delete(wakeup);
+    }
   }
 
   async #userOf(call: Call): Promise<string> {
@@ -84,19 +99,12 @@ export class SlowCalls {
     return typeof caller === "string" ? "" : clientNameOf(caller);
   }
 
-  /** To administrators all; to others their own, and what is about keys that they may read. */
-  #show(stream: StreamCall, caller: Caller, { user, keys, message }: Noted): void {
+  /** Root sees every call. Other users see their own, and those about keys that they may read. */
+  #isVisible({ keys, message: { user } }: Noted, caller: Caller): boolean {
     const { access } = this.#facade;
-    const denied = access.checkUser(caller);
-    if (denied !== undefined) {
-      this.#watching.delete(stream);
-      return fail(stream, fromApply(denied));
-    }
     // Anonymous calls differ from those with a certificate that has no name.
     const isOwn = user !== "" && clientNameOf(caller) === user;
-    const isVisible = isOwn || access.checkAdmin(caller) === undefined ||
+    return isOwn || access.checkAdmin(caller) === undefined ||
       keys !== undefined && access.checkRead(caller, keys.key, keys.rangeEnd) === undefined;
-    // A client that does not read misses some.
-    if (isVisible && stream.queuedSize < SLOW_CALLS_QUEUED_SIZE_MAX) stream.send(message);
   }
 }

@@ -1,33 +1,35 @@
-import { create, toBinary } from "@bufbuild/protobuf";
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { ETCD_VERSION, KEELSON_VERSION } from "../../base/version.ts";
-import { ConsoleMode, WhoAmIRequestSchema, WhoAmIResponseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
-import type { UnaryCall } from "../../transport/rpc/call/mod.ts";
+import { ConsoleMode, type WhoAmIResponseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
 import { type Caller, type Member, usersOf } from "../../member/mod.ts";
-import { decodeMessage } from "../request.ts";
 
 /** What is served at /console/, and what its pages may do. */
 export type ConsoleSetting = "on" | "read-only" | "off";
 
 const MODES = { on: ConsoleMode.ON, "read-only": ConsoleMode.READ_ONLY, off: ConsoleMode.OFF };
 
-/** Responds to every caller: a login that has ended is none, and no error. */
+export interface ServedPages {
+  /** `--console`. Default: off. */
+  readonly console?: () => ConsoleSetting;
+  /** `--http-keys`. Default: false. */
+  readonly hasHttpKeys?: boolean;
+}
+
+/** It responds to every caller. An expired token counts as none. */
 export function whoAmI(
   member: Member,
-  served: { readonly console: ConsoleSetting; readonly hasHttpKeys: boolean },
-  call: UnaryCall,
-  bytes: Uint8Array,
+  served: ServedPages,
   caller: Caller,
-): void {
-  decodeMessage(WhoAmIRequestSchema, bytes);
+): MessageInitShape<typeof WhoAmIResponseSchema> {
   const { access } = member.facade;
   const users = access.checkUser(caller) === undefined ? usersOf(caller) : [];
   const names = typeof users === "string" ? [] : users.map(({ username }) => username), [user = ""] = names;
   const isKnown = !access.isEnabled || user !== "";
-  const response = create(WhoAmIResponseSchema, {
+  return {
     user,
     isAccessControlEnabled: access.isEnabled,
     isAdmin: access.checkAdmin(caller) === undefined,
-    consoleMode: MODES[served.console],
+    consoleMode: MODES[served.console?.() ?? "off"],
     hasHttpKeys: served.hasHttpKeys,
     version: KEELSON_VERSION,
     etcdVersion: ETCD_VERSION,
@@ -35,6 +37,5 @@ export function whoAmI(
     memberId: member.id,
     memberName: isKnown ? member.name : "",
     roles: user === "" ? [] : [...new Set(names.flatMap((name) => [...access.rolesOf(name)]))],
-  });
-  call.reply(toBinary(WhoAmIResponseSchema, response));
+  };
 }

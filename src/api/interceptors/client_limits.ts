@@ -18,63 +18,31 @@ const REQUEST_COST_SIZE = 4096;
 
 type MonotonicClock = Pick<Clock, "monotonicMs">;
 
-/**
- * Calls for which no client ever has to wait, whatever else it does. A lease whose keep-alives are refused expires, and takes
- * with it what others rely on; a member that does not report whether it is healthy is killed by its supervisor.
- */
-const OWN_LANE: ReadonlySet<string> = new Set([
-  "/etcdserverpb.Lease/LeaseKeepAlive",
-  "/keelson.v1.Lease/KeepAlive",
-  "/grpc.health.v1.Health/Check",
-  "/grpc.health.v1.Health/List",
-  "/grpc.health.v1.Health/Watch",
-]);
-
-/** Whether calls of a method are never refused for what their client does beside them. */
-export function hasOwnLane(path: string): boolean {
-  return OWN_LANE.has(path);
-}
-
 const LIMIT_REASONS = {
   connections: "CONNECTION_LIMIT_EXCEEDED",
   calls: "CALL_LIMIT_EXCEEDED",
   requests: "RATE_LIMIT_EXCEEDED",
 } as const;
 
-/**
- * The same methods, refusing clients that have too much of something. Here it is known who calls: what a
- * connection holds counts for that user from now on.
- */
+/** Refuses clients that exceed a limit. From here on, what the connection holds counts for the identified user. */
 export function withClientLimits(methods: readonly ServiceMethod[], clock: MonotonicClock): ServiceMethod[] {
   return methods.map((method): ServiceMethod => {
-    if (OWN_LANE.has(method.path)) return method;
-    // One case per shape of a call: their handlers differ in type.
-    switch (method.kind) {
-      case "unary": {
-        const handle = (call: UnaryCall, request: Uint8Array, caller: Caller) => {
-          const share = admit(method, call, caller, clock);
-          if (share === undefined) return method.handle(call, request, caller);
-          const counted = new CountedUnaryCall(call, new WorkCounter(share, clock));
-          counted.work.count(request.length);
-          return method.handle(counted, request, caller);
-        };
-        return { ...method, handle };
-      }
-      case "server_streaming": {
-        const handle = (call: StreamCall, request: Uint8Array, caller: Caller) => {
-          const share = admit(method, call, caller, clock);
-          return method.handle(share === undefined ? call : countedStream(call, share, clock), request, caller);
-        };
-        return { ...method, handle };
-      }
-      default: {
-        const handle = (call: StreamCall, caller: Caller) => {
-          const share = admit(method, call, caller, clock);
-          return method.handle(share === undefined ? call : countedStream(call, share, clock), caller);
-        };
-        return { ...method, handle };
-      }
+    if (method.isExemptFromLimits) return method;
+    if (method.kind === "unary") {
+      const handle = (call: UnaryCall, request: Uint8Array, caller: Caller) => {
+        const share = admit(method, call, caller, clock);
+        if (share === undefined) return method.handle(call, request, caller);
+        const work = new WorkCounter(share, clock);
+        work.count(request.length);
+        return method.handle(new CountedUnaryCall(call, work), request, caller);
+      };
+      return { ...method, handle };
     }
+    const handle = (call: StreamCall, request: Uint8Array, caller: Caller) => {
+      const share = admit(method, call, caller, clock);
+      return method.handle(share ? new CountedStreamCall(call, new WorkCounter(share, clock)) : call, request, caller);
+    };
+    return { ...method, handle };
   });
 }
 
@@ -119,20 +87,20 @@ class WorkCounter {
 }
 
 class CountedUnaryCall extends ForwardedUnaryCall {
-  readonly work: WorkCounter;
+  readonly #work: WorkCounter;
 
   constructor(call: UnaryCall, work: WorkCounter) {
     super(call);
-    this.work = work;
+    this.#work = work;
   }
 
   override reply(message: Uint8Array): void {
-    this.work.count(message.length);
+    this.#work.count(message.length);
     super.reply(message);
   }
 
   override replyBody(body: MessageBody): void {
-    this.work.count(body.size);
+    this.#work.count(body.size);
     super.replyBody(body);
   }
 }
@@ -154,8 +122,4 @@ class CountedStreamCall extends ForwardedStreamCall {
     this.#work.count(body.size);
     return super.sendBody(body);
   }
-}
-
-function countedStream(call: StreamCall, share: BudgetShare, clock: MonotonicClock): CountedStreamCall {
-  return new CountedStreamCall(call, new WorkCounter(share, clock));
 }

@@ -1,74 +1,45 @@
-import { bytesFromLatin1 } from "../../base/bytes.ts";
+import { bytesFromLatin1, EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Call, Metadata, Method, RpcError, StreamCall, UnaryCall } from "../../transport/rpc/call/mod.ts";
 import { ANONYMOUS, type Caller, type Member, ReplaceableCaller } from "../../member/mod.ts";
-import { decodeRangeRequest } from "../../transport/wire/mod.ts";
 import { ApiError, fromLogin } from "../errors.ts";
 import type { ApiMetrics, VersionCounts } from "../api_metrics.ts";
 import { OpenStreams } from "./open_streams.ts";
-import { decode } from "../request.ts";
-import { AUTHENTICATE, type ServiceMethod } from "../service.ts";
+import type { ServiceMethod } from "../service.ts";
 
 const strictDecoder = new TextDecoder("utf-8", { fatal: true });
 const UNVERIFIED: Caller = { proof: "none", credential: undefined, identify: () => "invalid_auth_token" };
 
-/** The calls that a learner serves, besides ranges that need no other member. */
-const LEARNER_UNARY = "/etcdserverpb.Maintenance/Status";
-const LEARNER_STREAM = "/etcdserverpb.Maintenance/Snapshot";
-const RANGE = "/etcdserverpb.KV/Range";
-/** Ours responds from the state of the member that is asked. */
-const INSPECT = "/keelson.v1.Inspect/";
-/** What a member in quarantine still serves: its status, and liveness. Nothing of its data. */
-const QUARANTINE_METHODS: ReadonlySet<string> = new Set([
-  "/etcdserverpb.Maintenance/Status",
-  "/etcdserverpb.Maintenance/HashKV",
-  "/grpc.health.v1.Health/Check",
-]);
-/** What a member that is behind for lack of space still serves: what diagnoses it, frees its disk or saves its data. */
-const BEHIND_METHODS: ReadonlySet<string> = new Set([
-  ...QUARANTINE_METHODS,
-  "/etcdserverpb.Cluster/MemberList",
-  "/etcdserverpb.Maintenance/Defragment",
-  "/etcdserverpb.Maintenance/Snapshot",
-]);
-
 /**
- * The same methods as the transports call them. Calls that etcd refuses for what this member is, or for their metadata, are refused
- * in its order, before the request is looked at; the others are told who asks.
+ * Makes the `Method`s that transports call. In etcd's order, they refuse a call that this member cannot serve in its present
+ * state, or whose metadata is invalid. They then identify the caller.
  */
 export function withMetadataChecks(methods: readonly ServiceMethod[], member: Member, metrics: ApiMetrics): Method[] {
   const streams = new Streams(member);
   return methods.map((method): Method => {
-    // One case per shape of a call: their handlers differ in type.
-    switch (method.kind) {
-      case "unary": {
-        const handle = (call: UnaryCall, request: Uint8Array) => {
-          checkServing(call, member);
-          if (member.isLearner) checkLearnerUnary(method.path, request);
-          check(call, member, metrics.unaryCalls);
-          const caller = callerOf(method, call, member);
-          if (caller instanceof Promise) return handleLater(method, call, request.slice(), caller);
-          return method.handle(call, request, caller);
-        };
-        return { ...method, handle };
-      }
-      case "server_streaming": {
-        const handle = (call: StreamCall, request: Uint8Array) => {
-          checkStream(call, member, streams, metrics);
-          const caller = callerOf(method, call, member);
-          if (caller instanceof Promise) return handleLater(method, call, request.slice(), caller);
-          return method.handle(call, request, caller);
-        };
-        return { ...method, handle };
-      }
-      default: {
-        const handle = (call: StreamCall) => {
-          checkStream(call, member, streams, metrics);
-          const caller = callerOf(method, call, member);
-          return method.handle(call, caller instanceof Promise ? awaited(call, caller) : caller);
-        };
-        return { ...method, handle };
-      }
+    const { path, mayBlock } = method;
+    if (method.kind === "unary") {
+      const handle = (call: UnaryCall, request: Uint8Array) => {
+        checkServing(method, request, member);
+        checkMetadata(method, call, member, metrics.unaryCalls);
+        const caller = callerOf(method, call, member);
+        if (caller instanceof Promise) return handleLater(method, call, request.slice(), caller);
+        return method.handle(call, request, caller);
+      };
+      return { kind: method.kind, path, mayBlock, handle };
     }
+    const handle = (call: StreamCall, request: Uint8Array = EMPTY_BYTES) => {
+      checkServing(method, request, member);
+      checkMetadata(method, call, member, metrics.streamCalls);
+      streams.all.add(call);
+      if (optionsOf(call.metadata).wantsLeader && method.withoutLeader !== "stream_continues") {
+        streams.leaderless.add(call);
+      }
+      const caller = callerOf(method, call, member);
+      if (!(caller instanceof Promise)) return method.handle(call, request, caller);
+      if (method.kind === "server_streaming") return handleLater(method, call, request.slice(), caller);
+      return method.handle(call, request, awaited(call, caller));
+    };
+    return { kind: method.kind, path, handle };
   });
 }
 
@@ -102,7 +73,6 @@ function awaited(call: StreamCall, verified: Promise<Caller>): Caller {
 
 /** Streams that end when something happens to this member. (One that is opened afterwards is refused anyway.) */
 class Streams {
-  /** A snapshot of a member without a leader continues: its contents were fixed when it began. */
   readonly leaderless = new OpenStreams();
   readonly all = new OpenStreams();
 
@@ -112,38 +82,20 @@ class Streams {
   }
 }
 
-/** This and the next three throw what the call is refused with. */
-function checkServing({ path }: Call, member: Member): void {
-  if (member.isInQuarantine && !QUARANTINE_METHODS.has(path)) throw ApiError.IN_QUARANTINE;
+function checkServing(method: ServiceMethod, request: Uint8Array, member: Member): void {
+  if (member.isInQuarantine && !method.inQuarantine) throw ApiError.IN_QUARANTINE;
   // Its reads and writes would time out and its watches stay silent, and no client leaves a member for that.
-  if (member.capacity.isFallingBehind && !BEHIND_METHODS.has(path) && !path.startsWith(INSPECT)) throw ApiError.BEHIND;
+  if (member.capacity.isFallingBehind && !method.whileBehind) throw ApiError.BEHIND;
+  if (member.isLearner && method.onLearner !== true && !method.onLearner?.(request)) throw ApiError.LEARNER_UNSUPPORTED;
 }
 
-function checkLearnerUnary(path: string, request: Uint8Array): void {
-  if (
-    path === LEARNER_UNARY || path.startsWith(INSPECT) ||
-    path === RANGE && decode(decodeRangeRequest, request).serializable
-  ) return;
-  throw ApiError.LEARNER_UNSUPPORTED;
-}
-
-function checkStream(call: StreamCall, member: Member, streams: Streams, metrics: ApiMetrics): void {
-  checkServing(call, member);
-  if (member.isLearner && call.path !== LEARNER_STREAM && !call.path.startsWith(INSPECT)) {
-    throw ApiError.LEARNER_UNSUPPORTED;
-  }
-  check(call, member, metrics.streamCalls);
-  streams.all.add(call);
-  if (optionsOf(call.metadata).wantsLeader && call.path !== LEARNER_STREAM) streams.leaderless.add(call);
-}
-
-function check(call: Call, member: Member, counts: VersionCounts): void {
+function checkMetadata(method: ServiceMethod, call: Call, member: Member, counts: VersionCounts): void {
   const { version, isVersionValid, wantsLeader } = optionsOf(call.metadata);
   if (!isVersionValid) throw ApiError.INVALID_CLIENT_API_VERSION;
   counts.add(version);
   if (!wantsLeader) return;
-  // Go's client logs in to resume a stream, so a login gets as much time for an election as an open stream.
-  if (call.path === AUTHENTICATE ? member.isLeaderLost : member.raftStatus.leader === 0n) throw ApiError.NO_LEADER;
+  const waits = method.withoutLeader === "waits_for_election";
+  if (waits ? member.isLeaderLost : member.raftStatus.leader === 0n) throw ApiError.NO_LEADER;
 }
 
 /** What etcd's clients say in the metadata of a call. */

@@ -1,35 +1,21 @@
-import { type Method, ownError, type StreamCall, type UnaryCall } from "../../transport/rpc/call/mod.ts";
-import { changesSomething } from "./audit/mod.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { type Method, ownError } from "../../transport/rpc/call/mod.ts";
+import { declaredMethods } from "../catalog.ts";
+import type { EitherCall } from "../service.ts";
 
 const READ_ONLY = ownError("CONSOLE_READ_ONLY");
 
-/** The same methods, which refuse whatever would change something while `isReadOnly`. */
+/** Refuses writes and renewals while `isReadOnly`. A method that no service declares counts as a write. */
 export function withoutChanges(methods: readonly Method[], isReadOnly: () => boolean): Method[] {
   return methods.map((method): Method => {
-    const { path } = method;
-    // One case per shape of a call: their handlers differ in type.
-    switch (method.kind) {
-      case "unary": {
-        const handle = (call: UnaryCall, request: Uint8Array) => {
-          if (isReadOnly() && changesSomething(path, request)) throw READ_ONLY;
-          return method.handle(call, request);
-        };
-        return { ...method, handle };
-      }
-      case "server_streaming": {
-        const handle = (call: StreamCall, request: Uint8Array) => {
-          if (isReadOnly() && changesSomething(path, request)) throw READ_ONLY;
-          return method.handle(call, request);
-        };
-        return { ...method, handle };
-      }
-      default: {
-        const handle = (call: StreamCall) => {
-          if (isReadOnly() && changesSomething(path)) throw READ_ONLY;
-          return method.handle(call);
-        };
-        return { ...method, handle };
-      }
-    }
+    const effect = declaredMethods.get(method.path)?.effect;
+    if (effect === "none" || effect === "read") return method;
+    const isRead = (request: Uint8Array | undefined): boolean =>
+      typeof effect === "function" && request !== undefined && effect(request) === "read";
+    const handle = (call: EitherCall, request?: Uint8Array) => {
+      if (isReadOnly() && !isRead(request)) throw READ_ONLY;
+      return method.handle(call, request ?? EMPTY_BYTES);
+    };
+    return { ...method, handle };
   });
 }

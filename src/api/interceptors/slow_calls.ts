@@ -51,6 +51,7 @@ class TimedCall extends ForwardedUnaryCall {
   readonly #startMs: number;
   readonly #span: Span | undefined;
   #head: Uint8Array | undefined;
+  #notedPhases: ReadyResponse["phases"] = undefined;
 
   constructor(call: UnaryCall, requestSize: number, head: Uint8Array | undefined, options: SlowCallOptions) {
     super(call);
@@ -65,6 +66,10 @@ class TimedCall extends ForwardedUnaryCall {
     return this.#startMs;
   }
 
+  override notePhases(): void {
+    this.#notedPhases = this.#options.phases(this.#startMs);
+  }
+
   override reply(message: Uint8Array): void {
     const { isClosed } = this.target;
     this.target.reply(message);
@@ -75,7 +80,8 @@ class TimedCall extends ForwardedUnaryCall {
   override replyBody(body: MessageBody): void {
     if (this.isClosed) return this.target.replyBody(body);
     const { size } = body;
-    const ready = { atMs: this.#options.clock.monotonicMs(), phases: this.#options.phases(this.#startMs) };
+    const phases = this.#notedPhases ?? this.#options.phases(this.#startMs);
+    const ready = { atMs: this.#options.clock.monotonicMs(), phases };
     const close = (): void => {
       body.close();
       this.#onResponse(Code.OK, size, ready);
@@ -118,7 +124,7 @@ class TimedCall extends ForwardedUnaryCall {
     if (ready !== undefined) {
       return Object.entries({ ...ready.phases ?? { apply: ready.atMs - this.#startMs }, sending: nowMs - ready.atMs });
     }
-    const phases = this.#options.phases(this.#startMs);
+    const phases = this.#notedPhases ?? this.#options.phases(this.#startMs);
     return phases === undefined ? [] : Object.entries({ ...phases, sending: 0 });
   }
 

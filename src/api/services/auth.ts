@@ -1,182 +1,198 @@
-import { type DescMessage, toBinary } from "@bufbuild/protobuf";
-import { utf8 } from "../../base/bytes.ts";
+/**
+ * As in etcd, every request becomes a WAL entry, even a read. Its response is then as new as every acknowledged change. The
+ * state machine checks the caller's permission when it applies the entry.
+ */
 import {
-  AuthDisableRequestSchema,
-  AuthEnableRequestSchema,
-  AuthenticateRequestSchema,
-  AuthRoleAddRequestSchema,
-  AuthRoleDeleteRequestSchema,
-  AuthRoleGetRequestSchema,
-  AuthRoleGrantPermissionRequestSchema,
-  AuthRoleListRequestSchema,
-  AuthRoleRevokePermissionRequestSchema,
-  AuthStatusRequestSchema,
-  AuthUserAddRequestSchema,
-  AuthUserChangePasswordRequestSchema,
-  AuthUserDeleteRequestSchema,
-  AuthUserGetRequestSchema,
-  AuthUserGrantRoleRequestSchema,
-  AuthUserListRequestSchema,
-  AuthUserRevokeRoleRequestSchema,
-} from "../../gen/etcdserverpb/auth_pb.ts";
+  type DescMessage,
+  type DescMethodUnary,
+  type MessageInitShape,
+  type MessageShape,
+  toBinary,
+} from "@bufbuild/protobuf";
+import { utf8 } from "../../base/bytes.ts";
+import { Permission_Type } from "../../gen/authpb/auth_pb.ts";
+import { Auth, AuthenticateResponseSchema } from "../../gen/etcdserverpb/auth_pb.ts";
 import { PASSWORD_SIZE_MAX } from "../../io/passwords.ts";
-import { Code, ownError, tryLater, type UnaryCall } from "../../transport/rpc/call/mod.ts";
-import type { Caller, StateFacade } from "../../member/mod.ts";
+import type { LoginError } from "../../member/mod.ts";
+import { Code, ownError, type RpcError, tryLater } from "../../transport/rpc/call/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
+import type { AuditSubject } from "../declaration.ts";
 import { fromApply, fromLogin, fromMember } from "../errors.ts";
-import { propose, respond } from "./kv.ts";
-import { decodeMessage, fail } from "../request.ts";
-import type { ServiceMethod } from "../service.ts";
+import type { MemberHost } from "../host.ts";
+import { implement } from "../implement.ts";
+import { replicate, responseOf, resultOf, type WriteContext } from "../writes/mod.ts";
 
 /** Bytes that a waiting login holds besides its request. */
 const LOGIN_COST = 1024;
+
 const TOO_MANY_LOGINS = tryLater("TOO_MANY_LOGINS");
-
-const SERVICE = "/etcdserverpb.Auth/";
-
 const NOT_REDUCED = ownError("PERMISSION_NOT_REDUCED");
 
-/** Reads, too, go through the log, as in etcd: the response is then as new as any change that was acknowledged. */
-export function authService(facade: StateFacade): ServiceMethod[] {
-  const replicated = (name: string, schema: DescMessage, operation: number): ServiceMethod => ({
-    kind: "unary",
-    path: `${SERVICE}${name}`,
+const addUser = replicated(Auth.method.userAdd, RaftOperation.AUTH_USER_ADD);
+const changePassword = replicated(Auth.method.userChangePassword, RaftOperation.AUTH_USER_CHANGE_PASSWORD);
+const grantPermission = replicated(Auth.method.roleGrantPermission, RaftOperation.AUTH_ROLE_GRANT_PERMISSION);
+
+export const authService = implement(Auth, ({ member: { facade } }: MemberHost) => ({ facade, headers: facade }), {
+  authEnable: {
     access: "request",
-    handle: (call, request, caller) => {
-      // Nothing enters the log that could not be applied, or that each member would read in vain.
-      propose(facade, caller, call, operation, toBinary(schema, decodeMessage(schema, request)));
+    effect: "write",
+    handle: replicated(Auth.method.authEnable, RaftOperation.AUTH_ENABLE),
+  },
+  authDisable: {
+    access: "request",
+    effect: "write",
+    handle: replicated(Auth.method.authDisable, RaftOperation.AUTH_DISABLE),
+  },
+  authStatus: {
+    access: "request",
+    effect: "read",
+    handle: replicated(Auth.method.authStatus, RaftOperation.AUTH_STATUS),
+  },
+  authenticate: {
+    access: "open",
+    effect: "write",
+    audit: aboutUser,
+    mayBlock: true,
+    // Go's client logs in to resume a stream, so a login gets as much time for an election as an open stream.
+    withoutLeader: "waits_for_election",
+    async handle({ name, password }, context) {
+      const { facade, call, bytes } = context;
+      // It keeps the request and its strings, which take up to two bytes per character.
+      const cost = LOGIN_COST + 3 * bytes.length;
+      if (!call.budget.tryReserve(cost)) throw TOO_MANY_LOGINS;
+      const outcome = await facade.logins.logIn(name, password, call).finally(() => call.budget.release(cost));
+      if (typeof outcome === "string") throw loginError(outcome);
+      return responseOf(context, AuthenticateResponseSchema, (onResult) => onResult(resultOf(outcome, undefined)));
     },
-  });
-  return [
-    replicated("AuthEnable", AuthEnableRequestSchema, RaftOperation.AUTH_ENABLE),
-    replicated("AuthDisable", AuthDisableRequestSchema, RaftOperation.AUTH_DISABLE),
-    replicated("AuthStatus", AuthStatusRequestSchema, RaftOperation.AUTH_STATUS),
-    {
-      kind: "unary",
-      path: `${SERVICE}Authenticate`,
-      access: "open",
-      mayBlock: true,
-      handle: (call, request) => authenticate(facade, call, request),
+  },
+  userAdd: {
+    access: "request",
+    effect: "write",
+    audit: aboutUser,
+    async handle(request, context) {
+      const hashedPassword = request.options?.noPassword ? "" : await hashPassword(request, context);
+      return addUser({ ...request, password: "", hashedPassword }, context);
     },
-    {
-      kind: "unary",
-      path: `${SERVICE}UserAdd`,
-      access: "request",
-      handle: (call, request, caller) => userAdd(facade, caller, call, request),
+  },
+  userGet: {
+    access: "request",
+    effect: "read",
+    audit: aboutUser,
+    handle: replicated(Auth.method.userGet, RaftOperation.AUTH_USER_GET),
+  },
+  userList: {
+    access: "request",
+    effect: "read",
+    handle: replicated(Auth.method.userList, RaftOperation.AUTH_USER_LIST),
+  },
+  userDelete: {
+    access: "request",
+    effect: "write",
+    audit: aboutUser,
+    handle: replicated(Auth.method.userDelete, RaftOperation.AUTH_USER_DELETE),
+  },
+  userChangePassword: {
+    access: "request",
+    effect: "write",
+    audit: aboutUser,
+    async handle(request, context) {
+      const hashedPassword = request.password === "" ? request.hashedPassword : await hashPassword(request, context);
+      return changePassword({ ...request, password: "", hashedPassword }, context);
     },
-    replicated("UserGet", AuthUserGetRequestSchema, RaftOperation.AUTH_USER_GET),
-    replicated("UserList", AuthUserListRequestSchema, RaftOperation.AUTH_USER_LIST),
-    replicated("UserDelete", AuthUserDeleteRequestSchema, RaftOperation.AUTH_USER_DELETE),
-    {
-      kind: "unary",
-      path: `${SERVICE}UserChangePassword`,
-      access: "request",
-      handle: (call, request, caller) => userChangePassword(facade, caller, call, request),
+  },
+  userGrantRole: {
+    access: "request",
+    effect: "write",
+    audit: ({ user, role }) => ({ about: { user, role } }),
+    handle: replicated(Auth.method.userGrantRole, RaftOperation.AUTH_USER_GRANT_ROLE),
+  },
+  userRevokeRole: {
+    access: "request",
+    effect: "write",
+    audit: ({ name, role }) => ({ about: { user: name, role } }),
+    handle: replicated(Auth.method.userRevokeRole, RaftOperation.AUTH_USER_REVOKE_ROLE),
+  },
+  roleAdd: {
+    access: "request",
+    effect: "write",
+    audit: ({ name }) => ({ about: { role: name } }),
+    handle: replicated(Auth.method.roleAdd, RaftOperation.AUTH_ROLE_ADD),
+  },
+  roleGet: {
+    access: "request",
+    effect: "read",
+    audit: ({ role }) => ({ about: { role } }),
+    handle: replicated(Auth.method.roleGet, RaftOperation.AUTH_ROLE_GET),
+  },
+  roleList: {
+    access: "request",
+    effect: "read",
+    handle: replicated(Auth.method.roleList, RaftOperation.AUTH_ROLE_LIST),
+  },
+  roleDelete: {
+    access: "request",
+    effect: "write",
+    audit: ({ role }) => ({ about: { role } }),
+    handle: replicated(Auth.method.roleDelete, RaftOperation.AUTH_ROLE_DELETE),
+  },
+  // If several ranges of a role start at the same key, etcd can add a grant beside the old one instead of replacing it. Every
+  // member must apply the entry as etcd does, so a grant that would fail to reduce access is refused before the WAL.
+  roleGrantPermission: {
+    access: "request",
+    effect: "write",
+    audit: ({ name, perm }) => ({
+      about: { role: name, permission: perm && Permission_Type[perm.permType] },
+      keys: perm && [{ use: "grant", key: perm.key, rangeEnd: perm.rangeEnd }],
+    }),
+    async handle(request, context) {
+      const { name, perm } = request, { facade: { access }, call, caller } = context;
+      // Other callers get etcd's error, and learn nothing about the role.
+      if (perm !== undefined && access.checkAdmin(caller) === undefined) {
+        const granted = { type: perm.permType, key: perm.key, rangeEnd: perm.rangeEnd };
+        const problem = await access.checkGrant(name, granted, call);
+        if (problem !== undefined) throw problem === "not_reduced" ? NOT_REDUCED : fromMember(problem);
+      }
+      return grantPermission(request, context);
     },
-    replicated("UserGrantRole", AuthUserGrantRoleRequestSchema, RaftOperation.AUTH_USER_GRANT_ROLE),
-    replicated("UserRevokeRole", AuthUserRevokeRoleRequestSchema, RaftOperation.AUTH_USER_REVOKE_ROLE),
-    replicated("RoleAdd", AuthRoleAddRequestSchema, RaftOperation.AUTH_ROLE_ADD),
-    replicated("RoleGet", AuthRoleGetRequestSchema, RaftOperation.AUTH_ROLE_GET),
-    replicated("RoleList", AuthRoleListRequestSchema, RaftOperation.AUTH_ROLE_LIST),
-    replicated("RoleDelete", AuthRoleDeleteRequestSchema, RaftOperation.AUTH_ROLE_DELETE),
-    {
-      kind: "unary",
-      path: `${SERVICE}RoleGrantPermission`,
-      access: "request",
-      handle: (call, request, caller) => roleGrantPermission(facade, caller, call, request),
-    },
-    replicated(
-      "RoleRevokePermission",
-      AuthRoleRevokePermissionRequestSchema,
-      RaftOperation.AUTH_ROLE_REVOKE_PERMISSION,
-    ),
-  ];
+  },
+  roleRevokePermission: {
+    access: "request",
+    effect: "write",
+    audit: ({ role, key, rangeEnd }) => ({ about: { role }, keys: [{ use: "revoke", key, rangeEnd }] }),
+    handle: replicated(Auth.method.roleRevokePermission, RaftOperation.AUTH_ROLE_REVOKE_PERMISSION),
+  },
+});
+
+/** A handler that proposes its request. It encodes it again, so that no unknown field enters the WAL. */
+function replicated<In extends DescMessage, Out extends DescMessage>(
+  { input, output }: DescMethodUnary<In, Out>,
+  operation: number,
+): (request: MessageShape<In>, context: WriteContext) => Promise<MessageInitShape<Out>> {
+  return (request, context) => replicate(context, operation, toBinary(input, request), output);
 }
 
-async function authenticate(facade: StateFacade, call: UnaryCall, bytes: Uint8Array): Promise<void> {
-  const { name, password } = decodeMessage(AuthenticateRequestSchema, bytes);
-  // It may wait long for its turn, and keeps the request and its texts, which take up to two bytes a character.
-  const cost = LOGIN_COST + 3 * bytes.length;
-  if (!call.budget.tryReserve(cost)) return fail(call, TOO_MANY_LOGINS);
-  const result = await facade.logins.logIn(name, password, call).finally(() => call.budget.release(cost));
-  if (typeof result !== "string") return respond(facade, call, result);
-  const error = fromLogin(result);
-  // Go's client logs in before each stream. After an error with one of etcd's texts it closes its watches for good; after
-  // UNAVAILABLE with any other text it tries again.
-  const isTransient = error.code === Code.UNAVAILABLE || result === "too_many_requests";
-  fail(call, isTransient ? ownError("LOGIN_INTERRUPTED", { detail: error.message }) : error);
-}
-
-/** The log gets the hash of a password, never the password. */
-async function userAdd(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Uint8Array): Promise<void> {
-  const request = decodeMessage(AuthUserAddRequestSchema, bytes);
-  const { password } = request;
-  request.password = request.hashedPassword = "";
-  if (request.options?.noPassword !== true) {
-    const hashed = await hash(facade, caller, call, request.name, password);
-    if (hashed === undefined) return;
-    request.hashedPassword = hashed;
-  }
-  propose(facade, caller, call, RaftOperation.AUTH_USER_ADD, toBinary(AuthUserAddRequestSchema, request));
-}
-
-async function userChangePassword(
-  facade: StateFacade,
-  caller: Caller,
-  call: UnaryCall,
-  bytes: Uint8Array,
-): Promise<void> {
-  const request = decodeMessage(AuthUserChangePasswordRequestSchema, bytes);
-  const { password } = request;
-  if (password !== "") {
-    request.password = "";
-    const hashed = await hash(facade, caller, call, request.name, password);
-    if (hashed === undefined) return;
-    request.hashedPassword = hashed;
-  }
-  const operation = RaftOperation.AUTH_USER_CHANGE_PASSWORD;
-  propose(facade, caller, call, operation, toBinary(AuthUserChangePasswordRequestSchema, request));
+function aboutUser({ name }: { readonly name: string }): AuditSubject {
+  return { about: { user: name } };
 }
 
 /**
- * Where several ranges of a role start at the same key, etcd can add a grant beside the old one of its range instead of
- * replacing it. Every member has to apply the entry as etcd does, so a grant that would fail to reduce access is refused here.
+ * Go's client logs in before each stream. After an error with one of etcd's texts it closes its watches for good, but after
+ * UNAVAILABLE with any other text it tries again.
  */
-async function roleGrantPermission(
-  facade: StateFacade,
-  caller: Caller,
-  call: UnaryCall,
-  bytes: Uint8Array,
-): Promise<void> {
-  const request = decodeMessage(AuthRoleGrantPermissionRequestSchema, bytes);
-  const body = toBinary(AuthRoleGrantPermissionRequestSchema, request);
-  const { name, perm } = request;
-  // Other callers get etcd's error, and learn nothing about the role.
-  if (perm !== undefined && facade.access.checkAdmin(caller) === undefined) {
-    const granted = { type: perm.permType, key: perm.key.slice(), rangeEnd: perm.rangeEnd.slice() };
-    const problem = await facade.access.checkGrant(name, granted, call);
-    if (problem !== undefined) return fail(call, problem === "not_reduced" ? NOT_REDUCED : fromMember(problem));
-  }
-  propose(facade, caller, call, RaftOperation.AUTH_ROLE_GRANT_PERMISSION, body);
+function loginError(reason: LoginError): RpcError {
+  const error = fromLogin(reason), isTransient = error.code === Code.UNAVAILABLE || reason === "too_many_requests";
+  return isTransient ? ownError("LOGIN_INTERRUPTED", { detail: error.message }) : error;
 }
 
-/** Only for those whose request could be granted, as it costs much. Undefined: the call has got its response. */
-async function hash(
-  facade: StateFacade,
-  caller: Caller,
-  call: UnaryCall,
-  name: string,
-  password: string,
-): Promise<string | undefined> {
-  // etcd notices the length first, as it hashes before it asks who wants that.
-  const isTooLong = utf8(password).length > PASSWORD_SIZE_MAX;
-  const denied = isTooLong ? undefined : facade.access.checkAdmin(caller);
-  if (denied !== undefined) {
-    fail(call, fromApply(denied));
-    return undefined;
-  }
+/** Only the hash enters the WAL. Hashing is expensive, so the caller's permission is checked first. */
+async function hashPassword(
+  { name, password }: { readonly name: string; readonly password: string },
+  { facade, call, caller }: WriteContext,
+): Promise<string> {
+  // etcd hashes before it checks the caller, and so reports the length first.
+  const denied = utf8(password).length > PASSWORD_SIZE_MAX ? undefined : facade.access.checkAdmin(caller);
+  if (denied !== undefined) throw fromApply(denied);
   const result = await facade.logins.hash(password, name, call);
-  if (typeof result !== "string") return result.hashed;
-  fail(call, fromLogin(result));
-  return undefined;
+  if (typeof result === "string") throw fromLogin(result);
+  return result.hashed;
 }

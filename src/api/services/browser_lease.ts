@@ -1,26 +1,17 @@
-import { ApiError } from "../errors.ts";
-import { startStream, type StreamMethod, type UnaryCall, wholeMessage } from "../../transport/rpc/call/mod.ts";
-import type { LocalServices } from "./local_client.ts";
-import type { ServiceMethod } from "../service.ts";
+/** keelson.v1.Lease: one renewal per call, for clients that cannot stream their requests. */
+import { Lease as EtcdLease } from "../../gen/etcdserverpb/lease_pb.ts";
+import { Lease } from "../../gen/keelson/v1/lease_pb.ts";
+import { implement } from "../implement.ts";
+import { aboutLease } from "./lease.ts";
+import { LocalClient } from "./local_client.ts";
+import type { DerivedHost } from "./local_services.ts";
 
-/** keelson.v1.Lease: one renewal per call, over etcd's stream of them. */
-export function browserLeaseService(services: LocalServices): ServiceMethod[] {
-  return [{
-    kind: "unary",
-    path: "/keelson.v1.Lease/KeepAlive",
+export const browserLeaseService = implement(Lease, ({ local }: DerivedHost) => ({ local }), {
+  keepAlive: {
     access: "request",
-    handle: (call, request, caller) =>
-      renew(services.stream("/etcdserverpb.Lease/LeaseKeepAlive", caller), call, request),
-  }];
-}
-
-async function renew(keepAlive: StreamMethod, call: UnaryCall, request: Uint8Array): Promise<void> {
-  const renewal = startStream(keepAlive, undefined, call);
-  call.onCancel((cause) => renewal.cancel(cause));
-  renewal.write(request);
-  renewal.halfClose();
-  const response = await renewal.receive();
-  if (response === undefined) throw ApiError.STOPPED;
-  call.reply(wholeMessage(response));
-  renewal.cancel(ApiError.STOPPED);
-}
+    effect: "renewal",
+    audit: aboutLease,
+    isExemptFromLimits: true,
+    handle: (request, context) => new LocalClient(context).exchange(EtcdLease.method.leaseKeepAlive, request),
+  },
+});

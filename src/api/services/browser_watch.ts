@@ -1,356 +1,68 @@
-import { create, toBinary } from "@bufbuild/protobuf";
-import { varintSize, WIRE_BYTES, WireReader, wireTag, WireWriter, writeVarint } from "../../base/varint.ts";
-import {
-  WatchProgressRequestSchema,
-  WatchRequestSchema as EtcdWatchRequestSchema,
-} from "../../gen/etcdserverpb/watch_pb.ts";
-import { WatchResponseSchema } from "../../gen/keelson/v1/watch_pb.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { jobOf } from "../../base/steps.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
-import { Scheduler } from "../../transport/admission/mod.ts";
-import {
-  CANCELED,
-  type Code,
-  ForwardedStreamCall,
-  type MessageBody,
-  ownError,
-  type RpcError,
-  statusOf,
-  type StreamCall,
-  type StreamMethod,
-} from "../../transport/rpc/call/mod.ts";
-import type { LocalServices } from "./local_client.ts";
-import {
-  countWatchCreates,
-  Parts,
-  responseRevision,
-  watchCreatesIn,
-  watchStreamIdIn,
-} from "../../transport/wire/mod.ts";
-import { decodeStreamed } from "../request.ts";
-import type { ServiceMethod } from "../service.ts";
-import type { Member } from "../../member/mod.ts";
-import { type ChangeableStream, WatchChanges } from "./watch_changes.ts";
+/** keelson.v1.Watch: etcd's Watch for clients that cannot stream their requests. */
+import { Watch as EtcdWatch } from "../../gen/etcdserverpb/watch_pb.ts";
+import { Watch } from "../../gen/keelson/v1/watch_pb.ts";
+import { ownError } from "../../transport/rpc/call/mod.ts";
+import { countWatchCreates, decodeWatchRequest, watchCreatesIn, watchStreamIdIn } from "../../transport/wire/mod.ts";
+import type { AuditedKey } from "../declaration.ts";
+import { implement } from "../implement.ts";
+import { encoded } from "../implementation.ts";
+import { BrowserWatch, Heartbeats } from "./browser_watch_stream.ts";
+import type { DerivedHost } from "./local_services.ts";
+import { WatchChanges } from "./watch_changes.ts";
 
-/** Silence after which a heartbeat is sent in any case; the protocol promises 15 s. */
-const BROWSER_WATCH_HEARTBEAT_MS = 14_000;
-/**
- * Silence after which progress is requested from the watchers, so that the heartbeat can report it. It is as long as possible,
- * since the system calls for heartbeats are most of what idle streams cost.
- */
-const BROWSER_WATCH_PROGRESS_MS = 13_000;
-/** Interval at which the heartbeat and progress deadlines are checked. */
-const BROWSER_WATCH_TICK_MS = 1000;
-/** Watchers that one request for several of them creates in a turn. */
-const BROWSER_WATCH_CREATES_PER_TURN = 64;
-/** Streams that get their heartbeat in one step. Those of one event are all due at the same tick. */
-const HEARTBEATS_PER_STEP = 32;
+/** A change may be relayed, and this is the limit for a request between members. */
+const CHANGE_SIZE_MAX = 64 * 1024;
+/** The creates of one request that the audit log looks at. */
+const AUDITED_CREATES_MAX = 512;
 
-/** keelson.v1.Watch: a list of create requests on one stream of responses, over etcd's Watch. */
-export function browserWatchService(services: LocalServices, clock: Clock, member?: Member): ServiceMethod[] {
-  const heartbeats = new Heartbeats(clock), changes = new WatchChanges(member);
-  return [{
-    kind: "server_streaming",
-    path: "/keelson.v1.Watch/Watch",
+const setUp = ({ local, clock, member }: DerivedHost) => ({
+  local,
+  heartbeats: new Heartbeats(clock),
+  changes: new WatchChanges(member),
+});
+
+export const browserWatchService = implement(Watch, setUp, {
+  // It passes on the encoded responses of etcd's Watch.
+  watch: encoded(decodeLazily, {
     access: "request",
-    handle: (call, request, caller) => {
-      const createCount = decodeStreamed(countWatchCreates, request), id = watchStreamIdIn(request);
-      if (createCount === 0) {
-        throw ownError("INVALID_REQUEST", { detail: "a watch needs at least one create request" });
-      }
-      // A copy, as what is read of it outlives this call of the handler.
-      const watch = new BrowserWatch(call, heartbeats, watchCreatesIn(request.slice()), createCount);
-      const changing = id.length === 0 ? undefined : changes.add(id, watch, caller);
-      watch.start(services.stream("/etcdserverpb.Watch/Watch", changing ?? caller), changing && changes.memberId);
+    effect: "read",
+    audit: ({ creates }) => ({ keys: watchedKeys(creates) }),
+    handle({ creates, createCount, streamId }, { local, heartbeats, changes, call, caller }) {
+      if (createCount === 0) throw ownError("INVALID_REQUEST", { detail: "a watch needs at least one create request" });
+      const watch = new BrowserWatch(call, heartbeats, creates, createCount);
+      const changing = streamId.length === 0 ? undefined : changes.add(streamId, watch, caller);
+      watch.start(local.stream(EtcdWatch.method.watch, changing ?? caller), changing && changes.memberId);
     },
-  }, {
-    kind: "unary",
-    path: "/keelson.v1.Watch/Change",
-    access: "request",
-    handle: (call, request, caller) => changes.handle(call, request, caller),
-  }];
-}
-
-const RESPONSE_TAG = wireTag(1, WIRE_BYTES);
-/** The last field of etcd's WatchResponse. */
-const EVENTS_TAG = wireTag(11, WIRE_BYTES);
-const PROGRESS_REQUEST = toBinary(
-  EtcdWatchRequestSchema,
-  create(EtcdWatchRequestSchema, {
-    requestUnion: { case: "progressRequest", value: create(WatchProgressRequestSchema) },
   }),
-);
+  change: {
+    access: "request",
+    effect: "read",
+    audit: ({ creates }) => ({
+      keys: creates.slice(0, AUDITED_CREATES_MAX).map(({ key, rangeEnd }) => ({ use: "watch", key, rangeEnd })),
+    }),
+    sizeLimit: {
+      sizeMax: CHANGE_SIZE_MAX,
+      error: ownError("INVALID_REQUEST", { detail: `a change of a watch stream may have ${CHANGE_SIZE_MAX} bytes` }),
+    },
+    handle: ({ memberId }, context) => context.changes.deliver(memberId, context).then(() => ({})),
+  },
+});
 
-/** One buffer for all small responses: a call copies a message before the next one is written. */
-const scratch = new WireWriter(4096), heartbeat = new WireWriter(32);
-const reader = new WireReader(EMPTY_BYTES);
-
-/** The one timer of all streams. It runs while there are any. */
-class Heartbeats {
-  readonly clock: Clock;
-  /** The time of the last tick. Streams note it instead of reading the clock for each event. */
-  nowMs = 0;
-  readonly #watches = new Set<BrowserWatch>();
-  #timer: Timer | undefined = undefined;
-  #isVisiting = false;
-
-  constructor(clock: Clock) {
-    this.clock = clock;
-  }
-
-  add(watch: BrowserWatch): void {
-    if (this.#timer === undefined) this.nowMs = this.clock.monotonicMs();
-    this.#timer ??= this.clock.every(BROWSER_WATCH_TICK_MS, () => this.#tick());
-    this.#watches.add(watch);
-  }
-
-  delete(watch: BrowserWatch): void {
-    this.#watches.delete(watch);
-    if (this.#watches.size > 0) return;
-    this.#timer?.cancel();
-    this.#timer = undefined;
-  }
-
-  #tick(): void {
-    this.nowMs = this.clock.monotonicMs();
-    if (this.#isVisiting) return;
-    this.#isVisiting = true;
-    Scheduler.of(this.clock).submit(undefined, jobOf(this.#visit(), () => this.#isVisiting = false));
-  }
-
-  *#visit(): Generator<undefined, void> {
-    let count = 0;
-    for (const watch of this.#watches) if (watch.breakSilence() && ++count % HEARTBEATS_PER_STEP === 0) yield;
-  }
+/** A million empty creates fit into one request, so each is decoded only when its turn comes. */
+interface LazyWatchRequest {
+  /** Each is encoded as a request of etcd's Watch. */
+  readonly creates: Generator<Uint8Array, void>;
+  readonly createCount: number;
+  readonly streamId: Uint8Array;
 }
 
-/** The call as the handler of etcd's Watch sees it: its requests are the creates, and its responses are wrapped on their way. */
-class BrowserWatch extends ForwardedStreamCall implements ChangeableStream {
-  readonly #heartbeats: Heartbeats;
-  /** Undefined once all were given to the handler. */
-  #requests: Iterator<Uint8Array, void> | undefined;
-  #onRequest: ((request: Uint8Array) => void) | undefined = undefined;
-  #onCancel: ((cause: RpcError) => void) | undefined = undefined;
-  /** Creates without a response yet, and watchers that were created and not canceled. */
-  #pendingCount: number;
-  #openCount = 0;
-  #lastSentMs = 0;
-  /** A progress request was sent for this silence. */
-  #asksProgress = false;
-  #isPaused = false;
-  #isTurnDue = false;
-  #isBlocked = false;
-  #isChangeable = false;
-
-  /** `creates` are `createCount` requests for the watch. */
-  constructor(call: StreamCall, heartbeats: Heartbeats, creates: Iterator<Uint8Array, void>, createCount: number) {
-    super(call);
-    this.#heartbeats = heartbeats;
-    this.#requests = creates;
-    this.#pendingCount = createCount;
-  }
-
-  /** `memberId` is given if the stream can be changed. */
-  start(method: StreamMethod, memberId: bigint | undefined): void {
-    if (method.kind === "bidi_streaming") void method.handle(this);
-    this.#heartbeats.add(this);
-    this.#lastSentMs = this.#heartbeats.nowMs;
-    this.target.onCancel((cause) => this.#close(cause));
-    if (memberId !== undefined) {
-      this.#isChangeable = true;
-      const message = { case: "memberId", value: memberId } as const;
-      this.#noteSent(this.target.send(toBinary(WatchResponseSchema, create(WatchResponseSchema, { message }))));
-    }
-    this.#sendRequests();
-  }
-
-  get isBusy(): boolean {
-    return this.#requests !== undefined;
-  }
-
-  take(requests: Iterator<Uint8Array, void>, createCount: number): void {
-    this.#requests = requests;
-    this.#pendingCount += createCount;
-    this.#sendRequests();
-  }
-
-  /** For the timer. Returns whether it had anything to do. */
-  breakSilence(): boolean {
-    const silentMs = this.#heartbeats.nowMs - this.#lastSentMs;
-    // A client that has bytes to read sees no silence.
-    if (silentMs < BROWSER_WATCH_PROGRESS_MS || this.#isBlocked) return false;
-    if (!this.#asksProgress && this.#pendingCount === 0 && !this.#isPaused) {
-      this.#asksProgress = true;
-      this.#request(PROGRESS_REQUEST);
-    }
-    // On a busy member a visit of all streams takes seconds, so one that is overdue cannot wait for the next.
-    const isOverdue = this.#heartbeats.nowMs - this.#lastSentMs >= BROWSER_WATCH_HEARTBEAT_MS;
-    if (isOverdue && !this.isClosed && !this.mustWait()) this.#heartbeat(0);
-    return true;
-  }
-
-  override onMessage(listener: (request: Uint8Array) => void): void {
-    this.#onRequest = listener;
-  }
-
-  override onHalfClose(): void {}
-
-  override onCancel(listener: (cause: RpcError) => void): void {
-    const earlier = this.#onCancel;
-    this.#onCancel = earlier === undefined ? listener : (cause) => (earlier(cause), listener(cause));
-  }
-
-  override onDrain(listener: () => void): void {
-    this.target.onDrain(() => {
-      this.#isBlocked = false;
-      listener();
-    });
-  }
-
-  override pause(): void {
-    this.#isPaused = true;
-  }
-
-  override resume(): void {
-    this.#isPaused = false;
-    this.#sendRequestsLater();
-  }
-
-  override mustWait(): boolean {
-    const mustWait = super.mustWait();
-    this.#isBlocked ||= mustWait;
-    return mustWait;
-  }
-
-  override send(message: Uint8Array): boolean {
-    const revision = this.#note(message);
-    if (revision !== undefined) return this.#heartbeat(revision);
-    scratch.reset();
-    scratch.messageField(1, message);
-    return this.#noteSent(this.target.send(scratch.view()));
-  }
-
-  /** Under memory pressure even a response without events is a body, whose head is the whole message. */
-  override sendBody(body: MessageBody): boolean {
-    const revision = body instanceof Parts && body.head?.length === body.size ? this.#note(body.head) : undefined;
-    if (revision === undefined) return this.#noteSent(this.target.sendBody(new WrappedBody(body)));
-    body.close();
-    return this.#heartbeat(revision);
-  }
-
-  override end(): void {
-    this.target.end();
-    this.#close(CANCELED);
-  }
-
-  override fail(code: Code, message: string, details?: Uint8Array): void {
-    this.target.fail(code, message, details);
-    this.#close(CANCELED);
-  }
-
-  /** Counts the watchers that a response opens or ends. Returns its revision if it reports the progress of all of them. */
-  #note(message: Uint8Array): number | undefined {
-    let isCreated = false, isCanceled = false, watchId = 0;
-    reader.reset(message);
-    for (let tag = reader.nextTag(); tag !== 0 && tag !== EVENTS_TAG; tag = reader.nextTag()) {
-      if (tag >>> 3 === 2) watchId = reader.int64();
-      else if (tag >>> 3 === 3) isCreated = reader.bool();
-      else if (tag >>> 3 === 4) isCanceled = reader.bool();
-      else reader.skip(tag);
-    }
-    if (isCreated) {
-      this.#pendingCount--;
-      if (!isCanceled) this.#openCount++;
-    } else if (isCanceled) this.#openCount--;
-    return watchId === -1 && !isCreated && !isCanceled ? responseRevision(message) : undefined;
-  }
-
-  #close(cause: RpcError): void {
-    const onCancel = this.#onCancel;
-    this.#onCancel = this.#requests = undefined;
-    this.#heartbeats.delete(this);
-    onCancel?.(cause);
-  }
-
-  /** As fast as the handler takes them. Each takes about 10 us, and others get their turns in between. */
-  #sendRequests(): void {
-    for (let count = 0; this.#requests !== undefined && !this.#isPaused; count++) {
-      if (count === BROWSER_WATCH_CREATES_PER_TURN) return this.#sendRequestsLater();
-      const { done, value } = this.#requests.next();
-      if (done) this.#requests = undefined;
-      else this.#request(value);
-    }
-  }
-
-  #sendRequestsLater(): void {
-    if (this.#requests === undefined || this.#isTurnDue) return;
-    this.#isTurnDue = true;
-    Scheduler.of(this.#heartbeats.clock).later(this.budget.time, () => {
-      this.#isTurnDue = false;
-      this.#sendRequests();
-    });
-  }
-
-  #request(request: Uint8Array): void {
-    try {
-      this.#onRequest!(request);
-    } catch (reason) {
-      this.abort(statusOf(reason));
-    }
-  }
-
-  /** etcd responds to a progress request only if all watchers have caught up: that response is the heartbeat with a revision. */
-  #heartbeat(revision: number): boolean {
-    heartbeat.reset();
-    heartbeat.integerField(1, revision);
-    scratch.reset();
-    scratch.messageField(2, heartbeat.view());
-    return this.#noteSent(this.target.send(scratch.view()));
-  }
-
-  #noteSent(isFlowing: boolean): boolean {
-    this.#lastSentMs = this.#heartbeats.nowMs;
-    this.#asksProgress = false;
-    this.#isBlocked ||= !isFlowing;
-    if (this.#pendingCount + this.#openCount === 0 && !this.#isChangeable) this.end();
-    return isFlowing;
-  }
+function decodeLazily(bytes: Uint8Array): LazyWatchRequest {
+  return { creates: watchCreatesIn(bytes), createCount: countWatchCreates(bytes), streamId: watchStreamIdIn(bytes) };
 }
 
-/** A body as the field of ours that holds it. */
-class WrappedBody implements MessageBody {
-  readonly size: number;
-  readonly rewind: (() => void) | undefined;
-  readonly #body: MessageBody;
-  readonly #prefix: Uint8Array;
-  #prefixRead = 0;
-
-  constructor(body: MessageBody) {
-    this.#body = body;
-    this.#prefix = new Uint8Array(1 + varintSize(body.size));
-    this.#prefix[0] = RESPONSE_TAG;
-    writeVarint(this.#prefix, 1, body.size);
-    this.size = this.#prefix.length + body.size;
-    this.rewind = body.rewind && (() => {
-      this.#prefixRead = 0;
-      body.rewind!();
-    });
-  }
-
-  read(target: Uint8Array): number {
-    if (this.#prefixRead === this.#prefix.length) return this.#body.read(target);
-    const part = this.#prefix.subarray(this.#prefixRead, this.#prefixRead + target.length);
-    target.set(part);
-    this.#prefixRead += part.length;
-    return part.length;
-  }
-
-  whenReadable(): Promise<void> {
-    return this.#body.whenReadable!();
-  }
-
-  close(): void {
-    this.#body.close();
+function* watchedKeys(creates: Generator<Uint8Array, void>): Generator<AuditedKey> {
+  for (const bytes of creates.take(AUDITED_CREATES_MAX)) {
+    const request = decodeWatchRequest(bytes);
+    if (request.kind === "create") yield { use: "watch", ...request.create };
   }
 }

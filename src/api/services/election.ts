@@ -1,150 +1,132 @@
-import { create, toBinary } from "@bufbuild/protobuf";
-import { equalBytes } from "../../base/bytes.ts";
+import { EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
 import type { ResponseHeader } from "../../gen/etcdserverpb/header_pb.ts";
+import { KV } from "../../gen/etcdserverpb/kv_pb.ts";
 import { Event_EventType, type KeyValue } from "../../gen/mvccpb/kv_pb.ts";
-import {
-  CampaignRequestSchema,
-  CampaignResponseSchema,
-  LeaderRequestSchema,
-  LeaderResponseSchema,
-  ProclaimRequestSchema,
-  ProclaimResponseSchema,
-  ResignRequestSchema,
-  ResignResponseSchema,
-} from "../../gen/v3electionpb/election_pb.ts";
-import { Code, RpcError, type StreamCall } from "../../transport/rpc/call/mod.ts";
+import { Election } from "../../gen/v3electionpb/election_pb.ts";
+import { Code, RpcError } from "../../transport/rpc/call/mod.ts";
 import { ApiError } from "../errors.ts";
+import { implement } from "../implement.ts";
 import { createdAt, LeaseQueue, put, remove, sessionLease } from "./lease_queue.ts";
-import { type LocalClient, type LocalServices, localStreamMethod, localUnaryMethod } from "./local_client.ts";
-import { decodeMessage, decodeStreamMessage } from "../request.ts";
-import type { ServiceMethod } from "../service.ts";
-
-const SERVICE = "/v3electionpb.Election/";
+import { LocalClient, reserveWaitingCall, withLocalClient } from "./local_client.ts";
+import type { DerivedHost } from "./local_services.ts";
 
 const LEADER_MISSING = new RpcError(Code.UNKNOWN, '"leader" field must be provided');
 const NO_LEADER = new RpcError(Code.UNKNOWN, "election: no leader");
 const NOT_LEADER = new RpcError(Code.UNKNOWN, "election: not leader");
 
-/** v3electionpb.Election over the KV, Watch and Lease methods among `services`. */
-export function electionService(services: LocalServices): ServiceMethod[] {
-  return [
-    localUnaryMethod(services, `${SERVICE}Campaign`, campaign),
-    localUnaryMethod(services, `${SERVICE}Proclaim`, proclaim),
-    localUnaryMethod(services, `${SERVICE}Leader`, leader),
-    localStreamMethod(services, `${SERVICE}Observe`, observe),
-    localUnaryMethod(services, `${SERVICE}Resign`, resign),
-  ];
+export const electionService = implement(Election, ({ local }: DerivedHost) => ({ local }), {
+  campaign: {
+    access: "request",
+    effect: "write",
+    audit: ({ name }) => ({ keys: [{ use: "elect", key: name }] }),
+    mayBlock: true,
+    handle: withLocalClient(async ({ name, lease: givenLease, value }, client) => {
+      const lease = await sessionLease(client, givenLease);
+      const acquired = await new LeaseQueue(client, name).acquire(lease, value);
+      if (acquired === undefined) throw NOT_LEADER;
+      return { header: acquired.joined, leader: { name, key: acquired.key, rev: acquired.createRevision, lease } };
+    }),
+  },
+  proclaim: {
+    access: "request",
+    effect: "write",
+    audit: ({ leader }) => ({ keys: [{ use: "put", key: leader?.key ?? EMPTY_BYTES }] }),
+    mayBlock: true,
+    handle: withLocalClient(async ({ leader, value }, client) => {
+      if (leader === undefined) throw LEADER_MISSING;
+      const { key, rev } = leader, lease = await sessionLease(client, leader.lease);
+      const txn = { compare: [createdAt(key, rev)], success: [put({ key, value, lease })] };
+      const { header, succeeded } = await client.call(KV.method.txn, txn);
+      if (!succeeded) throw NOT_LEADER;
+      return { header };
+    }),
+  },
+  leader: {
+    access: "request",
+    effect: "read",
+    audit: ({ name }) => ({ keys: [{ use: "read", key: name }] }),
+    mayBlock: true,
+    handle: withLocalClient(async ({ name }, client) => {
+      const { header, kvs: [kv] } = await client.call(KV.method.range, new LeaseQueue(client, name).head);
+      if (kv === undefined) throw NO_LEADER;
+      return { header, kv };
+    }),
+  },
+  observe: {
+    access: "request",
+    effect: "read",
+    audit: ({ name }) => ({ keys: [{ use: "read", key: name }] }),
+    async *handle({ name }, context) {
+      const release = reserveWaitingCall(context);
+      try {
+        let sent: KeyValue | undefined;
+        for await (const { header, kv } of proclamations(new LocalClient(context), name)) {
+          if (kv.modRevision !== sent?.modRevision || !equalBytes(kv.key, sent.key)) yield { header, kv };
+          sent = kv;
+        }
+      } finally {
+        release();
+      }
+    },
+  },
+  // As in etcd, it succeeds even if the leadership was already lost.
+  resign: {
+    access: "request",
+    effect: "write",
+    audit: ({ leader }) => ({ keys: [{ use: "delete", key: leader?.key ?? EMPTY_BYTES }] }),
+    mayBlock: true,
+    handle: withLocalClient(async ({ leader }, client) => {
+      if (leader === undefined) throw LEADER_MISSING;
+      await sessionLease(client, leader.lease);
+      const txn = { compare: [createdAt(leader.key, leader.rev)], success: [remove(leader.key)] };
+      const { header } = await client.call(KV.method.txn, txn);
+      return { header };
+    }),
+  },
+});
+
+interface Proclamation {
+  readonly header: ResponseHeader;
+  readonly kv: KeyValue;
 }
 
-/** Waits to be elected. A candidate that goes away while it waits leaves the queue. */
-async function campaign(client: LocalClient, bytes: Uint8Array): Promise<Uint8Array> {
-  const { name, lease: givenLease, value } = decodeMessage(CampaignRequestSchema, bytes);
-  const lease = await sessionLease(client, givenLease);
-  const acquired = await new LeaseQueue(client, name).acquire(lease, value);
-  if (acquired === undefined) throw NOT_LEADER;
-  const { joined: header, key, createRevision: rev } = acquired;
-  const response = { header, leader: { name, key, rev, lease } };
-  return toBinary(CampaignResponseSchema, create(CampaignResponseSchema, response));
-}
-
-async function proclaim(client: LocalClient, bytes: Uint8Array): Promise<Uint8Array> {
-  const { leader, value } = decodeMessage(ProclaimRequestSchema, bytes);
-  if (leader === undefined) throw LEADER_MISSING;
-  const lease = await sessionLease(client, leader.lease);
-  const { key, rev } = leader;
-  const { header, succeeded } = await client.txn({
-    compare: [createdAt(key, rev)],
-    success: [put({ key, value, lease })],
-  });
-  if (!succeeded) throw NOT_LEADER;
-  return toBinary(ProclaimResponseSchema, create(ProclaimResponseSchema, { header }));
-}
-
-/** Succeeds also when the leadership was lost before, as etcd's. */
-async function resign(client: LocalClient, bytes: Uint8Array): Promise<Uint8Array> {
-  const { leader } = decodeMessage(ResignRequestSchema, bytes);
-  if (leader === undefined) throw LEADER_MISSING;
-  await sessionLease(client, leader.lease);
-  const { header } = await client.txn({ compare: [createdAt(leader.key, leader.rev)], success: [remove(leader.key)] });
-  return toBinary(ResignResponseSchema, create(ResignResponseSchema, { header }));
-}
-
-async function leader(client: LocalClient, bytes: Uint8Array): Promise<Uint8Array> {
-  const { name } = decodeMessage(LeaderRequestSchema, bytes);
-  const { header, kvs: [kv] } = await client.range(new LeaseQueue(client, name).head);
-  if (kv === undefined) throw NO_LEADER;
-  return leaderResponse(header, kv);
-}
-
-/** Sends the leader and what it proclaims, then its successor, and so on. As in etcd, an error ends the stream with OK. */
-async function observe(client: LocalClient, call: StreamCall, bytes: Uint8Array): Promise<void> {
-  const { name } = decodeStreamMessage(LeaderRequestSchema, bytes);
+/** The values of the leader, then those of its successor, and so on. As in etcd, an error ends the stream with OK. */
+async function* proclamations(client: LocalClient, name: Uint8Array): AsyncGenerator<Proclamation> {
   const queue = new LeaseQueue(client, name);
-  const send = sender(call);
-  let sent: KeyValue | undefined;
-  const report = async (header: ResponseHeader | undefined, kv: KeyValue): Promise<void> => {
-    if (kv.modRevision === sent?.modRevision && equalBytes(kv.key, sent.key)) return;
-    sent = kv;
-    await send(leaderResponse(header, kv));
-  };
   for (;;) {
     try {
-      const { header, kv } = await currentLeader(client, queue);
-      await report(header, kv);
-      await reportProclamations(client, kv.key, header.revision + 1n, report);
+      const leader = await currentLeader(client, queue);
+      yield leader;
+      yield* untilDeleted(client, leader.kv.key, leader.header.revision + 1n);
     } catch (error) {
       client.throwIfCancelled();
-      // A proxy's watch meets a compaction when it moves to another member. The leader is then read again.
+      // A proxy's watch meets a compaction when it moves to another member. The leader is then read, and yielded, again.
       if (error !== ApiError.COMPACTED) return;
     }
   }
 }
 
-interface ObservedLeader {
-  readonly header: ResponseHeader;
-  readonly kv: KeyValue;
-}
-
-/** The leader, or the first candidate to come. */
-async function currentLeader(client: LocalClient, queue: LeaseQueue): Promise<ObservedLeader> {
-  const { header, kvs: [kv] } = await client.range(queue.head);
-  if (kv !== undefined) return { header: header!, kv };
-  for await (
-    const { header: watchHeader, events } of client.watch({ ...queue.range, startRevision: header!.revision })
-  ) {
-    const put = events.find((event) => event.type === Event_EventType.PUT);
-    if (put === undefined) continue;
-    // A response may bring events of several revisions: the next watch must not miss what came after this one.
-    return { header: { ...watchHeader!, revision: put.kv!.modRevision }, kv: put.kv! };
+/** The leader, or else the first candidate to come. */
+async function currentLeader(client: LocalClient, queue: LeaseQueue): Promise<Proclamation> {
+  const { header, kvs: [kv] } = await client.call(KV.method.range, queue.head);
+  if (kv !== undefined) return { header, kv };
+  for await (const response of client.watch({ ...queue.range, startRevision: header.revision })) {
+    const kv = response.events.find(({ type }) => type === Event_EventType.PUT)?.kv;
+    // A response may have events of several revisions, and the next watch must not miss those after this one.
+    if (kv !== undefined) return { header: { ...response.header, revision: kv.modRevision }, kv };
   }
   throw NO_LEADER;
 }
 
-/** Returns when the leader's key is deleted. */
-async function reportProclamations(
+async function* untilDeleted(
   client: LocalClient,
   key: Uint8Array,
   startRevision: bigint,
-  report: (header: ResponseHeader | undefined, kv: KeyValue) => Promise<void>,
-): Promise<void> {
+): AsyncGenerator<Proclamation> {
   for await (const { header, events } of client.watch({ key, startRevision })) {
-    for (const event of events) {
-      if (event.type === Event_EventType.DELETE) return;
-      await report(header, event.kv!);
+    for (const { type, kv } of events) {
+      if (type === Event_EventType.DELETE || kv === undefined) return;
+      yield { header, kv };
     }
   }
-}
-
-/** Sends messages one by one, no faster than the client takes them. */
-function sender(call: StreamCall): (message: Uint8Array) => Promise<void> {
-  let resume = (): void => {};
-  call.onDrain(() => resume());
-  call.onCancel(() => resume());
-  return async (message) => {
-    if (!call.send(message) && !call.isClosed) await new Promise<void>((resolve) => resume = resolve);
-  };
-}
-
-function leaderResponse(header: ResponseHeader | undefined, kv: KeyValue): Uint8Array {
-  return toBinary(LeaderResponseSchema, create(LeaderResponseSchema, { header, kv }));
 }

@@ -1,65 +1,51 @@
-import { create, toBinary } from "@bufbuild/protobuf";
-import {
-  HealthCheckRequestSchema,
-  HealthCheckResponse_ServingStatus as ServingStatus,
-  HealthCheckResponseSchema,
-  HealthListRequestSchema,
-  HealthListResponseSchema,
-} from "../../gen/grpc/health/v1/health_pb.ts";
-import { Code, RpcError } from "../../transport/rpc/call/mod.ts";
-import type { Member } from "../../member/mod.ts";
-import { ApiError, fromMember } from "../errors.ts";
-import { decodeMessage, decodeStreamMessage, fail, ignoringRequest } from "../request.ts";
-import type { ServiceMethod } from "../service.ts";
-
-const SERVICE = "/grpc.health.v1.Health/";
-
 /**
- * grpc.health.v1.Health as grpc-go's health server implements it for etcd: the one service it knows is "", the server as a
- * whole, and that serves as long as it responds at all. (etcd changes that only while defragmenting, behind a feature gate.)
- * `Check` also knows "linearizable", which responds once this member could serve a linearizable read. A proxy passes a
- * function instead, which asks its cluster.
+ * As in etcd, the service "" stands for the whole server, and is serving as long as it responds. `Check` also knows the
+ * service "linearizable", which responds once a linearizable read could be served.
  */
-export function healthService(member: Member | (() => Promise<void>)): ServiceMethod[] {
-  return [
-    {
-      kind: "unary",
-      path: `${SERVICE}Check`,
-      access: "open",
-      handle: (call, request) => {
-        const { service } = decodeMessage(HealthCheckRequestSchema, request);
-        if (service === "") return call.reply(statusMessage(ServingStatus.SERVING));
+import { Health, HealthCheckResponse_ServingStatus as ServingStatus } from "../../gen/grpc/health/v1/health_pb.ts";
+import type { Member } from "../../member/mod.ts";
+import { type Call, Code, RpcError } from "../../transport/rpc/call/mod.ts";
+import { ApiError, completion, fromMember } from "../errors.ts";
+import { implement } from "../implement.ts";
+import { Wakeup } from "../message_streams.ts";
+import type { DerivedHost } from "./local_services.ts";
+
+const SERVING = { status: ServingStatus.SERVING };
+
+/** No limit refuses a probe, because a supervisor kills a member that does not report its health. */
+const PROBE = { access: "open", effect: "none", isExemptFromLimits: true } as const;
+
+export const healthService = implement(
+  Health,
+  ({ checkCluster }: Pick<DerivedHost, "checkCluster">) => ({ checkCluster }),
+  {
+    check: {
+      ...PROBE,
+      inQuarantine: true,
+      whileBehind: true,
+      handle({ service }, { checkCluster, call }) {
+        if (service === "") return SERVING;
         if (service !== "linearizable") throw new RpcError(Code.NOT_FOUND, "unknown service");
-        if (typeof member === "function") return member().then(() => call.reply(statusMessage(ServingStatus.SERVING)));
-        if (member.isInQuarantine) throw ApiError.IN_QUARANTINE;
-        member.linearizableRead((error) => {
-          if (error === undefined) call.reply(statusMessage(ServingStatus.SERVING));
-          else fail(call, fromMember(error));
-        }, call);
+        return checkCluster(call).then(() => SERVING);
       },
     },
-    {
-      kind: "unary",
-      path: `${SERVICE}List`,
-      access: "open",
-      handle: ignoringRequest(HealthListRequestSchema, (call) => {
-        const statuses = { "": create(HealthCheckResponseSchema, { status: ServingStatus.SERVING }) };
-        call.reply(toBinary(HealthListResponseSchema, create(HealthListResponseSchema, { statuses })));
-      }),
+    list: { ...PROBE, handle: () => ({ statuses: { "": SERVING } }) },
+    watch: {
+      ...PROBE,
+      handle: ({ service }, { call }) =>
+        constantStatus(call, service === "" ? ServingStatus.SERVING : ServingStatus.SERVICE_UNKNOWN),
     },
-    {
-      kind: "server_streaming",
-      path: `${SERVICE}Watch`,
-      access: "open",
-      handle: (call, request) => {
-        // The stream stays open either way: an unknown service might be registered one day.
-        const isKnown = decodeStreamMessage(HealthCheckRequestSchema, request).service === "";
-        call.send(statusMessage(isKnown ? ServingStatus.SERVING : ServingStatus.SERVICE_UNKNOWN));
-      },
-    },
-  ];
+  },
+);
+
+/** The protocol keeps the stream open even for an unknown service, which might be registered later. */
+async function* constantStatus(call: Call, status: ServingStatus): AsyncGenerator<{ status: ServingStatus }> {
+  yield { status };
+  await new Wakeup(call).wait();
 }
 
-function statusMessage(status: ServingStatus): Uint8Array {
-  return toBinary(HealthCheckResponseSchema, create(HealthCheckResponseSchema, { status }));
+/** A member's `checkCluster`. */
+export async function checkMember(member: Member, call: Call): Promise<void> {
+  if (member.isInQuarantine) throw ApiError.IN_QUARANTINE;
+  await completion(fromMember, (settle) => member.linearizableRead(settle, call));
 }

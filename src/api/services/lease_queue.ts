@@ -17,25 +17,27 @@ import {
   Compare_CompareResult,
   Compare_CompareTarget,
   type CompareSchema,
+  KV,
   type PutRequestSchema,
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
   type RangeRequestSchema,
   type RequestOpSchema,
 } from "../../gen/etcdserverpb/kv_pb.ts";
+import { Lease } from "../../gen/etcdserverpb/lease_pb.ts";
 import { Event_EventType } from "../../gen/mvccpb/kv_pb.ts";
 import { ApiError } from "../errors.ts";
 import type { LocalClient } from "./local_client.ts";
 
 /** Time to live, in seconds, of the lease that a caller without one is given. */
-const SESSION_TTL = 60;
+const SESSION_TTL = 60n;
 
 /**
  * The caller's lease, or for 0 a new one. etcd keeps neither alive, also not while the call waits: a caller that may have
  * to wait for longer than a minute brings its own.
  */
 export async function sessionLease(client: LocalClient, lease: bigint): Promise<bigint> {
-  return lease !== 0n ? lease : await client.grantLease(SESSION_TTL);
+  return lease !== 0n ? lease : (await client.call(Lease.method.leaseGrant, { TTL: SESSION_TTL })).ID;
 }
 
 /** A key that has reached the head. */
@@ -43,9 +45,9 @@ export interface Acquired {
   readonly key: Uint8Array;
   readonly createRevision: bigint;
   /** Of the write by which the call joined the queue. */
-  readonly joined: ResponseHeader | undefined;
+  readonly joined: ResponseHeader;
   /** Of the request that found the key at the head. */
-  readonly header: ResponseHeader | undefined;
+  readonly header: ResponseHeader;
 }
 
 /** The keys `<name>/<lease>`, the lease in lower-case hex. */
@@ -81,36 +83,35 @@ export class LeaseQueue {
    */
   async acquire(lease: bigint, value?: Uint8Array): Promise<Acquired | undefined> {
     const client = this.#client, key = concatBytes([this.#prefix, utf8(lease.toString(16))]);
-    const { header: joined, succeeded: isNew, responses } = await client.txn({
+    const { header: joined, succeeded: isNew, responses } = await client.call(KV.method.txn, {
       compare: [createdAt(key, 0n)],
       // A new key is the last of the queue, so it is at the head only if it is alone. Counting is cheaper than sorting.
       success: [put({ key, value, lease }), read({ ...this.range, countOnly: true })],
       failure: [put({ key, value, lease, ignoreValue: value === undefined }), read(this.head), read({ key })],
     });
-    const [, all, own] = responses.map(({ response }) =>
-      response.case === "responseRange" ? response.value : undefined
-    );
-    const modRevision = joined!.revision, createRevision = isNew ? modRevision : own!.kvs[0].createRevision;
-    const isHead = isNew ? all!.count === 1n : all!.kvs[0].createRevision === createRevision;
+    const [all, own] = responses.flatMap(({ response }) => response.case === "responseRange" ? [response.value] : []);
+    const modRevision = joined.revision, createRevision = isNew ? modRevision : own.kvs[0].createRevision;
+    const isHead = isNew ? all.count === 1n : all.kvs[0].createRevision === createRevision;
     const acquired = { key, createRevision, joined, header: joined };
     if (isHead && !isNew) return acquired;
     try {
       client.throwIfCancelled();
       if (isHead) return acquired;
       await this.#waitForHead(createRevision);
-      const { header, kvs: [found] } = await client.range({ key });
+      const { header, kvs: [found] } = await client.call(KV.method.range, { key });
       client.throwIfCancelled();
       if (found?.createRevision !== createRevision) return undefined;
       if (found.modRevision === modRevision) return { ...acquired, header };
       // Another call has written the key, and could delete it until it is written again.
-      const written = await client.txn({
+      const written = await client.call(KV.method.txn, {
         compare: [createdAt(key, createRevision)],
         success: [put({ key, lease, ignoreValue: true })],
       });
       return written.succeeded ? { ...acquired, header: written.header } : undefined;
     } catch (reason) {
       // If this fails too, the key ends with its lease.
-      await client.txn({ compare: [modifiedAt(key, modRevision)], success: [remove(key)] }).catch(() => {});
+      const leave = { compare: [modifiedAt(key, modRevision)], success: [remove(key)] };
+      await client.call(KV.method.txn, leave).catch(() => {});
       throw reason;
     }
   }
@@ -124,7 +125,7 @@ export class LeaseQueue {
   async #waitForHead(createRevision: bigint): Promise<void> {
     const { isMember } = this.#client;
     for (;;) {
-      const { header, kvs } = await this.#client.range({
+      const { header, kvs } = await this.#client.call(KV.method.range, {
         ...this.range,
         limit: 1n,
         sortOrder: RangeRequest_SortOrder.DESCEND,
@@ -135,7 +136,7 @@ export class LeaseQueue {
       });
       if (kvs.length === 0) return;
       // A start in the future saves a look at the history, but would block the progress requests on a proxy's shared stream.
-      await this.#waitForDeletion(kvs[0].key, header!.revision + (isMember ? 1n : 0n));
+      await this.#waitForDeletion(kvs[0].key, header.revision + (isMember ? 1n : 0n));
     }
   }
 

@@ -1,33 +1,18 @@
-/**
- * A client of this member's own services inside one call: what Lock and Election are built on, as etcd builds them on its
- * client library. It asks on behalf of the caller, so that this user's permissions hold.
- */
-import { isEtcdText } from "../../base/errors/texts.ts";
 import {
   create,
   type DescMessage,
+  type DescMethodBiDiStreaming,
+  type DescMethodUnary,
   fromBinary,
   type MessageInitShape,
   type MessageShape,
   toBinary,
 } from "@bufbuild/protobuf";
-import {
-  DeleteRangeRequestSchema,
-  DeleteRangeResponseSchema,
-  RangeRequestSchema,
-  RangeResponseSchema,
-  TxnRequestSchema,
-  TxnResponseSchema,
-} from "../../gen/etcdserverpb/kv_pb.ts";
-import { LeaseGrantRequestSchema, LeaseGrantResponseSchema } from "../../gen/etcdserverpb/lease_pb.ts";
-import {
-  type WatchCreateRequestSchema,
-  WatchRequestSchema,
-  type WatchResponse,
-  WatchResponseSchema,
-} from "../../gen/etcdserverpb/watch_pb.ts";
-import type { Clock } from "../../io/clock.ts";
-import { Scheduler } from "../../transport/admission/mod.ts";
+import { isEtcdText } from "../../base/errors/texts.ts";
+import { type ResponseHeader, ResponseHeaderSchema } from "../../gen/etcdserverpb/header_pb.ts";
+import { Watch, type WatchCreateRequestSchema, type WatchResponse } from "../../gen/etcdserverpb/watch_pb.ts";
+import type { Caller } from "../../member/mod.ts";
+import type { MemoryBudget } from "../../transport/admission/mod.ts";
 import {
   type Call,
   callUnary,
@@ -39,68 +24,40 @@ import {
   RpcError,
   startStream,
   statusOf,
-  type StreamCall,
-  type StreamMethod,
   tryLater,
-  type UnaryCall,
-  type UnaryMethod,
 } from "../../transport/rpc/call/mod.ts";
-import type { Caller } from "../../member/mod.ts";
 import { ApiError } from "../errors.ts";
-import type { ServiceMethod } from "../service.ts";
+import type { CallContext } from "../implementation.ts";
+import type { LocalServices } from "./local_services.ts";
 
-/** What a call of Lock or Election counts, which is a client of this member itself and may wait for as long as its caller. */
+/** The memory that a call of Lock or Election counts besides its request. */
 export const LOCAL_CLIENT_COST = 8 * 1024;
 
-const NO_ROOM = tryLater("TOO_MANY_LOCK_CALLS");
+const TOO_MANY_CALLS = tryLater("TOO_MANY_LOCK_CALLS");
+const EMPTY_HEADER = create(ResponseHeaderSchema);
 
-/** This member's methods by path, for clients inside it. */
-export class LocalServices {
-  /** The requests of these clients pass no socket, so nothing else keeps thousands of them out of one turn. */
-  readonly scheduler: Scheduler;
-  /** False in a proxy, which caches reads, calls the members in turn, and shares watch streams among its clients. */
-  readonly isMember: boolean;
-  readonly #methods: ReadonlyMap<string, ServiceMethod>;
-
-  constructor(methods: readonly ServiceMethod[], clock: Clock, isMember: boolean) {
-    this.isMember = isMember;
-    this.scheduler = Scheduler.of(clock);
-    this.#methods = new Map(methods.map((method) => [method.path, method]));
-  }
-
-  /** The method as `caller` calls it. */
-  unary(path: string, caller: Caller): UnaryMethod {
-    const method = this.#methods.get(path);
-    if (method?.kind !== "unary") throw new Error(`${path} is not a unary method of this member`);
-    return { ...method, handle: (call: UnaryCall, request) => method.handle(call, request, caller) };
-  }
-
-  /** The same for a method with a stream of requests. */
-  stream(path: string, caller: Caller): StreamMethod {
-    const method = this.#methods.get(path);
-    if (method?.kind !== "bidi_streaming") throw new Error(`${path} is not a stream of this member`);
-    return { ...method, handle: (call: StreamCall) => method.handle(call, caller) };
-  }
+export interface LocalContext extends CallContext {
+  readonly local: LocalServices;
 }
 
-/**
- * Requests are not cancelled with the call: they are short, and who asked for a change has to know what became of it to
- * undo it. Only a watch ends with the call.
- */
+/** As with the getters of Go's messages, a missing header reads as an empty one. */
+type WithHeader<Response> = Response & { readonly header: ResponseHeader };
+
+/** A typed client of this process's own services, for the duration of one call and with its caller's permissions. */
 export class LocalClient {
   readonly #services: LocalServices;
   readonly #call: Call;
   readonly #caller: Caller;
-  #watch: LocalStreamCall | undefined;
+  #stream: LocalStreamCall | undefined;
   #cancelCause: RpcError | undefined;
 
-  constructor(services: LocalServices, call: Call, caller: Caller) {
-    this.#services = services;
+  constructor({ local, call, caller }: LocalContext) {
+    this.#services = local;
     this.#call = call;
     this.#caller = caller;
     call.onCancel((cause) => {
       this.#cancelCause = cause;
-      this.#watch?.cancel(cause);
+      this.#stream?.cancel(cause);
     });
   }
 
@@ -108,135 +65,122 @@ export class LocalClient {
     return this.#services.isMember;
   }
 
-  /** Throws the cause if the call has been cancelled. */
   throwIfCancelled(): void {
     if (this.#cancelCause !== undefined) throw this.#cancelCause;
   }
 
-  range(request: MessageInitShape<typeof RangeRequestSchema>): Promise<MessageShape<typeof RangeResponseSchema>> {
-    return this.#unary("/etcdserverpb.KV/Range", RangeRequestSchema, RangeResponseSchema, request);
+  /** The request is not canceled with the call, because the handler needs its outcome in order to undo it. */
+  async call<In extends DescMessage, Out extends DescMessage>(
+    rpc: DescMethodUnary<In, Out>,
+    request: MessageInitShape<In>,
+  ): Promise<WithHeader<MessageShape<Out>>> {
+    // Local requests pass no socket, so only this keeps thousands of them out of one event-loop iteration. A canceled call
+    // does not wait, since others are queued behind the key that it is about to delete.
+    if (this.#cancelCause === undefined) await this.#services.scheduler.wait(this.#call.budget.time);
+    const bytes = toBinary(rpc.input, create(rpc.input, request));
+    const response = await callUnary(this.#services.unary(rpc, this.#caller), bytes, this.#options(this.#call.budget));
+    return { header: EMPTY_HEADER, ...fromBinary(rpc.output, response) };
   }
 
-  txn(request: MessageInitShape<typeof TxnRequestSchema>): Promise<MessageShape<typeof TxnResponseSchema>> {
-    return this.#unary("/etcdserverpb.KV/Txn", TxnRequestSchema, TxnResponseSchema, request);
-  }
-
-  deleteKey(key: Uint8Array): Promise<MessageShape<typeof DeleteRangeResponseSchema>> {
-    return this.#unary("/etcdserverpb.KV/DeleteRange", DeleteRangeRequestSchema, DeleteRangeResponseSchema, { key });
-  }
-
-  /** Grants a lease of `ttl` seconds and returns its id. */
-  async grantLease(ttl: number): Promise<bigint> {
-    const path = "/etcdserverpb.Lease/LeaseGrant";
-    const { ID } = await this.#unary(path, LeaseGrantRequestSchema, LeaseGrantResponseSchema, { TTL: BigInt(ttl) });
-    return ID;
-  }
-
-  /** The responses of one watch that bring events, until the consumer stops; throws when the watch or the call ends. */
-  async *watch(request: MessageInitShape<typeof WatchCreateRequestSchema>): AsyncGenerator<WatchResponse, never> {
-    await this.#services.scheduler.wait(this.#call.budget.time);
-    this.throwIfCancelled();
-    const method = this.#services.stream("/etcdserverpb.Watch/Watch", this.#caller);
-    // Its watcher counts as part of the open call, so that a member full of watches still serves locks and elections.
-    const share = this.#call.budget;
-    const budget = { tryReserve: share.tryReserve.bind(share), release: share.release.bind(share), time: share.time };
-    const stream = startStream(method, undefined, { ...this.#options(), budget });
-    this.#watch = stream;
+  /** Sends one request on a new stream, and returns the first response. */
+  async exchange<In extends DescMessage, Out extends DescMessage>(
+    rpc: DescMethodBiDiStreaming<In, Out>,
+    request: MessageInitShape<In>,
+  ): Promise<MessageShape<Out>> {
+    const stream = this.#open(rpc, request, this.#call.budget);
     try {
-      const message = create(WatchRequestSchema, { requestUnion: { case: "createRequest", value: request } });
-      stream.write(toBinary(WatchRequestSchema, message));
-      for (;;) {
-        const bytes = await stream.receive();
-        if (bytes === undefined) throw ApiError.WATCH_CANCELED;
-        const response = fromBinary(WatchResponseSchema, await gatherMessage(bytes));
-        if (response.canceled) throw cancelReason(response);
-        if (response.events.length > 0) yield response;
-      }
+      stream.halfClose();
+      return await receive(stream, rpc.output, ApiError.STOPPED);
     } finally {
-      this.#watch = undefined;
       stream.cancel(CANCELED);
     }
   }
 
-  async #unary<Request extends DescMessage, Response extends DescMessage>(
-    path: string,
-    requestSchema: Request,
-    responseSchema: Response,
-    request: MessageInitShape<Request>,
-  ): Promise<MessageShape<Response>> {
-    // A cancelled call only undoes what it did, and has to be quick: others wait behind its key.
-    if (this.#cancelCause === undefined) {
-      await this.#services.scheduler.wait(this.#call.budget.time);
+  /** Yields the responses of one watcher that have events. Throws when the watcher or the call ends. */
+  async *watch(
+    value: MessageInitShape<typeof WatchCreateRequestSchema>,
+  ): AsyncGenerator<WithHeader<WatchResponse>, never> {
+    const share = this.#call.budget;
+    await this.#services.scheduler.wait(share.time);
+    // The watcher counts as part of the open call, so that a member full of watches still serves locks and elections.
+    const budget = { tryReserve: share.tryReserve.bind(share), release: share.release.bind(share), time: share.time };
+    const stream = this.#open(Watch.method.watch, { requestUnion: { case: "createRequest", value } }, budget);
+    try {
+      for (;;) {
+        const response = await receive(stream, Watch.method.watch.output, ApiError.WATCH_CANCELED);
+        if (response.canceled) throw cancelReason(response);
+        if (response.events.length > 0) yield { ...response, header: response.header ?? EMPTY_HEADER };
+      }
+    } finally {
+      stream.cancel(CANCELED);
     }
-    const bytes = toBinary(requestSchema, create(requestSchema, request));
-    const method = this.#services.unary(path, this.#caller);
-    return fromBinary(responseSchema, await callUnary(method, bytes, this.#options()));
   }
 
-  #options(): LocalCallOptions {
-    const { metadata, peer, budget, deadlineMs } = this.#call;
-    return { metadata, peer, budget, deadlineMs };
+  /** One stream is open at a time. It is canceled with the call. */
+  #open<In extends DescMessage>(
+    rpc: DescMethodBiDiStreaming<In>,
+    request: MessageInitShape<In>,
+    budget: MemoryBudget,
+  ): LocalStreamCall {
+    this.throwIfCancelled();
+    const stream = this.#stream = startStream(
+      this.#services.stream(rpc, this.#caller),
+      undefined,
+      this.#options(budget),
+    );
+    stream.write(toBinary(rpc.input, create(rpc.input, request)));
+    return stream;
+  }
+
+  #options(budget: MemoryBudget): LocalCallOptions {
+    const { metadata, peer, deadlineMs } = this.#call;
+    return { metadata, peer, deadlineMs, budget };
   }
 }
 
-/** Why a watch was cancelled, as etcd's client library reports it. */
+async function receive<Out extends DescMessage>(
+  stream: LocalStreamCall,
+  schema: Out,
+  errorAtEnd: RpcError,
+): Promise<MessageShape<Out>> {
+  const message = await stream.receive();
+  if (message === undefined) throw errorAtEnd;
+  return fromBinary(schema, await gatherMessage(message));
+}
+
+/** Why a watcher was canceled, as etcd's client library reports it. */
 function cancelReason(response: WatchResponse): RpcError {
   if (response.compactRevision !== 0n) return ApiError.COMPACTED;
   if (response.cancelReason === "") return ApiError.FUTURE_REVISION;
   return new RpcError(Code.FAILED_PRECONDITION, response.cancelReason);
 }
 
-/** A unary method that responds with what `handle` returns. */
-export function localUnaryMethod(
-  services: LocalServices,
-  path: string,
-  handle: (client: LocalClient, request: Uint8Array) => Promise<Uint8Array>,
-): ServiceMethod {
-  return {
-    kind: "unary",
-    path,
-    access: "request",
-    mayBlock: true,
-    handle: (call: UnaryCall, request, caller) =>
-      seenThroughClient(call, request.length, async () => {
-        // The request is read after this returns.
-        call.reply(await handle(new LocalClient(services, call, caller), request.slice()));
-      }),
-  };
-}
-
-/** A server stream that ends when `handle` does. */
-export function localStreamMethod(
-  services: LocalServices,
-  path: string,
-  handle: (client: LocalClient, call: StreamCall, request: Uint8Array) => Promise<void>,
-): ServiceMethod {
-  return {
-    kind: "server_streaming",
-    path,
-    access: "request",
-    handle: (call: StreamCall, request, caller) =>
-      seenThroughClient(call, request.length, async () => {
-        await handle(new LocalClient(services, call, caller), call, request.slice());
-        call.end();
-      }),
-  };
+/**
+ * Counts the memory of a call that may wait without a time limit, or throws. Returns the function that releases it, which
+ * the handler calls last: it may outlive a canceled call.
+ */
+export function reserveWaitingCall({ call: { budget }, bytes }: CallContext): () => void {
+  const cost = LOCAL_CLIENT_COST + bytes.length;
+  if (!budget.tryReserve(cost)) throw TOO_MANY_CALLS;
+  return () => budget.release(cost);
 }
 
 /**
- * etcd's client library turns the errors it knows into values of its own, which carry no status: what a service built on
- * it passes on has the text, and the code UNKNOWN.
+ * A handler of Lock or Election. etcd builds those on its client library, which drops the status of the errors that it
+ * knows. So they reach the caller with their text and the code UNKNOWN.
  */
-async function seenThroughClient({ budget }: Call, requestSize: number, run: () => Promise<void>): Promise<void> {
-  // The copy of the request outlives a call that is cancelled.
-  const cost = LOCAL_CLIENT_COST + requestSize;
-  if (!budget.tryReserve(cost)) throw NO_ROOM;
-  try {
-    await run();
-  } catch (reason) {
-    const { code, message, details } = statusOf(reason);
-    throw new RpcError(isEtcdText(message) ? Code.UNKNOWN : code, message, details);
-  } finally {
-    budget.release(cost);
-  }
+export function withLocalClient<Request, Response>(
+  handle: (request: Request, client: LocalClient) => Promise<Response>,
+): (request: Request, context: LocalContext) => Promise<Response> {
+  return async (request, context) => {
+    const release = reserveWaitingCall(context);
+    try {
+      return await handle(request, new LocalClient(context));
+    } catch (reason) {
+      const { code, message, details } = statusOf(reason);
+      throw new RpcError(isEtcdText(message) ? Code.UNKNOWN : code, message, details);
+    } finally {
+      release();
+    }
+  };
 }

@@ -1,41 +1,34 @@
-import { create, toBinary } from "@bufbuild/protobuf";
-import {
-  LockRequestSchema,
-  LockResponseSchema,
-  UnlockRequestSchema,
-  UnlockResponseSchema,
-} from "../../gen/v3lockpb/lock_pb.ts";
+import { KV } from "../../gen/etcdserverpb/kv_pb.ts";
+import { Lock } from "../../gen/v3lockpb/lock_pb.ts";
 import { Code, RpcError } from "../../transport/rpc/call/mod.ts";
+import { implement } from "../implement.ts";
 import { LeaseQueue, sessionLease } from "./lease_queue.ts";
-import { type LocalClient, type LocalServices, localUnaryMethod } from "./local_client.ts";
-import { decodeMessage } from "../request.ts";
-import type { ServiceMethod } from "../service.ts";
-
-const SERVICE = "/v3lockpb.Lock/";
+import { withLocalClient } from "./local_client.ts";
+import type { DerivedHost } from "./local_services.ts";
 
 const SESSION_EXPIRED = new RpcError(Code.UNKNOWN, "mutex: session is expired");
 
-/** v3lockpb.Lock over the KV, Watch and Lease methods among `services`. */
-export function lockService(services: LocalServices): ServiceMethod[] {
-  return [
-    localUnaryMethod(services, `${SERVICE}Lock`, lock),
-    localUnaryMethod(services, `${SERVICE}Unlock`, unlock),
-  ];
-}
-
-/** Waits for the lock. A caller that goes away while it waits leaves the queue. */
-async function lock(client: LocalClient, bytes: Uint8Array): Promise<Uint8Array> {
-  const request = decodeMessage(LockRequestSchema, bytes);
-  const lease = await sessionLease(client, request.lease);
-  const acquired = await new LeaseQueue(client, request.name).acquire(lease);
-  if (acquired === undefined) throw SESSION_EXPIRED;
-  const { header, key } = acquired;
-  return toBinary(LockResponseSchema, create(LockResponseSchema, { header, key }));
-}
-
-/** Succeeds also when nothing was locked, as etcd's. */
-async function unlock(client: LocalClient, bytes: Uint8Array): Promise<Uint8Array> {
-  const { key } = decodeMessage(UnlockRequestSchema, bytes);
-  const { header } = await client.deleteKey(key);
-  return toBinary(UnlockResponseSchema, create(UnlockResponseSchema, { header }));
-}
+export const lockService = implement(Lock, ({ local }: DerivedHost) => ({ local }), {
+  lock: {
+    access: "request",
+    effect: "write",
+    audit: ({ name }) => ({ keys: [{ use: "lock", key: name }] }),
+    mayBlock: true,
+    handle: withLocalClient(async ({ name, lease }, client) => {
+      const acquired = await new LeaseQueue(client, name).acquire(await sessionLease(client, lease));
+      if (acquired === undefined) throw SESSION_EXPIRED;
+      return { header: acquired.header, key: acquired.key };
+    }),
+  },
+  // As in etcd, it succeeds even if nothing was locked.
+  unlock: {
+    access: "request",
+    effect: "write",
+    audit: ({ key }) => ({ keys: [{ use: "unlock", key }] }),
+    mayBlock: true,
+    handle: withLocalClient(async ({ key }, client) => {
+      const { header } = await client.call(KV.method.deleteRange, { key });
+      return { header };
+    }),
+  },
+});

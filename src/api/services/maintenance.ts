@@ -1,203 +1,160 @@
-import { toBinary } from "@bufbuild/protobuf";
+import { type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { statusErrorsOf } from "../../base/conditions/condition.ts";
-import {
-  AlarmRequest_AlarmAction,
-  AlarmRequestSchema,
-  DefragmentRequestSchema,
-  DowngradeRequest_DowngradeAction as DowngradeAction,
-  DowngradeRequestSchema,
-  HashKVRequestSchema,
-  HashRequestSchema,
-  MoveLeaderRequestSchema,
-  StatusRequestSchema,
-} from "../../gen/etcdserverpb/maintenance_pb.ts";
+import { clampInt64 } from "../../base/varint.ts";
 import { ETCD_VERSION } from "../../base/version.ts";
-import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
-import { clampInt64, WireWriter } from "../../base/varint.ts";
-import { Code, type UnaryCall } from "../../transport/rpc/call/mod.ts";
+import { idText } from "../../cluster/membership/mod.ts";
 import {
-  type Caller,
-  type DowngradeSettle,
-  type KvHashSettle,
-  type Member,
-  shortVersion,
-  type StateFacade,
-} from "../../member/mod.ts";
+  AlarmRequest_AlarmAction as AlarmAction,
+  AlarmRequestSchema,
+  AlarmResponseSchema,
+  DowngradeRequest_DowngradeAction as DowngradeAction,
+  Maintenance,
+  SnapshotRequestSchema,
+  type StatusResponseSchema,
+} from "../../gen/etcdserverpb/maintenance_pb.ts";
+import { type Member, shortVersion } from "../../member/mod.ts";
+import { statusOf } from "../../transport/rpc/call/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import { ApiError, fromApply, fromDowngrade, fromTransfer } from "../errors.ts";
-import { replyWithHeader } from "../header.ts";
-import { propose } from "./kv.ts";
-import { decodeMessage, fail, ignoringRequest } from "../request.ts";
-import type { ServiceMethod } from "../service.ts";
-import { snapshotMethod, type SnapshotOptions } from "./snapshot.ts";
+import { ApiError, completion, fromApply, fromDowngrade, fromTransfer } from "../errors.ts";
+import type { MemberHost } from "../host.ts";
+import { implement } from "../implement.ts";
+import { encoded } from "../implementation.ts";
+import { decoderOf } from "../request.ts";
+import { replicate } from "../writes/mod.ts";
+import { Snapshots } from "./snapshot.ts";
 
-const SERVICE = "/etcdserverpb.Maintenance/";
+const setUp = (host: MemberHost) => {
+  const { member, member: { facade }, clock, log } = host;
+  return { member, facade, headers: facade, clock, log, snapshots: new Snapshots(member, host) };
+};
 
-/** Some of it is about the keyspace, the rest about this member. */
-export function maintenanceService(member: Member, options: SnapshotOptions): ServiceMethod[] {
-  const { facade } = member;
-  return [
-    {
-      kind: "unary",
-      path: `${SERVICE}Status`,
-      access: "user",
-      handle: ignoringRequest(StatusRequestSchema, (call) => status(member, call)),
+export const maintenanceService = implement(Maintenance, setUp, {
+  alarm: {
+    access: "request",
+    effect: ({ action }) => action === AlarmAction.GET ? "read" : "write",
+    audit: ({ action, memberID }) => ({ about: { action: AlarmAction[action], member: idText(memberID) } }),
+    handle(request, context) {
+      const { facade, caller } = context, isRead = request.action === AlarmAction.GET;
+      const denied = isRead ? facade.access.checkUser(caller) : facade.access.checkAdmin(caller);
+      if (denied !== undefined) throw fromApply(denied);
+      return replicate(context, RaftOperation.ALARM, toBinary(AlarmRequestSchema, request), AlarmResponseSchema);
     },
-    {
-      kind: "unary",
-      path: `${SERVICE}Alarm`,
-      access: "request",
-      handle: (call, request, caller) => alarm(facade, caller, call, request),
-    },
-    {
-      kind: "unary",
-      path: `${SERVICE}Hash`,
-      access: "admin",
-      handle: ignoringRequest(HashRequestSchema, (call) => hash(facade, call)),
-    },
-    {
-      kind: "unary",
-      path: `${SERVICE}HashKV`,
-      access: "admin",
-      handle: (call, request) => hashKv(facade, call, request),
-    },
-    {
-      kind: "unary",
-      path: `${SERVICE}Defragment`,
-      access: "admin",
-      handle: ignoringRequest(DefragmentRequestSchema, (call) => defragment(member, options, call)),
-    },
-    {
-      kind: "unary",
-      path: `${SERVICE}MoveLeader`,
-      access: "admin",
-      handle: (call, request) => moveLeader(member, call, request),
-    },
-    {
-      kind: "unary",
-      path: `${SERVICE}Downgrade`,
-      access: "admin",
-      handle: (call, request) => downgrade(member, call, request),
-    },
-    snapshotMethod(member, `${SERVICE}Snapshot`, options),
-  ];
-}
-
-/** Local: served by this member alone, also without a leader. */
-function status(member: Member, call: UnaryCall): void {
-  const { facade } = member;
-  const { total, inUse: used } = member.databaseSizes;
-  // Never 0, as in etcd: JSON would omit the field, and scripts read it and divide by it.
-  const inUse = Math.max(used, 1);
-  const { leader, term, commitIndex, appliedIndex } = member.raftStatus;
-  const writer = new WireWriter();
-  writer.bytesField(2, utf8(ETCD_VERSION));
-  writer.integerField(3, total);
-  writer.integer64Field(4, leader);
-  writer.integerField(5, commitIndex);
-  writer.integerField(6, term);
-  writer.integerField(7, appliedIndex);
-  if (leader === 0n) writer.bytesField(8, utf8(ApiError.NO_LEADER.message));
-  for (const { memberId, name } of facade.alarms) {
-    writer.bytesField(8, utf8(`memberID:${memberId} alarm:${name}`));
-  }
-  for (const error of statusErrorsOf(member.conditions)) writer.bytesField(8, utf8(error));
-  writer.integerField(9, inUse);
-  writer.boolField(10, member.isLearner);
-  writer.bytesField(11, utf8(member.storageVersion));
-  writer.integerField(12, facade.usage.quotaLimit);
-  // Present also where nothing is under way.
-  writer.messageField(13, encodeDowngrade(member.versions.downgrade));
-  replyWithHeader(call, facade, 0, [writer.finish()]);
-}
-
-/** etcdserverpb.DowngradeInfo. */
-function encodeDowngrade(downgrade: Member["versions"]["downgrade"]): Uint8Array {
-  if (downgrade?.isEnabled !== true) return EMPTY_BYTES;
-  const writer = new WireWriter(16);
-  writer.boolField(1, true);
-  writer.bytesField(2, utf8(downgrade.targetVersion));
-  return writer.finish();
-}
-
-/** Writes the database file again, in the background of everything else. */
-function defragment(member: Member, { clock, log }: SnapshotOptions, call: UnaryCall): void {
-  const { statistics } = member;
-  const startMs = clock.monotonicMs();
-  log.info("starting defragment");
-  statistics.defragmentingCount++;
-  member.defragment().finally(() => statistics.defragmentingCount--).then(
-    () => {
+  },
+  status: {
+    access: "user",
+    effect: "read",
+    onLearner: true,
+    inQuarantine: true,
+    whileBehind: true,
+    handle: (_, { member }) => memberStatus(member),
+  },
+  defragment: {
+    access: "admin",
+    effect: "write",
+    whileBehind: true,
+    omitsHeader: true,
+    async handle(_, { member, clock, log }) {
+      const { statistics } = member, startMs = clock.monotonicMs();
+      log.info("starting defragment");
+      statistics.defragmentingCount++;
+      try {
+        await member.defragment();
+      } catch (reason) {
+        const error = statusOf(reason);
+        log.warn("failed to defragment", { error: error.message });
+        throw error;
+      } finally {
+        statistics.defragmentingCount--;
+      }
       statistics.defragmentSeconds.observe((clock.monotonicMs() - startMs) / 1000);
       log.info("finished defragment");
-      // Without a header, as from etcd.
-      call.reply(EMPTY_BYTES);
+      return {};
     },
-    (error: Error) => {
-      log.warn("failed to defragment", { error: error.message });
-      call.fail(Code.UNKNOWN, error.message);
+  },
+  hash: {
+    access: "admin",
+    effect: "read",
+    async handle(_, { facade, call }) {
+      const result = await facade.hash(() => call.isClosed);
+      if (typeof result === "string") throw fromApply(result);
+      return { header: { revision: BigInt(result.revision) }, hash: result.hash };
     },
-  );
-}
+  },
+  hashKV: {
+    access: "admin",
+    effect: "read",
+    inQuarantine: true,
+    whileBehind: true,
+    async handle({ revision }, { facade, call }) {
+      const result = await facade.hashKv(clampInt64(revision), () => call.isClosed);
+      if (typeof result === "string") throw fromApply(result);
+      return {
+        header: { revision: BigInt(result.revision) },
+        hash: result.hash,
+        compactRevision: BigInt(result.compactRevision),
+        // A negative revision stands for the newest one, and etcd echoes it.
+        hashRevision: revision < 0n ? revision : BigInt(result.hashRevision),
+      };
+    },
+  },
+  // Gigabytes pass through one reused buffer.
+  snapshot: encoded(decoderOf(SnapshotRequestSchema), {
+    access: "admin",
+    // It discloses all keys, values and password hashes.
+    effect: "write",
+    onLearner: true,
+    whileBehind: true,
+    // Its contents were fixed when it began.
+    withoutLeader: "stream_continues",
+    handle: (_, { snapshots, call }) => snapshots.send(call),
+  }),
+  // Without a deadline it times out, where etcd waits forever.
+  moveLeader: {
+    access: "admin",
+    effect: "write",
+    audit: ({ targetID }) => ({ about: { member: idText(targetID) } }),
+    omitsHeader: true,
+    async handle({ targetID }, { member }) {
+      await completion(fromTransfer, (settle) => member.moveLeader(targetID, settle));
+      return {};
+    },
+  },
+  downgrade: {
+    access: "admin",
+    effect: ({ action }) => action === DowngradeAction.VALIDATE ? "read" : "write",
+    audit: ({ action, version }) => ({ about: { action: DowngradeAction[action], version } }),
+    async handle({ action, version }, { member: { versions } }) {
+      await completion(fromDowngrade, (settle) => {
+        if (action === DowngradeAction.VALIDATE) versions.validateDowngrade(version, settle);
+        else if (action === DowngradeAction.ENABLE) versions.enableDowngrade(version, settle);
+        else if (action === DowngradeAction.CANCEL) versions.cancelDowngrade(() => settle(undefined));
+        else throw ApiError.UNKNOWN_METHOD;
+      });
+      return { version: shortVersion(versions.clusterVersion) };
+    },
+  },
+});
 
-function moveLeader(member: Member, call: UnaryCall, bytes: Uint8Array): void {
-  const { targetID } = decodeMessage(MoveLeaderRequestSchema, bytes);
-  member.moveLeader(targetID, (error) => {
-    if (error !== undefined) fail(call, fromTransfer(error));
-    // Without a header, as from etcd.
-    else call.reply(EMPTY_BYTES);
-  });
-}
-
-function downgrade(member: Member, call: UnaryCall, bytes: Uint8Array): void {
-  const { action, version } = decodeMessage(DowngradeRequestSchema, bytes);
-  const settle: DowngradeSettle = (error) => {
-    if (error !== undefined) return fail(call, fromDowngrade(error));
-    const writer = new WireWriter(16);
-    writer.bytesField(2, utf8(shortVersion(member.versions.clusterVersion)));
-    replyWithHeader(call, member.facade, 0, [writer.finish()]);
+function memberStatus(member: Member): MessageInitShape<typeof StatusResponseSchema> {
+  const { facade, databaseSizes, raftStatus: { leader, term, commitIndex, appliedIndex }, versions: { downgrade } } =
+    member;
+  return {
+    version: ETCD_VERSION,
+    dbSize: BigInt(Math.floor(databaseSizes.total)),
+    // Never 0, as in etcd: JSON would omit the field, and scripts read it and divide by it.
+    dbSizeInUse: BigInt(Math.max(Math.floor(databaseSizes.inUse), 1)),
+    dbSizeQuota: BigInt(facade.usage.quotaLimit),
+    leader,
+    raftIndex: BigInt(commitIndex),
+    raftTerm: BigInt(term),
+    raftAppliedIndex: BigInt(appliedIndex),
+    errors: [
+      ...leader === 0n ? [ApiError.NO_LEADER.message] : [],
+      ...facade.alarms.map(({ memberId, name }) => `memberID:${memberId} alarm:${name}`),
+      ...statusErrorsOf(member.conditions),
+    ],
+    isLearner: member.isLearner,
+    storageVersion: member.storageVersion,
+    downgradeInfo: downgrade?.isEnabled ? { enabled: true, targetVersion: downgrade.targetVersion } : {},
   };
-  switch (action) {
-    case DowngradeAction.VALIDATE:
-      return member.versions.validateDowngrade(version, settle);
-    case DowngradeAction.ENABLE:
-      return member.versions.enableDowngrade(version, settle);
-    case DowngradeAction.CANCEL:
-      return member.versions.cancelDowngrade(() => settle(undefined));
-    default:
-      fail(call, ApiError.UNKNOWN_METHOD);
-  }
-}
-
-function alarm(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Uint8Array): void {
-  const request = decodeMessage(AlarmRequestSchema, bytes);
-  const isRequest = request.action === AlarmRequest_AlarmAction.GET;
-  const denied = isRequest ? facade.access.checkUser(caller) : facade.access.checkAdmin(caller);
-  if (denied !== undefined) return fail(call, fromApply(denied));
-  propose(facade, caller, call, RaftOperation.ALARM, toBinary(AlarmRequestSchema, request));
-}
-
-function hash(facade: StateFacade, call: UnaryCall): void {
-  facade.hash((hash, revision) => {
-    if (hash === undefined) return fail(call, fromApply("unreadable"));
-    const writer = new WireWriter(16);
-    writer.integerField(2, hash);
-    replyWithHeader(call, facade, revision, [writer.finish()]);
-  }, () => call.isClosed);
-}
-
-function hashKv(facade: StateFacade, call: UnaryCall, bytes: Uint8Array): void {
-  const { revision } = decodeMessage(HashKVRequestSchema, bytes);
-  const settle: KvHashSettle = (result, headerRevision, error) => {
-    if (result === undefined) return fail(call, fromApply(error!));
-    const { hash, compactRevision, hashRevision } = result;
-    const writer = new WireWriter(32);
-    writer.integerField(2, hash);
-    writer.integerField(3, compactRevision);
-    // A negative revision stands for the newest and is echoed as it came.
-    if (revision < 0n) writer.integer64Field(4, revision);
-    else writer.integerField(4, hashRevision);
-    replyWithHeader(call, facade, headerRevision, [writer.finish()]);
-  };
-  facade.hashKv(clampInt64(revision), settle, () => call.isClosed);
 }

@@ -1,44 +1,34 @@
-/** keelson.v1.Namespaces, and the errors of requests that a namespace refuses. */
-import type { OwnReason } from "../../base/errors/reasons.ts";
-import { create, type DescMessage, type MessageInitShape, type MessageShape, toBinary } from "@bufbuild/protobuf";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { concatBytes, latin1, prefixEnd } from "../../base/bytes.ts";
+import type { OwnReason } from "../../base/errors/reasons.ts";
 import { limitFields, type Limits, limitsFrom, NO_LIMITS } from "../../base/namespace_limits.ts";
+import { keyText } from "../../base/text/key_text.ts";
 import {
   type CheckPlanRequest,
-  CheckPlanRequestSchema,
-  CheckPlanResponseSchema,
+  type CheckPlanResponseSchema,
   type NamespaceChildSchema,
-  NamespaceCreateRequestSchema,
-  NamespaceDeleteRequestSchema,
-  NamespaceGetRequestSchema,
-  NamespaceListRequestSchema,
-  NamespaceListResponseSchema,
-  NamespaceResponseSchema,
+  type NamespaceResponseSchema,
+  Namespaces,
   type NamespaceSchema,
-  NamespaceUpdateChildRequestSchema,
   type NamespaceUpdateRequest,
   NamespaceUpdateRequestSchema,
-  NamespaceUsageRequestSchema,
-  NamespaceUsageResponseSchema,
   type NamespaceUsageSchema,
 } from "../../gen/keelson/v1/namespace_pb.ts";
 import {
-  type Caller,
   type Changed,
   type Measures,
   type Namespace,
   NamespaceError,
   type NamespaceProblem,
-  type NamespaceRefusal,
   NO_LOAD,
   type StateFacade,
   type Tenant,
 } from "../../member/mod.ts";
-import { ownError, type RpcError, tryLater, type UnaryCall } from "../../transport/rpc/call/mod.ts";
+import { ownError } from "../../transport/rpc/call/mod.ts";
 import { fromApply, fromMember } from "../errors.ts";
-import { replyWithHeader } from "../header.ts";
-import { decodeMessage } from "../request.ts";
-import type { Access, ServiceMethod } from "../service.ts";
+import type { MemberHost } from "../host.ts";
+import { implement } from "../implement.ts";
+import type { CallContext } from "../implementation.ts";
 
 /** Children in one response. */
 const CHILDREN_PAGE_MAX = 1000;
@@ -55,109 +45,130 @@ const PROBLEM_REASONS: Readonly<Record<NamespaceProblem, OwnReason>> = {
   contended: "NAMESPACE_CONTENDED",
 };
 
-export function fromRefusal({ cause, text: detail, waitMs }: NamespaceRefusal): RpcError {
-  if (cause === "reserved") return fromApply("permission_denied");
-  if (waitMs > 0) return tryLater("NAMESPACE_RATE_LIMIT_EXCEEDED", { detail, waitMs });
-  if (cause === "readOnly") return ownError("NAMESPACE_READ_ONLY", { detail });
-  if (cause === "share") return ownError("NAMESPACE_SHARE_EXCEEDED", { detail });
-  return ownError("NAMESPACE_QUOTA_EXCEEDED", { detail, metadata: { limit: cause } });
-}
+/** Bytes of a name or prefix that the audit log turns into text. */
+const AUDITED_SIZE_MAX = 1024;
 
-export function namespacesService(facade: StateFacade): ServiceMethod[] {
-  const namespaces = facade.namespaceAdministration;
-  const method = <Request extends DescMessage, Response extends DescMessage>(
-    name: string,
-    requestSchema: Request,
-    responseSchema: Response,
-    respond: (
-      request: MessageShape<Request>,
-      changer: { readonly caller: Caller; readonly call: UnaryCall },
-    ) => Promise<MessageInitShape<Response>>,
-    access: Access = "admin",
-  ): ServiceMethod => ({
-    kind: "unary",
-    path: `/keelson.v1.Namespaces/${name}`,
-    access,
-    handle: async (call, bytes, caller) => {
-      // A copy, since the request outlives this call of the handler.
-      const response = await respond(decodeMessage(requestSchema, bytes.slice()), { caller, call }).catch(rethrow);
-      replyWithHeader(call, facade, 0, [toBinary(responseSchema, create(responseSchema, response))]);
-    },
-  });
-  const responseOf = ({ namespace, warnings }: Changed) => ({
-    namespace: messageOf(namespace, namespaces.measures()),
-    warnings,
-  });
-  return [
-    method("Create", NamespaceCreateRequestSchema, NamespaceResponseSchema, async (request, changer) => {
-      const { name, prefix, each: isEach } = request;
-      const limits = { ...NO_LIMITS, ...limitsFrom(({ name }) => request.limits?.[name]) };
-      return responseOf(await namespaces.create(changer, { name, prefix, isEach, limits, children: [] }));
+const setUp = ({ member: { facade } }: MemberHost) => ({
+  facade,
+  headers: facade,
+  namespaces: facade.namespaceAdministration,
+});
+
+export const namespacesService = implement(Namespaces, setUp, {
+  create: {
+    access: "admin",
+    effect: "write",
+    audit: ({ name, prefix, each, limits }) => ({
+      about: {
+        namespace: auditText(name),
+        prefix: auditText(prefix),
+        each: String(each),
+        ...limitTexts(limitsFrom(({ name }) => limits?.[name])),
+      },
     }),
-    method("List", NamespaceListRequestSchema, NamespaceListResponseSchema, async () => {
-      const stored = await namespaces.list(), measures = namespaces.measures();
+    async handle({ name, prefix, each: isEach, limits: given }, { namespaces, caller, call }) {
+      const limits = { ...NO_LIMITS, ...limitsFrom(({ name }) => given?.[name]) };
+      const definition = { name, prefix, isEach, limits, children: [] };
+      return responseOf(await namespaces.create({ caller, call }, definition).catch(rethrow), namespaces.measures());
+    },
+  },
+  list: {
+    access: "admin",
+    effect: "read",
+    async handle(_, { namespaces }) {
+      const stored = await namespaces.list().catch(rethrow), measures = namespaces.measures();
       return {
         namespaces: stored.flatMap(({ namespace }) => namespace === undefined ? [] : [messageOf(namespace, measures)]),
-        ignored: stored.flatMap(({ name, ignoredFor }) =>
-          ignoredFor === undefined ? [] : [{ name, reason: ignoredFor }]
-        ),
+        ignored: stored.flatMap(({ name, ignoredFor: reason }) => reason === undefined ? [] : [{ name, reason }]),
       };
-    }),
-    method("Get", NamespaceGetRequestSchema, NamespaceResponseSchema, async (request) => {
-      const namespace = await namespaces.get(request.name), measures = namespaces.measures();
-      const [children, hasMoreChildren] = pageOf(
-        namespace.children(),
-        measures,
-        request.childrenAfter,
-        request.childrenLimit,
-      );
+    },
+  },
+  get: {
+    access: "admin",
+    effect: "read",
+    audit: ({ name }) => ({ about: { namespace: auditText(name) } }),
+    async handle({ name, childrenAfter, childrenLimit }, { namespaces }) {
+      const namespace = await namespaces.get(name).catch(rethrow), measures = namespaces.measures();
+      const [children, hasMoreChildren] = pageOf(namespace.children(), measures, childrenAfter, childrenLimit);
       return { namespace: messageOf(namespace, measures), children, hasMoreChildren };
-    }),
-    method("Update", NamespaceUpdateRequestSchema, NamespaceResponseSchema, async (request, changer) => {
-      return responseOf(await namespaces.update(changer, request.name, updatedLimits(request)));
-    }),
-    method("UpdateChild", NamespaceUpdateChildRequestSchema, NamespaceResponseSchema, async (request, changer) => {
-      const { update = create(NamespaceUpdateRequestSchema), child, reset } = request;
-      const changed = await namespaces.updateChild(changer, update.name, child, updatedLimits(update), reset);
-      return { ...responseOf(changed), children: [childOf(changed.child, namespaces.measures())] };
-    }),
-    method(
-      "Usage",
-      NamespaceUsageRequestSchema,
-      NamespaceUsageResponseSchema,
-      async ({ prefix, after }, { caller }) => {
-        const visible = await namespaces.visibleTo(caller, prefix);
-        const [tenants, hasMore] = pageOf(visible, namespaces.measures(), after, 0);
-        const { quotaLimit, quotaUsed } = facade.usage;
-        return {
-          tenants,
-          hasMore,
-          quotaBytes: BigInt(Math.max(0, quotaLimit)),
-          quotaUsedBytes: BigInt(quotaUsed),
-          mayMaintain: facade.access.checkAdmin(caller) === undefined,
-        };
+    },
+  },
+  update: {
+    access: "admin",
+    effect: "write",
+    audit: (update) => ({ about: { namespace: auditText(update.name), ...limitTexts(updatedLimits(update)) } }),
+    async handle(update, { namespaces, caller, call }) {
+      const changed = await namespaces.update({ caller, call }, update.name, updatedLimits(update)).catch(rethrow);
+      return responseOf(changed, namespaces.measures());
+    },
+  },
+  updateChild: {
+    access: "admin",
+    effect: "write",
+    audit: ({ update, child, reset }) => ({
+      about: {
+        namespace: update && auditText(update.name),
+        child: auditText(child),
+        reset: String(reset),
+        ...update && limitTexts(updatedLimits(update)),
       },
-      "user",
-    ),
-    method(
-      "CheckPlan",
-      CheckPlanRequestSchema,
-      CheckPlanResponseSchema,
-      (request, { caller, call }) => checkPlan(facade, caller, call, request),
-      "user",
-    ),
-    method("Delete", NamespaceDeleteRequestSchema, NamespaceResponseSchema, async ({ name }, changer) => {
-      const deleted = await namespaces.delete(changer, name);
-      return deleted === undefined ? { namespace: { name } } : responseOf(deleted);
     }),
-  ];
+    async handle({ update = create(NamespaceUpdateRequestSchema), child, reset }, { namespaces, caller, call }) {
+      const limits = updatedLimits(update);
+      const changed = await namespaces.updateChild({ caller, call }, update.name, child, limits, reset).catch(rethrow);
+      const { namespace, warnings } = changed, measures = namespaces.measures();
+      return { namespace: messageOf(namespace, measures), warnings, children: [childOf(changed.child, measures)] };
+    },
+  },
+  usage: {
+    access: "user",
+    effect: "read",
+    async handle({ prefix, after }, { facade, namespaces, caller }) {
+      const visible = await namespaces.visibleTo(caller, prefix).catch(rethrow);
+      const [tenants, hasMore] = pageOf(visible, namespaces.measures(), after, 0);
+      const { quotaLimit, quotaUsed } = facade.usage;
+      return {
+        tenants,
+        hasMore,
+        quotaBytes: BigInt(Math.max(0, quotaLimit)),
+        quotaUsedBytes: BigInt(quotaUsed),
+        mayMaintain: facade.access.checkAdmin(caller) === undefined,
+      };
+    },
+  },
+  checkPlan: {
+    access: "user",
+    effect: "read",
+    audit: ({ prefix }) => ({ about: { prefix: auditText(prefix) } }),
+    handle: (request, context) => checkPlan(request, context).catch(rethrow),
+  },
+  delete: {
+    access: "admin",
+    effect: "write",
+    audit: ({ name }) => ({ about: { namespace: auditText(name) } }),
+    async handle({ name }, { namespaces, caller, call }) {
+      const deleted = await namespaces.delete({ caller, call }, name).catch(rethrow);
+      return deleted === undefined ? { namespace: { name } } : responseOf(deleted, namespaces.measures());
+    },
+  },
+});
+
+function auditText(bytes: Uint8Array): string {
+  return keyText(bytes.subarray(0, AUDITED_SIZE_MAX));
+}
+
+function limitTexts(limits: Partial<Limits>): Record<string, string> {
+  const fields = Object.entries(limitFields(limits, "field", Number));
+  return Object.fromEntries(fields.map(([field, value]) => [field, `${value}`]));
+}
+
+function responseOf(changed: Changed, measures: Measures): MessageInitShape<typeof NamespaceResponseSchema> {
+  return { namespace: messageOf(changed.namespace, measures), warnings: changed.warnings };
 }
 
 async function checkPlan(
-  facade: StateFacade,
-  caller: Caller,
-  call: UnaryCall,
   { prefix, parts, leases, largestPutBytes }: CheckPlanRequest,
+  { facade, caller, call }: CallContext & { readonly facade: StateFacade },
 ): Promise<MessageInitShape<typeof CheckPlanResponseSchema>> {
   // Every part gets its own copy of the prefix.
   if (Math.max(parts.length, leases.length) > PLAN_PARTS_MAX || prefix.length * parts.length > PLAN_KEYS_SIZE_MAX) {
@@ -179,7 +190,7 @@ async function checkPlan(
 }
 
 /** The limits that the request sets: each is the only field of a oneof. */
-export function updatedLimits(request: NamespaceUpdateRequest): Partial<Limits> {
+function updatedLimits(request: NamespaceUpdateRequest): Partial<Limits> {
   const oneofs = Object.values(request) as { readonly case?: string; readonly value?: bigint | boolean }[];
   return limitsFrom(({ name }) => oneofs.find((oneof) => oneof?.case === name)?.value);
 }

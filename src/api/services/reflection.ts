@@ -1,51 +1,47 @@
-import {
-  create,
-  type DescFile,
-  type DescMessage,
-  type DescService,
-  type MessageInitShape,
-  toBinary,
-} from "@bufbuild/protobuf";
+/** Server reflection as grpc-go implements it. A stream gets each file once, followed by the files that it imports. */
+import { type DescFile, type DescMessage, type DescService, toBinary } from "@bufbuild/protobuf";
 import { FileDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
-import {
-  type ServerReflectionRequest,
-  ServerReflectionRequestSchema,
-  ServerReflectionResponseSchema,
-} from "../../gen/grpc/reflection/v1/reflection_pb.ts";
-import { Code, type StreamCall } from "../../transport/rpc/call/mod.ts";
-import { decodeStreamMessage } from "../request.ts";
-import type { ServiceMethod } from "../service.ts";
+import * as v1 from "../../gen/grpc/reflection/v1/reflection_pb.ts";
+import * as v1alpha from "../../gen/grpc/reflection/v1alpha/reflection_pb.ts";
+import { Scheduler } from "../../transport/admission/mod.ts";
+import { Code } from "../../transport/rpc/call/mod.ts";
+import { implement } from "../implement.ts";
+import type { CallContext } from "../implementation.ts";
+import type { DerivedHost } from "./local_services.ts";
 
-type ReflectionResponse = MessageInitShape<typeof ServerReflectionResponseSchema>["messageResponse"];
+/** The two versions differ only in their package. */
+type ServerReflectionRequest = v1.ServerReflectionRequest | v1alpha.ServerReflectionRequest;
+type ReflectionResponse =
+  | { case: "fileDescriptorResponse"; value: { fileDescriptorProto: Uint8Array[] } }
+  | { case: "allExtensionNumbersResponse"; value: { baseTypeName: string; extensionNumber: number[] } }
+  | { case: "listServicesResponse"; value: { service: { name: string }[] } }
+  | { case: "errorResponse"; value: { errorCode: Code; errorMessage: string } };
 
-/**
- * Server reflection, v1 and v1alpha (they differ in name only), as grpc-go implements it: each file once per stream, what it
- * imports behind it.
- */
-export function reflectionService(services: readonly DescService[]): ServiceMethod[] {
-  // Made for the first who asks: most servers are never asked.
-  let registry: Registry | undefined;
-  return ["grpc.reflection.v1", "grpc.reflection.v1alpha"].map((name): ServiceMethod => ({
-    kind: "bidi_streaming",
-    path: `/${name}.ServerReflection/ServerReflectionInfo`,
-    access: "open",
-    handle: (call) => serve(call, registry ??= new Registry(services)),
-  }));
+interface ReflectionParts {
+  readonly scheduler: Scheduler;
+  /** Built at the first request, which most servers never get. */
+  readonly registry: () => Registry;
 }
 
-function serve(call: StreamCall, registry: Registry): void {
+const methods = { serverReflectionInfo: { access: "open", effect: "none", handle: reflect } } as const;
+
+export const reflectionService = implement(v1.ServerReflection, setUp, methods);
+export const reflectionAlphaService = implement(v1alpha.ServerReflection, setUp, methods);
+
+function setUp({ descriptors, clock }: DerivedHost): ReflectionParts {
+  let registry: Registry | undefined;
+  return { scheduler: Scheduler.of(clock), registry: () => registry ??= new Registry(descriptors) };
+}
+
+async function* reflect<Request extends ServerReflectionRequest>(
+  requests: AsyncIterable<Request>,
+  { registry, scheduler, call }: ReflectionParts & CallContext,
+): AsyncGenerator<{ validHost: string; originalRequest: Request; messageResponse: ReflectionResponse }> {
   const sent = new Set<DescFile>();
-  call.onMessage((bytes) => {
-    const request = decodeStreamMessage(ServerReflectionRequestSchema, bytes);
-    const response = create(ServerReflectionResponseSchema, {
-      validHost: request.host,
-      originalRequest: request,
-      messageResponse: registry.respond(request, sent),
-    });
-    if (!call.send(toBinary(ServerReflectionResponseSchema, response))) call.pause();
-  });
-  call.onDrain(() => call.resume());
-  call.onHalfClose(() => call.end());
+  for await (const request of requests) {
+    yield { validHost: request.host, originalRequest: request, messageResponse: registry().respond(request, sent) };
+    await scheduler.pace(call.budget.time);
+  }
 }
 
 class Registry {

@@ -13,15 +13,13 @@ import { formatDuration } from "../../base/text/duration.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { WireWriter } from "../../base/varint.ts";
-import { SnapshotRequestSchema } from "../../gen/etcdserverpb/maintenance_pb.ts";
+import { SnapshotResponseSchema } from "../../gen/etcdserverpb/maintenance_pb.ts";
 import { type Clock, within } from "../../io/clock.ts";
 import type { Crypto, DigestStream } from "../../io/crypto.ts";
 import type { Logger } from "../../io/log.ts";
 import { Scheduler } from "../../transport/admission/mod.ts";
 import { ownError, type StreamCall, tryLater } from "../../transport/rpc/call/mod.ts";
 import { type DatabaseSnapshot, type MemberDatabase, ProgressLog } from "../../member/mod.ts";
-import { decodeStreamMessage } from "../request.ts";
-import type { ServiceMethod } from "../service.ts";
 
 /** A stream whose client reads nothing for this long ends, which releases the file. */
 export const SNAPSHOT_STALL_MS = 5 * 60 * 1000;
@@ -39,32 +37,31 @@ export interface SnapshotOptions {
 
 const TOO_MANY_SNAPSHOTS = tryLater("TOO_MANY_SNAPSHOTS", { detail: SNAPSHOT_STREAMS_MAX });
 
-export function snapshotMethod(
-  member: Pick<MemberDatabase, "openSnapshot">,
-  path: string,
-  options: SnapshotOptions,
-): ServiceMethod {
-  let openCount = 0;
-  return {
-    kind: "server_streaming",
-    path,
-    access: "admin",
-    handle: async (call, request) => {
-      decodeStreamMessage(SnapshotRequestSchema, request);
-      if (openCount === SNAPSHOT_STREAMS_MAX) throw TOO_MANY_SNAPSHOTS;
-      openCount++;
+/** The snapshots that a member is sending to clients. */
+export class Snapshots {
+  readonly #database: Pick<MemberDatabase, "openSnapshot">;
+  readonly #options: SnapshotOptions;
+  #openCount = 0;
+
+  constructor(database: Pick<MemberDatabase, "openSnapshot">, options: SnapshotOptions) {
+    this.#database = database;
+    this.#options = options;
+  }
+
+  async send(call: StreamCall): Promise<void> {
+    if (this.#openCount === SNAPSHOT_STREAMS_MAX) throw TOO_MANY_SNAPSHOTS;
+    this.#openCount++;
+    try {
+      const snapshot = await this.#database.openSnapshot();
       try {
-        const snapshot = await member.openSnapshot();
-        try {
-          await new SnapshotStream(call, snapshot, options).run();
-        } finally {
-          await snapshot.close();
-        }
+        await new SnapshotStream(call, snapshot, this.#options).run();
       } finally {
-        openCount--;
+        await snapshot.close();
       }
-    },
-  };
+    } finally {
+      this.#openCount--;
+    }
+  }
 }
 
 class SnapshotStream {
@@ -156,11 +153,11 @@ class SnapshotStream {
 
   /** Sends a piece. Returns false while the client has not taken enough of the earlier ones. */
   #send(remaining: number, blob: Uint8Array): boolean {
-    const writer = this.#writer;
+    const writer = this.#writer, { field } = SnapshotResponseSchema;
     writer.reset();
-    writer.integerField(2, remaining);
-    writer.bytesField(3, blob);
-    writer.bytesField(4, this.#version);
+    writer.integerField(field.remainingBytes.number, remaining);
+    writer.bytesField(field.blob.number, blob);
+    writer.bytesField(field.version.number, this.#version);
     return this.#call.send(writer.view());
   }
 

@@ -1,7 +1,4 @@
-/**
- * Finds faults of a KV request that show without looking at any state, with etcd's texts (api.md section 3 of the
- * reference).
- */
+/** Finds the faults of a KV request that do not depend on the state, and gives etcd's errors for them. */
 import { hasFilters, isIndexOrder } from "../../base/range_request.ts";
 import type { Steps } from "../../base/steps.ts";
 import {

@@ -1,9 +1,8 @@
 import { create, toBinary } from "@bufbuild/protobuf";
-import { WatchRequestSchema } from "../../gen/etcdserverpb/watch_pb.ts";
+import { Watch, WatchRequestSchema } from "../../gen/etcdserverpb/watch_pb.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../../base/limits.ts";
-import type { Clock } from "../../io/clock.ts";
 import { type LastingLimit, Reservation, Use } from "../../transport/admission/mod.ts";
-import { ownError, type RpcError, type StreamCall, tryLater } from "../../transport/rpc/call/mod.ts";
+import { ownError, pathOf, type RpcError, type StreamCall, tryLater } from "../../transport/rpc/call/mod.ts";
 import {
   type Caller,
   NamespaceRefusal,
@@ -14,12 +13,11 @@ import {
   type WatchOwner,
   type WatchStream,
 } from "../../member/mod.ts";
-import { denialText, fromApply } from "../errors.ts";
-import type { ApiMetrics } from "../api_metrics.ts";
-import { decodeStreamed } from "../request.ts";
-import { fromRefusal } from "./namespaces.ts";
-import type { ServiceMethod } from "../service.ts";
-import { decodeWatchRequest, Parts } from "../../transport/wire/mod.ts";
+import { decodeWatchRequest, Parts, type WatchRequest } from "../../transport/wire/mod.ts";
+import { denialText, fromApply, fromRefusal } from "../errors.ts";
+import type { MemberHost } from "../host.ts";
+import { implement } from "../implement.ts";
+import { encoded } from "../implementation.ts";
 
 /** What a response that is sent under a reservation counts: its bytes up to the size of a block, and its objects. */
 const RESPONSE_SIZE_MAX = 256 * 1024;
@@ -42,31 +40,24 @@ const RETRYING_MS = 3000;
 /** The latest series of such refusals, by the budget of a connection. */
 const retries = new WeakMap<object, { readonly firstMs: number; readonly lastMs: number }>();
 
-export interface WatchOptions {
-  /** `--max-request-bytes`: fragments are as large as etcd makes them. */
-  readonly requestSizeMax: number;
-  /** `--watch-progress-notify-interval` in milliseconds. */
-  readonly watchProgressIntervalMs: number;
-  readonly clock: Clock;
-  readonly metrics: ApiMetrics;
-}
-
-export function watchService(facade: StateFacade, options: WatchOptions): ServiceMethod[] {
-  return [{
-    kind: "bidi_streaming",
-    path: "/etcdserverpb.Watch/Watch",
+export const watchService = implement(Watch, (host: MemberHost) => ({ host }), {
+  // An event is encoded once, from the stored record, for all of its watchers.
+  watch: encoded(decodeWatchRequest, {
     access: "request",
-    handle: (call, caller) => {
-      new WatchSession(facade, caller, options, call);
+    effect: "read",
+    audit: (request) => request.kind === "create" ? { keys: [{ use: "watch", ...request.create }] } : {},
+    handle(onRequest, { host, call, caller }) {
+      const session = new WatchSession(host, caller, call);
+      onRequest((request, bytes) => session.take(request, bytes));
     },
-  }];
-}
+  }),
+});
 
 /** One client's stream: requests go to the hub, responses are taken from the stream's outbox while the client reads. */
 class WatchSession implements WatchOwner {
   readonly #facade: StateFacade;
   readonly #caller: Caller;
-  readonly #options: WatchOptions;
+  readonly #host: MemberHost;
   readonly #call: StreamCall;
   readonly #stream: WatchStream;
   readonly #tenantWatchers: TenantWatchers;
@@ -82,17 +73,18 @@ class WatchSession implements WatchOwner {
   #isWaiting = false;
   #resumesUntilMs: number;
 
-  constructor(facade: StateFacade, caller: Caller, options: WatchOptions, call: StreamCall) {
+  constructor(host: MemberHost, caller: Caller, call: StreamCall) {
+    const { facade } = host.member;
     this.#facade = facade;
     this.#caller = caller;
-    this.#options = options;
+    this.#host = host;
     this.#call = call;
-    this.#resumesUntilMs = options.clock.monotonicMs() + RESUMING_MS;
+    this.#resumesUntilMs = host.clock.monotonicMs() + RESUMING_MS;
     this.#watchers = new Reservation(call.budget, Use.LASTING);
     this.#stream = facade.watch({
       owner: this,
-      responseSizeMax: options.requestSizeMax + WATCH_FRAGMENT_OVERHEAD,
-      progressIntervalMs: options.watchProgressIntervalMs,
+      responseSizeMax: host.requestSizeMax + WATCH_FRAGMENT_OVERHEAD,
+      progressIntervalMs: host.watchProgressIntervalMs,
       denialText: (denied, key, rangeEnd) => {
         call.refused?.(encodeCreate(key, rangeEnd), fromApply(denied));
         return denialText(denied);
@@ -100,7 +92,6 @@ class WatchSession implements WatchOwner {
       reauthenticate: () => call.abort(REAUTHENTICATE),
     });
     this.#tenantWatchers = new TenantWatchers(this.#stream);
-    call.onMessage((bytes) => this.#take(bytes));
     call.onDrain(() => {
       this.#isBlocked = false;
       this.drain();
@@ -108,7 +99,7 @@ class WatchSession implements WatchOwner {
     // A client that has sent its last request still gets its events, as etcd sees it: the call ends when the client does.
     call.onHalfClose(() => {});
     call.onCancel((cause) => {
-      options.metrics.streamCancelled("watch", cause);
+      host.metrics.streamCancelled("watch", cause);
       facade.endWatch(this.#stream);
       this.#tenantWatchers.close();
       this.#watchers.end();
@@ -119,7 +110,7 @@ class WatchSession implements WatchOwner {
   drain(): void {
     this.#tenantWatchers.prune();
     if (!this.#facade.maySend(this.#stream)) return;
-    const { clock, metrics } = this.#options;
+    const { clock, metrics } = this.#host;
     const startMs = clock.monotonicMs();
     const eventCount = this.#send();
     if (this.#stream.hasFailed) return this.#call.abort(fromApply("unreadable"));
@@ -186,10 +177,9 @@ class WatchSession implements WatchOwner {
     this.#room = undefined;
   }
 
-  #take(bytes: Uint8Array): void {
-    const { clock, metrics } = this.#options;
+  take(request: WatchRequest, bytes: Uint8Array): void {
+    const { clock, metrics } = this.#host;
     const startMs = clock.monotonicMs();
-    const request = decodeStreamed(decodeWatchRequest, bytes);
     switch (request.kind) {
       case "create":
         this.#create(request.create, bytes);
@@ -232,12 +222,12 @@ class WatchSession implements WatchOwner {
 
   /** Another member may have space, but clients take a cancellation as final. So this throws, unless watchers run on the stream. */
   #refuseStream(): void {
-    const nowMs = this.#options.clock.monotonicMs(), { budget, path } = this.#call;
+    const nowMs = this.#host.clock.monotonicMs(), { budget, path } = this.#call;
     if (nowMs < this.#resumesUntilMs) {
       const known = retries.get(budget);
       const firstMs = known !== undefined && nowMs - known.lastMs < RETRYING_MS ? known.firstMs : nowMs;
       // The clients of keelson.v1.Watch see the error, and many may share a proxy's connection.
-      if (path.startsWith("/etcdserverpb.")) retries.set(budget, { firstMs, lastMs: nowMs });
+      if (path === pathOf(Watch.method.watch)) retries.set(budget, { firstMs, lastMs: nowMs });
       if (nowMs - firstMs < RETRYING_MS) throw NOT_RESUMED;
     }
     if (this.#stream.watcherCount === 0) throw NO_ROOM.server;
@@ -252,7 +242,7 @@ class WatchSession implements WatchOwner {
   }
 }
 
-/** A request for such a watcher, as it may have been. */
+/** A create request for this range, for the audit log. */
 function encodeCreate(key: Uint8Array, rangeEnd: Uint8Array): Uint8Array {
   const requestUnion = { case: "createRequest", value: { key, rangeEnd } } as const;
   return toBinary(WatchRequestSchema, create(WatchRequestSchema, { requestUnion }));

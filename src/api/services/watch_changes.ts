@@ -1,18 +1,17 @@
 /** keelson.v1.Watch/Change: the requests that a stream of etcd's Watch would carry, for clients that cannot stream them. */
 
 import { create, toBinary } from "@bufbuild/protobuf";
-import { EMPTY_BYTES, latin1 } from "../../base/bytes.ts";
+import { latin1 } from "../../base/bytes.ts";
 import { WatchRequestSchema } from "../../gen/etcdserverpb/watch_pb.ts";
 import { WatchChangeRequestSchema } from "../../gen/keelson/v1/watch_pb.ts";
 import { type Caller, type Member, ReplaceableCaller, shownToken, type WatchChangeOutcome } from "../../member/mod.ts";
-import { type Call, metadataFromPairs, ownError, tryLater, type UnaryCall } from "../../transport/rpc/call/mod.ts";
+import { type Call, metadataFromPairs, ownError, tryLater } from "../../transport/rpc/call/mod.ts";
 import { watchCreatesIn } from "../../transport/wire/mod.ts";
 import { fromApply } from "../errors.ts";
-import { decodeMessage } from "../request.ts";
+import type { CallContext } from "../implementation.ts";
+import { decode, decoderOf } from "../request.ts";
 
 const STREAM_ID_SIZE = 16;
-/** What a request between members may have. */
-const CHANGE_SIZE_MAX = 64 * 1024;
 const BY_TOKEN = "token=", BY_USER = "user=";
 
 export interface ChangeableStream extends Call {
@@ -55,11 +54,8 @@ export class WatchChanges {
     return caller;
   }
 
-  async handle(call: UnaryCall, request: Uint8Array, caller: Caller): Promise<void> {
-    if (request.length > CHANGE_SIZE_MAX) {
-      throw ownError("INVALID_REQUEST", { detail: `a change of a watch stream may have ${CHANGE_SIZE_MAX} bytes` });
-    }
-    const change = request.slice(), { memberId } = decodeMessage(WatchChangeRequestSchema, change);
+  /** Applies a change, or relays it to the member that holds its stream. Rejects with an RpcError. */
+  async deliver(memberId: bigint, { call, caller, bytes: change }: CallContext): Promise<void> {
     const credentials = credentialsOf(call, caller);
     const outcome =
       await (memberId === this.memberId
@@ -68,11 +64,10 @@ export class WatchChanges {
     if (outcome === "gone") throw ownError("WATCH_STREAM_NOT_FOUND");
     if (outcome === "busy") throw tryLater("WATCH_STREAM_BUSY");
     if (outcome !== "done") throw fromApply(outcome);
-    call.reply(EMPTY_BYTES);
   }
 
   async #apply(change: Uint8Array, credentials: string): Promise<WatchChangeOutcome> {
-    const { streamId, sequence, cancels, creates } = decodeMessage(WatchChangeRequestSchema, change);
+    const { streamId, sequence, cancels, creates } = decode(decoderOf(WatchChangeRequestSchema), change);
     const found = this.#streams.get(latin1(streamId));
     if (found === undefined) return "gone";
     const caller = creates.length === 0 ? found.caller.current : await this.#callerOf(credentials, found);

@@ -1,6 +1,5 @@
-import { serviceMethods } from "../../api/mod.ts";
+import { declaredMethods } from "../../api/mod.ts";
 import { GATEWAY_ROUTES } from "../../http/mod.ts";
-import { anything } from "./anything.ts";
 import { cell, code, table } from "./markdown.ts";
 
 const STREAMS = {
@@ -15,7 +14,7 @@ const RIGHTS = { open: "no login", user: "any user", request: "by request", admi
 /** `contracts`: the texts of the files in proto, whose comments say what methods do. */
 export function methodsPage(contracts: readonly string[]): string {
   const meanings = new Map(contracts.flatMap(readMeanings));
-  const services = Map.groupBy(serviceMethods(anything(), anything()), ({ path }) => path.split("/")[1]);
+  const services = Map.groupBy(declaredMethods.values(), ({ path }) => path.split("/")[1]);
   let text = `# The API, by protocol
 
 One port serves every method in four ways. The messages are in the files below [proto](../../proto), which \`keelson proto DIR\` writes; \`grpcurl\` and other tools
@@ -31,7 +30,7 @@ can ask the server for them.
 "Who" is the permission required once authentication is enabled; "by request" depends on the keys in the request. Streaming requests need HTTP/2, so browsers use \`keelson.v1\`.
 `;
   for (const [service, methods] of services) {
-    const rows = methods.map(({ path, kind, access }) => {
+    const rows = methods.map(({ path, descriptor: { methodKind: kind }, access }) => {
       const routes = Object.entries(GATEWAY_ROUTES).filter(([, target]) => target === path).map(([route]) =>
         code(route)
       );

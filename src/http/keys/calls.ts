@@ -12,6 +12,7 @@ import {
   gatherMessage,
   type MessageBody,
   type Method,
+  pathOf,
   type RequestPart,
   startUnary,
   statusOf,
@@ -97,14 +98,14 @@ export class Calls {
   }
 
   async #invoke<In extends DescMessage, Out extends DescMessage>(
-    { parent, name, input, output }: DescMethodUnary<In, Out>,
+    rpc: DescMethodUnary<In, Out>,
     request: MessageInitShape<In>,
     gone?: AbortSignal,
   ): Promise<MessageShape<Out>> {
     this.release();
     if (gone?.aborted) throw CANCELED;
-    const method = this.services.methods.get(`/${parent.typeName}/${name}`) as UnaryMethod;
-    const bytes = toBinary(input, create(input, request));
+    const method = this.services.methods.get(pathOf(rpc)) as UnaryMethod;
+    const bytes = toBinary(rpc.input, create(rpc.input, request));
     const attempt = (count: number): Promise<Uint8Array | MessageBody> => {
       const call = startUnary(method, bytes, this);
       // If a limit refuses this call, the request makes no other.
@@ -123,6 +124,6 @@ export class Calls {
       // The conversion then counts as this client's time.
       await Scheduler.of(this.services.clock).pace(this.budget.time);
     }
-    return fromBinary(output, await gatherMessage(message));
+    return fromBinary(rpc.output, await gatherMessage(message));
   }
 }

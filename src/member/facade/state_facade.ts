@@ -1,4 +1,4 @@
-import { estimateApplyMs, failed, mayPropose, type Outcome } from "../../state/apply/mod.ts";
+import { type ApplyError, estimateApplyMs, failed, mayPropose, type Outcome } from "../../state/apply/mod.ts";
 import type { AuthError } from "../../state/auth/mod.ts";
 import { type Reservation, Scheduler, type TimeAccount } from "../../transport/admission/mod.ts";
 import type { WireWriter } from "../../base/varint.ts";
@@ -6,6 +6,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { Entropy } from "../../io/entropy.ts";
 import { metadataFromPairs } from "../../transport/rpc/call/mod.ts";
 import { alarmName, type Keyspace } from "../../state/keyspace/mod.ts";
+import type { KeyValueHash } from "../../state/mvcc/mod.ts";
 import { type WatchCreateRequest, WatchStream } from "../../state/watch/mod.ts";
 import { RaftOperation, type RangeRequest, type TxnRequest } from "../../transport/wire/mod.ts";
 import { type CallerError, Callers, type CallersParts, type Credentials } from "./callers.ts";
@@ -125,6 +126,10 @@ export class StateFacade {
     });
     this.#callers = new Callers(parts);
     this.#watchRights = new WatchRights(parts);
+  }
+
+  get revision(): number {
+    return this.#keyspace.store.revision;
   }
 
   /** Writes the header of a response as field 1, with the store's current revision where `revision` is 0, as etcd does. */
@@ -263,16 +268,23 @@ export class StateFacade {
     return usageOf(this.#keyspace);
   }
 
-  /** Computes the checksum over everything stored, unless the caller `isGone` by then. */
-  hash(settle: HashSettle, isGone: () => boolean): void {
+  /** Hashes everything stored. The promise never settles if the caller `isGone` before its turn. */
+  hash(isGone: () => boolean): Promise<{ readonly hash: number; readonly revision: number } | "unreadable"> {
     const begin: Begin<HashSettle> = (done) => this.#parts.hash(done);
-    this.#hashes.ask(0, begin, settle, isGone);
+    return new Promise((resolve) => {
+      const settle: HashSettle = (hash, revision) => resolve(hash === undefined ? "unreadable" : { hash, revision });
+      this.#hashes.ask(0, begin, settle, isGone);
+    });
   }
 
-  /** Hashes the revisions up to `revision`, 0 or less for the newest, unless the caller `isGone` by then. */
-  hashKv(revision: number, settle: KvHashSettle, isGone: () => boolean): void {
-    const begin: Begin<KvHashSettle> = (done, isCancelled) => this.#parts.hashKv(revision, done, isCancelled);
-    this.#kvHashes.ask(Math.max(revision, 0), begin, settle, isGone);
+  /** The same for the revisions up to `upTo`, or up to the newest if that is not positive. */
+  hashKv(upTo: number, isGone: () => boolean): Promise<KeyValueHash & { readonly revision: number } | ApplyError> {
+    const begin: Begin<KvHashSettle> = (done, isCancelled) => this.#parts.hashKv(upTo, done, isCancelled);
+    return new Promise((resolve) => {
+      const settle: KvHashSettle = (hash, revision, error = "unreadable") =>
+        resolve(hash ? { ...hash, revision } : error);
+      this.#kvHashes.ask(Math.max(upTo, 0), begin, settle, isGone);
+    });
   }
 
   /** Runs a job a step at a time: in the time of a client, or in the background. */

@@ -90,12 +90,11 @@ export class StateLeases {
     };
   }
 
-  /** Calls back with a list of all leases that is about to be made: on the leader soonest to expire first. */
-  list(caller: Caller, settle: (listing: LeaseListing | undefined, error: AuthError | undefined) => void): void {
-    this.#check(this.#listAccess(caller), (denied) => {
-      if (denied === undefined) settle(this.#parts.replica.keyspace.lessor.list(), undefined);
-      else settle(undefined, denied);
-    });
+  /** Checks the caller's permission, and then begins a list of all leases. On the leader, those that expire first come first. */
+  *list(caller: Caller): Steps<LeaseListing | AuthError> {
+    const { keyspace } = this.#parts.replica;
+    const denied = keyspace.auth.isEnabled ? yield* this.#listAccess(caller) : undefined;
+    return denied ?? keyspace.lessor.list();
   }
 
   #checkKeys(caller: Caller, keys: readonly Uint8Array[]): AuthError | undefined {

@@ -39,11 +39,7 @@ export type ReadError = ApplyError | MemberError;
  * Gets the records that were found, or the reason why there are none. `held` is all that they hold, and ends with the
  * response; without it they are few, hold nothing, and have to be copied before `settle` returns.
  */
-export type RangeSettle = (
-  found: SmallRange | FoundRange | undefined,
-  held: Reservation | undefined,
-  error: ReadError | undefined,
-) => void;
+export type RangeSettle = (found: SmallRange | FoundRange | ReadError, held: Reservation | undefined) => void;
 
 /** How a part of a longer response is read. */
 export interface PartOptions {
@@ -53,10 +49,10 @@ export interface PartOptions {
   readonly held: Reservation;
 }
 
-export type PartSettle = (found: FoundRange | undefined, error: ReadError | undefined) => void;
+export type PartSettle = (found: FoundRange | ReadError) => void;
 
-/** As RangeSettle, with an outcome whose error is its own. */
-export type TxnSettle = (outcome: Outcome | undefined, held: Reservation | undefined, error?: MemberError) => void;
+/** Gets an outcome without an error, or the error. */
+export type TxnSettle = (outcome: Outcome | ReadError) => void;
 
 /** Work on a range before anything is set up to continue it later. */
 const SMALL_RANGE_BUDGET = 100;
@@ -86,7 +82,7 @@ export class StateReads {
       const nowMs = clock.monotonicMs();
       if (error === undefined) return this.#range(caller, call, kept, settle, sinceMs, nowMs);
       statistics.requestSeconds.observe(RaftOperation.RANGE, false, nowMs - sinceMs);
-      this.#respond(nowMs, settle, undefined, undefined, error);
+      this.#respond(nowMs, settle, error);
     }, call);
   }
 
@@ -102,7 +98,7 @@ export class StateReads {
       const job = error ?? this.#check(caller, request) ?? this.#open(request, withCount);
       if (typeof job !== "string") return this.#finish(call, job, held, settle);
       held.end();
-      settle(undefined, job);
+      settle(job);
     };
     if (request.serializable) open(undefined);
     else this.#parts.requests.linearizableRead(open, call);
@@ -119,11 +115,11 @@ export class StateReads {
       if (error !== undefined) {
         count(false);
         held.end();
-        return this.#respond(startMs, settle, undefined, undefined, error);
+        return this.#respond(startMs, settle, error);
       }
       this.#runSteps(call, held, this.#txnSteps(caller, request, held), (outcome) => {
         count(outcome.error === undefined);
-        this.#respond(startMs, settle, outcome, held, undefined);
+        this.#respond(startMs, settle, outcome.error ?? outcome);
       });
     };
     if (isSerializable(request)) run(undefined);
@@ -146,18 +142,18 @@ export class StateReads {
     const key = denied === undefined && granted === undefined ? store.getAtOnce(request, copySizeMax) : undefined;
     if (key !== undefined) {
       this.#countRange(true, sinceMs, startMs);
-      return this.#respond(startMs, settle, key, undefined, undefined);
+      return this.#respond(startMs, settle, key);
     }
     const job = denied ?? this.#open(request, true);
     if (typeof job === "string") {
       granted?.end();
       this.#countRange(false, sinceMs, startMs);
-      return this.#respond(startMs, settle, undefined, undefined, job);
+      return this.#respond(startMs, settle, job);
     }
     // Most are small, done at once and copied: they hold nothing longer than this turn.
     if (granted === undefined && job.step(SMALL_RANGE_BUDGET) === "done" && job.size <= copySizeMax && job.isInMemory) {
       this.#countRange(true, sinceMs, startMs);
-      return this.#respond(startMs, settle, job, undefined, undefined);
+      return this.#respond(startMs, settle, job);
     }
     this.#finishRange(caller, call, keep(request), settle, sinceMs, startMs, job, granted);
   }
@@ -174,25 +170,25 @@ export class StateReads {
     held: Reservation = new Reservation(call.budget, Use.RESULT),
   ): void {
     const again = (granted: Reservation): void => this.#range(caller, call, request, settle, sinceMs, startMs, granted);
-    this.#finish(call, job, held, (found, error) => {
-      if (error === "response_too_large" && retryWithRoom(call, held, this.#parts, again)) return;
-      this.#countRange(found !== undefined, sinceMs, startMs);
-      this.#respond(startMs, settle, found, found && held, error);
+    this.#finish(call, job, held, (found) => {
+      if (found === "response_too_large" && retryWithRoom(call, held, this.#parts, again)) return;
+      const isFound = typeof found !== "string";
+      this.#countRange(isFound, sinceMs, startMs);
+      this.#respond(startMs, settle, found, isFound ? held : undefined);
     });
   }
 
   /** While a read is served, the timeline knows its phases. */
-  #respond<Found, Reason>(
+  #respond<Found>(
     startMs: number,
-    settle: (found: Found, held: Reservation | undefined, error: Reason) => void,
-    found: Found,
-    held: Reservation | undefined,
-    error: Reason,
+    settle: (found: Found, held: Reservation | undefined) => void,
+    found: NoInfer<Found>,
+    held?: Reservation,
   ): void {
     const timeline = this.#parts.timeline();
     timeline.readStartMs = startMs;
     try {
-      settle(found, held, error);
+      settle(found, held);
     } finally {
       timeline.readStartMs = NaN;
     }
@@ -229,9 +225,9 @@ export class StateReads {
     const accessRevision = this.#accessRevision;
     this.#runSteps(call, held, finishRange(job, held), (state) => {
       const isPermitted = accessRevision === this.#accessRevision;
-      if (state === "done" && !held.isOver && isPermitted) return settle(job, undefined);
+      if (state === "done" && !held.isOver && isPermitted) return settle(job);
       held.end();
-      settle(undefined, !isPermitted ? "auth_old_revision" : state === "done" ? "response_too_large" : state);
+      settle(!isPermitted ? "auth_old_revision" : state === "done" ? "response_too_large" : state);
     });
   }
 

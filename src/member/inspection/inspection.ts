@@ -1,7 +1,8 @@
 import type { TimeAccount } from "../../transport/admission/mod.ts";
+import { CANCELED } from "../../transport/rpc/call/mod.ts";
 import type { ReportingSteps } from "../../base/steps.ts";
 import type { ApplyError } from "../../state/apply/mod.ts";
-import { beginJob, type Job, jobOf, type Steps } from "../../base/steps.ts";
+import { beginJob, type Job, jobOf, type JobState, type Steps } from "../../base/steps.ts";
 import type { Caller, Replica, WaitingCall } from "../core/mod.ts";
 import { changesOf, type KeyChanges } from "./changes.ts";
 import { type FolderPage, type FolderQuery, listFolder } from "./folder.ts";
@@ -23,14 +24,9 @@ export class Inspection {
   }
 
   /** Lists what is directly below a prefix. */
-  folder(
-    caller: Caller,
-    call: WaitingCall,
-    query: FolderQuery,
-    settle: (page: FolderPage | ApplyError) => void,
-  ): void {
+  folder(caller: Caller, call: WaitingCall, query: FolderQuery): Promise<FolderPage | ApplyError> {
     const reader = new Reader(this.#parts.replica, caller);
-    this.#run(call, whileAllowed(reader, listFolder(reader, query)), settle);
+    return this.#run(call, whileAllowed(reader, listFolder(reader, query)));
   }
 
   /** What happened to a key before a revision (0: ever), the newest first. */
@@ -38,15 +34,17 @@ export class Inspection {
     caller: Caller,
     call: WaitingCall,
     { key, beforeRevision, limit }: { key: Uint8Array; beforeRevision: number; limit: number },
-    settle: (changes: KeyChanges | ApplyError) => void,
-  ): void {
+  ): Promise<KeyChanges | ApplyError> {
     const reader = new Reader(this.#parts.replica, caller);
-    this.#run(call, whileAllowed(reader, changesOf(reader, key, beforeRevision, limit)), settle);
+    return this.#run(call, whileAllowed(reader, changesOf(reader, key, beforeRevision, limit)));
   }
 
-  #run<T>(call: WaitingCall, steps: Steps<T>, settle: (result: T) => void): void {
-    const job = jobOf(steps, settle);
-    beginJob({ step: () => call.isClosed ? "done" : job.step() }, (job) => this.#parts.runJob(job, call.budget.time));
+  /** Rejects with CANCELED if the call ends first. */
+  #run<T>(call: WaitingCall, steps: Steps<T>): Promise<T> {
+    const { promise, resolve, reject } = Promise.withResolvers<T>(), job = jobOf(steps, resolve);
+    const step = (): JobState => call.isClosed ? (reject(CANCELED), "done") : job.step();
+    beginJob({ step }, (job) => this.#parts.runJob(job, call.budget.time));
+    return promise;
   }
 
   /** Both throw an InspectionError from a step that may not continue. */

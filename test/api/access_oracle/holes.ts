@@ -19,7 +19,7 @@ const COVERS = "rights[kind].covers(key, rangeEnd)";
 const WATCH_RIGHTS = "src/member/facade/watch_rights.ts";
 const WATCH = "auth.checkRead(user, key.length === 0 ? SMALLEST_KEY : key, rangeEnd)";
 const COMPARISON = "auth.checkRead(requester, comparison.key, comparison.rangeEnd)";
-const LEASE_API = "src/api/services/lease.ts";
+const ACCESS_CHECKS = "src/api/interceptors/access_checks.ts";
 const MAINTENANCE = "src/api/services/maintenance.ts";
 
 export const HOLES: readonly Hole[] = [
@@ -56,27 +56,13 @@ export const HOLES: readonly Hole[] = [
   ),
 
   // Who may call a method at all.
-  hole("login", "src/api/interceptors/access_checks.ts", "stateAccess.checkUser(caller)"),
-  hole(
-    "root role",
-    "src/api/interceptors/access_checks.ts",
-    "stateAccess.checkAdmin(caller)",
-    "stateAccess.checkUser(caller)",
-  ),
-  admission("Compact", "src/api/services/kv.ts", 'unary("Compact", compact, '),
-  admission("changes of members", "src/api/services/cluster.ts", "handle: Handler, access: Access = "),
-  ...["Hash", "HashKV", "Defragment", "MoveLeader", "Downgrade"].map((name) =>
-    admission(name, MAINTENANCE, `path: \`\${SERVICE}${name}\`,\n      access: `)
-  ),
-  admission("Snapshot", "src/api/services/snapshot.ts", "path,\n    access: "),
+  hole("login", ACCESS_CHECKS, "facade.access.checkUser(caller)"),
+  hole("root role", ACCESS_CHECKS, "facade.access.checkAdmin(caller)", "facade.access.checkUser(caller)"),
+  admission("changes of members", "Member(Add|Remove|Update|Promote)"),
+  ...["Compact", "Hash", "HashKV", "Defragment", "MoveLeader", "Downgrade", "Snapshot"].map((name) => admission(name)),
+  ...["LeaseGrant", "LeaseRevoke", "LeaseTimeToLive", "MemberList", "Status"].map((name) => admission(name)),
   hole("Alarm", MAINTENANCE, "facade.access.checkAdmin(caller)"),
   hole("question for alarms", MAINTENANCE, "facade.access.checkUser(caller)"),
-  ...["LeaseGrant", "LeaseRevoke", "LeaseTimeToLive"].map((name) =>
-    admission(name, LEASE_API, `path: \`\${SERVICE}${name}\`,\n      access: `, '"user"')
-  ),
-  admission("MemberList", "src/api/services/cluster.ts", 'unary("MemberList", memberList, ', '"user"'),
-  admission("Status", MAINTENANCE, "path: `${SERVICE}Status`,\n      access: ", '"user"'),
-
   // Users and roles.
   hole(
     "administration",
@@ -117,8 +103,13 @@ function hole(name: string, file: string, check: string, without = "undefined"):
 }
 
 /** A method that anybody may call. */
-function admission(name: string, file: string, preceding: string, check = '"admin"'): Hole {
-  return { name, file, preceding, check, without: '"request"' };
+function admission(name: string, pattern = name): Hole {
+  return hole(
+    name,
+    ACCESS_CHECKS,
+    "method.access",
+    `/^${pattern}$/.test(method.descriptor.name) ? "request" : method["access"]`,
+  );
 }
 
 /** The sources with all holes in them, closed. */

@@ -1,6 +1,6 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
-import { healthService } from "../../../src/api/services/mod.ts";
+import { checkMember, healthService } from "../../../src/api/services/mod.ts";
 import {
   Health,
   HealthCheckRequestSchema,
@@ -31,7 +31,7 @@ test("a follower whose disk has stalled is serving, but 'linearizable' only once
   await cluster.restart(slow);
   await cluster.ready();
   const replies: string[] = [];
-  const [check] = healthService(slow.running);
+  const [check] = healthService.methods({ checkCluster: (call) => checkMember(slow.running, call) });
   if (check.kind !== "unary") throw new Error("Check is unary");
   const ask = (service: string) => {
     const call = { reply: () => void replies.push(service) } as unknown as UnaryCall;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { LEASE_RENEWALS_MAX } from "../../../src/api/services/lease.ts";
+import { LEASE_RENEWALS_MAX } from "../../../src/api/services/lease_keep_alive.ts";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease, type LeaseKeepAliveResponse } from "../../../src/gen/etcdserverpb/lease_pb.ts";

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { fromBinary } from "@bufbuild/protobuf";
-import { SNAPSHOT_STALL_MS, SNAPSHOT_STREAMS_MAX, snapshotMethod } from "../../../src/api/services/snapshot.ts";
+import { SNAPSHOT_STALL_MS, SNAPSHOT_STREAMS_MAX, Snapshots } from "../../../src/api/services/snapshot.ts";
 import { SNAPSHOT_BLOCK_SIZE } from "../../../src/base/limits.ts";
 import { type SnapshotResponse, SnapshotResponseSchema } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import type { Clock } from "../../../src/io/clock.ts";
 import { silentLogger } from "../../../src/io/log.ts";
-import { Code, RpcError, type StreamCall } from "../../../src/transport/rpc/call/call.ts";
+import { Code, RpcError } from "../../../src/transport/rpc/call/call.ts";
 import {
   type LocalStreamCall,
   startStream,
@@ -14,7 +14,6 @@ import {
   wholeMessage,
 } from "../../../src/transport/rpc/call/local.ts";
 import { systemClock, systemCrypto } from "../../../src/io/system/mod.ts";
-import { ANONYMOUS } from "../../../src/member/mod.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 
 const CHUNK_SIZE = 32 * 1024;
@@ -54,15 +53,9 @@ class Database {
 }
 
 function start(database: Database, clock: Clock = systemClock) {
-  const method = snapshotMethod(database, "/etcdserverpb.Maintenance/Snapshot", {
-    clock,
-    crypto: systemCrypto,
-    log: silentLogger,
-  });
-  if (method.kind !== "server_streaming") throw new Error("a snapshot is a stream of responses");
-  const handle: StreamMethod["handle"] = (call: StreamCall, request?: Uint8Array) =>
-    method.handle(call, request!, ANONYMOUS);
-  return { call: () => startStream({ ...method, handle } as StreamMethod, undefined) };
+  const snapshots = new Snapshots(database, { clock, crypto: systemCrypto, log: silentLogger });
+  const method: StreamMethod = { kind: "server_streaming", path: "/snapshot", handle: (call) => snapshots.send(call) };
+  return { call: () => startStream(method, undefined) };
 }
 
 async function receiveAll(call: LocalStreamCall): Promise<SnapshotResponse[]> {

@@ -20,16 +20,16 @@ test("a facade does for a caller what this one may do, and nothing for nobody on
   const askAll = (caller: Caller) =>
     server.clock.run(Promise.all([
       new Promise((resolve) =>
-        facade.range(caller, call, range, (found, held, error) => {
-          found?.close();
+        facade.range(caller, call, range, (found, held) => {
+          if (typeof found === "string") return resolve(found);
+          found.close();
           held?.end();
-          resolve(error);
+          resolve(undefined);
         })
       ),
       new Promise((resolve) =>
-        facade.readTxn(caller, call, txn, new Reservation(call.budget), (outcome, held) => {
-          held?.end();
-          resolve(outcome?.error);
+        facade.readTxn(caller, call, txn, new Reservation(call.budget), (outcome) => {
+          resolve(typeof outcome === "string" ? outcome : outcome.error);
         })
       ),
       new Promise((resolve) => facade.propose(caller, RaftOperation.PUT, put, (outcome) => resolve(outcome?.error))),

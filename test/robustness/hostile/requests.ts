@@ -5,7 +5,7 @@
  */
 import { create, type DescField, type DescMessage, type DescMethod, ScalarType } from "@bufbuild/protobuf";
 import { reflect } from "@bufbuild/protobuf/reflect";
-import { serviceDescriptors } from "../../../src/api/descriptors.ts";
+import { serviceDescriptors } from "../../../src/api/mod.ts";
 import { RangeRequest_SortOrder, RangeRequest_SortTarget } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { bytes } from "../../processes/client.ts";
 

@@ -11,94 +11,72 @@ import {
 } from "../../../transport/rpc/call/mod.ts";
 import type { Caller } from "../../../member/mod.ts";
 import { Parts, responseRevision } from "../../../transport/wire/mod.ts";
-import { hasOwnLane } from "../client_limits.ts";
-import type { ServiceMethod } from "../../service.ts";
+import type { DeclaredMethod, ServiceMethod } from "../../service.ts";
 import { type AuditOptions, AuditRecord, isRefusal } from "./record.ts";
-import { type AuditedMethod, auditedMethod } from "./requests.ts";
+import { subjectText } from "./subject.ts";
 
 /** Requests of reads that are kept until their response, in case that is a refusal; of a larger one its text is made at once. */
 const AUDIT_REQUEST_KEPT_SIZE_MAX = 4 * 1024;
 
 const NO_AUDIT = tryLater("AUDIT_LOG_UNAVAILABLE");
 
-/** The same methods, writing down every change, and whatever is refused. */
+/** Records every write, and every call that is refused. */
 export function withAudit(methods: readonly ServiceMethod[], options: AuditOptions): ServiceMethod[] {
   return methods.map((method): ServiceMethod => {
-    const audited = auditedMethod(method.path);
-    if (audited === undefined) return method;
-    const { log } = options;
-    const mayWait = !hasOwnLane(method.path);
-    const checkLog = () => {
-      if (mayWait && !log.takesCalls) throw NO_AUDIT;
+    if (method.effect === "none") return method;
+    const checkLog = (): void => {
+      if (!method.isExemptFromLimits && !options.log.takesCalls) throw NO_AUDIT;
     };
-    // One case per shape of a call: their handlers differ in type.
-    switch (method.kind) {
-      case "unary": {
-        const handle = (call: UnaryCall, request: Uint8Array, caller: Caller) => {
-          checkLog();
-          const subject = new Subject(audited, request);
-          const record = new AuditRecord(options, call, caller, subject.isChange);
-          const own = new AuditedUnaryCall(call, record, subject, audited);
-          return watched(own, () => method.handle(own, request, caller));
-        };
-        return { ...method, handle };
-      }
-      case "server_streaming": {
-        const handle = (call: StreamCall, request: Uint8Array, caller: Caller) => {
-          checkLog();
-          const subject = new Subject(audited, request);
-          const record = new AuditRecord(options, call, caller, subject.isChange);
-          const own = new AuditedStreamCall(call, record, subject, audited);
-          return watched(own, () => method.handle(own, request, caller));
-        };
-        return { ...method, handle };
-      }
-      default: {
-        const handle = (call: StreamCall, caller: Caller) => {
-          checkLog();
-          const own = new AuditedStreamCall(call, new AuditRecord(options, call, caller, false), undefined, audited);
-          return watched(own, () => method.handle(own, caller));
-        };
-        return { ...method, handle };
-      }
+    if (method.kind === "unary") {
+      const handle = (call: UnaryCall, request: Uint8Array, caller: Caller) => {
+        checkLog();
+        const subject = new Subject(method, request), record = new AuditRecord(options, call, caller, subject.isChange);
+        const audited = new AuditedUnaryCall(call, record, subject, method);
+        return watched(audited, () => method.handle(audited, request, caller));
+      };
+      return { ...method, handle };
     }
+    const handle = (call: StreamCall, request: Uint8Array, caller: Caller) => {
+      checkLog();
+      const subject = new Subject(method, request), record = new AuditRecord(options, call, caller, subject.isChange);
+      const audited = new AuditedStreamCall(call, record, subject, method);
+      return watched(audited, () => method.handle(audited, request, caller));
+    };
+    return { ...method, handle };
   });
 }
 
-/** What a request is about. Of a read the text is made only when it is needed, since most of them are never written down. */
+/** What a request is about. Most reads are never recorded, so a small one is kept and described only if it is refused. */
 class Subject {
   readonly isChange: boolean;
-  readonly #audited: AuditedMethod;
-  readonly #kept: Uint8Array | undefined;
-  readonly #fields: string | undefined;
+  readonly #method: DeclaredMethod;
+  readonly #kept: Uint8Array | string;
 
-  constructor(audited: AuditedMethod, request: Uint8Array) {
-    this.#audited = audited;
-    this.isChange = isChange(audited, request);
+  constructor(method: DeclaredMethod, request: Uint8Array) {
+    this.#method = method;
+    this.isChange = isChange(method, request);
     const isKept = !this.isChange && request.length <= AUDIT_REQUEST_KEPT_SIZE_MAX;
-    this.#kept = isKept ? request.slice() : undefined;
-    this.#fields = isKept ? undefined : describe(audited, request);
+    this.#kept = isKept ? request.slice() : describe(method, request);
   }
 
   get fields(): string {
-    return this.#fields ?? describe(this.#audited, this.#kept!);
+    return typeof this.#kept === "string" ? this.#kept : describe(this.#method, this.#kept);
   }
 }
 
-/** A malformed request counts as a change: its refusal is written down either way. */
-function isChange({ isChange }: AuditedMethod, request: Uint8Array): boolean {
-  if (typeof isChange === "boolean") return isChange;
+/** A malformed request counts as a write. Its refusal is recorded either way. */
+function isChange({ effect }: DeclaredMethod, request: Uint8Array): boolean {
   try {
-    return isChange(request);
+    return (typeof effect === "function" ? effect(request) : effect) === "write";
   } catch {
     return true;
   }
 }
 
-/** Of a malformed request there is nothing to say. */
-function describe({ describe }: AuditedMethod, request: Uint8Array): string {
+/** Empty for a malformed request. */
+function describe({ audit }: DeclaredMethod, request: Uint8Array): string {
   try {
-    return describe(request);
+    return audit === undefined ? "" : subjectText(audit(request));
   } catch {
     return "";
   }
@@ -120,14 +98,14 @@ function watched(call: AuditedUnaryCall | AuditedStreamCall, handle: () => void 
 class AuditedUnaryCall extends ForwardedUnaryCall {
   readonly #record: AuditRecord;
   readonly #subject: Subject;
-  readonly #audited: AuditedMethod;
+  readonly #method: DeclaredMethod;
   #isWritten = false;
 
-  constructor(call: UnaryCall, record: AuditRecord, subject: Subject, audited: AuditedMethod) {
+  constructor(call: UnaryCall, record: AuditRecord, subject: Subject, method: DeclaredMethod) {
     super(call);
     this.#record = record;
     this.#subject = subject;
-    this.#audited = audited;
+    this.#method = method;
   }
 
   rethrow(reason: unknown): never {
@@ -138,7 +116,8 @@ class AuditedUnaryCall extends ForwardedUnaryCall {
 
   override reply(message: Uint8Array): void {
     if (this.#subject.isChange) {
-      this.#end(Code.OK, "", responseRevision(message), this.#audited.describeResponse?.(message));
+      const chosen = this.#method.auditResponse?.(message);
+      this.#end(Code.OK, "", responseRevision(message), chosen && subjectText(chosen));
     }
     super.reply(message);
   }
@@ -165,16 +144,15 @@ class AuditedUnaryCall extends ForwardedUnaryCall {
 
 class AuditedStreamCall extends ForwardedStreamCall {
   readonly #record: AuditRecord;
-  /** Undefined: the client sends many requests. */
-  readonly #subject: Subject | undefined;
-  readonly #audited: AuditedMethod;
+  readonly #subject: Subject;
+  readonly #method: DeclaredMethod;
   #isWritten = false;
 
-  constructor(call: StreamCall, record: AuditRecord, subject: Subject | undefined, audited: AuditedMethod) {
+  constructor(call: StreamCall, record: AuditRecord, subject: Subject, method: DeclaredMethod) {
     super(call);
     this.#record = record;
     this.#subject = subject;
-    this.#audited = audited;
+    this.#method = method;
     this.onCancel(({ code, message }) => this.#end(code, message));
   }
 
@@ -195,13 +173,13 @@ class AuditedStreamCall extends ForwardedStreamCall {
   }
 
   override refused(request: Uint8Array, { code, message }: RpcError): void {
-    this.#record.write(describe(this.#audited, request), { code, error: message, revision: 0, isHeard: true });
+    this.#record.write(describe(this.#method, request), { code, error: message, revision: 0, isHeard: true });
   }
 
   #end(code: Code, error: string): void {
     if (this.#isWritten) return;
     this.#isWritten = true;
-    if (this.#subject?.isChange !== true && !isRefusal(code)) return;
-    this.#record.write(this.#subject?.fields ?? "", { code, error, revision: 0, isHeard: true });
+    if (!this.#subject.isChange && !isRefusal(code)) return;
+    this.#record.write(this.#subject.fields, { code, error, revision: 0, isHeard: true });
   }
 }

@@ -6,11 +6,10 @@
  *
  * Invariants
  * 1. A call is written down once, however many requests it makes inside this member (Lock, Election, keelson.v1).
- * 2. Only what `requests` names of a request is written: no value, password or token.
+ * 2. Only what a method's `audit` names of a request is written: no value, password or token.
  * 3. A line has a limit, whatever the client has sent.
  *
- * Read: requests, ranges, record, calls.
+ * Read: subject, record, calls.
  */
 export { withAudit } from "./calls.ts";
-export { changesSomething } from "./requests.ts";
-export { AUDIT_NAME_SIZE_MAX } from "./ranges.ts";
+export { AUDIT_NAME_SIZE_MAX } from "./subject.ts";

@@ -16,7 +16,7 @@ import type { AuditLog } from "../../../io/audit.ts";
 import type { Clock } from "../../../io/clock.ts";
 import { type Call, Code } from "../../../transport/rpc/call/mod.ts";
 import type { Caller } from "../../../member/mod.ts";
-import { nameText } from "./ranges.ts";
+import { nameText } from "./subject.ts";
 
 export interface AuditOptions {
   readonly log: AuditLog;

@@ -1,9 +1,9 @@
 /** What the audit log says of calls: who, what and with which outcome, once each, and no secret. */
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { create, toBinary } from "@bufbuild/protobuf";
-import { auditedMethod } from "../../../../src/api/interceptors/audit/requests.ts";
+import { declaredMethods } from "../../../../src/api/mod.ts";
 import { utf8 } from "../../../../src/base/bytes.ts";
-import { AUDIT_RANGES_SIZE_MAX } from "../../../../src/api/interceptors/audit/ranges.ts";
+import { AUDIT_RANGES_SIZE_MAX, subjectText } from "../../../../src/api/interceptors/audit/subject.ts";
 import { Permission_Type } from "../../../../src/gen/authpb/auth_pb.ts";
 import { Auth } from "../../../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV, TxnRequestSchema } from "../../../../src/gen/etcdserverpb/kv_pb.ts";
@@ -257,15 +257,15 @@ test("a line is bounded, whatever a client sends", async () => {
 });
 
 test("a transaction that is long is not read to its end for its line", () => {
-  const { isChange, describe } = auditedMethod("/etcdserverpb.KV/Txn")!;
+  const { effect, audit } = declaredMethods.get("/etcdserverpb.KV/Txn")!;
   const success = Array.from({ length: 600 }, (_, i) => ({
     request: { case: "requestRange" as const, value: { key: utf8(`${i}`) } },
   }));
   const bytes = toBinary(TxnRequestSchema, create(TxnRequestSchema, { success }));
   // What would be found behind the beginning: it is no message.
   bytes.fill(0xff, -10);
-  expect((isChange as (request: Uint8Array) => boolean)(bytes)).toBe(true);
-  const { keys, keysLeftOut } = JSON.parse(`{${describe(bytes)}}`);
+  expect((effect as (request: Uint8Array) => string)(bytes)).toBe("write");
+  const { keys, keysLeftOut } = JSON.parse(`{${subjectText(audit!(bytes))}}`);
   expect(keys.length + keysLeftOut).toBe(512);
 });
 
@@ -283,7 +283,7 @@ test("while the log takes no lines, and none may be lost, only what others rely 
   expect(await server.errorOf(KV.method.put, { key: utf8("a") })).toBe("no error");
 });
 
-test("the log knows every method that there is", () => {
-  for (const path of server.methods.keys()) expect(() => auditedMethod(path)).not.toThrow();
-  expect(() => auditedMethod("/etcdserverpb.KV/Steal")).toThrow("does not know");
+test("only health checks and reflection are never audited", () => {
+  const unaudited = [...server.methods.keys()].filter((path) => declaredMethods.get(path)!.effect === "none");
+  expect(unaudited).toEqual([...server.methods.keys()].filter((path) => path.startsWith("/grpc.")));
 });

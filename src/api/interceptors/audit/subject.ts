@@ -1,42 +1,31 @@
-/** Keys and ranges of a request as JSON: readable, and never longer than the log has space for. */
-
+/** The subject of a request as JSON fields, within the size limit of a line. */
 import { base64, utf8Text } from "../../../base/bytes.ts";
+import type { AuditedKey, AuditSubject } from "../../declaration.ts";
 
 /** Characters or bytes of one name or key that are written; the rest is left out, and the size told. */
 export const AUDIT_NAME_SIZE_MAX = 1024;
 /** Text of a call's keys after which no further one is written; how many were left out is told. */
 export const AUDIT_RANGES_SIZE_MAX = 8 * 1024;
 
-/** What a request does with the keys that it names. */
-export type KeyUse = "put" | "delete" | "read" | "compare" | "watch" | "lock" | "unlock" | "elect" | "grant" | "revoke";
-
-/** `"keys":[{"do":"delete","key":"a","end":"b"}]` */
-export class RangeList {
-  #text = "";
-  /** Ranges that had no space. */
-  #leftOut = 0;
-
-  add(use: KeyUse, key: Uint8Array, end?: Uint8Array): void {
-    if (this.#text.length > AUDIT_RANGES_SIZE_MAX) {
-      this.#leftOut++;
-      return;
-    }
-    const comma = this.#text === "" ? "" : ",";
-    const endText = end === undefined || end.length === 0 ? "" : `,${bytesField("end", end)}`;
-    this.#text += `${comma}{"do":"${use}",${bytesField("key", key)}${endText}}`;
-  }
-
-  get text(): string {
-    if (this.#text === "") return "";
-    return `"keys":[${this.#text}]${this.#leftOut === 0 ? "" : `,"keysLeftOut":${this.#leftOut}`}`;
-  }
+/** JSON without braces, such as `"about":{"role":"r"},"keys":[{"do":"revoke","key":"a","end":"b"}]`. It may be empty. */
+export function subjectText({ about, keys = [] }: AuditSubject): string {
+  const keysField = keysText(keys);
+  if (about === undefined) return keysField;
+  const json = JSON.stringify(about, (_, value) => typeof value === "string" ? nameText(value) : value);
+  return `"about":${json}${keysField && ","}${keysField}`;
 }
 
-/** The range of one key use, which most requests are. */
-export function oneRange(use: KeyUse, key: Uint8Array, end?: Uint8Array): string {
-  const list = new RangeList();
-  list.add(use, key, end);
-  return list.text;
+function keysText(keys: Iterable<AuditedKey>): string {
+  let text = "", leftOutCount = 0;
+  for (const { use, key, rangeEnd } of keys) {
+    if (text.length > AUDIT_RANGES_SIZE_MAX) {
+      leftOutCount++;
+      continue;
+    }
+    const end = rangeEnd?.length ? `,${bytesField("end", rangeEnd)}` : "";
+    text += `${text && ","}{"do":"${use}",${bytesField("key", key)}${end}}`;
+  }
+  return text && `"keys":[${text}]${leftOutCount === 0 ? "" : `,"keysLeftOut":${leftOutCount}`}`;
 }
 
 /** A text of a client, cut where it is too long for a line. */

@@ -1,14 +1,42 @@
+/** Encodes responses, adds their header, and sends them. */
+import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import { concatBytes } from "../base/bytes.ts";
+import { ResponseHeaderSchema } from "../gen/etcdserverpb/header_pb.ts";
 import { type BodyPart, DeferredCopy, type SmallRange, writeSmallRange } from "../state/apply/mod.ts";
 import { Reservation, Use } from "../transport/admission/mod.ts";
 import { WireWriter } from "../base/varint.ts";
-import { RESPONSE_DROPPED, type UnaryCall } from "../transport/rpc/call/mod.ts";
+import { RESPONSE_DROPPED, type RpcError, type StreamCall, type UnaryCall } from "../transport/rpc/call/mod.ts";
 import type { StateFacade } from "../member/mod.ts";
 import { type Part, Parts } from "../transport/wire/mod.ts";
 import { fromApply } from "./errors.ts";
-import { fail } from "./request.ts";
 
 /** One buffer for all small responses: a reply is copied before the next one is written. */
 const scratch = new WireWriter(4096);
+
+export type HeaderWriter = Pick<StateFacade, "writeHeader">;
+
+/** What a handler returns, for any method. */
+export type ResponseInit = MessageInitShape<DescMessage> & { readonly header?: { readonly revision?: bigint } };
+
+/** With `headers`, a response that has a header gets this member's, with the handler's revision or else the current one. */
+export function encoderOf(
+  schema: DescMessage,
+  headers: HeaderWriter | undefined,
+): (response: ResponseInit) => Uint8Array {
+  const encode = (response: ResponseInit): Uint8Array => toBinary(schema, create(schema, response));
+  const header = schema.fields.find(({ message }) => message === ResponseHeaderSchema);
+  if (headers === undefined || header === undefined) return encode;
+  if (header.number !== 1) throw new Error(`${header} must have the number 1`);
+  return ({ header, ...rest }) => {
+    scratch.reset();
+    headers.writeHeader(scratch, Number(header?.revision ?? 0));
+    return concatBytes([scratch.view(), encode(rest)]);
+  };
+}
+
+export function fail(call: UnaryCall | StreamCall, error: RpcError): void {
+  call.fail(error.code, error.message, error.details);
+}
 
 /**
  * Responds with a response header followed by the rest of the response. A revision of 0 is replaced by the store's current

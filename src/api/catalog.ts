@@ -1,0 +1,53 @@
+/** Every service of the client port. A new one is added to one of the two lists. */
+import type { DescService } from "@bufbuild/protobuf";
+import { type InspectHost, inspectService } from "./inspect/mod.ts";
+import type { DeclaredMethod, Service } from "./service.ts";
+import {
+  authService,
+  browserLeaseService,
+  browserWatchService,
+  clusterService,
+  type DerivedHost,
+  electionService,
+  healthService,
+  kvService,
+  leaseService,
+  lockService,
+  maintenanceService,
+  namespacesService,
+  reflectionAlphaService,
+  reflectionService,
+  watchService,
+} from "./services/mod.ts";
+
+/** The services that use the state of a member. */
+export const MEMBER_SERVICES: readonly Service<InspectHost>[] = [
+  kvService,
+  watchService,
+  leaseService,
+  clusterService,
+  maintenanceService,
+  authService,
+  namespacesService,
+  inspectService,
+];
+
+/** The services that only call other services, or none. The gRPC proxy runs them too. */
+export const DERIVED_SERVICES: readonly Service<DerivedHost>[] = [
+  lockService,
+  electionService,
+  reflectionService,
+  reflectionAlphaService,
+  browserWatchService,
+  browserLeaseService,
+  healthService,
+];
+
+const SERVICES = [...MEMBER_SERVICES, ...DERIVED_SERVICES];
+
+export const serviceDescriptors: readonly DescService[] = SERVICES.map(({ descriptor }) => descriptor);
+
+/** By path. */
+export const declaredMethods: ReadonlyMap<string, DeclaredMethod> = new Map(
+  SERVICES.flatMap(({ declarations }) => declarations).map((method) => [method.path, method]),
+);

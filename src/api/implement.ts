@@ -1,0 +1,154 @@
+/** Turns the typed implementation of a generated service into methods that take and return protobuf bytes. */
+import { type DescMethod, type DescService, fromBinary, type Message } from "@bufbuild/protobuf";
+import { pathOf, RpcError, type StreamCall, type UnaryCall } from "../transport/rpc/call/mod.ts";
+import type { Declaration } from "./declaration.ts";
+import type {
+  EncodedHandlers,
+  EncodedMethod,
+  Implementation,
+  MessageHandlers,
+  MessageMethod,
+} from "./implementation.ts";
+import { requestsOf, sendAll } from "./message_streams.ts";
+import { decode, decoderOf, decodeStreamed } from "./request.ts";
+import { encoderOf, fail, type HeaderWriter, replyWithMessage, type ResponseInit } from "./response.ts";
+import type { CallHandler, DeclaredMethod, Service } from "./service.ts";
+
+interface ServiceParts {
+  /** If given, it writes the `header` of each response. A handler sets at most the header's revision. */
+  readonly headers?: HeaderWriter;
+}
+
+type Kind = DescMethod["methodKind"];
+
+interface ImplementedMethod {
+  readonly declaration: DeclaredMethod;
+  readonly handlerWith: (parts: ServiceParts) => CallHandler;
+}
+
+/**
+ * Implements a generated service. `setUp` runs once for each member or proxy that serves it, and returns the parts that
+ * handlers find in their context. The declarations need no member, so the console and the reference can read them too.
+ */
+export function implement<Descriptor extends DescService, Host, Parts extends object>(
+  descriptor: Descriptor,
+  setUp: (host: Host) => Parts & ServiceParts,
+  implementation: NoInfer<Implementation<Descriptor, Parts>>,
+): Service<Host> {
+  const implemented = descriptor.methods.map((rpc) => {
+    // The signature has checked each row against its descriptor. From here on, messages have no static type.
+    const row = implementation[rpc.localName] as MessageMethod<DescMethod, object> | EncodedMethod<Kind, object>;
+    if (row === undefined) throw new Error(`${pathOf(rpc)} has no handler: add "${rpc.localName}" to its service`);
+    return "decode" in row ? fromEncoded(rpc, row) : fromMessages(rpc, row);
+  });
+  return {
+    descriptor,
+    declarations: implemented.map(({ declaration }) => declaration),
+    methods(host) {
+      const parts = setUp(host);
+      return implemented.map(({ declaration, handlerWith }) => ({ ...declaration, ...handlerWith(parts) }));
+    },
+  };
+}
+
+function fromMessages(rpc: DescMethod, method: MessageMethod<DescMethod, object>): ImplementedMethod {
+  type Handlers = MessageHandlers<Message, ResponseInit, object>;
+  const { handle, sizeLimit, omitsHeader, ...declaration } = method, kind = rpc.methodKind;
+  const decodeInput = decoderOf(rpc.input);
+  const read = readerOf(kind, (bytes) => {
+    if (sizeLimit !== undefined && bytes.length > sizeLimit.sizeMax) throw sizeLimit.error;
+    return decodeInput(bytes);
+  });
+  const handlerWith = (parts: ServiceParts): CallHandler => {
+    const encode = encoderOf(rpc.output, omitsHeader ? undefined : parts.headers);
+    if (kind === "unary") {
+      return {
+        kind,
+        handle(call: UnaryCall, view, caller) {
+          // The byte fields of a decoded message are views, and the transport reuses its buffer.
+          const bytes = view.slice();
+          const reply = (response: ResponseInit): void => replyWithMessage(call, encode(response));
+          try {
+            const response = (handle as Handlers["unary"])(read(bytes), { ...parts, call, caller, bytes });
+            return response instanceof Promise
+              ? response.then(reply, (reason) => refuse(call, reason))
+              : reply(response);
+          } catch (reason) {
+            return refuse(call, reason);
+          }
+        },
+      };
+    }
+    return {
+      kind,
+      handle(call: StreamCall, view, caller) {
+        const context = { ...parts, call, caller, bytes: view.slice() };
+        const responses = kind === "server_streaming"
+          ? (handle as Handlers["server_streaming"])(read(context.bytes), context)
+          : (handle as Handlers["bidi_streaming"])(requestsOf(call, read), context);
+        return sendAll(call, responses, encode);
+      },
+    };
+  };
+  return { declaration: declare(rpc, declaration, read), handlerWith };
+}
+
+function fromEncoded(rpc: DescMethod, { decode, method }: EncodedMethod<Kind, object>): ImplementedMethod {
+  type Handlers = EncodedHandlers<unknown, object>;
+  const { handle, ...declaration } = method, kind = rpc.methodKind;
+  const read = readerOf(kind, decode);
+  const handlerWith = (parts: ServiceParts): CallHandler => {
+    if (kind === "unary") {
+      return {
+        kind,
+        handle(call: UnaryCall, bytes, caller) {
+          try {
+            (handle as Handlers["unary"])(read(bytes), { ...parts, call, caller, bytes });
+          } catch (reason) {
+            refuse(call, reason);
+          }
+        },
+      };
+    }
+    return {
+      kind,
+      handle(call: StreamCall, view, caller) {
+        const context = { ...parts, call, caller, bytes: view.slice() };
+        if (kind === "server_streaming") return (handle as Handlers["server_streaming"])(read(context.bytes), context);
+        return (handle as Handlers["bidi_streaming"])(
+          (listener) => call.onMessage((bytes) => listener(read(bytes), bytes)),
+          context,
+        );
+      },
+    };
+  };
+  return { declaration: declare(rpc, declaration, read), handlerWith };
+}
+
+/** grpc-go has different errors for a malformed unary request and a malformed message of a stream. */
+function readerOf<Request>(kind: Kind, decoder: (bytes: Uint8Array) => Request): (bytes: Uint8Array) => Request {
+  return kind === "unary" ? (bytes) => decode(decoder, bytes) : (bytes) => decodeStreamed(decoder, bytes);
+}
+
+function declare<Request>(
+  descriptor: DescMethod,
+  declaration: Declaration<Request, Message>,
+  read: (bytes: Uint8Array) => Request,
+): DeclaredMethod {
+  const { effect, audit, auditResponse, onLearner } = declaration;
+  return {
+    ...declaration,
+    descriptor,
+    path: pathOf(descriptor),
+    effect: typeof effect === "function" ? (bytes) => effect(read(bytes)) : effect,
+    audit: audit && ((bytes) => audit(read(bytes))),
+    auditResponse: auditResponse && ((bytes) => auditResponse(fromBinary(descriptor.output, bytes))),
+    onLearner: typeof onLearner === "function" ? (bytes) => onLearner(read(bytes)) : onLearner,
+  };
+}
+
+/** An RpcError is a response, which the interceptors time and trace. Any other exception is left to the transport. */
+function refuse(call: UnaryCall, reason: unknown): void {
+  if (!(reason instanceof RpcError)) throw reason;
+  fail(call, reason);
+}

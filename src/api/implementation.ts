@@ -1,0 +1,81 @@
+/** The types of the table that `implement` takes: a declaration and a handler for each method of a generated service. */
+import type { DescMethod, DescService, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import type { Caller } from "../member/mod.ts";
+import type { Call, RpcError, StreamCall, UnaryCall } from "../transport/rpc/call/mod.ts";
+import type { Declaration } from "./declaration.ts";
+
+/** The second argument of a handler. It also has the parts that the service's set-up function has returned. */
+export interface CallContext<OwnCall extends Call = Call> {
+  readonly call: OwnCall;
+  readonly caller: Caller;
+  /** The request as the client has encoded it. Empty if the client streams its requests. */
+  readonly bytes: Uint8Array;
+}
+
+/** A handler whose first response may take long sends the HTTP headers early. */
+export type ResponseStream = Call & Pick<StreamCall, "sendHeaders">;
+
+export type Implementation<Service extends DescService, Parts> = {
+  readonly [Name in keyof Service["method"]]:
+    | MessageMethod<Service["method"][Name], Parts>
+    | EncodedMethod<Service["method"][Name]["methodKind"], Parts>;
+};
+
+/**
+ * The usual form, which is Connect's. The handler takes the generated request and returns the generated response, or throws
+ * an RpcError. A stream is an async iterable. The handler owns its request, and runs synchronously until its first `await`.
+ */
+export interface MessageMethod<Rpc extends DescMethod, Parts>
+  extends Declaration<MessageShape<Rpc["input"]>, MessageShape<Rpc["output"]>> {
+  readonly handle: MessageHandlers<
+    MessageShape<Rpc["input"]>,
+    MessageInitShape<Rpc["output"]>,
+    Parts
+  >[Rpc["methodKind"]];
+  /** A larger request is refused before it is decoded. Default: only the transport's limit applies. */
+  readonly sizeLimit?: { readonly sizeMax: number; readonly error: RpcError };
+  /** The response has a `header` field, but etcd leaves it out. */
+  readonly omitsHeader?: true;
+}
+
+export interface MessageHandlers<Request, Response, Parts> {
+  unary: (request: Request, context: Parts & CallContext) => Response | Promise<Response>;
+  server_streaming: (request: Request, context: Parts & CallContext<ResponseStream>) => AsyncIterable<Response>;
+  bidi_streaming: (
+    requests: AsyncIterable<Request>,
+    context: Parts & CallContext<ResponseStream>,
+  ) => AsyncIterable<Response>;
+  /** No RPC is of this kind. */
+  client_streaming: never;
+}
+
+/** The result of `encoded`. */
+export interface EncodedMethod<Kind extends DescMethod["methodKind"], Parts, Request = unknown> {
+  readonly decode: (bytes: Uint8Array) => Request;
+  readonly method: Omit<Declaration<Request, never>, "auditResponse"> & {
+    readonly handle: EncodedHandlers<Request, Parts>[Kind];
+  };
+}
+
+/** Registers the listener for the requests of a stream. A request and its bytes are valid until the listener returns. */
+export type OnRequest<Request> = (listener: (request: Request, bytes: Uint8Array) => void) => void;
+
+export interface EncodedHandlers<Request, Parts> {
+  unary: (request: Request, context: Parts & CallContext<UnaryCall>) => void;
+  server_streaming: (request: Request, context: Parts & CallContext<StreamCall>) => void | Promise<void>;
+  bidi_streaming: (onRequest: OnRequest<Request>, context: Parts & CallContext<StreamCall>) => void;
+  client_streaming: never;
+}
+
+/**
+ * The exception, for a method that message objects or promises would slow down measurably. Its handler sends encoded
+ * responses through `context.call`. A unary request and `context.bytes` are views of the transport's buffer, which is reused
+ * once the handler returns.
+ */
+export function encoded<Request, Kind extends DescMethod["methodKind"], Parts>(
+  decode: (bytes: Uint8Array) => Request,
+  method: NoInfer<EncodedMethod<Kind, Parts, Request>["method"]>,
+): EncodedMethod<Kind, Parts> {
+  // The table need not know the type of the request, since only `decode` produces one.
+  return { decode, method } as EncodedMethod<Kind, Parts>;
+}

@@ -1,0 +1,325 @@
+/** One stream of keelson.v1.Watch, which runs on the handler of etcd's Watch and adds heartbeats. */
+import { create, toBinary } from "@bufbuild/protobuf";
+import { varintSize, WIRE_BYTES, WireReader, wireTag, WireWriter, writeVarint } from "../../base/varint.ts";
+import {
+  WatchProgressRequestSchema,
+  WatchRequestSchema as EtcdWatchRequestSchema,
+  WatchResponseSchema as EtcdWatchResponseSchema,
+} from "../../gen/etcdserverpb/watch_pb.ts";
+import { HeartbeatSchema, WatchResponseSchema } from "../../gen/keelson/v1/watch_pb.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { jobOf } from "../../base/steps.ts";
+import type { Clock, Timer } from "../../io/clock.ts";
+import { Scheduler } from "../../transport/admission/mod.ts";
+import {
+  CANCELED,
+  type Code,
+  ForwardedStreamCall,
+  type MessageBody,
+  type RpcError,
+  statusOf,
+  type StreamCall,
+  type StreamMethod,
+} from "../../transport/rpc/call/mod.ts";
+import { Parts, responseRevision } from "../../transport/wire/mod.ts";
+import type { ChangeableStream } from "./watch_changes.ts";
+
+/** Silence after which a heartbeat is sent in any case; the protocol promises 15 s. */
+const BROWSER_WATCH_HEARTBEAT_MS = 14_000;
+/**
+ * Silence after which progress is requested from the watchers, so that the heartbeat can report it. It is as long as possible,
+ * since the system calls for heartbeats are most of what idle streams cost.
+ */
+const BROWSER_WATCH_PROGRESS_MS = 13_000;
+/** Interval at which the heartbeat and progress deadlines are checked. */
+const BROWSER_WATCH_TICK_MS = 1000;
+/** Watchers that one request for several of them creates in a turn. */
+const BROWSER_WATCH_CREATES_PER_TURN = 64;
+/** Streams that get their heartbeat in one step. Those of one event are all due at the same tick. */
+const HEARTBEATS_PER_STEP = 32;
+
+const RESPONSE_FIELD = WatchResponseSchema.field.response.number;
+const RESPONSE_TAG = wireTag(RESPONSE_FIELD, WIRE_BYTES);
+const WATCH_ID_FIELD = EtcdWatchResponseSchema.field.watchId.number;
+const CREATED_FIELD = EtcdWatchResponseSchema.field.created.number;
+const CANCELED_FIELD = EtcdWatchResponseSchema.field.canceled.number;
+/** The events come last in a response. */
+const EVENTS_TAG = wireTag(EtcdWatchResponseSchema.field.events.number, WIRE_BYTES);
+
+const PROGRESS_REQUEST = toBinary(
+  EtcdWatchRequestSchema,
+  create(EtcdWatchRequestSchema, {
+    requestUnion: { case: "progressRequest", value: create(WatchProgressRequestSchema) },
+  }),
+);
+
+/** One buffer for all small responses: a call copies a message before the next one is written. */
+const scratch = new WireWriter(4096), heartbeat = new WireWriter(32);
+const reader = new WireReader(EMPTY_BYTES);
+
+/** The one timer of all streams. It runs while there are any. */
+export class Heartbeats {
+  readonly clock: Clock;
+  /** The time of the last tick. Streams note it instead of reading the clock for each event. */
+  nowMs = 0;
+  readonly #watches = new Set<BrowserWatch>();
+  #timer: Timer | undefined = undefined;
+  #isVisiting = false;
+
+  constructor(clock: Clock) {
+    this.clock = clock;
+  }
+
+  add(watch: BrowserWatch): void {
+    if (this.#timer === undefined) this.nowMs = this.clock.monotonicMs();
+    this.#timer ??= this.clock.every(BROWSER_WATCH_TICK_MS, () => this.#tick());
+    this.#watches.add(watch);
+  }
+
+  delete(watch: BrowserWatch): void {
+    this.#watches.delete(watch);
+    if (this.#watches.size > 0) return;
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+
+  #tick(): void {
+    this.nowMs = this.clock.monotonicMs();
+    if (this.#isVisiting) return;
+    this.#isVisiting = true;
+    Scheduler.of(this.clock).submit(undefined, jobOf(this.#visit(), () => this.#isVisiting = false));
+  }
+
+  *#visit(): Generator<undefined, void> {
+    let count = 0;
+    for (const watch of this.#watches) if (watch.breakSilence() && ++count % HEARTBEATS_PER_STEP === 0) yield;
+  }
+}
+
+/** The call as the handler of etcd's Watch sees it: its requests are the creates, and its responses are wrapped on their way. */
+export class BrowserWatch extends ForwardedStreamCall implements ChangeableStream {
+  readonly #heartbeats: Heartbeats;
+  /** Undefined once all were given to the handler. */
+  #requests: Iterator<Uint8Array, void> | undefined;
+  #onRequest: ((request: Uint8Array) => void) | undefined = undefined;
+  #onCancel: ((cause: RpcError) => void) | undefined = undefined;
+  /** Creates without a response yet, and watchers that were created and not canceled. */
+  #pendingCount: number;
+  #openCount = 0;
+  #lastSentMs = 0;
+  /** A progress request was sent for this silence. */
+  #asksProgress = false;
+  #isPaused = false;
+  #isTurnDue = false;
+  #isBlocked = false;
+  #isChangeable = false;
+
+  /** `creates` are `createCount` requests for the watch. */
+  constructor(call: StreamCall, heartbeats: Heartbeats, creates: Iterator<Uint8Array, void>, createCount: number) {
+    super(call);
+    this.#heartbeats = heartbeats;
+    this.#requests = creates;
+    this.#pendingCount = createCount;
+  }
+
+  /** `memberId` is given if the stream can be changed. */
+  start(method: StreamMethod, memberId: bigint | undefined): void {
+    if (method.kind === "bidi_streaming") void method.handle(this);
+    this.#heartbeats.add(this);
+    this.#lastSentMs = this.#heartbeats.nowMs;
+    this.target.onCancel((cause) => this.#close(cause));
+    if (memberId !== undefined) {
+      this.#isChangeable = true;
+      const message = { case: "memberId", value: memberId } as const;
+      this.#noteSent(this.target.send(toBinary(WatchResponseSchema, create(WatchResponseSchema, { message }))));
+    }
+    this.#sendRequests();
+  }
+
+  get isBusy(): boolean {
+    return this.#requests !== undefined;
+  }
+
+  take(requests: Iterator<Uint8Array, void>, createCount: number): void {
+    this.#requests = requests;
+    this.#pendingCount += createCount;
+    this.#sendRequests();
+  }
+
+  /** For the timer. Returns whether it had anything to do. */
+  breakSilence(): boolean {
+    const silentMs = this.#heartbeats.nowMs - this.#lastSentMs;
+    // A client that has bytes to read sees no silence.
+    if (silentMs < BROWSER_WATCH_PROGRESS_MS || this.#isBlocked) return false;
+    if (!this.#asksProgress && this.#pendingCount === 0 && !this.#isPaused) {
+      this.#asksProgress = true;
+      this.#request(PROGRESS_REQUEST);
+    }
+    // On a busy member a visit of all streams takes seconds, so one that is overdue cannot wait for the next.
+    const isOverdue = this.#heartbeats.nowMs - this.#lastSentMs >= BROWSER_WATCH_HEARTBEAT_MS;
+    if (isOverdue && !this.isClosed && !this.mustWait()) this.#heartbeat(0);
+    return true;
+  }
+
+  override onMessage(listener: (request: Uint8Array) => void): void {
+    this.#onRequest = listener;
+  }
+
+  override onHalfClose(): void {}
+
+  override onCancel(listener: (cause: RpcError) => void): void {
+    const earlier = this.#onCancel;
+    this.#onCancel = earlier === undefined ? listener : (cause) => (earlier(cause), listener(cause));
+  }
+
+  override onDrain(listener: () => void): void {
+    this.target.onDrain(() => {
+      this.#isBlocked = false;
+      listener();
+    });
+  }
+
+  override pause(): void {
+    this.#isPaused = true;
+  }
+
+  override resume(): void {
+    this.#isPaused = false;
+    this.#sendRequestsLater();
+  }
+
+  override mustWait(): boolean {
+    const mustWait = super.mustWait();
+    this.#isBlocked ||= mustWait;
+    return mustWait;
+  }
+
+  override send(message: Uint8Array): boolean {
+    const revision = this.#note(message);
+    if (revision !== undefined) return this.#heartbeat(revision);
+    scratch.reset();
+    scratch.messageField(RESPONSE_FIELD, message);
+    return this.#noteSent(this.target.send(scratch.view()));
+  }
+
+  /** Under memory pressure even a response without events is a body, whose head is the whole message. */
+  override sendBody(body: MessageBody): boolean {
+    const revision = body instanceof Parts && body.head?.length === body.size ? this.#note(body.head) : undefined;
+    if (revision === undefined) return this.#noteSent(this.target.sendBody(new WrappedBody(body)));
+    body.close();
+    return this.#heartbeat(revision);
+  }
+
+  override end(): void {
+    this.target.end();
+    this.#close(CANCELED);
+  }
+
+  override fail(code: Code, message: string, details?: Uint8Array): void {
+    this.target.fail(code, message, details);
+    this.#close(CANCELED);
+  }
+
+  /** Counts the watchers that a response opens or ends. Returns its revision if it reports the progress of all of them. */
+  #note(message: Uint8Array): number | undefined {
+    let isCreated = false, isCanceled = false, watchId = 0;
+    reader.reset(message);
+    for (let tag = reader.nextTag(); tag !== 0 && tag !== EVENTS_TAG; tag = reader.nextTag()) {
+      if (tag >>> 3 === WATCH_ID_FIELD) watchId = reader.int64();
+      else if (tag >>> 3 === CREATED_FIELD) isCreated = reader.bool();
+      else if (tag >>> 3 === CANCELED_FIELD) isCanceled = reader.bool();
+      else reader.skip(tag);
+    }
+    if (isCreated) {
+      this.#pendingCount--;
+      if (!isCanceled) this.#openCount++;
+    } else if (isCanceled) this.#openCount--;
+    return watchId === -1 && !isCreated && !isCanceled ? responseRevision(message) : undefined;
+  }
+
+  #close(cause: RpcError): void {
+    const onCancel = this.#onCancel;
+    this.#onCancel = this.#requests = undefined;
+    this.#heartbeats.delete(this);
+    onCancel?.(cause);
+  }
+
+  /** As fast as the handler takes them. Each takes about 10 us, and others get their turns in between. */
+  #sendRequests(): void {
+    for (let count = 0; this.#requests !== undefined && !this.#isPaused; count++) {
+      if (count === BROWSER_WATCH_CREATES_PER_TURN) return this.#sendRequestsLater();
+      const { done, value } = this.#requests.next();
+      if (done) this.#requests = undefined;
+      else this.#request(value);
+    }
+  }
+
+  #sendRequestsLater(): void {
+    if (this.#requests === undefined || this.#isTurnDue) return;
+    this.#isTurnDue = true;
+    Scheduler.of(this.#heartbeats.clock).later(this.budget.time, () => {
+      this.#isTurnDue = false;
+      this.#sendRequests();
+    });
+  }
+
+  #request(request: Uint8Array): void {
+    try {
+      this.#onRequest?.(request);
+    } catch (reason) {
+      this.abort(statusOf(reason));
+    }
+  }
+
+  /** etcd responds to a progress request only if all watchers have caught up: that response is the heartbeat with a revision. */
+  #heartbeat(revision: number): boolean {
+    heartbeat.reset();
+    heartbeat.integerField(HeartbeatSchema.field.revision.number, revision);
+    scratch.reset();
+    scratch.messageField(WatchResponseSchema.field.heartbeat.number, heartbeat.view());
+    return this.#noteSent(this.target.send(scratch.view()));
+  }
+
+  #noteSent(isFlowing: boolean): boolean {
+    this.#lastSentMs = this.#heartbeats.nowMs;
+    this.#asksProgress = false;
+    this.#isBlocked ||= !isFlowing;
+    if (this.#pendingCount + this.#openCount === 0 && !this.#isChangeable) this.end();
+    return isFlowing;
+  }
+}
+
+/** A large response of etcd's Watch, as the field `response` of ours. */
+class WrappedBody implements MessageBody {
+  readonly size: number;
+  readonly rewind: (() => void) | undefined;
+  readonly whenReadable: (() => Promise<void>) | undefined;
+  readonly #body: MessageBody;
+  readonly #prefix: Uint8Array;
+  #prefixRead = 0;
+
+  constructor(body: MessageBody) {
+    this.#body = body;
+    this.#prefix = new Uint8Array(1 + varintSize(body.size));
+    this.#prefix[0] = RESPONSE_TAG;
+    writeVarint(this.#prefix, 1, body.size);
+    this.size = this.#prefix.length + body.size;
+    this.whenReadable = body.whenReadable?.bind(body);
+    this.rewind = body.rewind && (() => {
+      this.#prefixRead = 0;
+      body.rewind?.();
+    });
+  }
+
+  read(target: Uint8Array): number {
+    if (this.#prefixRead === this.#prefix.length) return this.#body.read(target);
+    const part = this.#prefix.subarray(this.#prefixRead, this.#prefixRead + target.length);
+    target.set(part);
+    this.#prefixRead += part.length;
+    return part.length;
+  }
+
+  close(): void {
+    this.#body.close();
+  }
+}

@@ -1,0 +1,125 @@
+/** What a put, a delete and a transaction need in order to be admitted. */
+import { type DescMessage, toBinary } from "@bufbuild/protobuf";
+import { runThrough, type Steps } from "../../base/steps.ts";
+import { DeleteRangeRequestSchema, TxnRequestSchema } from "../../gen/etcdserverpb/kv_pb.ts";
+import {
+  decodeTxn,
+  isReadOnly,
+  operationCount,
+  putCost,
+  TXN_STEP_OPERATIONS,
+  TXN_TURN_SIZE_MAX,
+  txnCost,
+} from "../../state/apply/mod.ts";
+import {
+  countDepth,
+  decodeDeleteRangeRequest,
+  decodePutRequest,
+  decodeTxnRequest,
+  type DeleteRangeRequest,
+  DepthError,
+  hasEmptyEnd,
+  type PutRequest,
+  RaftOperation,
+  TXN_DEPTH_VALID_MAX,
+  TxnDecoder,
+  type TxnRequest,
+} from "../../transport/wire/mod.ts";
+import { ApiError } from "../errors.ts";
+import type { HostOptions } from "../host.ts";
+import { decode, decoderOf, decodingError } from "../request.ts";
+import type { Demand, Write, WriteContext } from "../writes/mod.ts";
+import { checkDeleteRange, checkPut, checkTxn } from "./validation.ts";
+
+/** The memory of one decoded comparison or operation of a read-only transaction. A client can send one in ten bytes. */
+export const TXN_OPERATION_COST = 1536;
+
+export const PUT: Write<PutRequest> = {
+  decode: decodePutRequest,
+  assess: (request, { facade, call, caller, bytes }) => ({
+    operation: RaftOperation.PUT,
+    bytes,
+    operationCount: 1,
+    cost: putCost(request),
+    resultSize: request.prevKv ? facade.resultSizes.ofRecords(request.key) : undefined,
+    admitTenants: () => facade.namespaces.admitPut(caller, call, request),
+    objection: checkPut(request),
+  }),
+};
+
+export const DELETE_RANGE: Write<DeleteRangeRequest> = {
+  decode: decodeDeleteRangeRequest,
+  assess(request, { facade, call, caller, bytes }) {
+    const objection = checkDeleteRange(request);
+    if (objection !== undefined) throw objection;
+    return {
+      operation: RaftOperation.DELETE_RANGE,
+      bytes: hasEmptyEnd(request) ? withoutEmptyFields(DeleteRangeRequestSchema, bytes) : bytes,
+      operationCount: 1,
+      cost: 0,
+      resultSize: request.prevKv ? facade.resultSizes.ofRecords(request.key, request.rangeEnd) : 0,
+      admitTenants: () => facade.namespaces.admitDelete(caller, call, request),
+    };
+  },
+};
+
+/** As much of a transaction as one step decodes, which is nearly always all of it. */
+export interface TxnBeginning {
+  readonly txn: TxnRequest;
+  readonly isWhole: boolean;
+}
+
+interface TxnContext extends WriteContext {
+  readonly limits: Pick<HostOptions, "txnOperationsMax">;
+}
+
+export const TXN: Write<TxnBeginning, TxnContext> = {
+  decode(bytes) {
+    const decoder = new TxnDecoder(bytes);
+    return { isWhole: decoder.step(TXN_STEP_OPERATIONS), txn: decoder.request };
+  },
+  assess({ txn, isWhole }, context) {
+    if (isWhole && !isReadOnly(txn)) return runThrough(assessTxn(txn, context));
+    // A read may wait for the leader, and steps for their turn, so both outlive the transport's buffer.
+    const own = { ...context, bytes: context.bytes.slice() };
+    if (isWhole) return runThrough(assessTxn(decodeTxnRequest(own.bytes), own));
+    return own.bytes.length <= TXN_TURN_SIZE_MAX ? runThrough(assessLongTxn(own)) : assessLongTxn(own);
+  },
+};
+
+function* assessLongTxn(context: TxnContext): Steps<Demand> {
+  let txn: TxnRequest;
+  try {
+    txn = yield* decodeTxn(context.bytes);
+  } catch (error) {
+    // etcd decodes deeper transactions than we do, and then finds that they have too many operations.
+    const isValid = error instanceof DepthError && (yield* countDepth(context.bytes)) <= TXN_DEPTH_VALID_MAX;
+    throw isValid ? ApiError.TOO_MANY_OPERATIONS : decodingError(error);
+  }
+  return yield* assessTxn(txn, context);
+}
+
+function* assessTxn(txn: TxnRequest, { facade, call, caller, bytes, limits }: TxnContext): Steps<Demand> {
+  const { namespaces } = facade;
+  const objection = yield* checkTxn(txn, limits.txnOperationsMax), isValid = objection === undefined;
+  const cost = txnCost(txn), count = operationCount(txn), isRead = isReadOnly(txn);
+  const resultSize = !isValid ? 0 : isRead ? TXN_OPERATION_COST * count : yield* facade.resultSizes.ofTxn(txn);
+  const plan = namespaces.mustPlan(cost > 0) ? yield* namespaces.planTxn(caller, txn, cost > 0) : undefined;
+  return {
+    operation: RaftOperation.TXN,
+    bytes: isValid && !isRead && hasEmptyEnd(txn) ? withoutEmptyFields(TxnRequestSchema, bytes) : bytes,
+    operationCount: count,
+    cost,
+    resultSize,
+    admitTenants: () => plan && namespaces.admitTxn(caller, call, plan),
+    objection,
+    skipsSpaceWait: !isValid,
+    isMaintenance: cost > 0 && namespaces.permissions.isMaintenance(caller, call),
+    readOnlyTxn: isRead ? txn : undefined,
+  };
+}
+
+/** The request as etcd would write it into an entry. `hasEmptyEnd` says why that matters. */
+function withoutEmptyFields(schema: DescMessage, bytes: Uint8Array): Uint8Array {
+  return toBinary(schema, decode(decoderOf(schema), bytes));
+}

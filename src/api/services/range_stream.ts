@@ -1,0 +1,117 @@
+import { successor } from "../../base/bytes.ts";
+import { WIRE_BYTES, WireWriter } from "../../base/varint.ts";
+import { RangeResponseSchema, RangeStreamResponseSchema } from "../../gen/etcdserverpb/kv_pb.ts";
+import type { Caller, StateFacade } from "../../member/mod.ts";
+import type { FoundRange } from "../../state/apply/mod.ts";
+import { Reservation, Use } from "../../transport/admission/mod.ts";
+import { retryWithRoom, type StreamCall } from "../../transport/rpc/call/mod.ts";
+import { type Part, Parts, type RangeRequest, SortTarget } from "../../transport/wire/mod.ts";
+import { fromRead } from "../errors.ts";
+import { fail } from "../response.ts";
+
+/** Keys in the first chunk of a RangeStream; the following ones adapt to the size of their responses. */
+const FIRST_CHUNK_LIMIT = 10;
+
+/**
+ * One range sent in chunks, all at the revision of the first. Only the last chunk carries header, more and count, so
+ * that all of them merged are the response of Range.
+ */
+export class RangeStream {
+  readonly #facade: StateFacade;
+  readonly #caller: Caller;
+  /** The size that a chunk aims at. */
+  readonly #chunkSize: number;
+  readonly #call: StreamCall;
+  readonly #limit: number;
+  /**
+   * A target without an order sorts, as in Range, and needs the whole range for it. etcd sorts and cuts each chunk by itself:
+   * from the eleventh key on it loses some.
+   */
+  readonly #isSorted: boolean;
+  /** The next request. The first chunk fixes the revision, so the others need not wait for a newer state. */
+  #request: RangeRequest;
+  #chunkLimit: number;
+  #headerRevision = 0;
+  #count = 0;
+
+  constructor(facade: StateFacade, caller: Caller, call: StreamCall, request: RangeRequest, chunkSize: number) {
+    this.#facade = facade;
+    this.#caller = caller;
+    this.#chunkSize = chunkSize;
+    this.#call = call;
+    this.#request = request;
+    this.#isSorted = request.sortTarget !== SortTarget.KEY;
+    this.#limit = request.limit === 0 ? Infinity : request.limit;
+    this.#chunkLimit = this.#isSorted ? request.limit : Math.min(FIRST_CHUNK_LIMIT, this.#limit);
+  }
+
+  next(held: Reservation = new Reservation(this.#call.budget, Use.RESULT)): void {
+    const { countOnly } = this.#request;
+    this.#read(held, countOnly ? 0 : this.#chunkLimit, countOnly, (found) => this.#send(held, found));
+  }
+
+  #read(held: Reservation, limit: number, countOnly: boolean, onFound: (found: FoundRange) => void): void {
+    // The chunks are counted as they are sent; only what a limit leaves out is counted by the store.
+    const withCount = countOnly || this.#isSorted;
+    const request = { ...this.#request, limit, countOnly };
+    this.#facade.rangePart(this.#caller, this.#call, request, { withCount, held }, (found) => {
+      if (typeof found !== "string") return onFound(found);
+      // Only the read of a chunk needs space; a count holds nothing.
+      if (found === "response_too_large" && retryWithRoom(this.#call, held, this.#facade, (room) => this.next(room))) {
+        return;
+      }
+      fail(this.#call, fromRead(found));
+    });
+  }
+
+  #send(held: Reservation, found: FoundRange): void {
+    if (this.#headerRevision === 0) {
+      this.#headerRevision = found.headerRevision;
+      const revision = this.#request.revision > 0 ? this.#request.revision : found.headerRevision;
+      this.#request = { ...this.#request, revision, serializable: true };
+    }
+    if (this.#request.countOnly) return this.#sendLast(held, undefined, false, found.count);
+    if (this.#isSorted) return this.#sendLast(held, found, found.more, found.count);
+    this.#count += found.rowCount;
+    const { more, rowCount } = found;
+    if (!more) return this.#sendLast(held, found, false, this.#count);
+    this.#request = { ...this.#request, key: successor(found.key(rowCount - 1)) };
+    if (this.#count >= this.#limit) {
+      // The rest is counted, not sent.
+      this.#read(held, 0, true, (rest) => this.#sendLast(held, found, true, this.#count + rest.count));
+      return;
+    }
+    const { size } = found;
+    if (size < this.#chunkSize / 2) this.#chunkLimit *= 2;
+    else if (size > this.#chunkSize * 2) this.#chunkLimit = Math.max(1, Math.floor(this.#chunkLimit / 2));
+    this.#chunkLimit = Math.min(this.#chunkLimit, this.#limit - this.#count);
+    const isRoom = this.#call.sendBody(new Parts(chunkParts(found, new WireWriter()), held));
+    if (isRoom) this.#facade.runJob({ step: () => (this.next(), "done") }, this.#call.budget.time);
+    else this.#call.onDrain(() => this.next());
+  }
+
+  #sendLast(held: Reservation, found: FoundRange | undefined, more: boolean, count: number): void {
+    const header = new WireWriter();
+    this.#facade.writeHeader(header, this.#headerRevision);
+    const trailer = new WireWriter();
+    trailer.boolField(RangeResponseSchema.field.more.number, more);
+    trailer.integerField(RangeResponseSchema.field.count.number, count);
+    this.#call.sendBody(new Parts(chunkParts(found, header, trailer), held));
+    this.#call.end();
+  }
+}
+
+/** A RangeStreamResponse whose RangeResponse consists of the given header, records and trailing fields. */
+function chunkParts(found: FoundRange | undefined, header: WireWriter, trailer?: WireWriter): Part[] {
+  const start = new WireWriter(16);
+  start.tag(RangeStreamResponseSchema.field.rangeResponse.number, WIRE_BYTES);
+  start.varint(header.position + (found?.size ?? 0) + (trailer?.position ?? 0));
+  start.raw(header.view());
+  const parts: Part[] = [start.view()];
+  if (found !== undefined) {
+    found.leaveToClient();
+    parts.push(found);
+  }
+  if (trailer !== undefined) parts.push(trailer.view());
+  return parts;
+}

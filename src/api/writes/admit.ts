@@ -1,0 +1,105 @@
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { NamespaceRefusal } from "../../member/mod.ts";
+import { Reservation, Use } from "../../transport/admission/mod.ts";
+import { RESULT_TOO_LARGE, retryWithRoom, type RpcError, statusOf } from "../../transport/rpc/call/mod.ts";
+import { ApiError, fromRefusal } from "../errors.ts";
+import { Admission } from "./admission.ts";
+import type { Demand, Write, WriteContext } from "./demand.ts";
+import { LongRequests } from "./long_requests.ts";
+
+/** Callbacks, because a promise would let other writes be admitted before this one is proposed. */
+export interface AdmissionListener<Context> {
+  /** It must use the admission before it returns. */
+  readonly onAdmitted: (admission: Admission, context: Context) => void;
+  readonly onRefused: (error: RpcError, context: Context) => void;
+}
+
+/** Admits a request, nearly always before this returns. The listener hears nothing if the call ends while it waits. */
+export function admit<Request, Context extends WriteContext>(
+  write: Write<Request, NoInfer<Context>>,
+  request: Request,
+  context: Context,
+  listener: AdmissionListener<Context>,
+): void {
+  new PendingWrite(write, context, listener).assess(request);
+}
+
+class PendingWrite<Request, Context extends WriteContext> {
+  readonly #write: Write<Request, Context>;
+  readonly #listener: AdmissionListener<Context>;
+  #context: Context;
+  /** A read that needs more memory is admitted again, but counts only once in its tenants' request rates. */
+  #wasAdmitted = false;
+
+  constructor(write: Write<Request, Context>, context: Context, listener: AdmissionListener<Context>) {
+    this.#write = write;
+    this.#context = context;
+    this.#listener = listener;
+  }
+
+  /** `granted` is the memory that the request has waited for, if any. */
+  assess(request: Request, granted?: Reservation): void {
+    const demand = this.#write.assess(request, this.#context);
+    if ("cost" in demand) return this.#admit(demand, granted);
+    // The steps have their own copy, and a view would keep the transport's buffer in memory.
+    const { facade, call } = this.#context = { ...this.#context, bytes: EMPTY_BYTES };
+    LongRequests.of(facade).run(call, demand, (assessed) => this.#admit(assessed, granted))
+      .catch((reason) => this.#refuse(statusOf(reason), granted));
+  }
+
+  #admit(demand: Demand, granted: Reservation | undefined): void {
+    const { facade, call, caller } = this.#context, { cost, resultSize, objection } = demand;
+
+    // 1. Space in the quota, on the disk and in memory. A waiting write may cause a compaction, so only a user's may wait.
+    if (
+      !demand.skipsSpaceWait && facade.capacity.mustWait(call, cost) && facade.access.checkUser(caller) === undefined
+    ) {
+      facade.capacity.wait(call, cost, this.#suspend(demand.bytes));
+      return granted?.end();
+    }
+
+    // 2. Memory for the result, since an entry cannot wait for it while it is applied. A read uses its estimate at once.
+    let result = granted;
+    if (resultSize !== undefined) {
+      result ??= new Reservation(call.budget, Use.RESULT);
+      const isReserved = demand.readOnlyTxn === undefined ? result.tryExpect(resultSize) : result.tryHold(resultSize);
+      if (!isReserved) return this.waitForMemory(demand.bytes, result);
+    }
+
+    // 3. The tenants' limits. A tenant that exceeds its own quota must not raise the alarm that stops all others.
+    const tenants = this.#wasAdmitted ? undefined : demand.admitTenants();
+    if (tenants instanceof NamespaceRefusal) return this.#refuse(fromRefusal(tenants), result);
+
+    // 4. The cluster's quota, and then the request's validity.
+    const fits = (demand.isMaintenance ? facade.maintenance : facade).hasRoomFor(cost);
+    const error = fits ? objection : ApiError.NO_SPACE;
+    if (error !== undefined) {
+      tenants?.end();
+      return this.#refuse(error, result);
+    }
+
+    this.#wasAdmitted = true;
+    this.#listener.onAdmitted(new Admission(this.#context, demand, result, tenants, this), this.#context);
+  }
+
+  /** Ends `refused`, and admits the request again once more memory is reserved for it. */
+  waitForMemory(bytes: Uint8Array, refused: Reservation): void {
+    const { facade, call } = this.#context;
+    if (!retryWithRoom(call, refused, facade, this.#suspend(bytes))) this.#refuse(RESULT_TOO_LARGE, refused);
+  }
+
+  /** Keeps a copy of the bytes, and not the decoded request, which may be many times larger. Returns how to resume. */
+  #suspend(view: Uint8Array): (granted?: Reservation) => void {
+    this.#context = { ...this.#context, bytes: view.slice() };
+    return (granted) => this.assess(this.#write.decode(this.#context.bytes), granted);
+  }
+
+  #refuse(error: RpcError, result: Reservation | undefined): void {
+    const { facade, caller } = this.#context;
+    const report = (): void => this.#listener.onRefused(error, this.#context);
+    result?.end();
+    // The alarm stops all writes, so a caller that could not write anyway must not raise it.
+    if (error === ApiError.NO_SPACE && facade.access.checkUser(caller) === undefined) facade.raiseSpaceAlarm(report);
+    else report();
+  }
+}

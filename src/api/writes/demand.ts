@@ -1,0 +1,39 @@
+import type { Steps } from "../../base/steps.ts";
+import type { AdmittedWrite, NamespaceRefusal, StateFacade } from "../../member/mod.ts";
+import type { RpcError } from "../../transport/rpc/call/mod.ts";
+import type { TxnRequest } from "../../transport/wire/mod.ts";
+import type { CallContext } from "../implementation.ts";
+
+export interface WriteContext extends CallContext {
+  readonly facade: StateFacade;
+}
+
+/** A kind of request that needs admission. After a wait it is decoded and assessed again, since the state has changed. */
+export interface Write<Request, Context extends WriteContext = WriteContext> {
+  readonly decode: (bytes: Uint8Array) => Request;
+  /** Reserves nothing. It returns steps if it needs more than one time slice, and those must own the request's bytes. */
+  readonly assess: (request: Request, context: Context) => Demand | Steps<Demand>;
+}
+
+/** What one request needs. */
+export interface Demand {
+  /** A `RaftOperation`, and the request as it will stand in the WAL. */
+  readonly operation: number;
+  readonly bytes: Uint8Array;
+  /** The comparisons and operations in the request, from which the CPU time for applying it is estimated. */
+  readonly operationCount: number;
+  /** Bytes of the quota. */
+  readonly cost: number;
+  /** Bytes of memory for the records in the response. Undefined if it cannot have any. */
+  readonly resultSize: number | undefined;
+  /** Counts the request against the limits of its tenants, or refuses it. */
+  readonly admitTenants: () => AdmittedWrite | NamespaceRefusal | undefined;
+  /** Why the request is invalid. As in etcd, an exceeded quota is reported first. */
+  readonly objection?: RpcError;
+  /** It is refused at once if the quota has no space, without waiting for a compaction. */
+  readonly skipsSpaceWait?: boolean;
+  /** A repair by root, which may exceed the quota. */
+  readonly isMaintenance?: boolean;
+  /** A transaction that only reads, decoded from bytes of its own. It is executed without a WAL entry. */
+  readonly readOnlyTxn?: TxnRequest;
+}

@@ -1,0 +1,71 @@
+/** Proposes a request, and turns the outcome of its entry into a response. */
+import { type DescMessage, fromBinary, type MessageInitShape } from "@bufbuild/protobuf";
+import { assert } from "../../base/assert.ts";
+import { concatBytes } from "../../base/bytes.ts";
+import type { MemberError } from "../../member/mod.ts";
+import type { Outcome } from "../../state/apply/mod.ts";
+import type { Reservation } from "../../transport/admission/mod.ts";
+import { RpcError } from "../../transport/rpc/call/mod.ts";
+import { fromApply, fromMember } from "../errors.ts";
+import type { Demand, WriteContext } from "./demand.ts";
+
+/** Takes an outcome that has no error, or the error for the client. */
+export type OnResult = (result: Outcome | RpcError) => void;
+
+/** Proposes a request, and charges its client for applying it. `memory` is for the records of the result. */
+export function propose(
+  { facade, call, caller }: WriteContext,
+  demand: Pick<Demand, "operation" | "bytes" | "operationCount" | "isMaintenance">,
+  memory: Reservation | undefined,
+  onResult: OnResult,
+): void {
+  const estimatedMs = facade.beginWrite(call, demand.operationCount, demand.bytes.length);
+  const settle = (outcome: Outcome | undefined, error: MemberError | undefined): void => {
+    facade.endWrite(call, estimatedMs);
+    onResult(resultOf(outcome, error));
+  };
+  (demand.isMaintenance ? facade.maintenance : facade).propose(
+    caller,
+    demand.operation,
+    demand.bytes,
+    settle,
+    memory,
+    call,
+  );
+}
+
+/** Combines the arguments with which the member settles a proposal. */
+export function resultOf(outcome: Outcome | undefined, error: MemberError | undefined): Outcome | RpcError {
+  if (error !== undefined) return fromMember(error);
+  assert(outcome !== undefined, "a proposal settles with an outcome or an error");
+  return outcome.error === undefined ? outcome : fromApply(outcome.error);
+}
+
+/** Proposes a request that needs no admission, since it takes no quota and returns no records. Rejects with an RpcError. */
+export function replicate<Response extends DescMessage>(
+  context: WriteContext,
+  operation: number,
+  bytes: Uint8Array,
+  schema: Response,
+): Promise<MessageInitShape<Response>> {
+  const demand = { operation, bytes, operationCount: 1 };
+  return responseOf(context, schema, (onResult) => propose(context, demand, undefined, onResult));
+}
+
+/** The response to the proposal that `start` makes. Its outcome must have no records. Rejects with an RpcError. */
+export async function responseOf<Response extends DescMessage>(
+  { facade, call }: WriteContext,
+  schema: Response,
+  start: (onResult: OnResult) => void,
+): Promise<MessageInitShape<Response>> {
+  const { body, revision } = await new Promise<Pick<Outcome, "body" | "revision">>((resolve, reject) =>
+    start((result) => {
+      // By the time that the handler continues, later entries may have been applied.
+      call.notePhases?.();
+      if (result instanceof RpcError) reject(result);
+      else resolve({ body: result.body, revision: result.revision || facade.revision });
+    })
+  );
+  assert(body.every((part) => part instanceof Uint8Array), "an outcome without records is encoded completely");
+  return { ...fromBinary(schema, concatBytes(body)), header: { revision: BigInt(revision) } };
+}
