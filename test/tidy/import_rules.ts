@@ -115,7 +115,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     packages: PROTOBUF,
   },
 
-  "transport/rpc/call": { imports: ["base", "io", "transport/admission"] },
+  "transport/rpc/call": { imports: ["base", "io", "transport/admission"], packages: PROTOBUF },
   "transport/rpc/common": { imports: [] },
   "transport/rpc/http2": { imports: ["base", "io", ...RPC, "transport/rpc/common"], isAtEdge: true },
   "transport/rpc/grpc": { imports: ["base", "io", ...RPC, "transport/rpc/http2"], isAtEdge: true },
