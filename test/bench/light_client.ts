@@ -4,10 +4,18 @@
  */
 import { create, toBinary } from "@bufbuild/protobuf";
 import { concatBytes, EMPTY_BYTES, utf8 } from "../../src/base/bytes.ts";
-import { PutRequestSchema, RangeRequestSchema } from "../../src/gen/etcdserverpb/kv_pb.ts";
+import {
+  Compare_CompareResult,
+  Compare_CompareTarget,
+  PutRequestSchema,
+  RangeRequestSchema,
+  TxnRequestSchema,
+} from "../../src/gen/etcdserverpb/kv_pb.ts";
+import { Lease, LeaseKeepAliveRequestSchema } from "../../src/gen/etcdserverpb/lease_pb.ts";
 import { WatchRequestSchema } from "../../src/gen/etcdserverpb/watch_pb.ts";
 import type { ByteStream, ByteStreamListener, TlsClient } from "../../src/io/net.ts";
 import { systemNetwork } from "../../src/io/system/mod.ts";
+import { pathOf } from "../../src/transport/rpc/call/paths.ts";
 import { CLIENT_PREFACE, Flag, FRAME_HEADER_SIZE, FrameType, Setting } from "../../src/transport/rpc/common/mod.ts";
 import { frame, headerBlock, requestFields, setting, uint32 } from "../processes/connection.ts";
 
@@ -37,7 +45,10 @@ const keys = Array.from({ length: KEYS }, (_, i) => utf8(`key${String(i * 7919 %
 const REQUESTS = {
   Range: keys.map((key) => toBinary(RangeRequestSchema, create(RangeRequestSchema, { key }))),
   Put: keys.map(putRequest),
+  Txn: keys.map(updateRequest),
 };
+
+export type LightMethod = keyof typeof REQUESTS;
 
 export interface LightCalls {
   /** Messages of one size, sent in turn. Default: for 10,000 keys with values of 256 bytes. */
@@ -50,10 +61,25 @@ export function putRequest(key: Uint8Array): Uint8Array {
   return toBinary(PutRequestSchema, create(PutRequestSchema, { key, value: VALUE }));
 }
 
+/** Has the shape of an update by Kubernetes, with a condition that holds for every existing key. */
+function updateRequest(key: Uint8Array): Uint8Array {
+  const request = create(TxnRequestSchema, {
+    compare: [{
+      key,
+      target: Compare_CompareTarget.MOD,
+      result: Compare_CompareResult.GREATER,
+      targetUnion: { case: "modRevision", value: 0n },
+    }],
+    success: [{ request: { case: "requestPut", value: { key, value: VALUE } } }],
+    failure: [{ request: { case: "requestRange", value: { key } } }],
+  });
+  return toBinary(TxnRequestSchema, request);
+}
+
 /** Makes `total` calls, a multiple of CONNECTIONS. Rejects if one fails. */
 export async function callLightly(
   target: LightTarget,
-  method: "Range" | "Put",
+  method: LightMethod,
   total: number,
   { requests = REQUESTS[method], openMax = CALLS }: LightCalls = {},
 ): Promise<void> {
@@ -88,6 +114,16 @@ export async function watchLightly(
       ]);
     }
   };
+}
+
+/** Renews each lease `roundCount` times. Each connection has one stream, and sends its part of the leases in one write. */
+export async function renewLightly(target: LightTarget, ids: readonly bigint[], roundCount: number): Promise<void> {
+  const requests = ids.map((ID) => toBinary(LeaseKeepAliveRequestSchema, create(LeaseKeepAliveRequestSchema, { ID })));
+  await Promise.all(Array.from({ length: CONNECTIONS }, async (_, i) => {
+    const connection = await LightConnection.open(target, pathOf(Lease.method.leaseKeepAlive));
+    await connection.exchange(requests.filter((_, at) => at % CONNECTIONS === i), roundCount);
+    connection.close();
+  }));
 }
 
 class LightConnection implements ByteStreamListener {
@@ -155,6 +191,16 @@ class LightConnection implements ByteStreamListener {
   stream(request: Uint8Array, count: number): void {
     const headers = frame(FrameType.HEADERS, Flag.END_HEADERS, 1, this.#firstBlock);
     this.#write(concatBytes([headers, ...new Array(count).fill(dataFrame(request, 0))]));
+  }
+
+  /** Opens one stream. Each round sends all requests, and waits for their responses. */
+  async exchange(requests: readonly Uint8Array[], roundCount: number): Promise<void> {
+    const frames = concatBytes(requests.map((request) => dataFrame(request, 0)));
+    this.#write(frame(FrameType.HEADERS, Flag.END_HEADERS, 1, this.#firstBlock));
+    for (let round = 0; round < roundCount; round++) {
+      this.#write(frames);
+      await this.receive(requests.length);
+    }
   }
 
   receive(count: number): Promise<void> {

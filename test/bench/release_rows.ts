@@ -3,22 +3,37 @@
  * costs, so both servers run at once and take the load in short, alternating slices. Each round gives one ratio.
  */
 import { dirname, join } from "node:path";
+import { create, toBinary, toJsonString } from "@bufbuild/protobuf";
 import { utf8 } from "../../src/base/bytes.ts";
-import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
+import { KV, RangeRequestSchema } from "../../src/gen/etcdserverpb/kv_pb.ts";
+import { Lease } from "../../src/gen/etcdserverpb/lease_pb.ts";
+import { pathOf } from "../../src/transport/rpc/call/paths.ts";
 import { builtCheckoutOf, LAST_RELEASE } from "../drill/site/programs.ts";
 import { Server } from "../interop/process.ts";
 import { bytes } from "../processes/client.ts";
 import type { Group, Row, Scale } from "./definitions.ts";
-import { callLightly, type LightTarget, putRequest, watchLightly } from "./light_client.ts";
+import {
+  callLightly,
+  type LightMethod,
+  type LightTarget,
+  putRequest,
+  renewLightly,
+  watchLightly,
+} from "./light_client.ts";
 import { cpuMicroseconds, type Figures } from "./measure.ts";
 
 /** Rounds differ by about 3 %, and so can two builds of one commit. */
 const RATIO_MAX = 1.05;
+/** Much of a Connect call is spent in libraries. */
+const CONNECT_RATIO_MAX = 1.1;
 /** Measured slices for each server. Half as many come first, for the compilers. */
 const SLICES = 20;
 /** Batches as small as those of 100 clients on 10 connections, so that the work per read and per turn counts too. */
 const OPEN_CALLS = 8;
 const WATCHERS = 1000;
+const LEASES = 64;
+/** Seconds. No lease expires during a round. */
+const LEASE_TTL = 3600n;
 const COMPACT_TIMEOUT_MS = 60_000;
 
 /** One slice of a load. It resolves to the number of requests or events. */
@@ -26,6 +41,8 @@ type Slice = () => Promise<number>;
 
 interface Work {
   readonly title: string;
+  /** Default: RATIO_MAX. */
+  readonly ratioMax?: number;
   prepare(server: Server, scale: Scale): Promise<Slice>;
 }
 
@@ -33,6 +50,7 @@ const WORKS: Record<string, Work> = {
   "release-put": { title: "put", prepare: (server, scale) => calls(server, "Put", scale.putTotal / SLICES) },
   "release-get": { title: "get", prepare: (server, scale) => calls(server, "Range", scale.rangeTotal / SLICES) },
   "release-compact": { title: "put with compactions", prepare: putsWithCompactions },
+  "release-txn": { title: "transaction", prepare: (server, scale) => calls(server, "Txn", scale.putTotal / SLICES) },
   "release-watch": {
     title: "watch event",
     async prepare(server, scale) {
@@ -40,15 +58,26 @@ const WORKS: Record<string, Work> = {
       return () => put(count).then(() => count * WATCHERS);
     },
   },
+  "release-renewal": { title: "lease renewal", prepare: renewals },
+  "release-connect": {
+    title: "get over Connect",
+    ratioMax: CONNECT_RATIO_MAX,
+    prepare: (server, scale) => connectGets(server, "proto", scale),
+  },
+  "release-connect-json": {
+    title: "get over Connect in JSON",
+    ratioMax: CONNECT_RATIO_MAX,
+    prepare: (server, scale) => connectGets(server, "json", scale),
+  },
 };
 
-export const RELEASE_ROWS: Row[] = Object.entries(WORKS).map(([name, { title }]) => ({
+export const RELEASE_ROWS: Row[] = Object.entries(WORKS).map(([name, { title, ratioMax = RATIO_MAX }]) => ({
   name,
   title: `${title}, against the last release`,
   figures: {
     cpu: { title: "server CPU for each", unit: "us", digits: 2 },
     release: { title: "that of the release", unit: "us", digits: 2 },
-    ratio: { title: "their ratio", unit: "", digits: 3, bar: { kind: "value", most: RATIO_MAX, isRequired: true } },
+    ratio: { title: "their ratio", unit: "", digits: 3, bar: { kind: "value", most: ratioMax, isRequired: true } },
   },
 }));
 
@@ -97,8 +126,8 @@ async function compare(servers: readonly [Server, Server], work: Work, scale: Sc
   return { cpu, release, ratio: cpu / release };
 }
 
-async function calls(server: Server, method: "Range" | "Put", count: number): Promise<Slice> {
-  // So that every get finds its key.
+async function calls(server: Server, method: LightMethod, count: number): Promise<Slice> {
+  // So that every get and comparison finds its key.
   await callLightly(targetOf(server), "Put", 10_000);
   return () => callLightly(targetOf(server), method, count, { openMax: OPEN_CALLS }).then(() => count);
 }
@@ -117,6 +146,35 @@ async function putsWithCompactions(server: Server, scale: Scale): Promise<Slice>
     }, COMPACT_TIMEOUT_MS);
     return count;
   };
+}
+
+async function renewals(server: Server, scale: Scale): Promise<Slice> {
+  const grants = await server.withClient((client) =>
+    Promise.all(Array.from({ length: LEASES }, () => client.call(Lease.method.leaseGrant, { TTL: LEASE_TTL })))
+  );
+  // A renewal is cheap, and the kernel reports CPU time in units of 10 ms, so this takes more requests than the other rows.
+  const ids = grants.map(({ ID }) => ID), roundCount = Math.ceil(4 * scale.rangeTotal / SLICES / LEASES);
+  return () => renewLightly(targetOf(server), ids, roundCount).then(() => roundCount * LEASES);
+}
+
+/** Gets of one small value, on HTTP/1.1 connections that stay open. */
+async function connectGets(server: Server, encoding: "proto" | "json", scale: Scale): Promise<Slice> {
+  const key = bytes("connect"), value = new Uint8Array(256), request = create(RangeRequestSchema, { key });
+  await server.withClient((client) => client.call(KV.method.put, { key, value }));
+  const url = server.url + pathOf(KV.method.range);
+  const headers = { "content-type": `application/${encoding}`, "connect-protocol-version": "1" };
+  const body = encoding === "json" ? toJsonString(RangeRequestSchema, request) : toBinary(RangeRequestSchema, request);
+  const countEach = Math.ceil(scale.rangeTotal / 8 / SLICES / OPEN_CALLS);
+  const getInTurn = async (): Promise<void> => {
+    for (let i = 0; i < countEach; i++) {
+      const response = await fetch(url, { method: "POST", headers, body });
+      const { byteLength } = await response.arrayBuffer();
+      if (!response.ok || byteLength < value.length) {
+        throw new Error(`a get returned status ${response.status} and ${byteLength} bytes`);
+      }
+    }
+  };
+  return () => Promise.all(Array.from({ length: OPEN_CALLS }, getInTurn)).then(() => countEach * OPEN_CALLS);
 }
 
 function targetOf({ port }: Server): LightTarget {
