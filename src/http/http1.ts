@@ -329,7 +329,7 @@ export class Http1Server {
   /** Drops connections that keep us waiting: for the rest of a request, or for the client to read. */
   #sweepConnections(): void {
     const nowMs = performance.now();
-    const isStuck = this.#budget.isStuck(this.#clock.monotonicMs());
+    const isStuck = this.#budget.pollStuck(this.#clock.monotonicMs());
     this.#budget.unsent.trim(nowMs);
     const areCallsWaiting = this.#budget.waitingCount > 0;
     const isFull = ++this.#sweepCount % STREAM_SWEEP_COUNT === 0 || areCallsWaiting;

@@ -9,7 +9,7 @@ import { until } from "../harness/until.ts";
 import { startDoors, startServer, type TestServer } from "../http/support.ts";
 
 function leave({ budget }: TestServer, size: number): void {
-  budget.furtherPool.add(budget.lastingLeftSize - size);
+  budget.sharedPool.add(budget.lastingLeftSize - size);
 }
 
 describe.each([["Connect", connect], ["gRPC", connectGrpc]])("over %s", (_, open) => {

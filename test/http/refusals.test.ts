@@ -8,7 +8,7 @@ const PAGE = "https://app.example", RPC = "/keelson.v1.Watch/Watch";
 
 const full = new Budget(1 << 20);
 // Enough for the stream of an HTTP/2 request, and too little for its application.
-full.firstPool.add(full.firstPool.limit - 8192);
+full.allowancePool.add(full.allowancePool.limit - 8192);
 const lacksMemory = await startDoors([], { cors: [PAGE], budget: full });
 const lacksConnections = await startDoors([], { cors: [PAGE], budget: new Budget(undefined, { connectionsMax: 0 }) });
 afterAll(() => Promise.all([lacksMemory.stop(), lacksConnections.stop()]));

@@ -28,7 +28,7 @@ test("an unfinished request is ended, but not a silent watcher whose event waits
   for (const share of shares) new Reservation(share, Use.RESULT).tryHold(1000);
   for (const port of [1, 2]) void new Reservation(budget.share(`other:${port}`), Use.CONVERSION).expect(budget.limit);
 
-  using sweeps = spyOn(budget, "isStuck");
+  using sweeps = spyOn(budget, "pollStuck");
   await until(() => sweeps.mock.calls.length > 0);
   const now = performance.now.bind(performance);
   using _ = spyOn(performance, "now").mockImplementation(() => now() + STALL_MS);

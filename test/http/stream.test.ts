@@ -40,7 +40,7 @@ test.each([0, 7, NEXT.length])(
     connection.send(post("/v3/election/observe", "{}") + NEXT.slice(0, size));
     await connection.until((text) => text.includes("result"));
     // Its request counts among the short calls for as long as node:http has the connection.
-    if (size === 0) await until(() => doors.budget.firstPool.used === 0);
+    if (size === 0) await until(() => doors.budget.allowancePool.used === 0);
     connection.send(NEXT.slice(size));
     await ask(doors.url, "/version");
     call.end();
@@ -69,12 +69,12 @@ test("a watch that finds no memory is told which flag to raise, and other stream
   expect(running[0].text).toContain("x-accel-buffering: no");
   // Not even the smallest stream fits among the watches now.
   const restSize = server.budget.lastingLeftSize;
-  server.budget.furtherPool.add(restSize);
+  server.budget.sharedPool.add(restSize);
   await ask(server.url, "/v3/lease/grant", { method: "POST", body: '{"ID":7,"TTL":60}' });
   expect((await ask(server.url, "/v3/lease/keepalive", { method: "POST", body: '{"ID":7}' })).body).toContain(
     '"TTL":"60"',
   );
-  server.budget.furtherPool.add(-restSize);
+  server.budget.sharedPool.add(-restSize);
   const value = btoa("v".repeat(3000));
   expect((await ask(server.url, "/v3/kv/put", { method: "POST", body: `{"key":"YQ==","value":"${value}"}` })).status)
     .toBe(200);

@@ -1,28 +1,27 @@
 /**
- * What a server has for its clients (bytes, connections, calls, requests a second), and how it is divided.
+ * Divides a server's memory, connections, calls and request rate among its clients.
  *
  *     Budget                     one per server, for all protocols
  *       ClientAccount            all connections of one client address, and all of one user
  *         BudgetShare            one per connection
  *
- * No connection, and no client with any number of connections, may take everything. Each connection's first bytes come
- * out of a pool that nothing else may use, so that its small calls have space however much the others hold.
+ * No connection, and no client with any number of connections, may take everything. `pools.ts` has the table of pools.
  *
  * How to count bytes: take them before allocating, and release the same amount once, however the call ended.
  * `Reservation` does that for one call, and can wait for space. `tryReserve` is for what cannot wait, and `reserve` for what
  * is held already.
  *
- * A connection counts for its address, and also for the user who has called on it last, once there is one: who counts as
- * "the client" of an operator's limits is that user, or else the address.
+ * A connection is charged to its address, and also to the last user who called on it. The operator's limits per client
+ * apply to that user, or to the address if there is none.
  *
  * A connection that works for a tenant (see tenancy) gets its part of memory and time from the tenant's account instead, so
  * tenants that share a user or an address do not compete. The operator's limits per client still apply to it.
  *
  * With front threads each thread has a Budget, and a connection has a share in its front's and in the core thread's. Bytes
- * and connections are added up in a `Tally`. Calls and requests a second are judged by the core thread, which sees them all.
+ * and connections are added up in a `Tally`. Calls and request rates are limited by the core thread, which sees them all.
  */
 import { assert } from "../../base/assert.ts";
-import { addTo, callsOf, type ClientAccount, firstOf, lastingOf, sharedOf, transitOf } from "./client_account.ts";
+import { addTo, allowanceOf, callsOf, chargedOf, type ClientAccount, lastingOf, transitOf } from "./client_account.ts";
 import { Fraction, STALL_MS } from "./limits.ts";
 import { type ClientLimit, hasRoom, LASTING_LEFT_FRACTION, Pools, TRANSIT_FRACTION } from "./pools.ts";
 import type { LastingLimit } from "./pools.ts";
@@ -40,9 +39,9 @@ const QUEUED_FRACTION = 1 / 4;
 const BLOCKED_MS = STALL_MS / 2;
 /** Responses on their way to a front thread are not counted yet. */
 const UNSEEN_SIZE = 2 * 1024 * 1024;
-/** Milliseconds after which a client may try again that was refused because it, or all clients, hold too much... */
+/** The retry delay for a client that has exceeded a limit on memory, connections or calls. */
 export const CLIENT_WAIT_MS = 1000;
-/** ... and the fewest for one that asks too often: it would else come back while its requests are still counted. */
+/** The shortest retry delay at a rate limit. An earlier retry would find the same requests still counted. */
 const CLIENT_WAIT_MS_MIN = 20;
 
 /** Bytes held for one client, against a limit. */
@@ -79,9 +78,9 @@ export class Budget extends Pools {
 
 /** What one connection takes of a budget. */
 export class BudgetShare implements MemoryBudget {
-  /** What the client has shown last to say who it is: then it need not be asked again. */
+  /** The last credential on this connection. Its user is looked up again only when it changes. */
   credential: unknown = undefined;
-  /** Hears of each change that `setUser` makes. */
+  /** Called for each change that `setUser` makes. */
   onUser: ((name: string | undefined) => void) | undefined = undefined;
   /** The same for `setTenant`. */
   onTenant: ((id: string | undefined) => void) | undefined = undefined;
@@ -94,15 +93,15 @@ export class BudgetShare implements MemoryBudget {
   #client: ClientAccount;
   #tenant: ClientAccount | undefined = undefined;
   #vote: TenantVote | undefined = undefined;
-  /** It counts among those on which `#client` calls. */
+  /** Whether it is counted in `usedConnectionCount` of `#client`. */
   #isUsed = false;
-  /** Bytes for open calls and their queues. The first `firstSize` of them are in the first pool. */
+  /** Bytes for open calls and their queues. The first `allowanceSize` of them are in the allowance pool. */
   #used = 0;
   /** Includes `#borrowed`, which counts in the same pool. */
   #lasting = 0;
   #borrowed = 0;
-  /** The part of `#lasting` that does not count against the client's share: see `#isAmongFirst`. */
-  #firstLasting = 0;
+  /** The part of `#lasting` that does not count against the client's share: see `#isWithinAllowance`. */
+  #exemptLasting = 0;
   #transit = 0;
   #overdraft = 0;
   #callCount = 0;
@@ -150,12 +149,12 @@ export class BudgetShare implements MemoryBudget {
   }
 
   get isTight(): boolean {
-    const { furtherPool, looseSize, limits } = this.#budget;
-    if (furtherPool.used < looseSize) return false;
+    const { sharedPool, unreservedSizeMax, limits } = this.#budget;
+    if (sharedPool.used < unreservedSizeMax) return false;
     // By the client, not the connection: with front threads, the queues are counted on another thread.
     const queued = this.#ofClient(callsOf);
-    const available = Math.min(furtherPool.limit - furtherPool.used + queued, limits.clientBytesMax);
-    return queued + UNSEEN_SIZE > QUEUED_FRACTION * available || !this.#clientHasRoom(0, Fraction.LOOSE);
+    const available = Math.min(sharedPool.limit - sharedPool.used + queued, limits.clientBytesMax);
+    return queued + UNSEEN_SIZE > QUEUED_FRACTION * available || !this.#clientHasRoom(0, Fraction.LARGE);
   }
 
   get tenant(): NamedTenant | undefined {
@@ -178,16 +177,18 @@ export class BudgetShare implements MemoryBudget {
 
   /** Whether `tryReserve` would succeed. */
   hasRoomFor(size: number): boolean {
-    const { firstSize, firstPool, furtherPool } = this.#budget;
+    const { allowanceSize, allowancePool, sharedPool } = this.#budget;
     const used = this.#used + size;
-    const first = Math.min(used, firstSize);
-    const moreFirst = first - Math.min(this.#used, firstSize);
-    const more = size - moreFirst;
-    if (moreFirst > 0 && !hasRoom(firstPool, first, this.#ofClient(firstOf), moreFirst)) return false;
+    const allowance = Math.min(used, allowanceSize);
+    const moreAllowance = allowance - Math.min(this.#used, allowanceSize);
+    const more = size - moreAllowance;
+    if (moreAllowance > 0 && !hasRoom(allowancePool, allowance, this.#ofClient(allowanceOf), moreAllowance)) {
+      return false;
+    }
     if (more <= 0) return true;
     // What we have admitted on this connection does not shrink its part, or a burst would displace its own waiting requests.
-    const pool = { limit: furtherPool.limit, used: furtherPool.used - this.#transit - this.#borrowed };
-    return hasRoom(pool, used - first, this.#ofClient(callsOf), more) && this.#clientHasRoom(more, Fraction.CALLS);
+    const pool = { limit: sharedPool.limit, used: sharedPool.used - this.#transit - this.#borrowed };
+    return hasRoom(pool, used - allowance, this.#ofClient(callsOf), more) && this.#clientHasRoom(more, Fraction.CALLS);
   }
 
   /** Whether the server has space, whatever this client's share: for a response that cannot be made again. */
@@ -220,13 +221,13 @@ export class BudgetShare implements MemoryBudget {
 
   lastingLimit(size: number): LastingLimit | undefined {
     if (size + LASTING_LEFT_FRACTION * this.#ofClient(lastingOf) > this.#budget.lastingLeftSize) return "server";
-    if (this.#clientHasRoom(size, Fraction.LASTING) || this.#isAmongFirst(this.#lasting, size)) return undefined;
+    if (this.#clientHasRoom(size, Fraction.LASTING) || this.#isWithinAllowance(this.#lasting, size)) return undefined;
     return this.#isWithinClientLimit(size, Fraction.LASTING) ? "share" : "client";
   }
 
   /** `total`: what the reservation will hold with `size` more. */
   hasTransitRoom(size: number, total: number): boolean {
-    if (this.#isAmongFirst(this.#transit, size)) return true;
+    if (this.#isWithinAllowance(this.#transit, size)) return true;
     const { transitPool, limits } = this.#budget;
     // Small reservations may take more than large ones, so a connection full of large calls still serves them.
     const isSmall = this.isSmall(total), weight = isSmall ? 1 / 2 : 1;
@@ -245,24 +246,24 @@ export class BudgetShare implements MemoryBudget {
    * Other connections with many requests wait their turn, or each would get a part and none would complete.
    *
    * Borrowing leaves space for what cannot wait: the first bytes of other requests, which arrive before we can pause them
-   * (one HTTP/2 connection window, at most `looseSize`), and the responses that are on their way.
+   * (one HTTP/2 connection window, at most `unreservedSizeMax`), and the responses that are on their way.
    */
   mayBorrow(size: number, held: number): boolean {
     const { holder } = this.#requests;
     if (!(holder instanceof BudgetShare) || holder.#address !== this.#address) return false;
     const isOnlyRequest = this.#transit + this.#borrowed === held;
     return (holder === this || isOnlyRequest) && this.#clientHasRoom(size, Fraction.BORROWED) &&
-      this.#clientHasRoom(size + this.#budget.looseSize + UNSEEN_SIZE, Fraction.CALLS);
+      this.#clientHasRoom(size + this.#budget.unreservedSizeMax + UNSEEN_SIZE, Fraction.CALLS);
   }
 
   addLasting(size: number): void {
     this.#lasting += size;
     assert(this.#lasting >= this.#borrowed, "a connection releases only the lasting memory that it holds");
-    const moreFirst = Math.min(this.#lasting - this.#borrowed, this.#budget.firstSize) - this.#firstLasting;
-    this.#firstLasting += moreFirst;
-    this.#address.firstLasting.add(moreFirst);
-    if (this.#client !== this.#address) this.#client.firstLasting.add(moreFirst);
-    this.#tenant?.firstLasting.add(moreFirst);
+    const moreExempt = Math.min(this.#lasting - this.#borrowed, this.#budget.allowanceSize) - this.#exemptLasting;
+    this.#exemptLasting += moreExempt;
+    this.#address.exemptLasting.add(moreExempt);
+    if (this.#client !== this.#address) this.#client.exemptLasting.add(moreExempt);
+    this.#tenant?.exemptLasting.add(moreExempt);
     this.#count(0, size, size, 0);
     if (size > 0) this.#assertGrantFits();
   }
@@ -343,7 +344,7 @@ export class BudgetShare implements MemoryBudget {
     this.onTenant?.(id);
   }
 
-  /** Why the client has no place for a call that has just begun; undefined: it has. */
+  /** Admits a call that has just begun, and counts its connection as used. Otherwise counts and returns the refusal. */
   whyFull(): Wait | undefined {
     const budget = this.#budget;
     if (!budget.limitsCalls) return undefined;
@@ -357,7 +358,7 @@ export class BudgetShare implements MemoryBudget {
     return isFull ? this.#wait("calls", CLIENT_WAIT_MS) : undefined;
   }
 
-  /** The same, or that the client asks too often. Counts the request unless it has to wait. */
+  /** The same, and also applies the rate limit, against which an admitted request is counted. */
   whyWait(clock: { monotonicMs(): number }): Wait | undefined {
     const budget = this.#budget, wait = this.whyFull();
     if (wait !== undefined || !budget.limitsRequests) return wait;
@@ -396,9 +397,12 @@ export class BudgetShare implements MemoryBudget {
 
   /** Judges this thread's part alone, since other threads may take memory between a check and its grant. */
   #assertGrantFits(): void {
-    const { firstPool, furtherPool, limit } = this.#budget;
-    const leavesSpace = furtherPool.own < furtherPool.limit;
-    assert(leavesSpace || firstPool.own + furtherPool.own <= limit, "only an overdraft is granted beyond the budget");
+    const { allowancePool, sharedPool, limit } = this.#budget;
+    const leavesSpace = sharedPool.own < sharedPool.limit;
+    assert(
+      leavesSpace || allowancePool.own + sharedPool.own <= limit,
+      "only an overdraft is granted beyond the budget",
+    );
   }
 
   /** What the connection's client holds of a pool. */
@@ -408,27 +412,27 @@ export class BudgetShare implements MemoryBudget {
   }
 
   #clientHasRoom(more: number, fraction: number): boolean {
-    const { furtherPool } = this.#budget, held = this.#ofClient(sharedOf);
-    return held + more <= fraction * (furtherPool.limit - furtherPool.used + held) &&
+    const { sharedPool } = this.#budget, held = this.#ofClient(chargedOf);
+    return held + more <= fraction * (sharedPool.limit - sharedPool.used + held) &&
       this.#isWithinClientLimit(more, fraction);
   }
 
   #isWithinClientLimit(more: number, fraction: number): boolean {
-    return (sharedOf(this.#client) + more) * Fraction.CALLS <= fraction * this.#budget.limits.clientBytesMax;
+    return (chargedOf(this.#client) + more) * Fraction.CALLS <= fraction * this.#budget.limits.clientBytesMax;
   }
 
-  /** A connection's first bytes of each kind are granted however much its client holds. */
-  #isAmongFirst(held: number, more: number): boolean {
-    return held + more <= this.#budget.firstSize && this.canOverrun(more);
+  /** A connection also gets `allowanceSize` of lasting memory and of memory in transit, however much its client holds. */
+  #isWithinAllowance(held: number, more: number): boolean {
+    return held + more <= this.#budget.allowanceSize && this.canOverrun(more);
   }
 
   /** Adds the connection with all that it holds to an account, or removes it. */
   #countFor(account: ClientAccount, sign: 1 | -1): void {
-    const first = Math.min(this.#used, this.#budget.firstSize);
-    const further = this.#used - first + this.#lasting + this.#transit;
+    const allowance = Math.min(this.#used, this.#budget.allowanceSize);
+    const shared = this.#used - allowance + this.#lasting + this.#transit;
     account.shareCount += sign;
-    account.firstLasting.add(sign * this.#firstLasting);
-    addTo(account, sign * first, sign * further, sign * this.#lasting, sign * this.#transit);
+    account.exemptLasting.add(sign * this.#exemptLasting);
+    addTo(account, sign * allowance, sign * shared, sign * this.#lasting, sign * this.#transit);
   }
 
   #placeTime(): void {
@@ -465,24 +469,24 @@ export class BudgetShare implements MemoryBudget {
   }
 
   #change(used: number): void {
-    const { firstSize } = this.#budget;
+    const { allowanceSize } = this.#budget;
     assert(used >= 0, "a connection releases only what its calls hold");
     const more = used - this.#used;
-    const moreFirst = Math.min(used, firstSize) - Math.min(this.#used, firstSize);
+    const moreAllowance = Math.min(used, allowanceSize) - Math.min(this.#used, allowanceSize);
     this.#used = used;
-    this.#count(moreFirst, more - moreFirst, 0, 0);
+    this.#count(moreAllowance, more - moreAllowance, 0, 0);
   }
 
-  #count(first: number, further: number, lasting: number, transit: number): void {
+  #count(allowance: number, shared: number, lasting: number, transit: number): void {
     const budget = this.#budget;
-    addTo(this.#address, first, further, lasting, transit);
-    if (this.#client !== this.#address) addTo(this.#client, first, further, lasting, transit);
-    if (this.#tenant !== undefined) addTo(this.#tenant, first, further, lasting, transit);
-    budget.firstPool.add(first);
-    budget.furtherPool.add(further);
+    addTo(this.#address, allowance, shared, lasting, transit);
+    if (this.#client !== this.#address) addTo(this.#client, allowance, shared, lasting, transit);
+    if (this.#tenant !== undefined) addTo(this.#tenant, allowance, shared, lasting, transit);
+    budget.allowancePool.add(allowance);
+    budget.sharedPool.add(shared);
     if (transit !== 0) budget.transitPool.add(transit);
-    if (first + further > 0) return budget.notePeak();
-    if (further < 0) budget.reviewQueues();
+    if (allowance + shared > 0) return budget.notePeak();
+    if (shared < 0) budget.reviewQueues();
     if (this.#isClosed) this.#forgetUnusedAccounts();
   }
 }

@@ -4,7 +4,7 @@ import { RateMeter } from "./rate_meter.ts";
 import { TimeAccount } from "./time_account.ts";
 import { Amount, type Tally } from "../../base/tally.ts";
 
-/** Clients of one kind that are known, at which those who have left are forgotten; and then at twice what is left. */
+/** Idle accounts are pruned at this number of accounts, and then whenever the number has doubled. */
 const ACCOUNTS_PRUNED_AT_MIN = 1024;
 
 /** A client, known by its address or as a user, or a tenant; and what all of its connections hold together. */
@@ -18,14 +18,14 @@ export class ClientAccount {
   callCount = 0;
   /** Of an address: what its requests have borrowed on this thread. See `BudgetShare.mayBorrow`. */
   borrowedSize = 0;
-  /** Bytes of either pool. */
-  readonly first: Amount;
-  readonly further: Amount;
-  /** The parts of `further` that are lasting, and in transit. */
+  /** Its bytes in the allowance pool and in the shared pool. */
+  readonly allowance: Amount;
+  readonly shared: Amount;
+  /** The parts of `shared` that are lasting, and in transit. */
   readonly lasting: Amount;
   readonly transit: Amount;
-  /** The part of `lasting` that is among the first bytes of its connections. */
-  readonly firstLasting: Amount;
+  /** The part of `lasting` that is within `allowanceSize` on each connection: see `chargedOf`. */
+  readonly exemptLasting: Amount;
   /** Its bytes in the `UnsentPool`. */
   readonly unsent: Amount;
   readonly requests = new RateMeter();
@@ -38,24 +38,24 @@ export class ClientAccount {
   constructor(kind: string, name: string, tally: Tally | undefined) {
     this.name = name;
     this.connections = new Amount(tally, `connections of ${kind} ${name}`, 1);
-    this.first = new Amount(tally, `first bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
-    this.further = new Amount(tally, `further bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
+    this.allowance = new Amount(tally, `allowance bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
+    this.shared = new Amount(tally, `shared bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
     this.lasting = new Amount(tally, `lasting bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
-    this.firstLasting = new Amount(tally, `first lasting bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
+    this.exemptLasting = new Amount(tally, `exempt lasting bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
     this.transit = new Amount(tally, `bytes in transit of ${kind} ${name}`, TALLY_UNIT_SIZE);
     this.unsent = new Amount(tally, `unsent bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
   }
 
   get isUnused(): boolean {
     return this.connections.own + this.shareCount + this.usedConnectionCount === 0 &&
-      this.first.own + this.further.own === 0;
+      this.allowance.own + this.shared.own === 0;
   }
 }
 
-/** The accounts of one kind of clients, for as long as they hold anything or have just asked for much. */
+/** The accounts of one kind of clients, kept while they hold anything or have recent requests. */
 export class ClientAccounts {
   readonly #accounts = new Map<string, ClientAccount>();
-  /** The number of accounts at which those are looked for that have not asked for anything lately. */
+  /** The number of accounts at which `prune` next removes the idle ones. */
   #prunedAt = ACCOUNTS_PRUNED_AT_MIN;
   readonly #kind: string;
   readonly #tally: Tally | undefined;
@@ -115,17 +115,23 @@ export function clientAddress(remoteAddress: string): string {
   return `${groups.slice(0, 4).join(":")}::`;
 }
 
-export const firstOf = (account: ClientAccount): number => account.first.used;
-/** What counts against a client's share. The watches of a proxy's many connections would otherwise leave it none. */
-export const sharedOf = (account: ClientAccount): number => account.further.used - account.firstLasting.used;
+export const allowanceOf = (account: ClientAccount): number => account.allowance.used;
+/** What counts against a client's share. Without the exemption, a proxy's many watches would use all of it. */
+export const chargedOf = (account: ClientAccount): number => account.shared.used - account.exemptLasting.used;
 export const lastingOf = (account: ClientAccount): number => account.lasting.used;
 export const callsOf = (account: ClientAccount): number =>
-  account.further.used - account.lasting.used - account.transit.used;
+  account.shared.used - account.lasting.used - account.transit.used;
 export const transitOf = (account: ClientAccount): number => account.transit.used;
 
-export function addTo(account: ClientAccount, first: number, further: number, lasting: number, transit: number): void {
-  account.first.add(first);
-  account.further.add(further);
+export function addTo(
+  account: ClientAccount,
+  allowance: number,
+  shared: number,
+  lasting: number,
+  transit: number,
+): void {
+  account.allowance.add(allowance);
+  account.shared.add(shared);
   if (lasting !== 0) account.lasting.add(lasting);
   if (transit !== 0) account.transit.add(transit);
 }

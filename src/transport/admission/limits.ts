@@ -14,10 +14,9 @@ export const Fraction = {
   BORROWED: 0.6,
   /** Watchers and their streams. */
   LASTING: 2 / 3,
-  /** Responses that are copied without a reservation. Above it they wait for one: see `MemoryBudget.isTight`. */
-  LOOSE: 0.68,
-  /** Reservations in transit, above and up to SMALL_SIZE_MAX. */
+  /** Large reservations in transit, and responses that are copied without a reservation: see `MemoryBudget.isTight`. */
   LARGE: 0.7,
+  /** Reservations in transit of up to SMALL_SIZE_MAX. */
   SMALL: 0.72,
   /** The bookkeeping and the queues of open calls. */
   CALLS: 3 / 4,

@@ -1,4 +1,18 @@
-/** The sums and limits of a whole server, and the accounts of its clients. `budget` divides them among connections. */
+/**
+ * The totals and limits of a server, and the accounts of its clients. `budget.ts` divides them among connections.
+ *
+ * | memory          | holds                                       | limit                | when full     | why it is separate                |
+ * | --------------- | ------------------------------------------- | -------------------- | ------------- | --------------------------------- |
+ * | `allowancePool` | the first 16 KiB of each connection's calls | 1/4 of the budget    | refuses       | small calls succeed under load    |
+ * | `sharedPool`    | the next three rows                         | the other 3/4        |               |                                   |
+ * | - calls         | open calls and their queues                 | `Fraction.CALLS`     | refuses       | they cannot wait                  |
+ * | - lasting       | watchers; what a burst of requests borrows  | 15/16 of that pool   | refuses       | a wait for it might never end     |
+ * | - `transitPool` | requests, results and conversions           | 1/2 of that pool     | calls wait    | large calls displace no watchers  |
+ * | `overdrafts`    | one reservation per stage and thread        | beyond the budget    | calls wait    | waiting calls cannot deadlock     |
+ * | `unsent`        | what clients of HTTP streams have not read  | what the pools leave | ends a stream | a paused client delays no call    |
+ *
+ * `Use` chooses the row for a reservation, and `Fraction` limits one client's part of the shared pool.
+ */
 import { type ClientAccount, ClientAccounts, clientAddress, lastingOf } from "./client_account.ts";
 import { HandshakeQueue } from "./handshake_queue.ts";
 import { Fraction, STALL_MS, TALLY_UNIT_SIZE } from "./limits.ts";
@@ -10,40 +24,37 @@ import type { Clock } from "../../io/clock.ts";
 
 /** Bytes that all connections of a server may have buffered. */
 export const RPC_BUFFERED_BYTES_MAX = 256 * 1024 * 1024;
-/** The least that an operator may set for that: a few requests of the size that etcd lets through. */
+/** The smallest budget that an operator may set: a few requests of etcd's maximum size. */
 export const BUFFERED_BYTES_MIN = 16 * 1024 * 1024;
-/**
- * The first bytes that a connection holds, up to this size or this share of the budget, come out of a part of it that is
- * kept for them: a client that holds little is served however much the others hold.
- */
-export const BUDGET_FIRST_SIZE_MAX = 16 * 1024;
-const BUDGET_FIRST_SIZE_FRACTION = 1 / 64;
-const BUDGET_FIRST_POOL_FRACTION = 1 / 4;
-/** The part of the further pool, and of a client's own limit, that may be in transit. */
+/** A connection's allowance is this size, or this fraction of a small budget. */
+export const ALLOWANCE_SIZE_MAX = 16 * 1024;
+const ALLOWANCE_SIZE_FRACTION = 1 / 64;
+const ALLOWANCE_POOL_FRACTION = 1 / 4;
+/** The part of the shared pool, and of a client's own limit, that may be in transit. */
 export const TRANSIT_FRACTION = 1 / 2;
 /**
- * All clients together get lasting memory only up to this part of the further pool. However many watches are admitted, the rest
+ * All clients together get lasting memory only up to this part of the shared pool. However many watches are admitted, the rest
  * is left for the events and calls of those that run.
  */
 const LASTING_POOL_FRACTION = 15 / 16;
 /** For each byte of lasting memory that it holds, a client leaves so much for the watches of others. */
 export const LASTING_LEFT_FRACTION = 1 / 32;
-/** The operator is warned while less than this part of the further pool is left for watches. */
+/** The operator is warned while less than this part of the shared pool is left for watches. */
 const LASTING_MARGIN_FRACTION = 1 / 32;
 /** An address leaves half as many connections as it has for the others, but no more than these: it may be a proxy. */
 const CONNECTIONS_LEFT_MAX = 2048;
-/** Clients that are named with what the server holds for them: those with the most, and only from this size on. */
+/** Metrics name this many of the clients that hold the most memory, if they hold at least this size. */
 const CLIENT_METRICS_MAX = 10;
 const CLIENT_METRICS_SIZE_MIN = 1024 * 1024;
 
-/** What an operator limits beside the bytes. Default of each: Infinity. */
+/** The operator's limits, other than the size of the budget. Default of each: Infinity. */
 export interface ClientLimits {
   readonly connectionsMax?: number;
   /** Calls that are open at the same time. */
   readonly callsMax?: number;
-  /** A second; a request that moves many bytes counts for several. */
+  /** Per second. A request that moves many bytes counts for several. */
   readonly requestsMax?: number;
-  /** The same for one client, and the bytes of its connections beyond the first ones of each. */
+  /** The same for one client, and the bytes of its connections beyond their allowances. */
   readonly clientConnectionsMax?: number;
   readonly clientCallsMax?: number;
   readonly clientRequestsMax?: number;
@@ -52,7 +63,7 @@ export interface ClientLimits {
   readonly resultExcessMax?: number;
 }
 
-/** What a client may have had too much of. */
+/** The limits that a client can exceed. */
 const CLIENT_LIMITS = ["connections", "calls", "requests", "bytes"] as const;
 export type ClientLimit = typeof CLIENT_LIMITS[number];
 
@@ -63,7 +74,7 @@ export type LastingLimit = "server" | "share" | "client";
 const PEAK_COUNTER = CLIENT_LIMITS.length;
 const STAGE_COUNT = 4;
 
-/** A part of the budget: what one may take of it depends on what is left. */
+/** An amount with a limit. `hasRoom` decides how much of it one client may take. */
 export class Pool extends Amount {
   readonly limit: number;
 
@@ -87,24 +98,23 @@ const NO_LIMITS: Required<ClientLimits> = {
 export class Pools {
   readonly limit: number;
   readonly limits: Required<ClientLimits>;
-  /** The first bytes of each connection, up to `firstSize`, and whatever connections hold beyond them. */
-  readonly firstPool: Pool;
-  readonly furtherPool: Pool;
-  readonly firstSize: number;
-  /** The part of `furtherPool` that is in transit, and what is in transit outside the pools. */
+  readonly allowancePool: Pool;
+  readonly sharedPool: Pool;
+  /** What one connection may hold in `allowancePool`. */
+  readonly allowanceSize: number;
   readonly transitPool: Pool;
   readonly overdrafts: Amount;
   readonly unsent: UnsentPool;
   /** By the stage of a call: see `Use`. */
   readonly queues: readonly WaitQueue[];
-  /** While `furtherPool` holds less, responses need no reservation: see `MemoryBudget.isTight`. */
-  readonly looseSize: number;
-  /** Hears that a client was refused memory. */
+  /** While `sharedPool` holds less, responses need no reservation: see `MemoryBudget.isTight`. */
+  readonly unreservedSizeMax: number;
+  /** Called when a client is refused memory. */
   onBytesRefused: ((address: string) => void) | undefined = undefined;
   readonly connections: Pool;
   readonly calls: Pool;
   readonly requests = new RateMeter();
-  /** Whether a call can be one too many, and whether that depends on the time. */
+  /** Whether any limit applies to calls, and whether a rate limit does. */
   readonly limitsCalls: boolean;
   readonly limitsRequests: boolean;
   readonly #counters: BigInt64Array;
@@ -120,15 +130,15 @@ export class Pools {
     this.#tenants = new ClientAccounts("tenant", tally);
     this.limit = limit;
     this.limits = { ...NO_LIMITS, ...limits };
-    this.firstSize = Math.min(BUDGET_FIRST_SIZE_MAX, Math.floor(limit * BUDGET_FIRST_SIZE_FRACTION));
-    const firstLimit = Math.floor(limit * BUDGET_FIRST_POOL_FRACTION);
-    this.firstPool = new Pool(firstLimit, tally, 0, TALLY_UNIT_SIZE);
-    this.furtherPool = new Pool(limit - firstLimit, tally, 1, TALLY_UNIT_SIZE);
-    this.transitPool = new Pool(this.furtherPool.limit * TRANSIT_FRACTION, tally, 3, TALLY_UNIT_SIZE);
+    this.allowanceSize = Math.min(ALLOWANCE_SIZE_MAX, Math.floor(limit * ALLOWANCE_SIZE_FRACTION));
+    const allowanceLimit = Math.floor(limit * ALLOWANCE_POOL_FRACTION);
+    this.allowancePool = new Pool(allowanceLimit, tally, 0, TALLY_UNIT_SIZE);
+    this.sharedPool = new Pool(limit - allowanceLimit, tally, 1, TALLY_UNIT_SIZE);
+    this.transitPool = new Pool(this.sharedPool.limit * TRANSIT_FRACTION, tally, 3, TALLY_UNIT_SIZE);
     this.overdrafts = new Amount(tally, 4, TALLY_UNIT_SIZE);
     this.unsent = new UnsentPool(this, tally);
     this.queues = Array.from({ length: STAGE_COUNT }, (_, stage) => new WaitQueue(stage, this.#counters, tally));
-    this.looseSize = Math.min(this.furtherPool.limit, this.limits.clientBytesMax) / 8;
+    this.unreservedSizeMax = Math.min(this.sharedPool.limit, this.limits.clientBytesMax) / 8;
     const { connectionsMax, callsMax, requestsMax, clientConnectionsMax, clientCallsMax, clientRequestsMax } =
       this.limits;
     this.connections = new Pool(connectionsMax, tally, 2, 1);
@@ -142,25 +152,25 @@ export class Pools {
   }
 
   get pooledSize(): number {
-    return this.firstPool.used + this.furtherPool.used;
+    return this.allowancePool.used + this.sharedPool.used;
   }
 
   /** What all clients together may still take as lasting memory. */
   get lastingLeftSize(): number {
-    return LASTING_POOL_FRACTION * this.furtherPool.limit - this.furtherPool.used + this.transitPool.used;
+    return LASTING_POOL_FRACTION * this.sharedPool.limit - this.sharedPool.used + this.transitPool.used;
   }
 
   /** Whether a client is close to being refused a watch (see `BudgetShare.lastingLimit`), or a new connection. */
   get isShortOf(): { readonly bytes: boolean; readonly connections: boolean } {
-    const { furtherPool, transitPool, connections: { used, limit } } = this;
-    const marginSize = LASTING_MARGIN_FRACTION * furtherPool.limit;
-    const leftSize = furtherPool.limit - furtherPool.used + transitPool.used;
+    const { sharedPool, transitPool, connections: { used, limit } } = this;
+    const marginSize = LASTING_MARGIN_FRACTION * sharedPool.limit;
+    const leftSize = sharedPool.limit - sharedPool.used + transitPool.used;
     const fillsShare = (account: ClientAccount): boolean => {
-      const held = lastingOf(account) - account.firstLasting.used;
+      const held = lastingOf(account) - account.exemptLasting.used;
       return held + marginSize > Fraction.LASTING * (leftSize + held);
     };
-    const bytes = marginSize + LASTING_LEFT_FRACTION * furtherPool.used > this.lastingLeftSize ||
-      leftSize < furtherPool.limit / 2 &&
+    const bytes = marginSize + LASTING_LEFT_FRACTION * sharedPool.used > this.lastingLeftSize ||
+      leftSize < sharedPool.limit / 2 &&
         [this.#addresses, this.#users, this.#tenants].some((accounts) => [...accounts.values()].some(fillsShare));
     return { bytes, connections: !mayConnect(used, limit - used) };
   }
@@ -170,9 +180,9 @@ export class Pools {
     return this.queues.reduce((sum, { count }) => sum + count.used, 0);
   }
 
-  /** Whether calls have waited for STALL_MS behind one that does not finish. To be asked about once a second. */
-  isStuck(nowMs: number): boolean {
-    return Math.max(...this.queues.map((queue) => queue.stuckMs(nowMs))) >= STALL_MS;
+  /** Call about once a second. Returns true if calls have waited for STALL_MS behind one that does not finish. */
+  pollStuck(nowMs: number): boolean {
+    return Math.max(...this.queues.map((queue) => queue.pollStuckMs(nowMs))) >= STALL_MS;
   }
 
   /** For BudgetShare, after memory was released. */
@@ -209,11 +219,11 @@ export class Pools {
     this.#counters[PEAK_COUNTER] = BigInt(Math.floor(this.peak));
   }
 
-  /** The client addresses for which the most is held, and not little, the largest first. */
+  /** The client addresses that hold the most memory, largest first. */
   largestClients(): { readonly address: string; readonly size: number }[] {
     const found: { readonly address: string; readonly size: number }[] = [];
-    for (const { name, first, further } of this.#addresses.values()) {
-      const size = first.used + further.used;
+    for (const { name, allowance, shared } of this.#addresses.values()) {
+      const size = allowance.used + shared.used;
       if (size >= CLIENT_METRICS_SIZE_MIN) found.push({ address: name, size });
     }
     return found.sort((a, b) => b.size - a.size).slice(0, CLIENT_METRICS_MAX);
@@ -267,7 +277,7 @@ export class Pools {
     this.#tenants.forgetIfUnused(tenant);
   }
 
-  /** For BudgetShare: accounts for which one that was closed, or holds less, has counted. */
+  /** For BudgetShare, after it has closed or released memory. */
   forgetIfUnused(address: ClientAccount, client: ClientAccount): void {
     this.#addresses.forgetIfUnused(address);
     if (client !== address) this.#users.forgetIfUnused(client);

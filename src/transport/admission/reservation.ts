@@ -152,8 +152,13 @@ export class Reservation implements Waiter {
     this.#stopWaiting();
   }
 
+  get #connection(): BudgetShare {
+    assert(this.#share !== undefined, "only a connection's reservation waits or overdraws");
+    return this.#share;
+  }
+
   get #queue(): WaitQueue {
-    return this.#share!.queues[this.#use];
+    return this.#connection.queues[this.#use];
   }
 
   #tryTake(size: number): boolean {
@@ -204,12 +209,12 @@ export class Reservation implements Waiter {
   #endOverdraft(): void {
     if (!this.#isOverdrawn) return;
     this.#isOverdrawn = false;
-    this.#queue.endOverdraft(this.#share!);
+    this.#queue.endOverdraft(this.#connection);
   }
 
   #stopWaiting(): void {
-    this.#queue.remove(this.#share!, this);
-    this.#onGranted!();
+    this.#queue.remove(this.#connection, this);
+    this.#onGranted?.();
     this.#onGranted = undefined;
   }
 }

@@ -7,7 +7,7 @@
  * and in either group those that have held most for longest.
  */
 import { Amount, type Tally } from "../../base/tally.ts";
-import { type ClientAccount, sharedOf } from "./client_account.ts";
+import { chargedOf, type ClientAccount } from "./client_account.ts";
 import { STALL_MS, TALLY_UNIT_SIZE } from "./limits.ts";
 
 /** The part of a limit that is open to unsent bytes however much else is held, and the most that they get of the budget. */
@@ -107,7 +107,7 @@ export class UnsentPool {
     const { limit, pooledSize, limits } = this.#pools;
     const space = Math.min(spaceWithin(limit, pooledSize), MOST_FRACTION * limit);
     return exceeds(this.size, fraction * space + overdraft) ||
-      exceeds(client.unsent, fraction * spaceWithin(limits.clientBytesMax, sharedOf(client)) + overdraft);
+      exceeds(client.unsent, fraction * spaceWithin(limits.clientBytesMax, chargedOf(client)) + overdraft);
   }
 
   #keep(holder: Holder, owner: object, size: number): void {

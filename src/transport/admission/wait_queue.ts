@@ -79,7 +79,8 @@ export class WaitQueue {
   }
 
   remove(connection: object, waiter: Waiter): void {
-    const waiters = this.#waiters.get(connection)!;
+    const waiters = this.#waiters.get(connection);
+    assert(waiters !== undefined, "only a waiter is removed");
     waiters.delete(waiter);
     if (waiters.size === 0) this.#waiters.delete(connection);
     this.count.add(-1);
@@ -100,8 +101,8 @@ export class WaitQueue {
     queueMicrotask(this.#pass);
   }
 
-  /** For how long calls have waited, on any thread, without the overdraft changing hands. To be asked regularly. */
-  stuckMs(nowMs: number): number {
+  /** For how long calls have waited, on any thread, without the overdraft changing hands. Call it regularly. */
+  pollStuckMs(nowMs: number): number {
     const overdraftCount = Atomics.load(this.#counters, this.#counter);
     if (this.count.used === 0) this.#movedMs = Infinity;
     else if (overdraftCount !== this.#seenOverdraftCount || this.#movedMs === Infinity) this.#movedMs = nowMs;

@@ -43,11 +43,11 @@ describe("a lock", () => {
 
   test("is waited for on a member that has no memory left for watches", async () => {
     const server = await withLeases(1n, 2n);
-    const { furtherPool, lastingLeftSize } = server.budget;
-    furtherPool.add(lastingLeftSize);
+    const { sharedPool, lastingLeftSize } = server.budget;
+    sharedPool.add(lastingLeftSize);
     await server.call(Lock.method.lock, { name: utf8("a"), lease: 1n });
     const waiting = await startLock(server, "a", 2n);
-    furtherPool.add(-lastingLeftSize);
+    sharedPool.add(-lastingLeftSize);
     await unlock(server, "a/1");
     expect(utf8Text((await server.clock.run(waiting.response)).key)).toBe("a/2");
   });

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { Budget, type BudgetShare } from "../../../src/transport/admission/budget.ts";
-import { BUDGET_FIRST_SIZE_MAX } from "../../../src/transport/admission/pools.ts";
+import { ALLOWANCE_SIZE_MAX } from "../../../src/transport/admission/pools.ts";
 import { SimulatedRandom } from "../../harness/simulated_disk.ts";
 
 const MIB = 1024 * 1024;
@@ -18,7 +18,7 @@ describe("greedy connections leave room for others", () => {
     for (let i = 0; i < 5; i++) taken.push(takeAll(budget.share(`10.0.0.1:${i}`)) / MIB);
     expect(taken.map(Math.floor)).toEqual([76, 30, 12, 4, 1]);
     for (let i = 5; i < 200; i++) takeAll(budget.share(`10.0.0.1:${i}`));
-    expect(budget.share("10.0.0.1:999").tryReserve(BUDGET_FIRST_SIZE_MAX)).toBe(true);
+    expect(budget.share("10.0.0.1:999").tryReserve(ALLOWANCE_SIZE_MAX)).toBe(true);
   });
 
   test("of other addresses: a third of everything, whatever their number", () => {

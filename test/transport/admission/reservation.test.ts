@@ -143,12 +143,12 @@ test("a waiter that leaves holds nothing, and blocks no other", async () => {
 test("the budget is stuck only while calls wait behind one that does not end", async () => {
   const budget = new Budget(16 * MIB), share = budget.share("a:1");
   const first = ask(share, 10 * MIB);
-  expect([budget.isStuck(0), budget.isStuck(STALL_MS)]).toEqual([false, false]);
+  expect([budget.pollStuck(0), budget.pollStuck(STALL_MS)]).toEqual([false, false]);
   for (let i = 0; i < 2; i++) ask(share, 10 * MIB);
-  expect([budget.isStuck(STALL_MS), budget.isStuck(2 * STALL_MS)]).toEqual([false, true]);
+  expect([budget.pollStuck(STALL_MS), budget.pollStuck(2 * STALL_MS)]).toEqual([false, true]);
   first.end();
   await turn();
-  expect(budget.isStuck(3 * STALL_MS)).toBe(false);
+  expect(budget.pollStuck(3 * STALL_MS)).toBe(false);
 });
 
 test.each([1, 2, 3])(
@@ -175,3 +175,26 @@ test.each([1, 2, 3])(
     expect(budget.peak).toBeLessThan(budget.transitPool.limit + 3 * partsMax * partSizeMax + MIB);
   },
 );
+
+test("a client whose watchers and small requests have filled its share can still open calls", () => {
+  const share = new Budget().share("a:1");
+  for (const use of [Use.LASTING, Use.REQUEST]) {
+    for (const size of [32 * 1024, 512]) while (new Reservation(share, use).tryHold(size));
+  }
+  for (let i = 0; i < 1000; i++) expect(share.tryBeginCall(1024)).toBe(true);
+});
+
+test("a client at its limit for watchers gets events without a wait, until they threaten the space for its calls", () => {
+  const share = new Budget().share("a:1"), watchers = new Reservation(share, Use.LASTING);
+  while (watchers.tryHold(32 * 1024));
+  share.reserve(MIB);
+  expect(share.isTight).toBe(false);
+  while (!share.isTight) share.reserve(32 * 1024);
+  expect(share.hasRoomFor(8 * MIB)).toBe(true);
+});
+
+test("a proxy's paused response does not wait for a repeated range, which the member may hold behind it", () => {
+  const share = new Budget(16 * MIB).share("a:1");
+  const calls = [Use.REPEAT, Use.REPEAT, Use.RESULT].map((use) => ask(share, 10 * MIB, use));
+  expect(calls.map(({ isGranted }) => isGranted)).toEqual([true, false, true]);
+});

@@ -249,7 +249,7 @@ export class Http2Connection implements ByteStreamListener {
     this.#owner.onActive(this);
   }
 
-  /** Once a second, unless it rests. `isStuck`: see `Budget.isStuck`. */
+  /** Once a second, unless it rests. `isStuck`: see `Budget.pollStuck`. */
   tick(nowMs: number, sweepsStalls: boolean, isStuck: boolean): void {
     const inStateMs = nowMs - this.#stateSinceMs;
     if (this.#state === ENDED) {

@@ -43,10 +43,10 @@ export class Shared implements PingOptions {
     this.application = options.application;
     this.clock = options.clock;
     this.budget = options.budget ?? new Budget();
-    const { looseSize } = this.budget;
+    const { unreservedSizeMax } = this.budget;
     this.connectionWindow = Math.max(
       2 * DEFAULT_WINDOW_SIZE,
-      Math.min(HTTP2_CONNECTION_WINDOW_SIZE, Math.floor(looseSize)),
+      Math.min(HTTP2_CONNECTION_WINDOW_SIZE, Math.floor(unreservedSizeMax)),
     );
     this.concurrentStreamsMax = options.concurrentStreamsMax ?? HTTP2_CONCURRENT_STREAMS_MAX;
     this.headerListSizeMax = options.headerListSizeMax ?? HTTP2_HEADER_LIST_SIZE_MAX;

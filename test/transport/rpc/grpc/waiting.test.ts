@@ -20,9 +20,9 @@ class Uploader {
   #window: number;
   readonly #uploads = new Map<number, { rest: Uint8Array; window: number }>();
 
-  /** The peer has read the server's greeting, which grants `budget.looseSize` for the connection. */
+  /** The peer has read the server's greeting, which grants `budget.unreservedSizeMax` for the connection. */
   constructor(peer: GrpcPeer, budget: Budget) {
-    this.#window = budget.looseSize;
+    this.#window = budget.unreservedSizeMax;
     this.peer = peer;
   }
 
