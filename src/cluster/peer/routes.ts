@@ -85,9 +85,9 @@ export class Routes {
 
   #openStream(exchange: HttpExchange, path: string): void {
     const { identity, handler, complaints } = this.#context;
-    if (!this.#isMethod(exchange, "GET")) return;
+    if (!this.#requireMethod(exchange, "GET")) return;
     const fields: readonly HttpField[] = [[SERVER_VERSION_FIELD, identity.version], ...this.#fields];
-    if (!this.#isCompatible(exchange, fields)) return;
+    if (!this.#requireCompatible(exchange, fields)) return;
     const end = path.lastIndexOf("/") + 1;
     const kind = STREAM_KINDS.find((kind) => kind.path === path.slice(0, end));
     if (kind === undefined) return replyText(exchange, 404, "invalid path", fields);
@@ -128,7 +128,7 @@ export class Routes {
       } catch {
         return this.#refuseMessage(exchange, sender, "error unmarshalling raft message");
       }
-      if (!this.#isForThisMember(exchange, sender, message)) return;
+      if (!this.#requireRecipient(exchange, sender, message)) return;
       if (!isCredible(message, this.#context.identity.id, sender)) {
         return this.#refuseMessage(exchange, sender, "error processing raft message");
       }
@@ -152,13 +152,13 @@ export class Routes {
       sender,
       compression,
       fields: this.#fields,
-      isForThisMember: (message) => this.#isForThisMember(exchange, sender, message),
+      isForThisMember: (message) => this.#requireRecipient(exchange, sender, message),
     });
   }
 
   /** Returns the member that posts. If it may not post, responds with the reason and returns undefined. */
   #sender(exchange: HttpExchange): bigint | undefined {
-    if (!this.#isMethod(exchange, "POST") || !this.#isCompatible(exchange, this.#fields)) return undefined;
+    if (!this.#requireMethod(exchange, "POST") || !this.#requireCompatible(exchange, this.#fields)) return undefined;
     const sender = idFromText(fieldValue(exchange.headers, SERVER_FROM_FIELD) ?? "");
     if (sender === undefined) replyText(exchange, 400, "the request does not say which member sends it", this.#fields);
     else this.#meet(sender, exchange);
@@ -171,13 +171,13 @@ export class Routes {
     if (urls !== "" && !this.#peers.has(id) && !this.#context.handler.isRemoved(id)) this.#remotes.add(id, urls);
   }
 
-  #isMethod(exchange: HttpExchange, method: string): boolean {
+  #requireMethod(exchange: HttpExchange, method: string): boolean {
     if (exchange.method === method) return true;
     replyText(exchange, 405, "Method Not Allowed", [["allow", method]]);
     return false;
   }
 
-  #isCompatible(exchange: HttpExchange, fields: readonly HttpField[]): boolean {
+  #requireCompatible(exchange: HttpExchange, fields: readonly HttpField[]): boolean {
     const { identity, complaints } = this.#context;
     const { headers, remoteAddress } = exchange;
     const why = incompatibility(headers, identity);
@@ -204,7 +204,7 @@ export class Routes {
    * removed, so only the member that was removed gets it, not one that passes its request on. (etcd returns 403 to
    * both, and both end.)
    */
-  #isForThisMember(exchange: HttpExchange, sender: bigint, { from, to }: Message): boolean {
+  #requireRecipient(exchange: HttpExchange, sender: bigint, { from, to }: Message): boolean {
     const { identity, handler, complaints } = this.#context;
     const isRemoved = handler.isRemoved(sender);
     if (!isRemoved && handler.isRemoved(from)) {

@@ -8,7 +8,7 @@ import { forwardReadIndex, onReadIndex, onReadIndexResponse } from "./read_index
 import { onAppendResponse, onHeartbeatResponse } from "./replication.ts";
 import type { State } from "./state.ts";
 import { onStorageAppended, onStorageApplied } from "./storage_messages.ts";
-import { isForThisTerm } from "./terms.ts";
+import { reconcileTerm } from "./terms.ts";
 import { forgetLeader, forwardTransferLeader, onTransferLeader } from "./transfer.ts";
 import { type Message, MessageType, type Role } from "./types.ts";
 
@@ -19,7 +19,7 @@ export function dispatch(state: State, message: Message): StepOutcome {
   const handlers = HANDLERS[message.type];
   if (handlers === undefined) return "local message";
   if (isResponse(message) && state.tracker.slotOf(message.from) < 0) return "unknown member";
-  if (!isForThisTerm(state, message)) return "accepted";
+  if (!reconcileTerm(state, message)) return "accepted";
   // Looked up only now: a higher term may just have changed the role.
   return handlers[COLUMNS[state.role]](state, message) ?? "accepted";
 }

@@ -5,8 +5,8 @@ import { becomeFollower } from "./roles.ts";
 import type { State } from "./state.ts";
 import { type Message, MessageType, newMessage, NO_MEMBER } from "./types.ts";
 
-/** Whether the message is to be handled in the term that this member is in now, perhaps because of it. */
-export function isForThisTerm(state: State, message: Message): boolean {
+/** May adopt a later term, or respond to an earlier one. Returns whether the message is still to be handled. */
+export function reconcileTerm(state: State, message: Message): boolean {
   const { term } = message;
   // Term 0: proposals and reads that were passed on, and what the driver asks for.
   if (term === 0 || term === state.term || isFromStorage(message)) return true;

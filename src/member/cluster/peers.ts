@@ -176,7 +176,7 @@ export class Peers implements TransportHandler {
   }
 
   readonly #receiveCompared = (message: Message): void => {
-    if (this.#isFromTheFuture(message)) return;
+    if (this.#rejectCommitBeyondLog(message)) return;
     // This member has lost entries that it acknowledged. Its vote could elect a leader that lacks them.
     if (this.#isBehindHeartbeats && asksForVote(message)) return;
     if (message.type !== MessageType.PROPOSAL) return this.#take(message);
@@ -237,7 +237,7 @@ export class Peers implements TransportHandler {
    * A leader tells a follower to commit what the follower has acknowledged, and no more. A peer that says otherwise is no
    * leader, or speaks to a member that has lost a part of its log: raft, as etcd, would end the process.
    */
-  #isFromTheFuture({ type, from, term, commit }: Message): boolean {
+  #rejectCommitBeyondLog({ type, from, term, commit }: Message): boolean {
     // Raft ignores heartbeats of earlier terms, so they are no reason not to vote.
     if (type !== MessageType.HEARTBEAT || term < this.#parts.term()) return false;
     const lastIndex = this.#parts.lastIndex();

@@ -232,7 +232,7 @@ export class StateFacade {
 
   /** Whether the stream may send what is queued; else its owner is called when it may. */
   maySend(stream: WatchStream): boolean {
-    return this.#watchRights.maySend(stream);
+    return this.#watchRights.authorizeOrHold(stream);
   }
 
   /** The client is gone. */

@@ -102,7 +102,7 @@ export class WatchRights {
   }
 
   /** Whether the stream may send what is queued. If not, its owner is called when it may. */
-  maySend(stream: WatchStream): boolean {
+  authorizeOrHold(stream: WatchStream): boolean {
     if (!this.#isChecking) return true;
     const open = this.#streams.get(stream);
     if (open === undefined || this.#step(stream, open)) return true;

@@ -50,7 +50,7 @@ export class Damage {
     const index = locations?.indexOf(row) ?? -1;
     // The read may have been of a replaced state, of a replaced file, or of a state that is still being built.
     if (store.damagedCount === 0 || index < 0 || locations!.positionAt(index) !== position) return;
-    if (this.#isNews(`value ${position} ${hasCopy}`)) {
+    if (this.#noteFinding(`value ${position} ${hasCopy}`)) {
       log.error(`a value in the database file is damaged${hasCopy ? "; its copy in memory is intact" : ""}`, {
         "key": shownKey(key),
         "revision": main,
@@ -70,7 +70,7 @@ export class Damage {
   onFile(file: File, error: string): void {
     const { log, directory: { database } } = this.#parts;
     if (file !== database.state?.file) return;
-    if (this.#isNews(error)) log.error("the database file is damaged", { "path": database.path, error });
+    if (this.#noteFinding(error)) log.error("the database file is damaged", { "path": database.path, error });
     this.#heal();
   }
 
@@ -104,7 +104,7 @@ export class Damage {
   }
 
   /** Notes a finding about the present file. Returns whether it is to be logged. */
-  #isNews(finding: string): boolean {
+  #noteFinding(finding: string): boolean {
     const { directory: { database }, statistics } = this.#parts;
     if (!this.isKnown) {
       this.#file = database.state?.file;

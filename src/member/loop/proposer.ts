@@ -58,7 +58,7 @@ export class Proposer {
     this.#proposeAsLeader();
     if (!leadership.takesProposals || !log.hasBegun) return;
     if (raft.role !== "leader" || !capacity.isLimited) this.#forwarded.release(nowMs, (data) => raft.propose(data));
-    if (!copies.holdsWrites(nowMs)) proposals.drain((data) => raft.propose(data));
+    if (!copies.throttleWrites(nowMs)) proposals.drain((data) => raft.propose(data));
     reconfiguration.propose();
   }
 

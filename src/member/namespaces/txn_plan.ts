@@ -101,11 +101,11 @@ export class TxnPlan {
       touch.grossKeyCount = Math.max(touch.grossKeyCount, other.grossKeyCount);
       touch.historySize = Math.max(touch.historySize, other.historySize);
       touch.cost = Math.max(touch.cost, other.cost);
-      if (this.#pace.isOver()) yield;
+      if (this.#pace.countOperation()) yield;
     }
     for (const { key, rangeEnd } of compare) {
       this.#touch(touches, "read", key, rangeEnd);
-      if (this.#pace.isOver()) yield;
+      if (this.#pace.countOperation()) yield;
     }
     return touches;
   }
@@ -125,7 +125,7 @@ export class TxnPlan {
           else add(touch, nested);
         }
       }
-      if (this.#pace.isOver()) yield;
+      if (this.#pace.countOperation()) yield;
     }
     return touches;
   }

@@ -152,7 +152,7 @@ class ChannelLogger implements ProcessLogger {
       const suppressedCount = repeats.admit(message, performance.now());
       if (suppressedCount === undefined) return;
       if (suppressedCount > 0) fields = { ...fields, "suppressed-lines": suppressedCount };
-    } else if (!sampler.admits(level, message, performance.now())) return;
+    } else if (!sampler.tryAdmit(level, message, performance.now())) return;
     const record: LogRecord = {
       level,
       wallMs: clock.nowMs(),

@@ -9,7 +9,7 @@ export class Sampler {
   readonly #counts = new Map<string, { secondStartMs: number; count: number }>();
 
   /** `nowMs` is monotonic. True if the line is to be written. */
-  admits(level: string, message: string, nowMs: number): boolean {
+  tryAdmit(level: string, message: string, nowMs: number): boolean {
     const key = `${level} ${message}`;
     let entry = this.#counts.get(key);
     if (entry === undefined) {

@@ -110,7 +110,7 @@ function* branchesAccess(
   for (const comparison of request.compare) {
     const denied = auth.checkRead(requester, comparison.key, comparison.rangeEnd);
     if (denied !== undefined) return denied;
-    if (pace.isOver()) yield;
+    if (pace.countOperation()) yield;
   }
   for (const branch of [request.success, request.failure]) {
     for (const operation of branch) {
@@ -118,7 +118,7 @@ function* branchesAccess(
         ? yield* branchesAccess(auth, requester, operation.txn, leases, pace)
         : operationAccess(auth, requester, operation, leases);
       if (denied !== undefined) return denied;
-      if (pace.isOver()) yield;
+      if (pace.countOperation()) yield;
     }
   }
   return undefined;

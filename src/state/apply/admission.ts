@@ -89,7 +89,7 @@ function* objectionToOperations(
   if (count > operationsMax) return "too_many_operations";
   for (const compare of request.compare) {
     if (compare.key.length === 0) return "empty_key";
-    if (pace.isOver()) yield;
+    if (pace.countOperation()) yield;
   }
   for (const branch of [request.success, request.failure]) {
     for (const operation of branch) {
@@ -97,7 +97,7 @@ function* objectionToOperations(
         ? yield* objectionToOperations(operation.txn, operationsMax - count, pace)
         : objectionToOperation(operation);
       if (objection !== undefined) return objection;
-      if (pace.isOver()) yield;
+      if (pace.countOperation()) yield;
     }
   }
   return undefined;

@@ -64,8 +64,8 @@ export class StepBudget {
     this.#spent += units;
   }
 
-  /** To be asked once for each operation. */
-  isOver(): boolean {
+  /** Returns true if the operation ends the step: the caller yields, and the count starts again. */
+  countOperation(): boolean {
     if (++this.#count < TXN_STEP_OPERATIONS && this.#spent < JOB_STEP_BUDGET) return false;
     this.#count = this.#spent = 0;
     return true;

@@ -179,7 +179,7 @@ class PartWriter {
         if (!(yield* this.txnBody(operation.txn, reservation, pace))) return false;
       } else this.#operation(operation);
       pace.spend(Math.min(operation.size, RESPONSE_COPY_SIZE_MAX) >> 8);
-      if (!pace.isOver()) continue;
+      if (!pace.countOperation()) continue;
       yield;
       if (reservation.isOver) return false;
     }

@@ -173,12 +173,12 @@ function* choose(choice: Choice, request: TxnRequest): Steps<boolean> {
     else holds = compareRow(choice, compare, store.getRow(compare.key, view.revision));
     if (holds === undefined) return false;
     if (!holds) break;
-    if (pace.isOver()) yield;
+    if (pace.countOperation()) yield;
   }
   choices.push(holds);
   for (const operation of holds ? request.success : request.failure) {
     if (operation.kind === "txn" && !(yield* choose(choice, operation.txn))) return false;
-    if (pace.isOver()) yield;
+    if (pace.countOperation()) yield;
   }
   return true;
 }
@@ -222,7 +222,7 @@ function* compareRange(choice: Choice, compare: Compare): Steps<boolean | undefi
         if (choice.error !== undefined) return undefined;
       }
       holds = compareRow(choice, compare, job.row(i));
-      if (pace.isOver()) yield;
+      if (pace.countOperation()) yield;
     }
     reservation?.give(job.heldSize + window.size);
     return holds;
@@ -320,7 +320,7 @@ class BranchCheck {
     for (const operation of this.#path.take() ? request.success : request.failure) {
       const error = operation.kind === "txn" ? yield* this.check(operation.txn) : this.#checkOperation(operation);
       if (error !== undefined) return error;
-      if (this.#pace.isOver()) yield;
+      if (this.#pace.countOperation()) yield;
     }
     return undefined;
   }
@@ -446,7 +446,7 @@ function* execute(execution: Execution, request: TxnRequest): Steps<TxnResult | 
         // No client gets one into the log; etcd passes over it, too.
         break;
     }
-    if (pace.isOver()) yield;
+    if (pace.countOperation()) yield;
   }
   return { succeeded: holds, operations };
 }

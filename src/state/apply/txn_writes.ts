@@ -54,7 +54,7 @@ function* collectWrites(operations: readonly RequestOp[], pace: StepBudget): Ste
   for (const operation of operations) {
     if (operation.kind !== "delete" || isFromKey(operation.delete.rangeEnd)) continue;
     deletes.add(operation.delete);
-    if (pace.isOver()) yield;
+    if (pace.countOperation()) yield;
   }
   let puts = new Map<string, Uint8Array>();
   for (const operation of operations) {
@@ -67,7 +67,7 @@ function* collectWrites(operations: readonly RequestOp[], pace: StepBudget): Ste
     if (haveCommonKey(puts, nested)) return undefined;
     puts = union(puts, nested);
     deletes = deletes.with(success.deletes).with(failure.deletes);
-    if (pace.isOver()) yield;
+    if (pace.countOperation()) yield;
   }
   for (const operation of operations) {
     if (operation.kind !== "put") continue;
@@ -75,7 +75,7 @@ function* collectWrites(operations: readonly RequestOp[], pace: StepBudget): Ste
     const text = latin1(key);
     if (puts.has(text) || deletes.contains(key)) return undefined;
     puts.set(text, key);
-    if (pace.isOver()) yield;
+    if (pace.countOperation()) yield;
   }
   return { puts, deletes };
 }
@@ -118,7 +118,7 @@ function* deletedFrom(
       if (success === "kept" || failure === "kept") return "kept";
       from = success === undefined ? failure : lower(failure, success);
     }
-    if (pace.isOver()) yield;
+    if (pace.countOperation()) yield;
   }
   return from;
 }

@@ -242,7 +242,7 @@ export class Scheduler {
     if (--this.#callbackCount === 0) return this.#endIteration(nowMs);
     const hasBackground = this.#background.size > 0;
     const isBackgroundDue = hasBackground && this.#callbackCount === 1 && this.#backgroundStartMs === undefined;
-    if (this.#root.isBacklogged && !isBackgroundDue && this.#isInSlice(nowMs)) {
+    if (this.#root.isBacklogged && !isBackgroundDue && this.#isInSlice(this.#clientStartMs ??= nowMs, nowMs)) {
       this.#stepClient(nowMs);
     } else if (hasBackground && nowMs - (this.#backgroundStartMs ??= nowMs) < QUANTUM_MS) {
       this.#stepCount++;
@@ -251,8 +251,7 @@ export class Scheduler {
     }
   };
 
-  #isInSlice(nowMs: number): boolean {
-    const startMs = this.#clientStartMs ??= nowMs;
+  #isInSlice(startMs: number, nowMs: number): boolean {
     const earnedMs = Math.min(startMs - (this.#backlogSinceMs ?? startMs), SLICE_MS_MAX);
     return nowMs - startMs < Math.max(earnedMs, this.#isContended ? QUANTUM_MS : CREDIT_MS_MAX);
   }

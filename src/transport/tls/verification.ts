@@ -119,7 +119,7 @@ class PathSearch {
 
   run(leaf: ChainCertificate): Problem | undefined {
     const isAnchor = this.#anchors.withSubject(leaf.subject).some((anchor) => anchor.equals(leaf));
-    if (isAnchor ? this.#isValid([leaf]) : this.#extend([leaf])) return undefined;
+    if (isAnchor ? this.#tryPath([leaf]) : this.#extend([leaf])) return undefined;
     return this.#problem ?? this.#hint?.problem ?? { text: UNKNOWN_AUTHORITY, alert: "unknown_ca" };
   }
 
@@ -127,15 +127,15 @@ class PathSearch {
   #extend(path: readonly ChainCertificate[]): boolean {
     const child = path.at(-1)!;
     for (const anchor of likeliestFirst(this.#anchors.withSubject(child.issuer), child)) {
-      if (this.#hasIssued(anchor, path) && this.#isValid([...path, anchor])) return true;
+      if (this.#tryIssuer(anchor, path) && this.#tryPath([...path, anchor])) return true;
     }
     const parents = this.#intermediates.filter(({ subject, isCa }) => subject === child.issuer && isCa);
     return likeliestFirst(parents, child).some((parent) =>
-      ++this.#intermediateCount <= INTERMEDIATES_MAX && this.#hasIssued(parent, path) && this.#extend([...path, parent])
+      ++this.#intermediateCount <= INTERMEDIATES_MAX && this.#tryIssuer(parent, path) && this.#extend([...path, parent])
     );
   }
 
-  #hasIssued(parent: ChainCertificate, path: readonly ChainCertificate[]): boolean {
+  #tryIssuer(parent: ChainCertificate, path: readonly ChainCertificate[]): boolean {
     if (++this.#candidateCount > CANDIDATES_MAX || path.some((certificate) => certificate.equals(parent))) return false;
     const child = path.at(-1)!;
     const hasSigned = child.isSignedBy(parent);
@@ -147,7 +147,7 @@ class PathSearch {
     return false;
   }
 
-  #isValid(path: readonly ChainCertificate[]): boolean {
+  #tryPath(path: readonly ChainCertificate[]): boolean {
     const problem = problemOfPath(path, this.#request);
     this.#problem ??= problem;
     return problem === undefined;

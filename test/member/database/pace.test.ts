@@ -75,7 +75,7 @@ test("checkpoints stay small although clients could write ten times as fast", ()
     const logSize = wal.writtenSize, pace = copy("blocking");
     pace.begin(logSize);
     for (let written = 0; written < size; pace.onProgress(written += step, size)) {
-      if (!pace.holdsWrites(state.nowMs += 10)) wal.writtenSize += 10 * step;
+      if (!pace.throttleWrites(state.nowMs += 10)) wal.writtenSize += 10 * step;
     }
     size = wal.writtenSize - logSize;
   }
@@ -86,10 +86,10 @@ test("writes wait neither for a copy that has stalled nor for one that checkpoin
   const { state, wal, copy } = world();
   wal.writtenSize = 2 * BACK_PRESSURE_FREE_SIZE;
   const pace = copy("blocking");
-  expect([copy("background").holdsWrites(1), pace.holdsWrites(BACK_PRESSURE_STALL_MS), pace.holdsWrites(1)])
+  expect([copy("background").throttleWrites(1), pace.throttleWrites(BACK_PRESSURE_STALL_MS), pace.throttleWrites(1)])
     .toEqual([false, false, true]);
   pace.onProgress(4 * BACK_PRESSURE_FREE_SIZE, Infinity);
-  expect([state.wakeCount, pace.holdsWrites(1)]).toEqual([1, false]);
+  expect([state.wakeCount, pace.throttleWrites(1)]).toEqual([1, false]);
 });
 
 test("a copy is gentle only while clients write, and much more slowly than it does", () => {

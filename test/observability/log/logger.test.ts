@@ -53,14 +53,14 @@ test("an output that takes no more costs lines and nothing else", () => {
 test("of one message a second the first hundred lines are written, then each hundredth", () => {
   const sampler = new Sampler();
   let admitted = 0;
-  for (let i = 0; i < 1000; i++) if (sampler.admits("info", "m", 5000 + i / 10)) admitted++;
+  for (let i = 0; i < 1000; i++) if (sampler.tryAdmit("info", "m", 5000 + i / 10)) admitted++;
   expect(admitted).toBe(100 + 9);
-  expect(sampler.admits("warn", "m", 5100)).toBe(true);
-  expect(sampler.admits("info", "other", 5100)).toBe(true);
-  expect(sampler.admits("info", "m", 6001)).toBe(true);
+  expect(sampler.tryAdmit("warn", "m", 5100)).toBe(true);
+  expect(sampler.tryAdmit("info", "other", 5100)).toBe(true);
+  expect(sampler.tryAdmit("info", "m", 6001)).toBe(true);
 });
 
 test("messages that are all different are all written", () => {
   const sampler = new Sampler();
-  for (let i = 0; i < LOG_SAMPLE_MESSAGES_MAX + 10; i++) expect(sampler.admits("info", `m${i}`, 0)).toBe(true);
+  for (let i = 0; i < LOG_SAMPLE_MESSAGES_MAX + 10; i++) expect(sampler.tryAdmit("info", `m${i}`, 0)).toBe(true);
 });

@@ -147,7 +147,7 @@ export class ServerExchange implements HttpExchange {
       case "none":
         return true;
     }
-    return output.mayWriteOn;
+    return output.continueOrAwaitDrain();
   }
 
   /** Requests are served one after the other, so everything that waits on the connection belongs to this response. */

@@ -134,7 +134,7 @@ export class Output {
   }
 
   /** False tells a writer to stop until `onDrained`. */
-  get mayWriteOn(): boolean {
+  continueOrAwaitDrain(): boolean {
     if (this.pendingSize <= PEER_HTTP_HIGH_WATER) return true;
     this.#drainSize = PEER_HTTP_LOW_WATER;
     return false;

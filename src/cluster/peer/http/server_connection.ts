@@ -261,7 +261,7 @@ export class ServerConnection implements ByteStreamListener, InputReader, Output
     }
     this.#isPaused = false;
     // A client that does not read its responses may not send more requests.
-    if (!this.output.mayWriteOn) {
+    if (!this.output.continueOrAwaitDrain()) {
       this.#state = "response";
       this.#patience.stop();
       return;

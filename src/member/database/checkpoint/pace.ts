@@ -105,8 +105,8 @@ export class Copy extends Throttle implements WritePace {
     this.progressMs = this.#parts.clock.monotonicMs();
   }
 
-  /** Without this, each checkpoint of a bulk load would be larger than the last. */
-  holdsWrites(nowMs: number): boolean {
+  /** True: writes wait until this copy wakes the loop. Otherwise each checkpoint of a bulk load would exceed the last. */
+  throttleWrites(nowMs: number): boolean {
     return this.#wasHolding = this.#grownSize > BACK_PRESSURE_FREE_SIZE + this.#copiedSize / LEAD &&
       nowMs - this.progressMs < BACK_PRESSURE_STALL_MS && this.#priority() === "blocking";
   }
@@ -169,8 +169,8 @@ export class Copies {
   }
 
   /** Whether the requests of this member's clients wait before they are proposed. */
-  holdsWrites(nowMs: number): boolean {
-    for (const copy of this.#running) if (copy.holdsWrites(nowMs)) return true;
+  throttleWrites(nowMs: number): boolean {
+    for (const copy of this.#running) if (copy.throttleWrites(nowMs)) return true;
     return false;
   }
 }

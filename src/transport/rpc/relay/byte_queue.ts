@@ -19,8 +19,8 @@ export class ByteQueue {
     return this.end - this.start;
   }
 
-  /** Whether the client's share allows for `size` more bytes. */
-  hasRoomFor(size: number): boolean {
+  /** Returns false, and counts a refusal, if the client's share does not allow for `size` more bytes. */
+  admit(size: number): boolean {
     const growth = this.size + size - this.bytes.length;
     if (growth <= 0) return true;
     if (!this.#share.tryReserve(growth)) return false;

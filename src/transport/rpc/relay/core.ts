@@ -129,7 +129,7 @@ class CoreLane extends Lane implements CallLane {
   }
 
   /** One event for thousands of streams fills any ring. Their copies would use up the budget, and end the streams. */
-  mustWait(call: CoreStreamCall): boolean {
+  deferIfCrowded(call: CoreStreamCall): boolean {
     if (this.unsent.size < RELAY_SLICE_SIZE && (this.#hasTurn || !this.link.isCrowded)) return false;
     if (this.#waiting.size === 0 && !this.#hasTurn) this.#relay.waiting.push(this);
     this.#waiting.push(call);

@@ -32,7 +32,7 @@ export interface CallLane extends Lane, Pick<Call, "peer" | "metadata" | "certif
   /** `isCall`: the body counts as an open call until it is closed. */
   sendBody(callId: number, body: MessageBody, isCall: boolean): void;
   /** As `StreamCall.mustWait`. */
-  mustWait(call: CoreStreamCall): boolean;
+  deferIfCrowded(call: CoreStreamCall): boolean;
 }
 
 /** What a client is told of an exception. An assertion is thrown again: it ends the process. */
@@ -197,7 +197,7 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
   }
 
   mustWait(): boolean {
-    return this.lane.mustWait(this);
+    return this.lane.deferIfCrowded(this);
   }
 
   /** Lets the handler send again. */

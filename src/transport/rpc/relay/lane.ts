@@ -36,7 +36,7 @@ export abstract class Lane implements Sender {
   /** As `send`. False, and nothing is sent, if the record has to wait and the client's share has no space for it. */
   trySend(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
     if (this.#sendAtOnce(kind, id, number, bytes)) return true;
-    if (!this.unsent.hasRoomFor(RECORD_HEAD_SIZE + bytes.length)) return false;
+    if (!this.unsent.admit(RECORD_HEAD_SIZE + bytes.length)) return false;
     this.#keep(kind, id, number, bytes);
     return true;
   }
