@@ -1,5 +1,5 @@
 /**
- * One POST request with a streamed response, through a WebSocket to the request's URL (client/tunnel, http/tunnel):
+ * One POST request with a streamed response, through a WebSocket to the request's URL (client/tunnel, http/websocket/tunnel):
  *
  *     client: the headers as JSON, [[name, value], ...] | the body | any message: an acknowledgement
  *     server: the status code as text | the body in binary messages | close

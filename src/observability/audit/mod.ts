@@ -8,7 +8,7 @@
  * 2. A line that is lost is counted, in the log itself and in a metric; with --audit-strict none is.
  * 3. What the operator does to the file (moving, emptying, removing it) loses at most what is written in the next second.
  *
- * Read: time, trail, file, stream, settings, handshakes, metrics. cli/log rotates.
+ * Read: time, trail, file, stream, settings, handshakes, metrics. observability/log rotates.
  */
 export { HandshakeAudit } from "./handshakes.ts";
 export { auditMetrics } from "./metrics.ts";

@@ -1,6 +1,6 @@
 /**
  * The values on which an entry's effect depends: those that it compares, and those that a put keeps. They are the only ones
- * for which applying waits. Values for a response or an event are read afterwards (mvcc/deferred_copy).
+ * for which applying waits. Values for a response or an event are read afterwards (mvcc/values/deferred_copy).
  */
 import type { Steps } from "../../base/steps.ts";
 import { WireError } from "../../base/varint.ts";

@@ -22,7 +22,7 @@
  * 8. Publishing never waits for the disk. A response whose values are being read waits in its outbox, before all later ones.
  *
  * Not here: a limit on watchers. One takes some 250 bytes, and its key or range as much again if it
- * is the only one there; `api/watch` counts that against its client's share of the buffered bytes.
+ * is the only one there; `api/services/watch` counts that against its client's share of the buffered bytes.
  *
  * Read: history, selection, event, row_runs, batch, response, large_response, outbox, watcher_ids, watcher, interest_index, registry,
  * publication, sweep, catch_up, hub, stream.

@@ -2,7 +2,7 @@
  * Command lines of etcd's tools: a tree of commands with flags, read and explained as Go's cobra and pflag do, so that
  * scripts written for etcdctl and etcdutl find the same syntax, texts and exit codes.
  *
- * Knows nothing of what the commands do. (The server's own flags follow another package of Go's: see `cli/flags`.)
+ * Knows nothing of what the commands do. (The server's own flags follow another package of Go's: see `config/flags`.)
  *
  * Invariants
  * 1. Help goes to standard output with exit code 0; what was wrong goes to standard error, with the usage below it.
