@@ -34,7 +34,7 @@ const WATCHERS = 1000;
 const LEASES = 64;
 /** Seconds. No lease expires during a round. */
 const LEASE_TTL = 3600n;
-const COMPACT_TIMEOUT_MS = 60_000;
+const CALL_TIMEOUT_MS = 60_000;
 
 /** One slice of a load. It resolves to the number of requests or events. */
 type Slice = () => Promise<number>;
@@ -143,24 +143,25 @@ async function putsWithCompactions(server: Server, scale: Scale): Promise<Slice>
     await server.withClient(async (client) => {
       const { header } = await client.call(KV.method.range, { key: bytes("revision") });
       await client.call(KV.method.compact, { revision: header!.revision, physical: true });
-    }, COMPACT_TIMEOUT_MS);
+    }, CALL_TIMEOUT_MS);
     return count;
   };
 }
 
 async function renewals(server: Server, scale: Scale): Promise<Slice> {
-  const grants = await server.withClient((client) =>
-    Promise.all(Array.from({ length: LEASES }, () => client.call(Lease.method.leaseGrant, { TTL: LEASE_TTL })))
+  const grants = await server.withClient(
+    (client) =>
+      Promise.all(Array.from({ length: LEASES }, () => client.call(Lease.method.leaseGrant, { TTL: LEASE_TTL }))),
+    CALL_TIMEOUT_MS,
   );
-  // A renewal is cheap, and the kernel reports CPU time in units of 10 ms, so this takes more requests than the other rows.
-  const ids = grants.map(({ ID }) => ID), roundCount = Math.ceil(4 * scale.rangeTotal / SLICES / LEASES);
+  const ids = grants.map(({ ID }) => ID), roundCount = Math.ceil(scale.rangeTotal / SLICES / LEASES);
   return () => renewLightly(targetOf(server), ids, roundCount).then(() => roundCount * LEASES);
 }
 
 /** Gets of one small value, on HTTP/1.1 connections that stay open. */
 async function connectGets(server: Server, encoding: "proto" | "json", scale: Scale): Promise<Slice> {
   const key = bytes("connect"), value = new Uint8Array(256), request = create(RangeRequestSchema, { key });
-  await server.withClient((client) => client.call(KV.method.put, { key, value }));
+  await server.withClient((client) => client.call(KV.method.put, { key, value }), CALL_TIMEOUT_MS);
   const url = server.url + pathOf(KV.method.range);
   const headers = { "content-type": `application/${encoding}`, "connect-protocol-version": "1" };
   const body = encoding === "json" ? toJsonString(RangeRequestSchema, request) : toBinary(RangeRequestSchema, request);
