@@ -7,7 +7,7 @@
  * | `sharedPool`    | the next three rows                         | the other 3/4        |               |                                   |
  * | - calls         | open calls and their queues                 | `Fraction.CALLS`     | refuses       | they cannot wait                  |
  * | - lasting       | watchers; what a burst of requests borrows  | 15/16 of that pool   | refuses       | a wait for it might never end     |
- * | - `transitPool` | requests, results and conversions           | 1/2 of that pool     | calls wait    | large calls displace no watchers  |
+ * | - `transitPool` | requests, results and conversions           | 1/2 of that pool     | calls wait    | bursts leave space for the others |
  * | `overdrafts`    | one reservation per stage and thread        | beyond the budget    | calls wait    | waiting calls cannot deadlock     |
  * | `unsent`        | what clients of HTTP streams have not read  | what the pools leave | ends a stream | a paused client delays no call    |
  *
