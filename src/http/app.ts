@@ -6,11 +6,11 @@ import type { MemoryBudget } from "../transport/admission/mod.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
 import { Code, type Method, RpcError } from "../transport/rpc/call/mod.ts";
-import { connectErrorResponse, createConnectHandler } from "./connect/mod.ts";
+import { connectErrorResponse, connectRoutes } from "./connect/mod.ts";
 import { AccessControl, type AccessOptions, foreignOriginText, type RequestOrigin } from "./access.ts";
 import { cleanPath, redirect, textError } from "./responses.ts";
 import type { Central } from "./central.ts";
-import { ConsoleHandler, type ConsoleOptions } from "./console/mod.ts";
+import { type ConsoleOptions, consoleRoutes } from "./console/mod.ts";
 import { createGateway } from "./gateway/mod.ts";
 import { createKeysHandler, isKeysTarget, KEYS_PATH, type KeysOptions } from "./keys/mod.ts";
 import { respondOnce } from "./seen_requests.ts";
@@ -66,10 +66,9 @@ type Environment = { Bindings: RequestInfo };
 
 export function createHttpApp(options: HttpAppOptions): HttpApp {
   const access = new AccessControl(options);
-  const connect = createConnectHandler({ ...options, services: options.descriptors });
+  const rpcPaths = new Set(options.methods.map(({ path }) => path));
   const gateway = options.hasGateway ? createGateway({ ...options, services: options.descriptors }) : undefined;
-  const { central, log } = options;
-  const console = options.console && new ConsoleHandler({ ...options, ...options.console, access });
+  const { central, console, log } = options;
 
   const keys = createKeysHandler({ ...options, access });
 
@@ -81,12 +80,12 @@ export function createHttpApp(options: HttpAppOptions): HttpApp {
   if (console !== undefined) {
     // Only for a browser: programs that probe the root get etcd's 404.
     app.get("/", (context, next) => {
-      const wantsPage = context.req.header("accept")?.includes("text/html") === true && options.console!.isOn();
+      const wantsPage = context.req.header("accept")?.includes("text/html") === true && console.isOn();
       return wantsPage ? new Response(null, { status: 302, headers: { location: "/console/" } }) : next();
     });
     app.all("/console", (context) => redirect(context.req.method, "/console/"));
     // Before the rules for others: it has its own, which are stricter, and shares nothing with other origins.
-    app.all("/console/*", (context) => console.handle(context.req.path, context.req.raw, context.env));
+    app.route("/", consoleRoutes({ ...options, ...console, access }));
   }
 
   app.use(async (context, next) => {
@@ -112,7 +111,7 @@ export function createHttpApp(options: HttpAppOptions): HttpApp {
       else if (clean !== dirty) context.res = redirect(method, clean + rawPath.slice(dirty.length));
       else await next();
     }
-    const kind = path === KEYS_PATH ? "keys" : connect.has(path) ? "rpc" : "etcd";
+    const kind = path === KEYS_PATH ? "keys" : rpcPaths.has(path) ? "rpc" : "etcd";
     access.addHeaders(context.res.headers, context.req.raw.headers, kind);
   });
 
@@ -124,15 +123,13 @@ export function createHttpApp(options: HttpAppOptions): HttpApp {
     app.all("/v3", (context) => redirect(context.req.method, "/v3/"));
     app.all("/v3/*", (context) => gateway.handle(context.req.path, context.req.raw, context.env));
   }
-  app.all("*", (context) => {
-    const { path, raw } = context.req;
-    if (!connect.has(path)) return central.page(path, raw, context.env);
-    return respondOnce(
-      raw,
-      (key) => central.isRepeated(key, context.env),
-      () => connect.handle(path, raw, context.env),
-    );
-  });
+  const services = connectRoutes(
+    { ...options, services: options.descriptors },
+    (request, info, handle) =>
+      respondOnce(request, (key) => central.claimRequest(key, info), () => handle(request, info)),
+  );
+  app.route("/", services);
+  app.all("*", (context) => central.page(context.req.path, context.req.raw, context.env));
   app.onError((error) => {
     // A front could not ask the core thread: the client has left, or holds too much already.
     if (error instanceof RpcError && error.code !== Code.UNKNOWN) return connectErrorResponse(error);

@@ -36,8 +36,8 @@ export interface Credentials {
 export interface Central {
   /** Responds to a request for a page about the member or the process; with 404 if `path` is none of them. */
   page(path: string, request: Request, client: CentralClient): Promise<Response>;
-  /** Whether a request with this `idempotency-key` has come before. Remembers the key. */
-  isRepeated(key: string, client: CentralClient): Promise<boolean>;
+  /** Records the `idempotency-key` of a request. False: an earlier request has claimed it. */
+  claimRequest(key: string, client: CentralClient): Promise<boolean>;
   /** Resolves with etcd's token for a user of the console. Rejects with an RpcError. */
   logIn(credentials: Credentials, client: CentralClient): Promise<string>;
 }
@@ -68,8 +68,8 @@ export class OwnCentral implements Central {
       notFound());
   }
 
-  isRepeated(key: string): Promise<boolean> {
-    return Promise.resolve(this.#seen.has(key));
+  claimRequest(key: string): Promise<boolean> {
+    return Promise.resolve(this.#seen.claim(key));
   }
 
   async logIn({ name, password }: Credentials, { peer, budget }: CentralClient): Promise<string> {

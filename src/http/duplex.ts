@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer";
 import { Duplex } from "node:stream";
-import { HTTP_READ_SIZE } from "./connect/mod.ts";
+import { HTTP_READ_SIZE } from "./limits.ts";
 import type { Http1Socket, SocketReader } from "./socket.ts";
 import type { OutletListener } from "./stream/mod.ts";
 

@@ -1,5 +1,7 @@
 /** Limits shared by several files of this folder. */
 
+/** Bytes of an HTTP/1.1 connection that are parsed at once; a request after the one being served is the last for now. */
+export const HTTP_READ_SIZE = 1024;
 /** What each request of such a connection that is served, or waits behind another, counts in its share of the budget. */
 export const HTTP_REQUEST_COST = 4 * 1024;
 /** The same for a request on HTTP/2 that is no native gRPC: each has a fetch request, and streams of its own, while it lasts. */

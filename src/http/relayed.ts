@@ -43,7 +43,7 @@ export function divide(options: ClientServerOptions): { plan: FrontPlan; methods
 
 export function frontOptions(plan: FrontPlan, relay: FrontRelay, { files, ...parts }: FrontParts): ClientServerOptions {
   const { settings, shapes, serviceCount, console } = plan;
-  const [page, isRepeated, logIn, ...methods] = relay.methods(shapes);
+  const [page, claimRequest, logIn, ...methods] = relay.methods(shapes);
   return {
     ...settings,
     ...parts,
@@ -53,7 +53,7 @@ export function frontOptions(plan: FrontPlan, relay: FrontRelay, { files, ...par
       { isOn: () => console.isOn, cookie: console.cookie, methods: methods.slice(serviceCount), files },
     central: {
       page: (path, request, client) => askForPage(page, path, request, client),
-      isRepeated: async (key, client) => (await ask(isRepeated, key, client))[0] === 1,
+      claimRequest: async (key, client) => (await ask(claimRequest, key, client))[0] === 1,
       logIn: async (credentials, client) => utf8Text(await ask(logIn, credentials, client)),
     },
     adopt: (stream, share) => withLane(relay, stream, share),
@@ -80,8 +80,8 @@ function centralMethods(central: Central): Method[] {
       return concatBytes([utf8(head), Uint8Array.of(LINE_FEED), new Uint8Array(await response.arrayBuffer())]);
     }),
     relayedMethod(
-      "isRepeated",
-      async (key: string, call) => Uint8Array.of(await central.isRepeated(key, call) ? 1 : 0),
+      "claimRequest",
+      async (key: string, call) => Uint8Array.of(await central.claimRequest(key, call) ? 1 : 0),
     ),
     relayedMethod("logIn", async (credentials: Credentials, call) => utf8(await central.logIn(credentials, call))),
   ];

@@ -13,23 +13,24 @@ const IDEMPOTENCY_KEY_SIZE_MAX = 64;
 export class SeenRequests {
   readonly #keys = new Set<string>();
 
-  /** Whether `key` has come before. Remembers it. */
-  has(key: string): boolean {
-    if (this.#keys.has(key)) return true;
+  /** Records `key`. False: an earlier request has claimed it. */
+  claim(key: string): boolean {
+    if (this.#keys.has(key)) return false;
     this.#keys.add(key);
-    if (this.#keys.size > SEEN_REQUESTS_MAX) this.#keys.delete(this.#keys.values().next().value!);
-    return false;
+    if (this.#keys.size > SEEN_REQUESTS_MAX) {
+      const [oldest] = this.#keys;
+      this.#keys.delete(oldest);
+    }
+    return true;
   }
 }
 
 /** Responds to a request unless it has come before. */
 export async function respondOnce(
   request: Request,
-  isRepeated: (key: string) => Promise<boolean>,
+  claim: (key: string) => Promise<boolean>,
   respond: () => Promise<Response>,
 ): Promise<Response> {
   const key = request.headers.get("idempotency-key")?.slice(0, IDEMPOTENCY_KEY_SIZE_MAX);
-  return key !== undefined && await isRepeated(key)
-    ? connectErrorResponse(ownError("REQUEST_REPEATED"))
-    : await respond();
+  return key === undefined || await claim(key) ? await respond() : connectErrorResponse(ownError("REQUEST_REPEATED"));
 }

@@ -4,7 +4,7 @@ import process from "node:process";
 import { concatBytes, EMPTY_BYTES } from "../base/bytes.ts";
 import type { ByteStream, ByteStreamListener } from "../io/net.ts";
 import type { BudgetShare, ClientJob, Scheduler, Unsent } from "../transport/admission/mod.ts";
-import { HTTP_READ_SIZE } from "./connect/mod.ts";
+import { HTTP_READ_SIZE } from "./limits.ts";
 import type { OutletListener } from "./stream/mod.ts";
 
 /** Bytes given to the stream at once, so that the progress of a slow client through a large write can be seen. */

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Budget } from "../../src/transport/admission/budget.ts";
-import { HTTP_READ_SIZE } from "../../src/http/connect/raw_messages.ts";
+import { HTTP_READ_SIZE } from "../../src/http/limits.ts";
 import { Scheduler } from "../../src/transport/admission/scheduler.ts";
 import { systemClock } from "../../src/io/system/mod.ts";
 import { SocketDuplex } from "../../src/http/duplex.ts";

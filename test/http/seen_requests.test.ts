@@ -24,7 +24,7 @@ test("a request that a browser sends again by itself is not carried out again", 
 
 test("the oldest are forgotten", () => {
   const seen = new SeenRequests();
-  for (let i = 0; i <= SEEN_REQUESTS_MAX; i++) expect(seen.has(String(i))).toBe(false);
-  expect(seen.has("1")).toBe(true);
-  expect(seen.has("0")).toBe(false);
+  for (let i = 0; i <= SEEN_REQUESTS_MAX; i++) expect(seen.claim(String(i))).toBe(true);
+  expect(seen.claim("1")).toBe(false);
+  expect(seen.claim("0")).toBe(true);
 });

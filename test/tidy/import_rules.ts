@@ -120,7 +120,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   "transport/rpc/http2": { imports: ["base", "io", ...RPC, "transport/rpc/common"], isAtEdge: true },
   "transport/rpc/grpc": { imports: ["base", "io", ...RPC, "transport/rpc/http2"], isAtEdge: true },
   "transport/rpc/relay": { imports: ["base", "io", ...RPC] },
-  "http/stream": { imports: ["base", "io", ...RPC], isAtEdge: true },
+  "http/stream": { imports: ["base", "io", ...RPC, "gen"], isAtEdge: true },
   "http/connect": {
     imports: ["base", "io", ...RPC, "gen", "transport/wire", "api", "http/stream"],
     packages: "any",

@@ -88,7 +88,7 @@ function centralOf(links: Links, onRedeemed: () => void): Central {
   const seen = new SeenRequests();
   return {
     page: async () => textError(404, "404 page not found"),
-    isRepeated: async (key) => seen.has(key),
+    claimRequest: async (key) => seen.claim(key),
     async logIn({ name, password }) {
       if (name !== "") {
         throw ownError("CONSOLE_LOGIN_REFUSED", { detail: "To sign in, restart `keelson console` with --user." });

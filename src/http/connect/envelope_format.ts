@@ -7,56 +7,64 @@ import { endStreamFlag, endStreamToJson } from "@connectrpc/connect/protocol-con
 import { setTrailerStatus, trailerFlag, trailerSerialize } from "@connectrpc/connect/protocol-grpc-web";
 import { utf8 } from "../../base/bytes.ts";
 import type { LocalMessage, RpcError } from "../../transport/rpc/call/mod.ts";
-import { type Piece, STREAMED_PIECE_SIZE, type StreamFormat, withSize } from "../stream/mod.ts";
+import {
+  GZIP_LEVEL,
+  gzipPieces,
+  mapPieces,
+  messagePieces,
+  type Piece,
+  sizeOf,
+  STREAMED_PIECE_SIZE,
+  type StreamFormat,
+  withSize,
+} from "../stream/mod.ts";
 import { connectErrorOf } from "./errors.ts";
 import { jsonPieces, messageToJson } from "./json_writer.ts";
 import { contentTypeOf, type Protocol, protocolOf } from "./protocols.ts";
-import { envelopeOf } from "./raw_messages.ts";
-import { messagePieces } from "./response_stream.ts";
+import { COMPRESSED_SIZE_MIN } from "./limits.ts";
 import { toText } from "./web_text.ts";
 
-/** Smaller messages are not compressed, as in unary calls. */
-const COMPRESSED_SIZE_MIN = 1024;
-
-export function envelopeFormat(
-  output: DescMessage,
-  { isWeb, isJson, isText }: Protocol,
-  isGzip: boolean,
-): StreamFormat {
+export function envelopeFormat(output: DescMessage, protocol: Protocol, isGzip: boolean): StreamFormat {
+  const { isJson, isText } = protocol;
   const onWire = (bytes: Uint8Array): Uint8Array => isText ? toText(bytes) : bytes;
-  function* binaryPieces(message: LocalMessage): Generator<Piece> {
-    yield onWire(envelopeOf(message instanceof Uint8Array ? message.length : message.size));
-    for (const piece of messagePieces(message, STREAMED_PIECE_SIZE)) {
-      yield piece instanceof Promise ? piece : onWire(piece);
+  // A paused stream also keeps the block that is being compressed.
+  const pieceSize = isGzip ? STREAMED_PIECE_SIZE / 4 : STREAMED_PIECE_SIZE;
+  function contents(message: LocalMessage): Iterable<Piece> {
+    const pieces = isJson ? jsonPieces(output, message, "json", pieceSize) : messagePieces(message, pieceSize);
+    return isGzip ? gzipPieces(pieces, STREAMED_PIECE_SIZE) : pieces;
+  }
+  function* enveloped(message: LocalMessage): Generator<Piece | number> {
+    if (isJson || isGzip) {
+      return yield* withSize(message, () => contents(message), (size) => [envelopeHead(size, isGzip)]);
     }
+    yield envelopeHead(sizeOf(message), false);
+    yield* contents(message);
   }
   return {
     encode(message) {
       const data = isJson ? messageToJson(output, message, "json") : message;
-      const isPacked = isGzip && data.length >= COMPRESSED_SIZE_MIN;
-      return onWire(isPacked ? encodeEnvelope(compressedFlag, gzipSync(data)) : encodeEnvelope(0, data));
+      if (!isGzip || data.length < COMPRESSED_SIZE_MIN) return onWire(encodeEnvelope(0, data));
+      return onWire(encodeEnvelope(compressedFlag, gzipSync(data, { level: GZIP_LEVEL })));
     },
-    pieces(message) {
-      if (!isJson) return binaryPieces(message);
-      return withSize(
-        message,
-        () => jsonPieces(output, message, "json", STREAMED_PIECE_SIZE),
-        (size) => [envelopeOf(size)],
-      );
-    },
-    end: (error) => onWire(lastEnvelope(isWeb, error)),
+    pieces: (message) => mapPieces(enveloped(message), onWire),
+    end: (error) => onWire(lastEnvelope(protocol, error)),
   };
+}
+
+/** The flags and the length before a message. */
+export function envelopeHead(size: number, isCompressed: boolean): Uint8Array {
+  return Uint8Array.of(isCompressed ? compressedFlag : 0, size >>> 24, size >> 16, size >> 8, size);
 }
 
 /** A whole response that is only `error`. Undefined: a request of this content type gets no envelopes. */
 export function envelopedError(type: string | null, error: RpcError): [type: string, body: Uint8Array] | undefined {
   const protocol = protocolOf(type, true);
   if (protocol === undefined) return undefined;
-  const bytes = lastEnvelope(protocol.isWeb, error);
+  const bytes = lastEnvelope(protocol, error);
   return [contentTypeOf(protocol), protocol.isText ? toText(bytes) : bytes];
 }
 
-function lastEnvelope(isWeb: boolean, reason: RpcError | undefined): Uint8Array {
+export function lastEnvelope({ isWeb }: Protocol, reason: Error | undefined): Uint8Array {
   const error = reason && connectErrorOf(reason);
   if (isWeb) return encodeEnvelope(trailerFlag, trailerSerialize(setTrailerStatus(new Headers(), error)));
   return encodeEnvelope(endStreamFlag, utf8(JSON.stringify(endStreamToJson(new Headers(), error, undefined))));

@@ -3,6 +3,7 @@
 import { type Code as ConnectCode, ConnectError } from "@connectrpc/connect";
 import { codeToHttpStatus, errorToJson } from "@connectrpc/connect/protocol-connect";
 import type { JsonValue } from "@bufbuild/protobuf";
+import { utf8 } from "../../base/bytes.ts";
 import { detailsOf, ERROR_INFO } from "../../base/errors/details.ts";
 import { errorInfoJson, retryAfterHeader, retryAfterMs, statusOf } from "../../transport/rpc/call/mod.ts";
 
@@ -24,10 +25,10 @@ export function connectErrorOf(reason: unknown): ConnectError {
 /** For a request that is refused before the library sees it. */
 export function connectErrorResponse(reason: unknown): Response {
   const error = connectErrorOf(reason);
-  return Response.json(errorToJson(error, undefined), {
-    status: codeToHttpStatus(error.code),
-    headers: error.metadata,
-  });
+  const body = utf8(connectErrorJson(error)) as Uint8Array<ArrayBuffer>, headers = new Headers(error.metadata);
+  headers.set("content-type", "application/json");
+  headers.set("content-length", String(body.length));
+  return new Response(body, { status: codeToHttpStatus(error.code), headers });
 }
 
 export function connectErrorJson(reason: unknown): string {

@@ -2,7 +2,7 @@
 import { type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { parseJson } from "../../base/text/json_text.ts";
 import { connectErrorOf } from "./errors.ts";
-import { JSON_AT_ONCE_SIZE } from "./limits.ts";
+import { AT_ONCE_SIZE_MAX } from "./limits.ts";
 import { ownError, type RpcError } from "../../transport/rpc/call/mod.ts";
 
 /** Values that any request in JSON may have. It is parsed in one turn, which takes 30 ms for so many. */
@@ -41,7 +41,7 @@ const decoder = new TextDecoder();
 
 /** Throws a ConnectError if `json` exceeds a limit. Other faults are left to the library. */
 export function checkJsonBounds(descriptor: DescMessage, json: Uint8Array, valuesMax: number): void {
-  if (json.length <= JSON_AT_ONCE_SIZE) return;
+  if (json.length <= AT_ONCE_SIZE_MAX) return;
   // One of these stands before each value. Keys and values are base64, which has none of them.
   let count = 0;
   for (let i = 0; i < json.length; i++) if (json[i] === COMMA || json[i] === BRACKET || json[i] === BRACE) count++;

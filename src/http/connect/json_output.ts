@@ -1,5 +1,5 @@
 import { Buffer } from "node:buffer";
-import { JSON_PIECE_SIZE } from "./limits.ts";
+import { UNARY_PIECE_SIZE } from "./limits.ts";
 
 const BASE64 = Buffer.from("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
 const QUOTE = 0x22, ZERO = 0x30, PADDING = 0x3d;
@@ -10,7 +10,7 @@ const NATIVE_SIZE_MIN = 256;
 export class JsonOutput {
   /** Set it back to undo what was written since. */
   size = 0;
-  readonly #usual = Buffer.alloc(2 * JSON_PIECE_SIZE);
+  readonly #usual = Buffer.alloc(2 * UNARY_PIECE_SIZE);
   #bytes = this.#usual;
 
   /** Returns a copy of what was written, and begins again. */
@@ -66,7 +66,7 @@ export class JsonOutput {
 
   #room(size: number): Buffer {
     if (this.size + size <= this.#bytes.length) return this.#bytes;
-    const larger = Buffer.alloc(2 * this.size + size + JSON_PIECE_SIZE);
+    const larger = Buffer.alloc(2 * this.size + size + UNARY_PIECE_SIZE);
     this.#bytes.copy(larger, 0, 0, this.size);
     return this.#bytes = larger;
   }

@@ -9,10 +9,10 @@
 
 import { Buffer } from "node:buffer";
 import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
-import { JSON_PIECE_SIZE } from "./limits.ts";
+import { UNARY_PIECE_SIZE } from "./limits.ts";
 import { WIRE_BYTES, WireError, WireReader } from "../../base/varint.ts";
 import type { MessageBody } from "../../transport/rpc/call/mod.ts";
-import type { Piece } from "../stream/mod.ts";
+import { type Piece, sizeOf, whenReadable } from "../stream/mod.ts";
 import { JsonOutput } from "./json_output.ts";
 
 /** Fields by their JSON names, by their proto names, or the latter with strings that are `htmlEscaped`. */
@@ -40,14 +40,10 @@ export function* jsonPieces(
   descriptor: DescMessage,
   body: MessageBody | Uint8Array,
   style: JsonStyle,
-  pieceSize: number = JSON_PIECE_SIZE,
+  pieceSize: number = UNARY_PIECE_SIZE,
 ): Generator<Piece> {
   try {
-    yield* objectPieces(
-      planOf(descriptor, style),
-      new BodyWindow(body, pieceSize),
-      body instanceof Uint8Array ? body.length : body.size,
-    );
+    yield* objectPieces(planOf(descriptor, style), new BodyWindow(body, pieceSize), sizeOf(body));
     yield output.take();
   } finally {
     output.size = 0;
@@ -107,7 +103,7 @@ function* base64Pieces(window: BodyWindow, size: number): Generator<Piece> {
 
 /** What to yield while the body has no more. */
 function whileEmpty({ body }: BodyWindow): Piece {
-  return output.size > 0 ? output.take() : body!.whenReadable!();
+  return output.size > 0 ? output.take() : whenReadable(body);
 }
 
 interface FieldPlan {

@@ -33,15 +33,3 @@ function decoded(text: string): Uint8Array {
 function notBase64(): ConnectError {
   return new ConnectError("protocol error: the body of application/grpc-web-text is not base64", Code.InvalidArgument);
 }
-
-/** The text form of a binary response. */
-export function base64Encoded(response: Response): Response {
-  const reader = response.body!.getReader();
-  const body = new ReadableStream<Uint8Array>({
-    pull: (controller) =>
-      reader.read().then(({ done, value }) => done ? controller.close() : controller.enqueue(toText(value))),
-    cancel: (reason) => reader.cancel(reason),
-  }, { highWaterMark: 0 });
-  response.headers.set("content-type", GRPC_WEB_TEXT_TYPE);
-  return new Response(body, response);
-}

@@ -1,13 +1,8 @@
 import type { DescService } from "@bufbuild/protobuf";
+import { Hono } from "hono";
 import type { Clock } from "../../io/clock.ts";
 import { type Method, ownError } from "../../transport/rpc/call/mod.ts";
-import {
-  connectErrorResponse,
-  type ConnectHandler,
-  createConnectHandler,
-  type HandlerInfo,
-  type HandlerRequest,
-} from "../connect/mod.ts";
+import { connectErrorResponse, connectRoutes, type HandlerInfo, type HandlerRequest } from "../connect/mod.ts";
 import { type AccessControl, type RequestOrigin, unknownHost } from "../access.ts";
 import { notFound, redirect, textError } from "../responses.ts";
 import type { Central } from "../central.ts";
@@ -41,8 +36,7 @@ interface RequestInfo extends RequestOrigin, HandlerInfo {
 }
 
 const CONSOLE_PATH = "/console/";
-const API_PATH = "/console/api";
-const SESSION_PATH = "/session";
+const API_PATH = "/console/api/";
 
 /** Connect's content types, which a page of another origin cannot send without being asked for its origin first. */
 const CONNECT_TYPE = /^application\/(?:connect\+)?(?:proto|json)(?:;|$)/;
@@ -50,58 +44,46 @@ const CONNECT_TYPE = /^application\/(?:connect\+)?(?:proto|json)(?:;|$)/;
 const CREDENTIALS = ["cookie", "authorization", "token"];
 
 /** Everything below /console/. See mod.ts for its rules. */
-export class ConsoleHandler {
-  readonly #options: ConsoleHandlerOptions;
-  readonly #files: StaticFiles;
-  readonly #sessions: Sessions;
-  readonly #services: ConnectHandler;
-
-  constructor(options: ConsoleHandlerOptions) {
-    this.#options = options;
-    this.#files = new StaticFiles(options.files);
-    this.#sessions = new Sessions(options);
-    this.#services = createConnectHandler({ ...options, services: options.descriptors });
-  }
-
-  async handle(path: string, request: Request, info: RequestInfo): Promise<Response> {
-    const response = await this.#respond(path, request, info);
-    for (const [name, value] of Object.entries(CONSOLE_HEADERS)) response.headers.set(name, value);
-    return response;
-  }
-
-  #respond(path: string, request: Request, info: RequestInfo): Response | Promise<Response> {
-    const { isOn, access } = this.#options;
-    if (!isOn()) return textError(404, "keelson: the console is off here (--console)");
-    if (!access.isKnownHost(info.host)) return textError(421, unknownHost(info.host).message);
-    if (path.startsWith(`${API_PATH}/`)) return this.#call(path.slice(API_PATH.length), request, info);
-    const name = path.slice(CONSOLE_PATH.length);
-    // "/console/keys?key=a", as people write it: the page keeps its place behind the #.
-    if (/^[a-z]+$/.test(name)) {
-      return redirect(request.method, `${CONSOLE_PATH}#/${name}${info.rawPath.slice(path.length)}`);
-    }
-    return this.#files.respond(name, request);
-  }
-
-  #call(path: string, request: Request, info: RequestInfo): Response | Promise<Response> {
-    if (!isFromOwnPage(request.headers.get("origin"), info)) return connectErrorResponse(FOREIGN_PAGE);
-    if (path === SESSION_PATH) return this.#sessions.respond(request, info);
-    if (!this.#services.has(path)) return notFound();
+export function consoleRoutes(options: ConsoleHandlerOptions): Hono<{ Bindings: RequestInfo }> {
+  const { isOn, access, central } = options;
+  const files = new StaticFiles(options.files), sessions = new Sessions(options);
+  const services = connectRoutes({ ...options, services: options.descriptors }, (request, info, handle) => {
     if (request.method !== "POST" || !CONNECT_TYPE.test(request.headers.get("content-type") ?? "")) {
       return connectErrorResponse(NO_CONNECT);
     }
-    const isRepeated = (key: string) => this.#options.central.isRepeated(key, info);
-    return respondOnce(request, isRepeated, () => this.#services.handle(path, this.#asUser(request), info));
-  }
+    const claim = (key: string): Promise<boolean> => central.claimRequest(key, info);
+    return respondOnce(request, claim, () => handle(withToken(request, sessions.tokenOf(request)), info));
+  });
 
-  /** The request with the cookie's token in the place of whatever else it says of its caller. */
-  #asUser(request: Request): HandlerRequest {
-    const headers = new Headers(request.headers);
-    for (const name of CREDENTIALS) headers.delete(name);
-    const token = this.#sessions.tokenOf(request);
-    if (token !== undefined) headers.set("token", token);
-    const { method, url, body, signal } = request;
-    return { method, url, headers, body, signal };
-  }
+  const routes = new Hono<{ Bindings: RequestInfo }>();
+  routes.use(`${CONSOLE_PATH}*`, async (context, next) => {
+    const { req, env } = context;
+    if (!isOn()) context.res = textError(404, "keelson: the console is off here (--console)");
+    else if (!access.isKnownHost(env.host)) context.res = textError(421, unknownHost(env.host).message);
+    else if (req.path.startsWith(API_PATH) && !isFromOwnPage(req.raw.headers.get("origin"), env)) {
+      context.res = connectErrorResponse(FOREIGN_PAGE);
+    } else await next();
+    for (const [name, value] of Object.entries(CONSOLE_HEADERS)) context.res.headers.set(name, value);
+  });
+  routes.all(`${API_PATH}session`, ({ req, env }) => sessions.respond(req.raw, env));
+  routes.route(API_PATH, services);
+  routes.all(`${CONSOLE_PATH}*`, ({ req: { path, raw }, env }) => {
+    if (path.startsWith(API_PATH)) return notFound();
+    const name = path.slice(CONSOLE_PATH.length);
+    // "/console/keys?key=a", as people write it: the page keeps its place behind the #.
+    if (/^[a-z]+$/.test(name)) return redirect(raw.method, `${CONSOLE_PATH}#/${name}${env.rawPath.slice(path.length)}`);
+    return files.respond(name, raw);
+  });
+  return routes;
+}
+
+/** The request with the session's token in place of its own credentials. */
+function withToken(request: Request, token: string | undefined): HandlerRequest {
+  const headers = new Headers(request.headers);
+  for (const name of CREDENTIALS) headers.delete(name);
+  if (token !== undefined) headers.set("token", token);
+  const { method, url, body, signal } = request;
+  return { method, url, headers, body, signal };
 }
 
 const FOREIGN_PAGE = ownError("CONSOLE_FOREIGN_ORIGIN");

@@ -10,5 +10,5 @@
  *
  * Read: files (the page), session (the cookie), handler (all of it).
  */
-export { ConsoleHandler, type ConsoleOptions } from "./handler.ts";
+export { type ConsoleOptions, consoleRoutes } from "./handler.ts";
 export type { ConsoleFile, ConsoleFiles } from "./files.ts";

@@ -3,20 +3,22 @@
 import { create, type DescMethod, type Message, toBinary } from "@bufbuild/protobuf";
 import { concatBytes } from "../../base/bytes.ts";
 import {
+  AT_ONCE_SIZE_MAX,
   bodyChunks,
   type HandlerOptions,
   jsonLimits,
   jsonPieces,
-  pacedJson,
-  responseStream,
+  messageToJson,
   WHOLE_RESPONSE_SIZE_MAX,
 } from "../connect/mod.ts";
 import { STREAMED_JSON_SIZE_MAX } from "../limits.ts";
 import {
   awaitResponse,
   callOptions,
+  collectPieces,
   ConversionRoom,
   RequestRoom,
+  responseStream,
   type StreamFormat,
   StreamResponse,
 } from "../stream/mod.ts";
@@ -30,6 +32,7 @@ import {
   type Method,
   NO_BUFFER_SPACE,
   OUT_OF_TIME,
+  pathOf,
   RpcError,
   startUnary,
   statusOf,
@@ -61,7 +64,7 @@ interface Route {
 export function createGateway(options: HandlerOptions): Gateway {
   const descriptors = new Map<string, DescMethod>();
   for (const service of options.services) {
-    for (const method of service.methods) descriptors.set(`/${service.typeName}/${method.name}`, method);
+    for (const method of service.methods) descriptors.set(pathOf(method), method);
   }
   const methods = new Map(options.methods.map((method) => [method.path, method]));
   const routes = new Map<string, Route | undefined>();
@@ -123,8 +126,11 @@ async function unary(
       return largeResponse(descriptor, response, room, pacing);
     }
     await room.holdWhole(response);
-    const json = pacedJson(descriptor.output, await gatherMessage(response), "proto", pacing);
-    return bodyResponse(concatBytes(await Array.fromAsync(json)), room, pacing);
+    const whole = await gatherMessage(response);
+    const json = whole.length <= AT_ONCE_SIZE_MAX
+      ? messageToJson(descriptor.output, whole, "proto")
+      : concatBytes(await collectPieces(jsonPieces(descriptor.output, whole, "proto"), pacing, request.signal));
+    return bodyResponse(json, room, pacing);
   } catch (reason) {
     requestRoom.end();
     room.end();

@@ -18,9 +18,8 @@ import {
   statusOf,
   type UnaryMethod,
 } from "../../transport/rpc/call/mod.ts";
-import { responseStream } from "../connect/mod.ts";
 import { HTTP_REQUEST_COST } from "../limits.ts";
-import { awaitResponse, ConversionRoom } from "../stream/mod.ts";
+import { awaitResponse, ConversionRoom, responseStream } from "../stream/mod.ts";
 import { SAFE_HEADERS } from "./responses.ts";
 
 /** A call is refused if any user or role changes while it runs. gRPC's clients repeat it; plain HTTP's would take it for a 401. */

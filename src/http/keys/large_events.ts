@@ -7,17 +7,16 @@
 
 import { fromBinary } from "@bufbuild/protobuf";
 import { base64, EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
+import { WatchResponseSchema } from "../../gen/etcdserverpb/watch_pb.ts";
 import { EventSchema, type KeyValue, KeyValueSchema } from "../../gen/mvccpb/kv_pb.ts";
 import type { LocalMessage } from "../../transport/rpc/call/mod.ts";
 import { BodyWindow, FIELD_HEAD_SIZE_MAX } from "../connect/mod.ts";
-import type { Piece } from "../stream/mod.ts";
+import { type Piece, sizeOf, whenReadable } from "../stream/mod.ts";
 import { numbersJson } from "./entries.ts";
 import { deletionJson, type Positions, Revisions } from "./events.ts";
 
 /** A multiple of three, so that base64 needs no padding between pieces. A smaller event is converted whole. */
 const PIECE_SIZE = 12 * 1024;
-/** In etcd's WatchResponse. */
-const EVENT_FIELD = 11;
 
 type Pieces<Result = void> = Generator<Piece, Result>;
 
@@ -42,7 +41,7 @@ export function* responsePieces(positions: Positions, message: LocalMessage): Pi
   const revisions = new Revisions(positions);
   let text = "";
   for (let size; (size = yield* nextEvent(cursor)) > 0;) {
-    const event = size > PIECE_SIZE ? largeEvents.shift()! : undefined;
+    const event = size > PIECE_SIZE ? largeEvents.shift() : undefined;
     text += event
       ? revisions.before(event.entry.modRevision)
       : revisions.change(fromBinary(EventSchema, yield* cursor.take(size)));
@@ -59,7 +58,7 @@ function* nextEvent(cursor: Cursor): Pieces<number> {
   if (cursor.position === 0) yield* cursor.field();
   while (cursor.position < cursor.size) {
     const { field, size } = yield* cursor.field();
-    if (field === EVENT_FIELD) return size;
+    if (field === WatchResponseSchema.field.events.number) return size;
     yield* cursor.take(size);
   }
   return 0;
@@ -67,13 +66,14 @@ function* nextEvent(cursor: Cursor): Pieces<number> {
 
 /** An event is its type, if it is a delete, and then one KeyValue. */
 function* survey(cursor: Cursor, end: number): Pieces<LargeEvent> {
-  const isDelete = (yield* cursor.field()).field === 1;
+  const isDelete = (yield* cursor.field()).field === EventSchema.field.type.number;
   if (isDelete) yield* cursor.field();
   const numbers: number[] = [], texts: LargeEvent["texts"] = {};
   while (cursor.position < end) {
     const { field, size, head } = yield* cursor.field();
+    const name = field === KeyValueSchema.field.key.number ? "key" : "value";
     if (size === 0) numbers.push(...head);
-    else texts[field === 1 ? "key" : "value"] = { start: cursor.position, size, isUtf8: yield* isText(cursor, size) };
+    else texts[name] = { start: cursor.position, size, isUtf8: yield* isText(cursor, size) };
   }
   return { isDelete, entry: fromBinary(KeyValueSchema, Uint8Array.from(numbers)), texts };
 }
@@ -114,13 +114,13 @@ class Cursor {
 
   constructor(message: LocalMessage) {
     this.#window = new BodyWindow(message, PIECE_SIZE);
-    this.size = message instanceof Uint8Array ? message.length : message.size;
+    this.size = sizeOf(message);
   }
 
   /** Reads a tag and the varint behind it. `size` is that of the contents which follow; a number has none. */
   *field(): Pieces<{ field: number; size: number; head: Uint8Array }> {
     const window = this.#window;
-    while (!window.fill(Math.min(FIELD_HEAD_SIZE_MAX, this.size - this.position))) yield window.body!.whenReadable!();
+    while (!window.fill(Math.min(FIELD_HEAD_SIZE_MAX, this.size - this.position))) yield whenReadable(window.body);
     const { tag, headSize, fieldSize } = window.nextField();
     return { field: tag >>> 3, size: fieldSize - headSize, head: yield* this.take(headSize) };
   }
@@ -128,7 +128,7 @@ class Cursor {
   /** At most a piece. The bytes are valid until the next read. */
   *take(size: number): Pieces<Uint8Array> {
     const window = this.#window;
-    while (!window.fill(size)) yield window.body!.whenReadable!();
+    while (!window.fill(size)) yield whenReadable(window.body);
     if (this.position % PIECE_SIZE + size >= PIECE_SIZE) yield EMPTY_BYTES;
     this.position += size;
     return window.buffer.subarray(window.start, window.start += size);

@@ -3,8 +3,8 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { EMPTY_BYTES, successor, utf8 } from "../../base/bytes.ts";
 import { KV, type RangeResponse } from "../../gen/etcdserverpb/kv_pb.ts";
-import { WatchRequestSchema } from "../../gen/keelson/v1/watch_pb.ts";
-import { Code, retryAfterMs, statusOf, type StreamMethod } from "../../transport/rpc/call/mod.ts";
+import { Watch, WatchRequestSchema } from "../../gen/keelson/v1/watch_pb.ts";
+import { Code, pathOf, retryAfterMs, statusOf, type StreamMethod } from "../../transport/rpc/call/mod.ts";
 import { type StreamFormat, StreamResponse } from "../stream/mod.ts";
 import type { Calls } from "./calls.ts";
 import { allowConditions } from "./etags.ts";
@@ -14,7 +14,7 @@ import { type KeyRange, prefixRange } from "./reads.ts";
 import { SAFE_HEADERS } from "./responses.ts";
 import { PAGE_LENGTH_MAX, parametersOf, type Query } from "./target.ts";
 
-const WATCH = "/keelson.v1.Watch/Watch";
+const WATCH = pathOf(Watch.method.watch);
 
 /** A client reconnects after one to two times this, so that those of a failed member do not all arrive at once. */
 const RETRY_MS = 1000;

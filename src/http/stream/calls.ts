@@ -1,5 +1,7 @@
 /** What every protocol does for a call on behalf of an HTTP request. */
 
+import { Watch } from "../../gen/etcdserverpb/watch_pb.ts";
+import { Watch as BrowserWatch } from "../../gen/keelson/v1/watch_pb.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import {
   type Call,
@@ -10,7 +12,11 @@ import {
   type LocalUnaryCall,
   type Metadata,
   OUT_OF_TIME,
+  pathOf,
 } from "../../transport/rpc/call/mod.ts";
+
+/** The methods that watch keys. Their memory is limited by rules of its own. */
+export const WATCH_PATHS: ReadonlySet<string> = new Set([Watch.method.watch, BrowserWatch.method.watch].map(pathOf));
 
 /** What the headers of a request say about its call. */
 export interface CallContext extends Pick<Call, "part"> {

@@ -11,11 +11,14 @@
  * 4. A stream is admitted or refused when it begins. No later stream can take that memory.
  * 5. An open stream keeps nothing of its fetch request but the metadata.
  *
- * Read: outlet, format, shared_pieces, room, calls, metadata, stream.
+ * Read: outlet, format, pieces, gzip, shared_pieces, room, calls, metadata, stream; for large unary responses, response_stream.
  */
 
 export { awaitResponse, callOptions } from "./calls.ts";
 export { type Piece, STREAMED_PIECE_SIZE, type StreamFormat, withSize } from "./format.ts";
 export { type Outlet, type OutletListener } from "./outlet.ts";
+export { GZIP_LEVEL, gzipPieces } from "./gzip.ts";
+export { collectPieces, mapPieces, messagePieces, sizeOf, whenReadable } from "./pieces.ts";
+export { responseStream } from "./response_stream.ts";
 export { ConversionRoom, RequestRoom } from "./room.ts";
 export { sendResponse, type StreamOptions, StreamResponse } from "./stream.ts";

@@ -2,6 +2,8 @@
 
 import { BudgetShare, type MemoryBudget, Reservation, type Unsent, Use } from "../../transport/admission/mod.ts";
 import { CALL_EVICTED, CANCELED, type LocalMessage, NO_BUFFER_SPACE, ownError } from "../../transport/rpc/call/mod.ts";
+import { WATCH_PATHS } from "./calls.ts";
+import { sizeOf } from "./pieces.ts";
 
 /** What a response that is sent in pieces counts: four pieces of a unary response. */
 const PIECED_RESPONSE_COST = 256 * 1024;
@@ -63,12 +65,17 @@ export class ConversionRoom extends Reservation {
     super(budget, Use.CONVERSION);
     this.#budget = budget;
     this.#gone = gone;
-    this.#sizeMax = budget instanceof BudgetShare && !path.endsWith("/Watch") ? budget.resultSizeMax : Infinity;
+    this.#sizeMax = budget instanceof BudgetShare && !WATCH_PATHS.has(path) ? budget.resultSizeMax : Infinity;
+  }
+
+  /** False: `holdWhole` refuses a message of this size. */
+  canHoldWhole(size: number): boolean {
+    return CONVERSION_COPIES * size <= this.#sizeMax;
   }
 
   /** Waits for space to convert `message` whole. Closes the message if it rejects. */
   holdWhole(message: LocalMessage): Promise<void> {
-    return this.#hold(message, CONVERSION_COPIES * (message instanceof Uint8Array ? message.length : message.size));
+    return this.#hold(message, CONVERSION_COPIES * sizeOf(message));
   }
 
   /** The same for a message that is converted in pieces while the client reads. */

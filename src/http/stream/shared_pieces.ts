@@ -8,6 +8,7 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Reservation } from "../../transport/admission/mod.ts";
 import type { MessageBody } from "../../transport/rpc/call/mod.ts";
 import { type Piece, STREAMED_MESSAGE_COST, type StreamFormat } from "./format.ts";
+import { whenReadable } from "./pieces.ts";
 
 /** A shared encoding is made in one step, during which nothing else runs. */
 const SHARED_MESSAGE_SIZE_MAX = 4 * 1024 * 1024;
@@ -77,7 +78,7 @@ function* digestOf(body: MessageBody): Generator<Piece, string> {
     const size = body.read(hashed.subarray(0, left));
     hash.update(hashed.subarray(0, size));
     left -= size;
-    yield size === 0 ? body.whenReadable!() : EMPTY_BYTES;
+    yield size === 0 ? whenReadable(body) : EMPTY_BYTES;
   }
   body.rewind!();
   return hash.digest("base64");
@@ -87,7 +88,7 @@ function* encodingOf(format: StreamFormat, body: MessageBody): Generator<Piece, 
   const message = new Uint8Array(body.size);
   for (let offset = 0; offset < message.length;) {
     const size = body.read(message.subarray(offset));
-    if (size === 0) yield body.whenReadable!();
+    if (size === 0) yield whenReadable(body);
     offset += size;
   }
   return format.encode(message);

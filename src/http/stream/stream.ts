@@ -17,10 +17,11 @@ import {
   type StreamReceiver,
   tryLater,
 } from "../../transport/rpc/call/mod.ts";
-import { type CallContext, callOptions, cancelAtDeadline } from "./calls.ts";
+import { type CallContext, callOptions, cancelAtDeadline, WATCH_PATHS } from "./calls.ts";
 import { sharedEncoding, STREAMED_MESSAGE_COST, type StreamFormat, WHOLE_MESSAGE_SIZE_MAX } from "./format.ts";
 import { KeptMetadata } from "./metadata.ts";
 import type { Outlet, OutletListener } from "./outlet.ts";
+import { sizeOf } from "./pieces.ts";
 import { ConversionRoom } from "./room.ts";
 import { sharedPieces } from "./shared_pieces.ts";
 
@@ -187,7 +188,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
   hold(size: number): void {
     if (this.#held.isOver) throw CANCELED;
     if (this.#held.tryHold(size)) return;
-    if (this.#path.endsWith(".Watch/Watch")) {
+    if (WATCH_PATHS.has(this.#path)) {
       this.#budget.noteRefusal?.();
       throw this.#budget.lastingLimit?.(size) === "client" ? NO_ROOM_OF_CLIENT : NO_ROOM;
     }
@@ -289,7 +290,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
 
   /** Sends a message that is large, or whose bytes are not at hand. */
   async #sendLater(message: LocalMessage): Promise<void> {
-    const size = message instanceof Uint8Array ? message.length : message.size;
+    const size = sizeOf(message);
     let drained: Promise<void> | undefined;
     try {
       if (size > WHOLE_MESSAGE_SIZE_MAX) await this.#sendPieces(message, size);

@@ -406,7 +406,7 @@ test("a request arrives whole in whatever pieces it comes", async () => {
   connection.socket.destroy();
 });
 
-test("a request in protobuf reaches its handler byte for byte, and the answer its client: nobody parses them between", async () => {
+test("a request in protobuf reaches its handler byte for byte, and a response that the library cannot decode reaches its client", async () => {
   // Fields out of order, one of them twice.
   const body = Uint8Array.of(0x12, 1, 7, 0x0a, 0, 0x0a, 0);
   onPut = (call, request) => call.reply(request);
