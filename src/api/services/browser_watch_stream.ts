@@ -1,12 +1,14 @@
 /** One stream of keelson.v1.Watch, which runs on the handler of etcd's Watch and adds heartbeats. */
 import { create, toBinary } from "@bufbuild/protobuf";
+import type { Handles } from "../../base/handles.ts";
 import { varintSize, WIRE_BYTES, WireReader, wireTag, WireWriter, writeVarint } from "../../base/varint.ts";
 import {
   WatchProgressRequestSchema,
   WatchRequestSchema as EtcdWatchRequestSchema,
-  WatchResponseSchema as EtcdWatchResponseSchema,
 } from "../../gen/etcdserverpb/watch_pb.ts";
-import { HeartbeatSchema, WatchResponseSchema } from "../../gen/keelson/v1/watch_pb.ts";
+import { WatchResponseField as EtcdWatchResponseField } from "../../gen/fields/etcdserverpb.ts";
+import { HeartbeatField, WatchResponseField } from "../../gen/fields/keelson.v1.ts";
+import { WatchResponseSchema } from "../../gen/keelson/v1/watch_pb.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { jobOf } from "../../base/steps.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
@@ -38,13 +40,12 @@ const BROWSER_WATCH_CREATES_PER_TURN = 64;
 /** Streams that get their heartbeat in one step. Those of one event are all due at the same tick. */
 const HEARTBEATS_PER_STEP = 32;
 
-const RESPONSE_FIELD = WatchResponseSchema.field.response.number;
-const RESPONSE_TAG = wireTag(RESPONSE_FIELD, WIRE_BYTES);
-const WATCH_ID_FIELD = EtcdWatchResponseSchema.field.watchId.number;
-const CREATED_FIELD = EtcdWatchResponseSchema.field.created.number;
-const CANCELED_FIELD = EtcdWatchResponseSchema.field.canceled.number;
+true satisfies Handles<typeof WatchResponseField, "response" | "heartbeat" | "memberId">;
+true satisfies Handles<typeof HeartbeatField, "revision">;
+
+const RESPONSE_TAG = wireTag(WatchResponseField.response, WIRE_BYTES);
 /** The events come last in a response. */
-const EVENTS_TAG = wireTag(EtcdWatchResponseSchema.field.events.number, WIRE_BYTES);
+const EVENTS_TAG = wireTag(EtcdWatchResponseField.events, WIRE_BYTES);
 
 const PROGRESS_REQUEST = toBinary(
   EtcdWatchRequestSchema,
@@ -198,7 +199,7 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
     const revision = this.#note(message);
     if (revision !== undefined) return this.#heartbeat(revision);
     scratch.reset();
-    scratch.messageField(RESPONSE_FIELD, message);
+    scratch.messageField(WatchResponseField.response, message);
     return this.#noteSent(this.target.send(scratch.view()));
   }
 
@@ -225,9 +226,9 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
     let isCreated = false, isCanceled = false, watchId = 0;
     reader.reset(message);
     for (let tag = reader.nextTag(); tag !== 0 && tag !== EVENTS_TAG; tag = reader.nextTag()) {
-      if (tag >>> 3 === WATCH_ID_FIELD) watchId = reader.int64();
-      else if (tag >>> 3 === CREATED_FIELD) isCreated = reader.bool();
-      else if (tag >>> 3 === CANCELED_FIELD) isCanceled = reader.bool();
+      if (tag >>> 3 === EtcdWatchResponseField.watchId) watchId = reader.int64();
+      else if (tag >>> 3 === EtcdWatchResponseField.created) isCreated = reader.bool();
+      else if (tag >>> 3 === EtcdWatchResponseField.canceled) isCanceled = reader.bool();
       else reader.skip(tag);
     }
     if (isCreated) {
@@ -274,9 +275,9 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
   /** etcd responds to a progress request only if all watchers have caught up: that response is the heartbeat with a revision. */
   #heartbeat(revision: number): boolean {
     heartbeat.reset();
-    heartbeat.integerField(HeartbeatSchema.field.revision.number, revision);
+    heartbeat.integerField(HeartbeatField.revision, revision);
     scratch.reset();
-    scratch.messageField(WatchResponseSchema.field.heartbeat.number, heartbeat.view());
+    scratch.messageField(WatchResponseField.heartbeat, heartbeat.view());
     return this.#noteSent(this.target.send(scratch.view()));
   }
 

@@ -1,5 +1,7 @@
+import type { Handles } from "../../base/handles.ts";
 import { WireWriter } from "../../base/varint.ts";
-import { type LeaseKeepAliveRequest, LeaseKeepAliveResponseSchema } from "../../gen/etcdserverpb/lease_pb.ts";
+import type { LeaseKeepAliveRequest } from "../../gen/etcdserverpb/lease_pb.ts";
+import { LeaseKeepAliveResponseField } from "../../gen/fields/etcdserverpb.ts";
 import type { StateFacade } from "../../member/mod.ts";
 import type { StreamCall } from "../../transport/rpc/call/mod.ts";
 import type { ApiMetrics } from "../api_metrics.ts";
@@ -10,8 +12,7 @@ import { fail } from "../response.ts";
 /** A stream is not read while this many of its renewals wait for a response. */
 export const LEASE_RENEWALS_MAX = 1024;
 
-const ID_FIELD = LeaseKeepAliveResponseSchema.field.ID.number;
-const TTL_FIELD = LeaseKeepAliveResponseSchema.field.TTL.number;
+true satisfies Handles<typeof LeaseKeepAliveResponseField, "header" | "ID" | "TTL">;
 
 interface KeepAliveContext extends CallContext<StreamCall> {
   readonly facade: StateFacade;
@@ -48,14 +49,14 @@ export function keepAlive(onRequest: OnRequest<LeaseKeepAliveRequest>, context: 
   onRequest(({ ID }) => {
     const writer = new WireWriter(64);
     facade.writeHeader(writer, 0);
-    writer.integer64Field(ID_FIELD, ID);
+    writer.integer64Field(LeaseKeepAliveResponseField.ID, ID);
     const response: { bytes: Uint8Array | undefined } = { bytes: undefined };
     queue.push(response);
     waitingCount++;
     facade.leases.renew(caller, ID, (ttl, error) => {
       waitingCount--;
       if (error !== undefined) return fail(call, fromRead(error));
-      writer.integerField(TTL_FIELD, ttl);
+      writer.integerField(LeaseKeepAliveResponseField.TTL, ttl);
       response.bytes = writer.view();
       flush();
       pauseOrResume();

@@ -1,13 +1,14 @@
 /** The responses that list all leases, or the keys of one. They are encoded in steps, and count as they grow. */
+import type { Handles } from "../../base/handles.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { beginJob, type JobState, type Steps } from "../../base/steps.ts";
 import { WireWriter } from "../../base/varint.ts";
+import type { LeaseTimeToLiveRequest } from "../../gen/etcdserverpb/lease_pb.ts";
 import {
-  LeaseLeasesResponseSchema,
-  LeaseStatusSchema,
-  type LeaseTimeToLiveRequest,
-  LeaseTimeToLiveResponseSchema,
-} from "../../gen/etcdserverpb/lease_pb.ts";
+  LeaseLeasesResponseField,
+  LeaseStatusField,
+  LeaseTimeToLiveResponseField,
+} from "../../gen/fields/etcdserverpb.ts";
 import {
   type Caller,
   LEASE_KEYS_PER_STEP,
@@ -20,6 +21,10 @@ import { Reservation, Use } from "../../transport/admission/mod.ts";
 import { RESULT_TOO_LARGE, retryWithRoom, type UnaryCall } from "../../transport/rpc/call/mod.ts";
 import { fromApply } from "../errors.ts";
 import { fail, replyWithHeader } from "../response.ts";
+
+true satisfies Handles<typeof LeaseTimeToLiveResponseField, "header" | "ID" | "TTL" | "grantedTTL" | "keys">;
+true satisfies Handles<typeof LeaseLeasesResponseField, "header" | "leases">;
+true satisfies Handles<typeof LeaseStatusField, "ID">;
 
 interface ListContext {
   readonly facade: StateFacade;
@@ -36,11 +41,11 @@ export function replyWithTimeToLive(
   request: LeaseTimeToLiveRequest,
   status: LeaseStatus | undefined,
 ): void {
-  const { facade, call, caller } = context, { field } = LeaseTimeToLiveResponseSchema;
+  const { facade, call, caller } = context;
   const times = new WireWriter(64);
-  times.integer64Field(field.ID.number, request.ID);
-  times.integerField(field.TTL.number, status === undefined ? -1 : status.ttl ?? 0);
-  times.integerField(field.grantedTTL.number, status?.grantedTtl ?? 0);
+  times.integer64Field(LeaseTimeToLiveResponseField.ID, request.ID);
+  times.integerField(LeaseTimeToLiveResponseField.TTL, status === undefined ? -1 : status.ttl ?? 0);
+  times.integerField(LeaseTimeToLiveResponseField.grantedTTL, status?.grantedTtl ?? 0);
   if (!request.keys || !status?.keyCount) return replyWithHeader(call, facade, 0, [times.view()]);
   replyInSteps(context, function* (writer) {
     writer.raw(times.view());
@@ -49,7 +54,7 @@ export function replyWithTimeToLive(
       const keys = nextKeys(LEASE_KEYS_PER_STEP);
       if (typeof keys === "string") return keys;
       if (keys.length === 0) return undefined;
-      for (const key of keys) writer.messageField(field.keys.number, key);
+      for (const key of keys) writer.messageField(LeaseTimeToLiveResponseField.keys, key);
       yield;
     }
   });
@@ -63,8 +68,8 @@ export function replyWithLeases(context: ListContext): void {
     for (let i = 0; i < listing.count; i++) {
       if (i > 0 && i % LEASES_PER_STEP === 0) yield;
       lease.reset();
-      lease.integer64Field(LeaseStatusSchema.field.ID.number, listing.id(i));
-      writer.messageField(LeaseLeasesResponseSchema.field.leases.number, lease.view());
+      lease.integer64Field(LeaseStatusField.ID, listing.id(i));
+      writer.messageField(LeaseLeasesResponseField.leases, lease.view());
     }
     return undefined;
   });

@@ -1,6 +1,7 @@
+import type { Handles } from "../../base/handles.ts";
 import { successor } from "../../base/bytes.ts";
 import { WIRE_BYTES, WireWriter } from "../../base/varint.ts";
-import { RangeResponseSchema, RangeStreamResponseSchema } from "../../gen/etcdserverpb/kv_pb.ts";
+import { RangeResponseField, RangeStreamResponseField } from "../../gen/fields/etcdserverpb.ts";
 import type { Caller, StateFacade } from "../../member/mod.ts";
 import type { FoundRange } from "../../state/apply/mod.ts";
 import { Reservation, Use } from "../../transport/admission/mod.ts";
@@ -8,6 +9,9 @@ import { retryWithRoom, type StreamCall } from "../../transport/rpc/call/mod.ts"
 import { type Part, Parts, type RangeRequest, SortTarget } from "../../transport/wire/mod.ts";
 import { fromRead } from "../errors.ts";
 import { fail } from "../response.ts";
+
+true satisfies Handles<typeof RangeStreamResponseField, "rangeResponse">;
+true satisfies Handles<typeof RangeResponseField, "header" | "kvs" | "more" | "count">;
 
 /** Keys in the first chunk of a RangeStream; the following ones adapt to the size of their responses. */
 const FIRST_CHUNK_LIMIT = 10;
@@ -94,8 +98,8 @@ export class RangeStream {
     const header = new WireWriter();
     this.#facade.writeHeader(header, this.#headerRevision);
     const trailer = new WireWriter();
-    trailer.boolField(RangeResponseSchema.field.more.number, more);
-    trailer.integerField(RangeResponseSchema.field.count.number, count);
+    trailer.boolField(RangeResponseField.more, more);
+    trailer.integerField(RangeResponseField.count, count);
     this.#call.sendBody(new Parts(chunkParts(found, header, trailer), held));
     this.#call.end();
   }
@@ -104,7 +108,7 @@ export class RangeStream {
 /** A RangeStreamResponse whose RangeResponse consists of the given header, records and trailing fields. */
 function chunkParts(found: FoundRange | undefined, header: WireWriter, trailer?: WireWriter): Part[] {
   const start = new WireWriter(16);
-  start.tag(RangeStreamResponseSchema.field.rangeResponse.number, WIRE_BYTES);
+  start.tag(RangeStreamResponseField.rangeResponse, WIRE_BYTES);
   start.varint(header.position + (found?.size ?? 0) + (trailer?.position ?? 0));
   start.raw(header.view());
   const parts: Part[] = [start.view()];

@@ -8,18 +8,21 @@
  *   SnapshotResponse { 1a 20 SHA-256 of it all  22 size version }
  */
 
+import type { Handles } from "../../base/handles.ts";
 import { SNAPSHOT_BLOCK_SIZE } from "../../base/limits.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { WireWriter } from "../../base/varint.ts";
-import { SnapshotResponseSchema } from "../../gen/etcdserverpb/maintenance_pb.ts";
+import { SnapshotResponseField } from "../../gen/fields/etcdserverpb.ts";
 import { type Clock, within } from "../../io/clock.ts";
 import type { Crypto, DigestStream } from "../../io/crypto.ts";
 import type { Logger } from "../../io/log.ts";
 import { Scheduler } from "../../transport/admission/mod.ts";
 import { ownError, type StreamCall, tryLater } from "../../transport/rpc/call/mod.ts";
 import { type DatabaseSnapshot, type MemberDatabase, ProgressLog } from "../../member/mod.ts";
+
+true satisfies Handles<typeof SnapshotResponseField, "header" | "remainingBytes" | "blob" | "version">;
 
 /** A stream whose client reads nothing for this long ends, which releases the file. */
 export const SNAPSHOT_STALL_MS = 5 * 60 * 1000;
@@ -153,11 +156,11 @@ class SnapshotStream {
 
   /** Sends a piece. Returns false while the client has not taken enough of the earlier ones. */
   #send(remaining: number, blob: Uint8Array): boolean {
-    const writer = this.#writer, { field } = SnapshotResponseSchema;
+    const writer = this.#writer;
     writer.reset();
-    writer.integerField(field.remainingBytes.number, remaining);
-    writer.bytesField(field.blob.number, blob);
-    writer.bytesField(field.version.number, this.#version);
+    writer.integerField(SnapshotResponseField.remainingBytes, remaining);
+    writer.bytesField(SnapshotResponseField.blob, blob);
+    writer.bytesField(SnapshotResponseField.version, this.#version);
     return this.#call.send(writer.view());
   }
 

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { latin1, utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Inspect, type SlowCall } from "../../../src/gen/keelson/v1/inspect_pb.ts";
 import { startUnary, type UnaryMethod, wholeMessage } from "../../../src/transport/rpc/call/local.ts";
@@ -101,4 +102,14 @@ test("a read whose client takes its time is slow, and its phases say that the ti
     durationMs: 2000,
     phases: expect.objectContaining({ applyMs: 0, sendingMs: 2000 }),
   });
+});
+
+test("a write whose handler responds after an await still has its phases, also if it fails", async () => {
+  const member = await startSlow();
+  await member.call(Lease.method.leaseGrant, { ID: 1n, TTL: 60n });
+  await member.errorOf(Lease.method.leaseGrant, { ID: 1n, TTL: 60n });
+  const stream = member.stream(slowCalls, {});
+  expect(await stream.next()).toMatchObject({ code: 0, phases: { quorumMs: 0 } });
+  expect(await stream.next()).toMatchObject({ code: 9, phases: { quorumMs: 0 } });
+  await member.stop();
 });
