@@ -1,6 +1,6 @@
 /**
  * The runtime decodes arguments and variables as UTF-8, and replaces other bytes with U+FFFD. Linux still has the originals
- * in /proc; they are returned as in `base/raw_text`.
+ * in /proc; they are returned as in `base/text/raw_text`.
  */
 
 import { rawText } from "../base/text/raw_text.ts";

@@ -23,7 +23,7 @@ import { EarlyConnections } from "./early_connections.ts";
 import { refuseConnection } from "./refusals.ts";
 import { withStrictLineEnds } from "./request_head.ts";
 
-/** Where to listen (a `MemberUrl` of cli/urls is one). */
+/** Where to listen. */
 export interface ListenUrl {
   readonly scheme: "http" | "https" | "unix" | "unixs";
   /** The URL as the operator wrote it, for messages. */

@@ -36,13 +36,13 @@ test.each<[name: string, line: string, header: string, expected: string, leaseCh
   await put(`/kv/${name}/b`, {}, large);
   await limit(name, { requestsPerSecond: 1n });
   const before = await leaseCount(), connection = new RawConnection(server.port);
-  const whyWait = spyOn(BudgetShare.prototype, "whyWait").mockReturnValue({ limit: "requests", waitMs: 1 });
+  const admitRequest = spyOn(BudgetShare.prototype, "admitRequest").mockReturnValue({ limit: "requests", waitMs: 1 });
   try {
-    whyWait.mockReturnValueOnce(undefined);
+    admitRequest.mockReturnValueOnce(undefined);
     connection.send(`${line.replace("NAME", name)} HTTP/1.0\r\n${header.replace("ETAG", String(etag))}\r\n\r\n`);
     if (name === "watch") {
       await connection.until((text) => /synced|interrupted/.test(text));
-      whyWait.mockReturnValueOnce(undefined);
+      admitRequest.mockReturnValueOnce(undefined);
       await grpc.call(KV.method.deleteRange, { key: bytes("watch/b") });
     }
     expect(await connection.until((text) => text.includes(expected) || text.includes('"status":429'))).toContain(
@@ -50,7 +50,7 @@ test.each<[name: string, line: string, header: string, expected: string, leaseCh
     );
     expect((await ask(server.url, "/kv/next")).status).toBe(429);
   } finally {
-    whyWait.mockRestore();
+    admitRequest.mockRestore();
     connection.socket.destroy();
   }
   expect(await leaseCount()).toBe(before + leaseChange);

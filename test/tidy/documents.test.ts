@@ -97,7 +97,7 @@ test("the functions on the way of a request exist", () => {
     new RegExp(`^(?:export )?(?:async )?function ${name}\\b`, "m").test(readFileSync(`src/${file}.ts`, "utf8"));
   const [way] = /^## The way of a request$.*?^### /ms.exec(texts.get("ARCHITECTURE.md")!)!;
   const methods = [...way.matchAll(/`(\w+)\.(#?\w+)`/g)];
-  const functions = [...way.matchAll(/`([a-z]\w+)` \(`([\w/]+)`\)/g)];
+  const functions = [...way.matchAll(/`([a-z]\w+)`\s+\(`([\w/]+)`\)/g)];
   expect([methods.length > 20, functions.length > 3]).toEqual([true, true]);
   expect(methods.filter(([, owner, name]) => !isMethod(owner!, name!)).map(([text]) => text)).toEqual([]);
   expect(functions.filter(([, name, file]) => !isFunction(name!, file!)).map(([text]) => text)).toEqual([]);

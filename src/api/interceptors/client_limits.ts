@@ -62,7 +62,7 @@ function admit(
   }
   // A request is admitted once. Otherwise its first call takes the allowance that its second needs, and under load none
   // completes. A stream lasts, so it still needs a place among the open calls.
-  const wait = !part?.isFollowUp ? budget.whyWait(clock) : kind === "unary" ? undefined : budget.whyFull();
+  const wait = !part?.isFollowUp ? budget.admitRequest(clock) : kind === "unary" ? undefined : budget.admitCall();
   if (wait !== undefined) throw refusal(wait);
   return budget.countsRequests ? budget : undefined;
 }

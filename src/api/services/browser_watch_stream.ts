@@ -158,7 +158,7 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
     }
     // On a busy member a visit of all streams takes seconds, so one that is overdue cannot wait for the next.
     const isOverdue = this.#heartbeats.nowMs - this.#lastSentMs >= BROWSER_WATCH_HEARTBEAT_MS;
-    if (isOverdue && !this.isClosed && !this.mustWait()) this.#heartbeat(0);
+    if (isOverdue && !this.isClosed && !this.deferIfCrowded()) this.#heartbeat(0);
     return true;
   }
 
@@ -189,10 +189,10 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
     this.#sendRequestsLater();
   }
 
-  override mustWait(): boolean {
-    const mustWait = super.mustWait();
-    this.#isBlocked ||= mustWait;
-    return mustWait;
+  override deferIfCrowded(): boolean {
+    const isDeferred = super.deferIfCrowded();
+    this.#isBlocked ||= isDeferred;
+    return isDeferred;
   }
 
   override send(message: Uint8Array): boolean {

@@ -109,7 +109,7 @@ class WatchSession implements WatchOwner {
 
   drain(): void {
     this.#tenantWatchers.prune();
-    if (!this.#facade.maySend(this.#stream)) return;
+    if (!this.#facade.authorizeOrHold(this.#stream)) return;
     const { clock, metrics } = this.#host;
     const startMs = clock.monotonicMs();
     const eventCount = this.#send();
@@ -130,7 +130,7 @@ class WatchSession implements WatchOwner {
   #send(): number {
     const before = this.#stream.sentEventCount;
     while (!this.#isBlocked && !this.#isWaiting) {
-      this.#isBlocked = this.#call.mustWait?.() ?? false;
+      this.#isBlocked = this.#call.deferIfCrowded?.() ?? false;
       if (this.#isBlocked) break;
       if (this.#room !== undefined || this.#call.budget.isTight) {
         if (this.#sendWithRoom()) continue;

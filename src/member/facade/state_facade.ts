@@ -231,7 +231,7 @@ export class StateFacade {
   }
 
   /** Whether the stream may send what is queued; else its owner is called when it may. */
-  maySend(stream: WatchStream): boolean {
+  authorizeOrHold(stream: WatchStream): boolean {
     return this.#watchRights.authorizeOrHold(stream);
   }
 

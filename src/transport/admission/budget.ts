@@ -345,7 +345,7 @@ export class BudgetShare implements MemoryBudget {
   }
 
   /** Admits a call that has just begun, and counts its connection as used. Otherwise counts and returns the refusal. */
-  whyFull(): Wait | undefined {
+  admitCall(): Wait | undefined {
     const budget = this.#budget;
     if (!budget.limitsCalls) return undefined;
     const client = this.#client, { clientConnectionsMax, clientCallsMax } = budget.limits;
@@ -359,8 +359,8 @@ export class BudgetShare implements MemoryBudget {
   }
 
   /** The same, and also applies the rate limit, against which an admitted request is counted. */
-  whyWait(clock: { monotonicMs(): number }): Wait | undefined {
-    const budget = this.#budget, wait = this.whyFull();
+  admitRequest(clock: { monotonicMs(): number }): Wait | undefined {
+    const budget = this.#budget, wait = this.admitCall();
     if (wait !== undefined || !budget.limitsRequests) return wait;
     const client = this.#client, { clientRequestsMax, requestsMax } = budget.limits, nowMs = clock.monotonicMs();
     budget.pruneAccounts(nowMs);

@@ -32,10 +32,10 @@ describe("connections", () => {
     const budget = new Budget(undefined, { clientConnectionsMax: 2 });
     const [a, b, c] = [1, 2, 3].map((i) => budget.share(`10.0.0.${i}:1`));
     for (const share of [a, b, c]) share.setUser("ann");
-    expect([a, b, c].map((share) => share.whyWait(CLOCK)?.limit)).toEqual([undefined, undefined, "connections"]);
-    expect(a.whyWait(CLOCK)).toBeUndefined();
+    expect([a, b, c].map((share) => share.admitRequest(CLOCK)?.limit)).toEqual([undefined, undefined, "connections"]);
+    expect(a.admitRequest(CLOCK)).toBeUndefined();
     a.close();
-    expect(c.whyWait(CLOCK)).toBeUndefined();
+    expect(c.admitRequest(CLOCK)).toBeUndefined();
   });
 });
 
@@ -74,19 +74,19 @@ describe("open calls", () => {
     const budget = new Budget(undefined, { callsMax: 30, clientCallsMax: 25 });
     const [greedy, modest] = [budget.share("10.0.0.1:1"), budget.share("10.0.0.2:1")];
     let count = 0;
-    do greedy.tryBeginCall(1); while (greedy.whyWait(CLOCK) === undefined && ++count < 100);
+    do greedy.tryBeginCall(1); while (greedy.admitRequest(CLOCK) === undefined && ++count < 100);
     expect(count).toBe(20);
     modest.tryBeginCall(1);
-    expect(modest.whyWait(CLOCK)).toBeUndefined();
+    expect(modest.admitRequest(CLOCK)).toBeUndefined();
     // The one that was refused ends, and so does another.
     greedy.endCall(1);
     greedy.endCall(1);
     greedy.tryBeginCall(1);
-    expect(greedy.whyWait(CLOCK)).toEqual({ limit: "calls", waitMs: 1000 });
+    expect(greedy.admitRequest(CLOCK)).toEqual({ limit: "calls", waitMs: 1000 });
     greedy.endCall(1);
     greedy.endCall(1);
     greedy.tryBeginCall(1);
-    expect(greedy.whyWait(CLOCK)).toBeUndefined();
+    expect(greedy.admitRequest(CLOCK)).toBeUndefined();
   });
 });
 
@@ -96,7 +96,7 @@ describe("requests a second", () => {
     const endMs = CLOCK.nowMs + seconds * 1000;
     let served = 0;
     while (CLOCK.nowMs < endMs) {
-      const wait = share.whyWait(CLOCK);
+      const wait = share.admitRequest(CLOCK);
       if (wait === undefined) served++;
       else CLOCK.nowMs += wait.waitMs;
     }
@@ -117,7 +117,7 @@ describe("requests a second", () => {
     let served = 0;
     for (let i = 0; i < 100; i++) {
       const share = budget.share(`10.0.0.1:${i}`);
-      if (share.whyWait(CLOCK) === undefined) served++;
+      if (share.admitRequest(CLOCK) === undefined) served++;
       share.close();
     }
     expect(served).toBe(11);
@@ -130,9 +130,9 @@ describe("requests a second", () => {
     let modestCount = 0;
     for (let i = 0; i < 10_000; i++) {
       CLOCK.nowMs++;
-      if (greedy.whyWait(CLOCK) === undefined) greedyCount++;
+      if (greedy.admitRequest(CLOCK) === undefined) greedyCount++;
       // 20 a second.
-      if (i % 50 === 0 && modest.whyWait(CLOCK) === undefined) modestCount++;
+      if (i % 50 === 0 && modest.admitRequest(CLOCK) === undefined) modestCount++;
     }
     expect(modestCount).toBe(200);
     expect(greedyCount).toBeLessThan(700);
@@ -144,7 +144,7 @@ describe("requests a second", () => {
     for (let i = 0; i < 5000; i++) {
       CLOCK.nowMs += 100;
       const share = budget.share(`10.${i >> 8}.${i & 255}.1:1`);
-      share.whyWait(CLOCK);
+      share.admitRequest(CLOCK);
       share.close();
     }
     expect(budget.accountCount).toBeLessThan(1100);

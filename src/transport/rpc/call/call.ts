@@ -137,7 +137,7 @@ export interface StreamCall extends Call {
   /** As `send`, for a large message; further sends queue behind it. */
   sendBody(body: MessageBody): boolean;
   /** Asked before a message is made. True: it would only wait in a queue, so hold back until `onDrain`. */
-  mustWait?(): boolean;
+  deferIfCrowded?(): boolean;
   /** The queue has fallen below the low-water mark after a send returned false. */
   onDrain(listener: () => void): void;
   /** Bytes accepted by `send` and not yet handed to the connection. */

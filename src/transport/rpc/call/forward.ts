@@ -93,8 +93,8 @@ export class ForwardedStreamCall extends ForwardedCall<StreamCall> implements St
     return this.target.sendBody(body);
   }
 
-  mustWait(): boolean {
-    return this.target.mustWait?.() ?? false;
+  deferIfCrowded(): boolean {
+    return this.target.deferIfCrowded?.() ?? false;
   }
 
   onDrain(listener: () => void): void {

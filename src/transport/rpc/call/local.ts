@@ -243,7 +243,7 @@ export class LocalStreamCall extends LocalCall implements StreamCall {
   #responses: LocalMessage[] = [];
   #queuedSize = 0;
   #mustDrain = false;
-  /** `mustWait` has told the handler to hold back until there is a receiver. */
+  /** `deferIfCrowded` has told the handler to hold back until there is a receiver. */
   #isAwaited = false;
   #drainListener: (() => void) | undefined;
   #end: RpcError | "ok" | undefined;
@@ -292,7 +292,7 @@ export class LocalStreamCall extends LocalCall implements StreamCall {
   }
 
   /** A handler that can make its messages later makes each when the caller asks for it. */
-  mustWait(): boolean {
+  deferIfCrowded(): boolean {
     if (this.#receiver === undefined) this.#isAwaited = true;
     return this.#receiver === undefined;
   }

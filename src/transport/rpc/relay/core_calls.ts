@@ -31,7 +31,7 @@ export interface CallLane extends Lane, Pick<Call, "peer" | "metadata" | "certif
   partOf(callId: number): RequestPart | undefined;
   /** `isCall`: the body counts as an open call until it is closed. */
   sendBody(callId: number, body: MessageBody, isCall: boolean): void;
-  /** As `StreamCall.mustWait`. */
+  /** As `StreamCall.deferIfCrowded`. */
   deferIfCrowded(call: CoreStreamCall): boolean;
 }
 
@@ -196,7 +196,7 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
     return Math.max(0, this.#sentCost - this.#windowSize * REPORTED_FRACTION);
   }
 
-  mustWait(): boolean {
+  deferIfCrowded(): boolean {
     return this.lane.deferIfCrowded(this);
   }
 

@@ -53,7 +53,7 @@ export class FrontStream implements FrontCall {
     this.id = id;
     this.call = call;
     this.#lane = lane;
-    this.#isNarrow = call.mustWait !== undefined;
+    this.#isNarrow = call.deferIfCrowded !== undefined;
   }
 
   listen(): void {
@@ -92,7 +92,7 @@ export class FrontStream implements FrontCall {
 
   #onSent(size: number, hasRoom: boolean): void {
     this.#takenCost += costOf(size);
-    if (!hasRoom || this.call.mustWait?.()) this.#isBlocked = true;
+    if (!hasRoom || this.call.deferIfCrowded?.()) this.#isBlocked = true;
     this.#report();
   }
 

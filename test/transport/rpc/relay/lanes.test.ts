@@ -86,7 +86,7 @@ test("streams that ask before they send wait for the ring in turn, without a cop
   const sends: (() => void)[] = [];
   const { connect, clock, coreBudget } = serveThroughRing([stream((call) => {
     const send = () => {
-      if (call.mustWait!()) return;
+      if (call.deferIfCrowded!()) return;
       sentCount++;
       call.send(pattern(30_000));
     };
