@@ -6,7 +6,7 @@ import { QUOTA_WARNING_RATIO } from "../base/thresholds.ts";
 import { idText } from "../cluster/membership/mod.ts";
 import type { Core } from "./core/mod.ts";
 import type { ClusterSubsystem } from "./cluster/mod.ts";
-import type { FacadeSubsystem } from "./facade/mod.ts";
+import { type FacadeSubsystem, guestCondition } from "./facade/mod.ts";
 import type { IntegritySubsystem } from "./integrity/mod.ts";
 import type { LeadershipSubsystem } from "./leadership/mod.ts";
 import { capacityConditions, type SpaceSubsystem } from "./space/mod.ts";
@@ -25,7 +25,7 @@ export interface ConditionSources {
 }
 
 export function conditionsOf({ core, space, integrity, cluster, leading, serving }: ConditionSources): Condition[] {
-  const { raft, replica, memberId, options, keyspace: { quota } } = core;
+  const { raft, replica, memberId, options, keyspace: { quota, auth } } = core;
   const { quarantine } = integrity, { stalledMs } = leading.diskWatch, { trouble } = serving.leaseDuties.record;
   const entryCount = raft.commitIndex - replica.appliedIndex;
   const prefixes = space.monitor.largestPrefixes.slice(0, PREFIXES_NAMED_MAX);
@@ -47,6 +47,7 @@ export function conditionsOf({ core, space, integrity, cluster, leading, serving
       quotaBytes: quota.limit,
       prefixes: prefixes.length > 0 ? prefixes.map(({ prefix, size }) => `${prefix} (${formatSize(size)})`) : undefined,
     }),
+    options.guestRole !== undefined && guestCondition(auth, options.guestRole),
     ...options.processConditions?.() ?? [],
   ].filter((one) => one !== false);
 }

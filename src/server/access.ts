@@ -25,6 +25,7 @@ export function accessOptions(config: Config, log: Logger): AccessOptions {
     signedTokens: signedTokens(config.authToken, log),
     providerTokens: config.provider && openProvider(config.provider, log),
     keepsWatches: config.authKeepWatches,
+    guestRole: config.authGuestRole || undefined,
     certificateUser: config.clientSecurity.requiresCertificate || config.secretFile !== ""
       ? certificateUser(config.authCertUsername)
       : undefined,

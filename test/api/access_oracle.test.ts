@@ -11,14 +11,16 @@ import { tryCases } from "./access_oracle/trial.ts";
 const SEEDS = seeds([1]);
 const CASE_COUNT = Math.ceil(Number(process.env.KEELSON_ACCESS_CASES ?? 1500) / SEEDS.length);
 
-test.each(SEEDS)("users get what the oracle allows, and nothing else (seed %d)", async (seed) => {
-  const { difference, allowedCount, refusedCount } = await tryCases(seed, CASE_COUNT);
+const TRIALS = SEEDS.flatMap((seed) => [{ seed, who: "users" }, { seed, who: "guests", guestRole: "reader" }]);
+
+test.each(TRIALS)("$who get what the oracle allows, and nothing else (seed $seed)", async ({ seed, guestRole }) => {
+  const { difference, allowedCount, refusedCount } = await tryCases(seed, CASE_COUNT, guestRole);
   expect(difference).toBeUndefined();
   // Else the cases say little.
   expect(Math.min(allowedCount, refusedCount)).toBeGreaterThan(CASE_COUNT / 5);
 }, 3_600_000);
 
-test("the oracle knows what it takes to call each method: a new one is to be added to rights.ts and requests.ts", async () => {
+test("the oracle knows what it takes to call each method: a new one is to be added to rights.ts ", async () => {
   const server = await TestMember.start();
   expect([...server.methods.keys()].filter((path) => !isKnown(path))).toEqual([]);
   await server.stop();

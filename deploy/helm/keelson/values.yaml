@@ -47,6 +47,8 @@ extraNames: []
 publishCa: false
 # Serve keys over plain HTTP under /kv, for curl, fetch and EventSource (docs/http.md).
 httpKeys: false
+# Requests without a credential may read and watch what this role may read (docs/access-control.md). Unset: nothing.
+guestRole: ""
 
 # Roles and users in the format of --auth-users-file (docs/access-control.md). A change restarts no pod.
 auth:

@@ -1,6 +1,6 @@
 /** keelson.v1.Inspect: requests about keys that are served at once. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { utf8 } from "../../base/bytes.ts";
+import { prefixEnd, utf8 } from "../../base/bytes.ts";
 import { clampInt64 } from "../../base/varint.ts";
 import type {
   HistoryRequest,
@@ -45,8 +45,13 @@ export async function listFolder(
   request: ListFolderRequest,
   { member, call, caller }: InspectContext,
 ): Promise<MessageInitShape<typeof ListFolderResponseSchema>> {
+  const { prefix } = request;
+  // A user gets the keys that it may read. A guest gets all or an error, by which a client that has a password knows to log in.
+  const denied = caller.proof === "guest" &&
+    member.facade.access.checkRead(caller, prefix.length === 0 ? Uint8Array.of(0) : prefix, prefixEnd(prefix));
+  if (denied) throw fromApply(denied);
   const page = await member.facade.inspection.folder(caller, call, {
-    prefix: request.prefix,
+    prefix,
     delimiter: delimiterOf(request),
     after: request.after,
     limit: limitOf(request.limit, 100),

@@ -37,7 +37,7 @@ export const inspectService = implement(Inspect, setUp, {
     access: "user",
     handle: (_, { overviews, call, caller }) => overviews.follow(call, caller),
   },
-  listFolder: { ...LOCAL_READ, access: "request", audit: aboutPrefix, handle: listFolder },
+  listFolder: { ...LOCAL_READ, access: "request", servesGuests: true, audit: aboutPrefix, handle: listFolder },
   history: {
     ...LOCAL_READ,
     access: "request",

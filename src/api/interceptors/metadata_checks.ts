@@ -44,8 +44,8 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
 }
 
 /** Rejects with an RpcError if the call's token cannot be checked. */
-function callerOf({ access }: ServiceMethod, call: Call, member: Member): Caller | Promise<Caller> {
-  const caller = access === "open" ? ANONYMOUS : member.facade.callerOf(call);
+function callerOf({ access, servesGuests }: ServiceMethod, call: Call, member: Member): Caller | Promise<Caller> {
+  const caller = access === "open" ? ANONYMOUS : member.facade.callerOf(call, servesGuests ? "reader" : "other");
   if (!(caller instanceof Promise)) return caller;
   return caller.then((found) => typeof found === "string" ? Promise.reject(fromLogin(found)) : found);
 }

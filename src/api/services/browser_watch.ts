@@ -25,6 +25,7 @@ export const browserWatchService = implement(Watch, setUp, {
   // It passes on the encoded responses of etcd's Watch.
   watch: encoded(decodeLazily, {
     access: "request",
+    servesGuests: true,
     effect: "read",
     audit: ({ creates }) => ({ keys: watchedKeys(creates) }),
     handle({ creates, createCount, streamId }, { local, heartbeats, changes, call, caller }) {
@@ -36,6 +37,7 @@ export const browserWatchService = implement(Watch, setUp, {
   }),
   change: {
     access: "request",
+    servesGuests: true,
     effect: "read",
     audit: ({ creates }) => ({
       keys: creates.slice(0, AUDITED_CREATES_MAX).map(({ key, rangeEnd }) => ({ use: "watch", key, rangeEnd })),

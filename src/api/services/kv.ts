@@ -29,6 +29,7 @@ const setUp = (host: MemberHost) => ({ facade: host.member.facade, headers: host
 export const kvService = implement(KV, setUp, {
   range: encoded(decodeRangeRequest, {
     access: "request",
+    servesGuests: true,
     effect: "read",
     audit: ({ key, rangeEnd }) => ({ keys: [{ use: "read", key, rangeEnd }] }),
     onLearner: ({ serializable }) => serializable,
@@ -46,6 +47,7 @@ export const kvService = implement(KV, setUp, {
   }),
   rangeStream: encoded(decodeRangeRequest, {
     access: "request",
+    servesGuests: true,
     effect: "read",
     audit: ({ key, rangeEnd }) => ({ keys: [{ use: "read", key, rangeEnd }] }),
     handle(request, context) {
@@ -69,6 +71,7 @@ export const kvService = implement(KV, setUp, {
   }),
   txn: encoded(TXN.decode, {
     access: "request",
+    servesGuests: true,
     effect: ({ txn, isWhole }) => isWhole && isReadOnly(txn) ? "read" : "write",
     audit: ({ txn }) => ({ keys: keysOf(txn) }),
     handle: (request, context) => admit(TXN, request, context, EXECUTE),

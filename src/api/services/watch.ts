@@ -44,6 +44,7 @@ export const watchService = implement(Watch, (host: MemberHost) => ({ host }), {
   // An event is encoded once, from the stored record, for all of its watchers.
   watch: encoded(decodeWatchRequest, {
     access: "request",
+    servesGuests: true,
     effect: "read",
     audit: (request) => request.kind === "create" ? { keys: [{ use: "watch", ...request.create }] } : {},
     handle(onRequest, { host, call, caller }) {
@@ -212,7 +213,9 @@ class WatchSession implements WatchOwner {
     const denied = this.#facade.checkWatch(this.#caller, this.#stream, request);
     const limit = hasRoom ? undefined : this.#call.budget.lastingLimit?.(cost) ?? "share";
     if (denied === undefined && limit !== undefined && limit !== "client") this.#refuseStream();
-    const tenant = denied === undefined ? this.#facade.namespaces.admitWatch(this.#call, request.key) : undefined;
+    // Guests must not use up a tenant's watchers.
+    const isCounted = denied === undefined && this.#caller.proof !== "guest";
+    const tenant = isCounted ? this.#facade.namespaces.admitWatch(this.#call, request.key) : undefined;
     const isOver = tenant instanceof NamespaceRefusal;
     const refusal = denied !== undefined ? fromApply(denied) : isOver ? fromRefusal(tenant) : limit && NO_ROOM[limit];
     if (refusal !== undefined) this.#call.refused?.(bytes, refusal);

@@ -76,6 +76,17 @@ export const MEMBER_ROWS = {
     "start a member that has them, or stop all members, run on the one with the newest data: {recoverCommand}, and start it first",
     "the disks of a quorum have lost committed entries",
   ],
+  PUBLIC_KEYS: ["fine", "guests may read {ranges}[, and {moreCount} more range(s) of the role {role}]"],
+  GUEST_ROLE_EMPTY: [
+    "warning",
+    "the guest role {role} does not exist, or may read no key",
+    "run `role add {role}` and `role grant-permission {role} read --prefix PREFIX`, or remove --auth-guest-role",
+  ],
+  GUESTS_UNRESTRICTED: [
+    "warning",
+    "--auth-guest-role is set, but authentication is disabled, so every client may read and write every key",
+    "run `auth enable`",
+  ],
   LEARNER: ["fine", "is a learner", "once it has caught up, promote it: `member promote {memberId}`"],
   QUARANTINED: [
     "problem",
@@ -281,6 +292,11 @@ export const OBSERVED_ROWS = {
     "warning",
     "has {voterCount} voters, which tolerate no more failures than {oddCount}",
     "add or remove a member",
+  ],
+  PUBLIC_KEYS_DIFFER: [
+    "warning",
+    "the members differ in what guests may read",
+    "start all members with the same --auth-guest-role",
   ],
   VERSIONS_DIFFER: ["warning", "differ: {versions}", "upgrade all members to the same version"],
   LAGGING: ["warning", "is {entryCount} entries behind", "its disk or network may be too slow"],

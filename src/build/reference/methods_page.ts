@@ -30,14 +30,14 @@ can ask the server for them.
 "Who" is the permission required once authentication is enabled; "by request" depends on the keys in the request. Streaming requests need HTTP/2, so browsers use \`keelson.v1\`.
 `;
   for (const [service, methods] of services) {
-    const rows = methods.map(({ path, descriptor: { methodKind: kind }, access }) => {
+    const rows = methods.map(({ path, descriptor: { methodKind: kind }, access, servesGuests }) => {
       const routes = Object.entries(GATEWAY_ROUTES).filter(([, target]) => target === path).map(([route]) =>
         code(route)
       );
       return [
         code(path.split("/")[2]),
         STREAMS[kind],
-        RIGHTS[access],
+        RIGHTS[access] + (servesGuests ? ", also guests" : ""),
         routes.join(", "),
         cell(meanings.get(path) ?? ""),
       ];

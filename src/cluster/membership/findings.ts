@@ -52,6 +52,7 @@ export function findingsOf(cluster: ClusterHealth): Finding[] {
       about(nameOf(member), member.response ? ofResponding(member, members, isServing) : [ofSilent(member, cluster)])
     ),
     ...strays.flatMap((stray) => about(stray.endpoint, [members.length > 0 ? ofStray(stray) : ofUnlisted(stray)])),
+    ...ofGuests(members),
     ...about("backup", [ofBackup(members)]),
     ...about("namespaces", [...ofNamespaces(members), ...tenantConditions]),
     ...[...new Map(alarms.map((one) => [`${one.code} ${one.facts.memberId}`, one])).values()].flatMap((one) =>
@@ -61,6 +62,17 @@ export function findingsOf(cluster: ClusterHealth): Finding[] {
     ...about("cluster", [
       voterCount % 2 === 0 && voterCount > 0 && condition("EVEN_VOTERS", { voterCount, oddCount: voterCount - 1 }),
     ]),
+  ];
+}
+
+/** The public keys, once for the cluster if all members that respond agree on them. */
+function ofGuests(members: readonly MemberHealth[]): Finding[] {
+  const responding = members.filter(({ response }) => response !== undefined);
+  const found = responding.map(({ conditions }) => find(conditions, "PUBLIC_KEYS"));
+  if (new Set(found.map((one) => JSON.stringify(one?.facts))).size <= 1) return about("cluster", [found[0]]);
+  return [
+    ...responding.flatMap((member, i) => about(nameOf(member), [found[i]])),
+    ...about("cluster", [conditionOf("PUBLIC_KEYS_DIFFER")]),
   ];
 }
 

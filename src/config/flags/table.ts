@@ -345,6 +345,15 @@ const AUTHENTICATION = group("Authentication", [
   own("auth-oidc-groups-claim", "string", "", "Claim with groups, used if the token's own user does not exist."),
   own("auth-oidc-groups-prefix", "string", "oidc-group:", "Prefix that turns a group into a user name."),
   own("auth-users-file", "string", "", "YAML file of users and roles to create; read again when it changes."),
+  own(
+    "auth-guest-role",
+    "string",
+    "",
+    "Role whose readable keys are public: requests without a credential may read and watch them.",
+    {
+      schema: v.pipe(v.string(), v.notValue("root", "must not be root, which would make every key public")),
+    },
+  ),
   own("auth-keep-watches", "bool", "false", "Keep watches open after their permission is revoked, as etcd does."),
 ]);
 

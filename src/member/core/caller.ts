@@ -39,7 +39,18 @@ export function permittedSpans(auth: AuthStore, caller: Caller, kind: "read" | "
   return lists.length > 0 ? lists.flat() : found[0] as AuthError;
 }
 
-export type Proof = "none" | "simple token" | "jwt" | "oidc" | "certificate";
+/**
+ * A value that changes whenever the caller's permissions may have. A long read fails if it differs at its end. A guest cannot
+ * log in again, so only a change of its own role counts for it.
+ */
+export function accessVersion(auth: AuthStore, caller: Caller): unknown {
+  if (!auth.isEnabled) return 0;
+  const guest = caller.proof === "guest" ? caller.identify() : undefined;
+  return typeof guest === "object" ? auth.guestRanges(guest.guestRole) : auth.revision;
+}
+
+/** "guest" is "none" while a guest role is set. */
+export type Proof = "none" | "guest" | "simple token" | "jwt" | "oidc" | "certificate";
 
 /** A caller without credentials. */
 export const ANONYMOUS: Caller = { proof: "none", credential: undefined, identify: () => NO_USER };

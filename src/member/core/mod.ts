@@ -11,6 +11,7 @@
 
 export type { LeaseTime } from "./lease_time.ts";
 export {
+  accessVersion,
   ANONYMOUS,
   type Caller,
   clientNameOf,

@@ -60,6 +60,8 @@ export interface AccessOptions {
   readonly certificateUser?: (certificate: Uint8Array) => string | undefined;
   /** Watchers continue without the right to them, as etcd's do. Default: they end with it. */
   readonly keepsWatches?: boolean;
+  /** Callers without a credential may read and watch what this role may read. Default: none may. */
+  readonly guestRole?: string;
 }
 
 /** The machine and the settings of a member. Durations are in milliseconds. */

@@ -10,6 +10,7 @@ import {
   type Patience,
   type Proof,
 } from "../core/mod.ts";
+import { type Guests, guestsOf } from "./guests.ts";
 
 export interface CallersParts extends Pick<Core, "clock" | "log" | "replica" | "linearizableRead"> {
   readonly access: AccessOptions;
@@ -25,14 +26,16 @@ export type CallerError = MemberError | "provider_unavailable";
 export class Callers {
   readonly #parts: CallersParts;
   readonly #people: People;
+  readonly #guests: Guests | undefined;
 
   constructor(parts: CallersParts) {
     this.#parts = parts;
     this.#people = new People(parts);
+    this.#guests = parts.access.guestRole === undefined ? undefined : guestsOf(parts.access.guestRole);
   }
 
   /** Costs nothing while access control is disabled. A promise where what the call shows has to be looked at first. */
-  callerOf(call: Credentials): Caller | Promise<Caller | CallerError> {
+  callerOf(call: Credentials, guest: keyof Guests): Caller | Promise<Caller | CallerError> {
     const { replica, access: { certificateUser } } = this.#parts;
     if (!replica.keyspace.auth.isEnabled) return ANONYMOUS;
     const shown = shownToken(call);
@@ -40,7 +43,10 @@ export class Callers {
       // A gateway shows its own certificate, for every client.
       const isOwn = call.metadata.get(GATEWAY_SIGN) === undefined;
       const username = isOwn && call.certificate ? certificateUser?.(call.certificate) : undefined;
-      return username === undefined ? ANONYMOUS : new CertifiedCaller(this.#parts, username);
+      if (username === undefined) return this.#guests?.[guest] ?? ANONYMOUS;
+      // A gRPC proxy's certificate has no name, and is no credential of its clients. It may still list the members.
+      if (username === "" && guest === "reader" && this.#guests !== undefined) return this.#guests.reader;
+      return new CertifiedCaller(this.#parts, username);
     }
     const token = shown.startsWith(BEARER) ? shown.slice(BEARER.length) : shown;
     return this.#isSimple(token) ? this.#simple(token, call) : this.#signed(token);

@@ -17,3 +17,4 @@ export type { ReadError } from "./state_reads.ts";
 export type { StateUsage } from "./state_usage.ts";
 export { LEASES_PER_STEP } from "./state_leases.ts";
 export { assembleFacade, type FacadeSubsystem } from "./assemble.ts";
+export { guestCondition } from "./guests.ts";

@@ -23,6 +23,7 @@ import {
   type WaitingCall,
 } from "../core/mod.ts";
 import type { HashSettle, KvHashSettle } from "../integrity/mod.ts";
+import type { Guests } from "./guests.ts";
 import { Logins, type LoginsParts } from "./logins.ts";
 import { MaintenanceWrites } from "./maintenance_writes.ts";
 import { NamespaceAdministration, NamespaceGate } from "../namespaces/mod.ts";
@@ -138,8 +139,8 @@ export class StateFacade {
   }
 
   /** Who makes a call: a promise where what it shows has to be looked at first, which may fail. */
-  callerOf(call: Credentials): Caller | Promise<Caller | CallerError> {
-    return this.#callers.callerOf(call);
+  callerOf(call: Credentials, guest: keyof Guests = "other"): Caller | Promise<Caller | CallerError> {
+    return this.#callers.callerOf(call, guest);
   }
 
   /** Whether the token is that of an administrator, or undefined if that is not known. Without authentication every caller is one. */
@@ -185,6 +186,10 @@ export class StateFacade {
     reservation?: Reservation,
     call?: Patience,
   ): void {
+    // Applying would refuse it too, but a public port must not let anyone fill the WAL. AuthStatus needs no user.
+    if (caller.proof === "guest" && operation !== RaftOperation.AUTH_STATUS) {
+      return settle(failed("user_empty"), undefined);
+    }
     const requester = caller.identify((user) => mayPropose(this.#keyspace, operation, body, user));
     if (typeof requester === "string") return settle(failed(requester), undefined);
     this.#parts.requests.propose(operation, body, settle, reservation, requester, call);

@@ -18,6 +18,7 @@ import { retryWithRoom } from "../../transport/rpc/call/mod.ts";
 import type { RangeJob } from "../../state/mvcc/mod.ts";
 import { RaftOperation, type RangeRequest, type TxnRequest } from "../../transport/wire/mod.ts";
 import {
+  accessVersion,
   type Caller,
   type Core,
   type EntryTimeline,
@@ -96,7 +97,7 @@ export class StateReads {
   ): void {
     const open = (error: MemberError | undefined): void => {
       const job = error ?? this.#check(caller, request) ?? this.#open(request, withCount);
-      if (typeof job !== "string") return this.#finish(call, job, held, settle);
+      if (typeof job !== "string") return this.#finish(caller, call, job, held, settle);
       held.end();
       settle(job);
     };
@@ -170,7 +171,7 @@ export class StateReads {
     held: Reservation = new Reservation(call.budget, Use.RESULT),
   ): void {
     const again = (granted: Reservation): void => this.#range(caller, call, request, settle, sinceMs, startMs, granted);
-    this.#finish(call, job, held, (found) => {
+    this.#finish(caller, call, job, held, (found) => {
       if (found === "response_too_large" && retryWithRoom(call, held, this.#parts, again)) return;
       const isFound = typeof found !== "string";
       this.#countRange(isFound, sinceMs, startMs);
@@ -216,30 +217,24 @@ export class StateReads {
   }
 
   /** Brings a range to its end; `held` ends where it has none. */
-  #finish(call: WaitingCall, job: RangeJob, held: Reservation, settle: PartSettle): void {
+  #finish(caller: Caller, call: WaitingCall, job: RangeJob, held: Reservation, settle: PartSettle): void {
     // The client has left while its read waited: no step will be made that would hand the range over to `held`.
     if (call.isClosed) {
       job.close();
       return held.end();
     }
-    const accessRevision = this.#accessRevision;
+    const { keyspace } = this.#parts.replica, version = accessVersion(keyspace.auth, caller);
     this.#runSteps(call, held, finishRange(job, held), (state) => {
-      const isPermitted = accessRevision === this.#accessRevision;
+      const isPermitted = version === accessVersion(keyspace.auth, caller);
       if (state === "done" && !held.isOver && isPermitted) return settle(job);
       held.end();
       settle(!isPermitted ? "auth_old_revision" : state === "done" ? "response_too_large" : state);
     });
   }
 
-  /** Changes whenever a read that has begun might not be permitted any more. */
-  get #accessRevision(): number {
-    const { auth } = this.#parts.replica.keyspace;
-    return auth.isEnabled ? auth.revision : 0;
-  }
-
   *#txnSteps(caller: Caller, request: TxnRequest, held: Reservation): Steps<Outcome> {
     const { keyspace } = this.#parts.replica;
-    const accessRevision = this.#accessRevision;
+    const version = accessVersion(keyspace.auth, caller), authRevision = keyspace.auth.revision;
     if (keyspace.auth.isEnabled) {
       const check = (user: Requester) => checkAccess(keyspace, { kind: "txn", txn: request }, user);
       const requester = caller.identify((user) => isPermittedSoFar(check(user)));
@@ -247,10 +242,10 @@ export class StateReads {
       const access = check(requester);
       const denied = typeof access === "object" ? yield* access : access;
       if (denied !== undefined) return failed(denied);
-      if (requester.authRevision > accessRevision) return failed("auth_old_revision");
+      if (requester.authRevision > authRevision) return failed("auth_old_revision");
     }
     const outcome = yield* readTxn(keyspace, request, held);
-    return accessRevision === this.#accessRevision ? outcome : failed("auth_old_revision");
+    return version === accessVersion(keyspace.auth, caller) ? outcome : failed("auth_old_revision");
   }
 
   /** Runs the first step in this turn and the others in the client's time, as long as the call is open. */

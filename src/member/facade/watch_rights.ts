@@ -117,10 +117,10 @@ export class WatchRights {
 
   /** Users or roles may have changed, or whether they count. */
   onChanged(): void {
-    const { replica, access: { keepsWatches } } = this.#parts;
+    const { replica, access: { keepsWatches, guestRole } } = this.#parts;
     const { isEnabled, revision } = replica.keyspace.auth;
     const seen = isEnabled ? revision : 0;
-    if (keepsWatches === true || seen === this.#seen) return;
+    if (keepsWatches === true && guestRole === undefined || seen === this.#seen) return;
     this.#seen = seen;
     this.#beginRound();
   }
@@ -169,7 +169,8 @@ export class WatchRights {
       if (access === "allowed") return "allow";
       if (access === "stale") review.isStale = true;
       else if (suspendedMs >= WATCH_SUSPENSION_MS) {
-        return { cancelReason: open.watch.denialText("permission_denied", key, rangeEnd) };
+        const denied = guestOf(open) !== undefined && open.requesters.size === 1 ? "user_empty" : "permission_denied";
+        return { cancelReason: open.watch.denialText(denied, key, rangeEnd) };
       } else {
         review.isDenied = true;
         this.#reviewAt(nowMs - suspendedMs + WATCH_SUSPENSION_MS);
@@ -192,10 +193,15 @@ export class WatchRights {
   }
 
   /** A token that has expired in the meantime ends nothing: it was valid when the watcher was created. */
-  #accessOf({ requesters, usesPassword }: Open, key: Uint8Array, rangeEnd: Uint8Array): "allowed" | "stale" | "denied" {
+  #accessOf(open: Open, key: Uint8Array, rangeEnd: Uint8Array): "allowed" | "stale" | "denied" {
     const { auth } = this.#parts.replica.keyspace;
     if (!auth.isEnabled) return "allowed";
-    let isAnonymous = true;
+    const { requesters, usesPassword } = open, guest = guestOf(open);
+    // `keepsWatches` is etcd's behavior for users. It never keeps keys public.
+    if (guest === undefined ? this.#parts.access.keepsWatches : auth.checkRead(guest, key, rangeEnd) === undefined) {
+      return "allowed";
+    }
+    let isAnonymous = guest === undefined;
     for (const { username, authRevision } of requesters.values()) {
       if (authRevision === 0) continue;
       isAnonymous = false;
@@ -204,6 +210,11 @@ export class WatchRights {
     }
     return isAnonymous ? "stale" : "denied";
   }
+}
+
+function guestOf({ requesters }: Open): Requester | undefined {
+  const nameless = requesters.get("");
+  return nameless?.guestRole === undefined ? undefined : nameless;
 }
 
 const SMALLEST_KEY = new Uint8Array(1);

@@ -59,10 +59,10 @@ export class Inspection {
 
 /** What was found counts only if the caller's permissions are still the same. */
 function* whileAllowed<T>(reader: Reader, steps: Steps<T>): Steps<T | ApplyError> {
-  const { accessRevision } = reader;
+  const { accessVersion } = reader;
   try {
     const result = yield* steps;
-    return accessRevision === reader.accessRevision ? result : "auth_old_revision";
+    return accessVersion === reader.accessVersion ? result : "auth_old_revision";
   } catch (error) {
     if (error instanceof InspectionError) return error.reason;
     throw error;

@@ -4,7 +4,7 @@ import type { ApplyError } from "../../state/apply/mod.ts";
 import type { KeySpan } from "../../state/auth/mod.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { DeferredCopy, type RangeJob, RecordView, type Store } from "../../state/mvcc/mod.ts";
-import { type Caller, permittedSpans, type Replica } from "../core/mod.ts";
+import { accessVersion, type Caller, permittedSpans, type Replica } from "../core/mod.ts";
 import { unite } from "./spans.ts";
 
 /** Why an inspection cannot continue. It is thrown between two steps, and ends within this folder. */
@@ -52,9 +52,8 @@ export class Reader {
   }
 
   /** Changes whenever `spans` might be others. */
-  get accessRevision(): number {
-    const { auth } = this.#replica.keyspace;
-    return auth.isEnabled ? auth.revision : 0;
+  get accessVersion(): unknown {
+    return accessVersion(this.#replica.keyspace.auth, this.#caller);
   }
 
   /** The number of keys in a span at a revision; 0: the newest complete one. */

@@ -14,8 +14,10 @@ export class Permissions {
     this.#keyspace = keyspace;
   }
 
+  /** False for a guest, whose reads must not use up a tenant's limits. Guests have limits of their own. */
   may(caller: Caller, kind: AccessKind, key: Uint8Array, rangeEnd: Uint8Array): boolean {
     if (!this.#keyspace.auth.isEnabled) return true;
+    if (caller.proof === "guest") return false;
     const requester = caller.identify((user) => this.#permits(user, kind, key, rangeEnd));
     return typeof requester !== "string" && this.#permits(requester, kind, key, rangeEnd);
   }

@@ -2,7 +2,7 @@ import { partitionPoint } from "../../base/binary_search.ts";
 import { compareBytes, latin1, type Pair, uint64Bytes, utf8 } from "../../base/bytes.ts";
 import { WireError } from "../../base/varint.ts";
 import { type AuthError, AuthRecordError } from "./errors.ts";
-import { type KeySpan, type UserRanges, userRanges } from "./key_ranges.ts";
+import { type KeyRanges, type KeySpan, type UserRanges, userRanges } from "./key_ranges.ts";
 import { decodeHash } from "./password.ts";
 import { isValidRange, type Permission, ROOT_PERMISSION, withoutPermission, withPermission } from "./permission.ts";
 import { decodeRole, decodeUser, encodeRole, encodeUser, type Role, type User, type UserOptions } from "./record.ts";
@@ -29,6 +29,8 @@ export interface Requester {
   readonly username: string;
   /** The auth revision at which the proposer looked at the user's permissions. */
   readonly authRevision: number;
+  /** A guest has no user, and may read what this role may read. No entry of the WAL carries it. */
+  readonly guestRole?: string;
 }
 
 /** No user: every caller while authentication is disabled, and the members themselves. */
@@ -66,6 +68,7 @@ export class AuthStore {
   /** What users may do, as far as it was looked up since the last change. */
   readonly #rights = new Map<string, Rights>();
   readonly #requesters = new Map<string, Requester>();
+  readonly #guestRanges = new WeakMap<Role, KeyRanges>();
   readonly #tokens: SimpleTokens;
   /** The revision that gave a user the present password, as far as this process has seen it happen. */
   readonly #passwordRevisions = new Map<string, number>();
@@ -288,13 +291,24 @@ export class AuthStore {
   }
 
   /** All that the requester may read or write, as spans in order that do not meet. */
-  permittedKeys({ username, authRevision }: Requester, kind: keyof UserRanges): readonly KeySpan[] | AuthError {
+  permittedKeys(
+    { username, authRevision, guestRole }: Requester,
+    kind: keyof UserRanges,
+  ): readonly KeySpan[] | AuthError {
     if (!this.#isEnabled) return ALL_KEYS;
-    if (authRevision === 0) return "user_empty";
+    if (authRevision === 0) return kind === "read" && this.guestRanges(guestRole)?.spans || "user_empty";
     if (authRevision < this.#revision) return "auth_old_revision";
     const rights = this.#rightsOf(username);
     if (rights === undefined) return "permission_denied";
     return rights.isAdministrator ? ALL_KEYS : rights[kind].spans;
+  }
+
+  /** What guests with this role may read: the same object until the role changes. Undefined if it does not exist. */
+  guestRanges(name: string | undefined): KeyRanges | undefined {
+    const role = name === undefined ? undefined : this.#roles.get(name)?.value;
+    if (role === undefined) return undefined;
+    if (!this.#guestRanges.has(role)) this.#guestRanges.set(role, userRanges(role.permissions).read);
+    return this.#guestRanges.get(role);
   }
 
   /** Whether the user has been granted the role. */
@@ -342,13 +356,15 @@ export class AuthStore {
   }
 
   #check(
-    { username, authRevision }: Requester,
+    { username, authRevision, guestRole }: Requester,
     key: Uint8Array,
     rangeEnd: Uint8Array,
     kind: keyof UserRanges,
   ): AuthError | undefined {
     if (!this.#isEnabled) return undefined;
-    if (authRevision === 0) return "user_empty";
+    if (authRevision === 0) {
+      return kind === "read" && this.guestRanges(guestRole)?.covers(key, rangeEnd) ? undefined : "user_empty";
+    }
     if (authRevision < this.#revision) return "auth_old_revision";
     const rights = this.#rightsOf(username);
     const isPermitted = rights !== undefined && (rights.isAdministrator || rights[kind].covers(key, rangeEnd));

@@ -14,7 +14,7 @@ import { Watch, type WatchCreateRequest } from "../../../src/gen/etcdserverpb/wa
 import { Health } from "../../../src/gen/grpc/health/v1/health_pb.ts";
 import { ServerReflection } from "../../../src/gen/grpc/reflection/v1/reflection_pb.ts";
 import { ServerReflection as OldServerReflection } from "../../../src/gen/grpc/reflection/v1alpha/reflection_pb.ts";
-import { Inspect } from "../../../src/gen/keelson/v1/inspect_pb.ts";
+import { Inspect, type ListFolderRequest } from "../../../src/gen/keelson/v1/inspect_pb.ts";
 import { Lease as BrowserLease } from "../../../src/gen/keelson/v1/lease_pb.ts";
 import { Namespaces } from "../../../src/gen/keelson/v1/namespace_pb.ts";
 import { Watch as BrowserWatch } from "../../../src/gen/keelson/v1/watch_pb.ts";
@@ -73,9 +73,11 @@ export class Rights {
   readonly users = new Map<string, Set<string>>();
   readonly roles = new Map<string, readonly Grant[]>();
   readonly attached: AttachedKeys;
+  readonly #guestRole: string | undefined;
   readonly #endedLogins = new Map<string, number>();
 
-  constructor(attached: AttachedKeys) {
+  constructor(attached: AttachedKeys, guestRole?: string) {
+    this.#guestRole = guestRole;
     this.attached = attached;
   }
 
@@ -83,7 +85,11 @@ export class Rights {
   allow({ path, message }: Asked, session: Session | undefined): boolean {
     const needs = ruleOf(path).needs(message as never, this, session?.user);
     if (needs === "open") return true;
-    if (session === undefined) return needs.length === 0;
+    if (session === undefined) {
+      return this.#guestRole === undefined
+        ? needs.length === 0
+        : this.#allowGuest(this.#guestRole, { path, message }, needs);
+    }
     return this.isValid(session) && needs.every((need) => this.#has(session.user, need));
   }
 
@@ -113,6 +119,19 @@ export class Rights {
 
   endLogins(user: string): void {
     this.#endedLogins.set(user, (this.#endedLogins.get(user) ?? 0) + 1);
+  }
+
+  #allowGuest(role: string, { path, message }: Asked, needs: readonly Need[]): boolean {
+    if (!GUEST_METHODS.includes(path)) return needs.length === 0;
+    // As in etcd, a nested transaction counts as a write.
+    const { success = [], failure = [] } = message as Partial<TxnRequest>;
+    if ([...success, ...failure].some(({ request }) => request.case === "requestTxn")) return false;
+    const grants = (this.roles.get(role) ?? []).filter(({ type }) => type !== Permission_Type.WRITE);
+    if (path === pathOf(Inspect.method.listFolder)) {
+      const { prefix } = message as ListFolderRequest;
+      return isCovered(read({ key: prefix, rangeEnd: prefixEnd(prefix) }), grants);
+    }
+    return needs.every((need) => typeof need === "object" && need.kind === "read" && isCovered(need, grants));
   }
 
   #has(user: string, need: Need): boolean {
@@ -191,6 +210,16 @@ function joinQueue({ name, lease }: { readonly name: Uint8Array; readonly lease:
 function lead({ key }: LeaderKey): Need[] {
   return [read({ key }), write({ key })];
 }
+
+/** Every other method refuses a guest as it refuses any caller without a credential. */
+const GUEST_METHODS = [
+  KV.method.range,
+  KV.method.rangeStream,
+  KV.method.txn,
+  Watch.method.watch,
+  BrowserWatch.method.watch,
+  Inspect.method.listFolder,
+].map(pathOf);
 
 const RULES = new Map<string, Rule>();
 

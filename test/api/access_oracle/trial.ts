@@ -35,10 +35,10 @@ export interface Findings {
 }
 
 /** Asks so many times, as the seed has it. */
-export async function tryCases(seed: number, count: number): Promise<Findings> {
+export async function tryCases(seed: number, count: number, guestRole?: string): Promise<Findings> {
   const total = { allowedCount: 0, refusedCount: 0 };
   for (let done = 0; done < count; done += CASES_PER_MEMBER) {
-    const trial = await Trial.start(seed * 1000 + done / CASES_PER_MEMBER);
+    const trial = await Trial.start(seed * 1000 + done / CASES_PER_MEMBER, guestRole);
     const difference = await trial.run(Math.min(CASES_PER_MEMBER, count - done));
     total.allowedCount += trial.allowedCount;
     total.refusedCount += trial.refusedCount;
@@ -52,21 +52,23 @@ class Trial {
   refusedCount = 0;
   readonly #server: TestMember;
   readonly #random: Random;
+  readonly #hasGuests: boolean;
   readonly #rights: Rights;
   readonly #logins = new Map<string, { readonly session: Session; readonly shown: LocalCallOptions }>();
 
-  private constructor(server: TestMember, random: Random) {
+  private constructor(server: TestMember, random: Random, guestRole: string | undefined) {
+    this.#hasGuests = guestRole !== undefined;
     this.#server = server;
     this.#random = random;
     const { lessor } = server.member.keyspace;
     const keysOf = (lease: bigint) => lessor.keyPortions(lease)(Infinity).map(latin1);
-    this.#rights = new Rights({ keysOf, all: () => LEASES.flatMap(keysOf) });
+    this.#rights = new Rights({ keysOf, all: () => LEASES.flatMap(keysOf) }, guestRole);
   }
 
-  static async start(seed: number): Promise<Trial> {
+  static async start(seed: number, guestRole: string | undefined): Promise<Trial> {
     const clock = new SimulatedClock();
-    const server = await clock.run(TestMember.begin({ clock, seed }));
-    const trial = new Trial(server, new Random(seed));
+    const server = await clock.run(TestMember.begin({ clock, seed, member: { guestRole } }));
+    const trial = new Trial(server, new Random(seed), guestRole);
     await trial.#do(Auth.method.userAdd, { name: "root", password: "root" });
     await trial.#do(Auth.method.userGrantRole, { user: "root", role: "root" });
     for (const [i, name] of USERS.entries()) {
@@ -84,7 +86,9 @@ class Trial {
       if (difference !== undefined) return difference;
     }
     for (let i = 0; i < count; i++) {
-      const name = this.#random.weighted({ user: 16, root: 3, nobody: 1 });
+      const name = this.#random.weighted(
+        this.#hasGuests ? { user: 5, root: 3, nobody: 12 } : { user: 16, root: 3, nobody: 1 },
+      );
       const user = name === "user" ? this.#random.pick(USERS) : name;
       const isChange = user === "root" && this.#random.chance(0.7);
       const difference = await this.#try(user, isChange ? drawChange(this.#random) : drawRequest(this.#random));
@@ -99,6 +103,7 @@ class Trial {
     const isAllowed = this.#rights.allow(request, login?.session);
     const { store } = this.#server.member.keyspace;
     const { revision } = store;
+    const { commitIndex } = this.#server.member.raftStatus;
     const text = await this.#answerTo(request, login?.shown);
     const isRefused = REFUSALS.has(text);
     if (isAllowed) this.allowedCount++;
@@ -107,6 +112,12 @@ class Trial {
     if (isAllowed && isRefused) return tell(`was told "${text}"`);
     if (!isAllowed && !isRefused && !isFailedBefore(request, text)) return tell(`was not refused, but told "${text}"`);
     if (isRefused && store.revision !== revision) return tell("changed keys all the same");
+    if (isRefused && this.#hasGuests && login === undefined) {
+      // Observe ends without any error.
+      const isForLogin = text === "etcdserver: user name is empty" || request.path.endsWith("/Observe");
+      if (!isForLogin) return tell(`was told "${text}", after which no client logs in`);
+      if (this.#server.member.raftStatus.commitIndex !== commitIndex) return tell("caused an entry of the WAL");
+    }
     if (text === "") await this.#onDone(request);
     return undefined;
   }

@@ -52,6 +52,7 @@ const EVERY_OPTION = {
   commonLabels: { team: "a" },
   publishCa: true,
   httpKeys: true,
+  guestRole: "guest",
   affinity: { nodeAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 1, preference: {} }] } },
   topologySpreadConstraints: [{ topologyKey: "rack", maxSkew: 1, whenUnsatisfiable: "DoNotSchedule" }],
   extraVolumes: [{ name: "ca", configMap: { name: "private-ca" } }],
@@ -73,6 +74,7 @@ async function expectValuesToApply(release: Release): Promise<void> {
     strictEqual(metadata.labels.team, "a", `the common label of the ${kind}`);
   }
   const { metadata, spec } = (await statefulSetOf(release, EVERY_OPTION)).spec.template;
+  ok(JSON.stringify(spec).includes('"--auth-guest-role=guest"'), "the guest role");
   strictEqual(metadata.labels.team, "a");
   deepStrictEqual(Object.keys(spec.affinity!), ["nodeAffinity", "podAntiAffinity"]);
   deepStrictEqual(spec.topologySpreadConstraints, EVERY_OPTION.topologySpreadConstraints);

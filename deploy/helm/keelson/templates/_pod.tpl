@@ -56,6 +56,9 @@ spec:
         {{- end }}
         - --listen-metrics-urls=http://0.0.0.0:2381
         - --quota-auto-compaction
+        {{- with .Values.guestRole }}
+        - {{ printf "--auth-guest-role=%s" . | quote }}
+        {{- end }}
         {{- if .Values.httpKeys }}
         - --http-keys
         {{- end }}

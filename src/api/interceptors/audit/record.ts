@@ -2,7 +2,7 @@
  * The fields of a line:
  *
  *     ts, ms            when the request ended, in UTC; its latency
- *     user, proof       empty if anonymous; "simple token", "jwt", "oidc", "certificate" or "none"
+ *     user, proof       empty if anonymous; "simple token", "jwt", "oidc", "certificate", "guest" or "none"
  *     method            the gRPC method, whichever protocol was used
  *     keys              each operation (`do`) on `key`, or up to `end`; `key64` and `end64` if they are not UTF-8
  *     keySize           of a key over 1 KiB, which is truncated

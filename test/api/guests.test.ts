@@ -1,0 +1,129 @@
+/** What the access oracle does not cover of `--auth-guest-role`: running watches, tenants, certificates and conditions. */
+import { afterEach, expect, test } from "bun:test";
+import { latin1, utf8 } from "../../src/base/bytes.ts";
+import { findingsOf, type MemberHealth } from "../../src/cluster/membership/mod.ts";
+import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
+import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
+import { Watch } from "../../src/gen/etcdserverpb/watch_pb.ts";
+import { Namespaces } from "../../src/gen/keelson/v1/namespace_pb.ts";
+import { WATCH_SUSPENSION_MS } from "../../src/member/facade/watch_rights.ts";
+import type { MemberOptions } from "../../src/member/mod.ts";
+import { type Shown, TestMember } from "../harness/member.ts";
+import { SimulatedClock } from "../harness/simulated_clock.ts";
+import { enableAccess, logIn, permissionOf, plainReason, withToken } from "../harness/users.ts";
+
+const NO_USER = "3 etcdserver: user name is empty";
+const PUBLIC = permissionOf("rw p/-p0"), KEY = { key: utf8("p/1") };
+
+let server: TestMember, clock: SimulatedClock, root: Shown;
+afterEach(() => server.stop());
+
+async function start(member: Partial<MemberOptions> = {}) {
+  clock = new SimulatedClock();
+  server = await TestMember.start({ clock, member: { guestRole: "guest", ...member } });
+  await enableAccess(server, { guest: ["rw p/-p0"], ann: ["rw a"] });
+  root = await logIn(server, "root");
+}
+
+async function watch(shown?: Shown) {
+  const stream = server.stream(Watch.method.watch, undefined, shown);
+  stream.send({ requestUnion: { case: "createRequest", value: KEY } });
+  expect(await stream.next()).toMatchObject({ created: true, canceled: false });
+  return stream;
+}
+
+const revoke = () => server.call(Auth.method.roleRevokePermission, { role: "guest", ...PUBLIC }, root);
+const conditions = () => server.member.conditions.map(({ code, text }) => `${code}: ${text}`);
+
+test("a caller with any credential is no guest", async () => {
+  await start({ certificateUser: latin1 });
+  const readAs = (shown?: Shown) => server.errorOf(KV.method.range, KEY, shown);
+  expect(await readAs()).toBe("no error");
+  for (const token of ["", "Bearer ", "wrong.1"]) {
+    expect(await readAs(withToken(token))).toBe("16 etcdserver: invalid auth token");
+  }
+  expect(await readAs(await logIn(server, "ann"))).toBe("7 etcdserver: permission denied");
+  expect(await readAs({ certificate: utf8("stranger") })).toBe("7 etcdserver: permission denied");
+  expect(await readAs({ certificate: utf8("") })).toBe("no error");
+});
+
+test.each([false, true])(
+  "revoking ends a guest's watch without another event (keeps watches: %p)",
+  async (keepsWatches) => {
+    await start({ keepsWatches });
+    const stream = await watch();
+    await server.call(Auth.method.roleAdd, { name: "unrelated" }, root);
+    await server.call(KV.method.put, KEY, root);
+    expect((await stream.next())!.events).toHaveLength(1);
+    await revoke();
+    await server.call(KV.method.put, KEY, root);
+    expect(await server.errorOf(KV.method.range, KEY)).toBe(NO_USER);
+    await clock.advance(WATCH_SUSPENSION_MS + 1000);
+    const { events, cancelReason } = (await stream.next())!;
+    expect([events, plainReason(cancelReason)]).toEqual([[], "etcdserver: user name is empty"]);
+  },
+);
+
+test("a guest's watch continues without a gap if the permission comes back", async () => {
+  await start();
+  const stream = await watch();
+  await revoke();
+  await server.call(KV.method.put, KEY, root);
+  await server.call(Auth.method.roleGrantPermission, { name: "guest", perm: PUBLIC }, root);
+  expect((await stream.next())!.events).toHaveLength(1);
+});
+
+test("guests use up neither the watchers nor the request rate of a tenant", async () => {
+  await start();
+  const limits = { watchers: 1n, requestsPerSecond: 2n };
+  await server.call(Namespaces.method.create, { name: utf8("p"), prefix: utf8("p/"), limits }, root);
+  for (let i = 0; i < 10; i++) {
+    await watch();
+    await server.call(KV.method.range, KEY);
+    await server.call(KV.method.txn, { success: [{ request: { case: "requestRange", value: KEY } }] });
+  }
+  const service = await logIn(server, "guest");
+  await watch(service);
+  expect(await server.errorOf(KV.method.put, KEY, service)).toBe("no error");
+});
+
+test("the member's conditions say what is public, or why the flag has no effect", async () => {
+  await start();
+  await revoke();
+  expect(conditions()).toEqual(["GUEST_ROLE_EMPTY: the guest role guest does not exist, or may read no key"]);
+  for (const text of ["r a", "r c-f", "w g", "rw p/-p0", "r x-"]) {
+    await server.call(Auth.method.roleGrantPermission, { name: "guest", perm: permissionOf(text) }, root);
+  }
+  expect(conditions()).toEqual([
+    'PUBLIC_KEYS: guests may read the key "a", the range ["c", "f"), the prefix "p/", all keys from "x"',
+  ]);
+  await server.call(Auth.method.authDisable, {}, root);
+  expect(conditions()[0]).toStartWith("GUESTS_UNRESTRICTED");
+});
+
+test("status names the public keys once, and warns if a member lacks the flag", async () => {
+  await start();
+  const response = {
+    leader: 1n,
+    commitIndex: 1,
+    appliedIndex: 1,
+    version: "3.7.0",
+    dataSize: 0,
+    quotaSize: 0,
+    tookMs: 0,
+  };
+  const findings = (...lists: MemberHealth["conditions"][]) =>
+    findingsOf({
+      members: lists.map((conditions, i) => ({
+        id: BigInt(i + 1),
+        name: `m${i + 1}`,
+        isLearner: false,
+        problem: "",
+        response,
+        conditions,
+      })),
+    }).map(({ about, code }) => `${about} ${code}`);
+  const own = server.member.conditions;
+  expect(findings(own, own, own)).toEqual(["cluster PUBLIC_KEYS"]);
+  expect(findings(own, own, [])).toEqual(["m1 PUBLIC_KEYS", "m2 PUBLIC_KEYS", "cluster PUBLIC_KEYS_DIFFER"]);
+});
