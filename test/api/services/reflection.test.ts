@@ -3,6 +3,7 @@ import { FileDescriptorProtoSchema, FileDescriptorSetSchema } from "@bufbuild/pr
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
 import { serviceDescriptors } from "../../../src/api/mod.ts";
+import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { ServerReflection, type ServerReflectionResponse } from "../../../src/gen/grpc/reflection/v1/reflection_pb.ts";
 import { ServerReflection as ServerReflectionAlpha } from "../../../src/gen/grpc/reflection/v1alpha/reflection_pb.ts";
 import { TestMember } from "../../harness/member.ts";
@@ -45,7 +46,7 @@ test("a symbol is answered with its file and all that it imports, from which a c
     ).reverse();
     const registry = createFileRegistry(create(FileDescriptorSetSchema, { file }));
     expect(registry.getMessage("etcdserverpb.PutRequest")!.fields.map(({ name }) => name)).toContain("ignore_lease");
-    expect(registry.getService("etcdserverpb.KV")!.methods).toHaveLength(6);
+    expect(registry.getService("etcdserverpb.KV")!.proto).toEqual(KV.proto);
   }
   await member.stop();
 });
