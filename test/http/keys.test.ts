@@ -64,6 +64,27 @@ test("a value is put, read, swapped and deleted by its ETag", async () => {
   expect([await status("DELETE /kv/a/b", { "if-match": newer }), await status("DELETE /kv/a/b")]).toEqual([404, 404]);
 });
 
+test.each(["-gzip", "-br", "--gzip", ";gzip"])(
+  "an ETag to which a proxy has appended %s still matches",
+  async (suffix) => {
+    const etag = String((await send("PUT /kv/zipped", {}, "a")).headers.etag).replace(/"$/, `${suffix}"`);
+    expect(await status("GET /kv/zipped", { "if-none-match": etag })).toBe(304);
+    expect(await status("PUT /kv/zipped", { "if-match": etag.replace(suffix, `0${suffix}`) })).toBe(412);
+    expect(await status("PUT /kv/zipped", { "if-match": etag })).toBe(204);
+    expect(await status("PUT /kv/zipped", { "if-match": etag })).toBe(412);
+  },
+);
+
+test("a read ignores a cache buster, and conditions that do not apply to it", async () => {
+  for (const key of ["a", "b"]) await send(`PUT /kv/busted/${key}`);
+  const headers = { "if-none-match": '"of a proxy"', "if-unmodified-since": DATE };
+  for (const query of ["key=busted/a", "prefix=busted/", "prefix=busted/&children"]) {
+    expect(await status(`GET /kv?${query}&_=1&_=2`, headers)).toBe(200);
+  }
+  expect(await status("HEAD /kv/busted/a?watch&_=1", headers)).toBe(200);
+  expect((await json("/kv?prefix=busted/&limit=1&_=1")).next).not.toContain("_=");
+});
+
 test.each<[line: string, status: number, detail: string, headers?: Record<string, string>, body?: string]>([
   ["DELETE /kv//a", 400, "/kv?key=/a"],
   ["DELETE /kv/b/%2e%2E/a", 400, "/kv?key=b/../a"],
@@ -77,6 +98,8 @@ test.each<[line: string, status: number, detail: string, headers?: Record<string
   ["GET /kv?prefx=a", 400, 'no parameter "prefx"'],
   ["GET /kv?prefix=a&limt=1", 400, '"limt"; it takes prefix, after, limit'],
   ["GET /kv?prefix=a&__proto__=1", 400, '"__proto__"'],
+  ["GET /kv/a?watch&lastEventID=1", 400, "it takes key, watch, lastEventId"],
+  ["PUT /kv/a?_=1", 400, 'no parameter "_"'],
   ["GET /kv?prefix=a&limit=1001", 400, "at most 1000"],
   ["GET /kv?prefix=a&children&keys", 400, 'no parameter "keys"'],
   ["GET /kv/a?serializable=no", 400, '"serializable" must be true'],

@@ -37,7 +37,7 @@ class Stream extends RawConnection {
     await this.until((text) => text.endsWith("\n\n") && text.includes(`id: c1-000af0-${revision}\n`));
     this.socket.destroy();
     const blocks = Buffer.from(this.text.split("\r\n\r\n")[1], "latin1").toString().trimEnd().split("\n\n");
-    expect(blocks.shift()).toMatch(/^retry: \d+$/);
+    expect(blocks[0]).toMatch(/^retry: \d+\nevent: |^retry: \d+\nid: none\n/);
     return blocks.map((block) => {
       const fields = block.split("\n").map((line) => /^(\w+): ?(.*)$/s.exec(line)!.slice(1));
       const { event = "message", id, data } = Object.fromEntries(fields);
@@ -55,7 +55,7 @@ test("a watch has the state in pages without an ID, and then one event for each 
   await write(["a/1"], ["a/3", "new\n\nline"]);
   await write(["a/2", ""]);
   expect(await stream.eventsUpTo(start + 2)).toMatchObject([
-    { event: "reset", id: "" },
+    { event: "reset", id: "none" },
     { event: "message", id: undefined, entries: [{ key: "a/1" }] },
     { event: "message", id: undefined, entries: [{ key: "a/2" }] },
     { event: "synced", id: `c1-000af0-${start}` },
@@ -71,9 +71,11 @@ test("it resumes behind an ID, unless that is compacted, of another cluster or i
   const after = (id: string) => new Stream("/kv/c?watch", id).eventsUpTo(first + 3);
   // Another member may know other marks, or none.
   for (const origin of ["c1-000af0", "c1-000cf2.000af0", "c1-000cf2", "c1-"]) {
-    expect(await after(`${origin}-${first + 1}`)).toMatchObject([{ entries: [{ value: "3" }] }, {
-      entries: [{ value: "4" }],
-    }]);
+    expect(await after(`${origin}-${first + 1}`)).toMatchObject([
+      { event: "progress", id: `c1-000af0-${first + 1}` },
+      { entries: [{ value: "3" }] },
+      { entries: [{ value: "4" }] },
+    ]);
   }
   for (
     const id of [
@@ -86,6 +88,25 @@ test("it resumes behind an ID, unless that is compacted, of another cluster or i
   ) {
     expect([id, namesOf(await after(id))]).toEqual([id, "reset message synced"]);
   }
+});
+
+test("the parameter lastEventId is the position, unless the header has one", async () => {
+  const first = await write(["d", "1"]);
+  for (const value of ["2", "3"]) await write(["d", value]);
+  const names = async (parameter: string, header = "") =>
+    namesOf(await new Stream(`/kv/d?watch&_=1&lastEventId=${parameter}`, header).eventsUpTo(first + 2));
+  expect(await names(`c1-000af0-${first}`)).toBe("progress message message");
+  expect(await names(`c1-000af0-${first}`, `c1-000af0-${first + 1}`)).toBe("progress message");
+  expect(await names(`c1-000af0-${first}`, "none")).toBe("reset message synced");
+  expect(await names("")).toBe("reset message synced");
+});
+
+test("no message of the state exceeds 64 KiB, however much its values grow as JSON", async () => {
+  const pairs = Array.from({ length: 100 }, (_, i): [string, string] => [`e/${100 + i}`, "€€\0".repeat(300)]);
+  const revision = await write(...pairs), stream = new Stream("/kv?prefix=e/&watch");
+  const entries = (await stream.eventsUpTo(revision)).flatMap(({ entries = [] }) => entries);
+  expect(entries.map(({ key, value }) => [key, value])).toEqual(pairs);
+  expect(Math.max(...stream.text.split("\n\n").map(({ length }) => length))).toBeLessThan(64 * 1024);
 });
 
 test("a large event has the same entries as a list", async () => {
@@ -105,7 +126,7 @@ test("a large event has the same entries as a list", async () => {
     query = page.next;
   }
   await write([`${longKey}/gone`], ["large/d", "x".repeat(100_000)]);
-  const [puts, deletes] = await new Stream("/kv?prefix=large/&watch", `c1-000af0-${start}`).eventsUpTo(start + 2);
+  const [, puts, deletes] = await new Stream("/kv?prefix=large/&watch", `c1-000af0-${start}`).eventsUpTo(start + 2);
   expect(puts.entries).toEqual(entries.filter(({ modRevision }: { modRevision: number }) => modRevision > start));
   expect(puts.entries).toHaveLength(5);
   expect(deletes.entries[0]).toEqual({ key: `${longKey}/gone`, deleted: true, modRevision: start + 2 });
@@ -119,7 +140,7 @@ test("a transient failure is a 200 that says when to return, and a permanent one
     path: "/etcdserverpb.KV/Range",
     handle: () => Promise.reject(failure),
   }], { keys });
-  const body = expect.stringMatching(/^retry: [89]\d{3}\n\nevent: interrupted\ndata: .*RATE_LIMIT_EXCEEDED.*\n\n$/);
+  const body = expect.stringMatching(/^retry: [89]\d{3}\nevent: interrupted\ndata: .*RATE_LIMIT_EXCEEDED.*\n\n$/);
   expect(await ask(failing.url, "/kv/a?watch")).toMatchObject({ status: 200, body });
   failure = new RpcError(Code.PERMISSION_DENIED, "etcdserver: permission denied");
   expect((await ask(failing.url, "/kv/a?watch")).status).toBe(403);

@@ -12,8 +12,9 @@ import { badRequest } from "./responses.ts";
 const CONDITIONS = ["if-match", "if-none-match", "if-modified-since", "if-unmodified-since"] as const;
 type Condition = typeof CONDITIONS[number];
 
-/** Proxies that compress weaken an ETag, and the value is still the same. */
 const ETAG = /^(?:W\/)?("[^"]*")$/;
+/** Proxies that compress weaken an ETag or append to it, as Apache does with `-gzip`. The value is still the same. */
+const FIELDS = /^"([0-9a-f]+-\d+-[0-9a-f]+)\W/;
 
 export function etagOf(clusterId: string, { modRevision, value }: Pick<KeyValue, "modRevision" | "value">): string {
   return `"${clusterId}-${modRevision}-${updateCrc32c(0, value).toString(16)}"`;
@@ -25,21 +26,20 @@ export function modRevisionOf(clusterId: string, etag: string): bigint | undefin
   return cluster === clusterId ? BigInt(revision) : undefined;
 }
 
-/** Throws an RpcError if the request has a precondition other than these. */
-export function allowConditions({ headers, method }: Request, ...supported: Condition[]): void {
-  // wget -N and caches send it unasked. A key has no date, so they get the full response, as section 13.1.3 requires.
-  if (method === "GET" || method === "HEAD") supported.push("if-modified-since");
+/** Throws an RpcError if a write has a precondition other than these. */
+export function allowConditions({ headers }: Request, ...supported: Condition[]): void {
   const name = CONDITIONS.find((name) => headers.has(name) && !supported.includes(name));
   if (name !== undefined) throw badRequest(`this request does not support the header ${name}`);
 }
 
-/** The ETags that a conditional header lists; undefined without that header. Throws an RpcError. */
+/** The ETags that a conditional header lists, as `etagOf` made them; undefined without that header. Throws an RpcError. */
 export function conditionOf({ headers }: Request, name: Condition): string[] | "*" | undefined {
   const value = headers.get(name) ?? undefined;
   if (value === undefined || value === "*") return value;
   return value.split(",").map((text) => {
     const etag = ETAG.exec(text.trim())?.[1];
     if (etag === undefined) throw badRequest(`the header ${name} must be * or an ETag, with its quotes`);
-    return etag;
+    const fields = FIELDS.exec(etag)?.[1];
+    return fields === undefined ? etag : `"${fields}"`;
   });
 }

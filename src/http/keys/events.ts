@@ -2,18 +2,22 @@
  * The text of a watch, as Server-Sent Events:
  *
  *     event      id         data
- *     reset      empty      {}                                  forget every key; the state follows
- *     message               {"entries":[...],"revision":N}      a page of the state
+ *     reset      none       {}                                  forget every key; the state follows
+ *     message               {"entries":[...],"revision":N}      a part of the state
  *     synced     position   {"revision":N}                      the state is complete
  *     message    position   {"entries":[...],"revision":N}      all changes of one revision
  *     progress   position   {"revision":N}                      nothing has changed up to here
  *     progress              {}                                  the last position still holds
  *     interrupted, failed   problem details                     the stream ends
  *
- * `reset` clears the ID. Otherwise a client that lost its connection in the middle of the state would resume from its old
- * position, on a member that still has it, with some of its keys missing.
+ * `reset` replaces the ID. Otherwise a client that lost its connection in the middle of the state would resume from its old
+ * position, on a member that still has it, with some of its keys missing. An empty ID would not do: r3labs/sse ignores it, and a
+ * browser would fall back to the position in its URL.
+ *
+ * Every block has data, because many libraries deliver a block without data as an empty message.
  */
 
+import { Buffer } from "node:buffer";
 import { fromBinary } from "@bufbuild/protobuf";
 import { ApiError } from "../../api/mod.ts";
 import { utf8 } from "../../base/bytes.ts";
@@ -24,8 +28,11 @@ import { Code, RpcError } from "../../transport/rpc/call/mod.ts";
 import { bytesJson, entryJson } from "./entries.ts";
 import { problemOf } from "./responses.ts";
 
-export const RESET = "id:\nevent: reset\ndata: {}\n\n";
+export const RESET = "id: none\nevent: reset\ndata: {}\n\n";
 const HEARTBEAT = "event: progress\ndata: {}\n\n";
+
+/** Bytes of entries in one message of the state, unless it has only one. Go's libraries refuse an event above 64 KiB. */
+const STATE_MESSAGE_SIZE_MAX = 60 * 1024;
 
 /**
  * Event IDs: `CLUSTER-MARKS-REVISION`. A cluster that is wiped or restored repeats its ID and its revisions, but not the marks
@@ -59,10 +66,20 @@ export class Positions {
   }
 }
 
+/** A page of the state, as any number of messages. */
 export function pageText(entries: readonly KeyValue[], revision: bigint): string {
-  return entries.length === 0
-    ? ""
-    : `data: {"entries":[${entries.map(entryJson).join(",")}],"revision":${revision}}\n\n`;
+  const messages: string[][] = [];
+  let freeSize = 0;
+  for (const json of entries.map(entryJson)) {
+    const size = Buffer.byteLength(json) + ",".length;
+    if (size > freeSize) {
+      messages.push([]);
+      freeSize = STATE_MESSAGE_SIZE_MAX;
+    }
+    messages[messages.length - 1].push(json);
+    freeSize -= size;
+  }
+  return messages.map((message) => `data: {"entries":[${message.join(",")}],"revision":${revision}}\n\n`).join("");
 }
 
 /** Whether the same request may succeed later, or on another member. After a compaction it gets the state again. */

@@ -45,7 +45,7 @@ export function createKeysHandler({ keys, methods, clock, access, stopSignal }: 
   const route = (request: Request, info: RequestInfo, calls: Calls): Promise<Response> => {
     // A page's GET to its own origin has no Origin header, so only the host shows DNS rebinding.
     if (info.isBrowser && !info.isSecure && !access.isKnownHost(info.host)) throw unknownHost(info.host);
-    const query = queryOf(info.rawPath), { method } = request;
+    const { method } = request, query = queryOf(method, info.rawPath);
     if (method === "PUT") return put(request, query, calls, keys.valueSizeMax);
     if (method === "DELETE") return remove(request, query, calls);
     if (method !== "GET" && method !== "HEAD") throw ownError("METHOD_NOT_ALLOWED");

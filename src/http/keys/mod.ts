@@ -6,11 +6,12 @@
  *
  * 1. A request touches only the key that it names. The key is taken from the target as it was sent, and a path that a browser
  *    or proxy may have rewritten is refused, never redirected.
- * 2. A parameter or precondition that has no effect is refused, except `If-Modified-Since` on a read.
+ * 2. An unknown parameter is refused, and so is a precondition that a write does not evaluate. A read ignores what caches and
+ *    libraries add by themselves.
  * 3. A value is never served as anything that a browser executes: the console shares this origin.
  * 4. A response holds at most one page of entries in memory, which counts against the client's budget. The store
  *    ends the page, so no more is read or charged than is sent.
- * 5. An event ID stands for a complete state. A client that has only a part of one has no ID.
+ * 5. A position stands for a complete state. A client that has only a part of one has no position.
  * 6. Limits admit a request once, at its first call (`RequestPart`).
  *
  * Known limits: a URL above 16 KiB gets 414, as does a page's `next` after a key of several KiB. A serializable page gets 400

@@ -7,7 +7,7 @@ import { KV, type RangeRequest } from "../../gen/etcdserverpb/kv_pb.ts";
 import { Inspect } from "../../gen/keelson/v1/inspect_pb.ts";
 import type { Calls } from "./calls.ts";
 import { bytesJson, entryJson, keyJson } from "./entries.ts";
-import { allowConditions, conditionOf, etagOf } from "./etags.ts";
+import { conditionOf, etagOf } from "./etags.ts";
 import { emptyResponse, KEY_NOT_FOUND, PRECONDITION_FAILED } from "./responses.ts";
 import { PAGE_LENGTH_MAX, parametersOf, type Query } from "./target.ts";
 
@@ -17,7 +17,6 @@ const JSON_TYPE = { "content-type": "application/json" };
 
 export async function get(request: Request, query: Query, calls: Calls): Promise<Response> {
   const { key, revision, serializable } = parametersOf("a get", query);
-  allowConditions(request, "if-match", "if-none-match");
   const wanted = conditionOf(request, "if-match"), known = conditionOf(request, "if-none-match");
   const { kvs: [entry] } = await calls.call(KV.method.range, { key, revision, serializable });
   if (entry === undefined) throw KEY_NOT_FOUND;
@@ -30,7 +29,6 @@ export async function get(request: Request, query: Query, calls: Calls): Promise
 
 export async function list(request: Request, query: Query, calls: Calls): Promise<Response> {
   const { prefix, after, limit = PAGE_LENGTH_MAX, revision, serializable, keys } = parametersOf("a list", query);
-  allowConditions(request);
   const range = { ...prefixRange(prefix, after), limit, revision, serializable, keysOnly: keys };
   const { header, kvs, more } = await calls.call(KV.method.range, range);
   const entries = `"entries":[${kvs.map(keys ? keyJson : entryJson).join(",")}]`;
@@ -40,7 +38,6 @@ export async function list(request: Request, query: Query, calls: Calls): Promis
 
 export async function listChildren(request: Request, query: Query, calls: Calls): Promise<Response> {
   const { prefix, after, limit = PAGE_LENGTH_MAX, revision, serializable } = parametersOf("a list of children", query);
-  allowConditions(request);
   // ListFolder alone reads this member's state however old it is, hides what is forbidden, and ignores a namespace's rate limit.
   await calls.call(KV.method.range, { ...prefixRange(prefix), revision, serializable, countOnly: true });
   const page = await calls.call(Inspect.method.listFolder, { prefix, after, limit, revision });

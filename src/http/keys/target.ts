@@ -14,6 +14,9 @@ export const PAGE_LENGTH_MAX = 1000n;
 
 const KEYS_TARGET = /^\/kv(?:[/?]|$)/;
 
+/** The parameter that jQuery and others add to a read, so that no cache serves it. */
+const CACHE_BUSTER = "_";
+
 /** Parameters by name. A key in the path is the parameter `key`. */
 export type Query = Readonly<Record<string, string>>;
 
@@ -23,7 +26,7 @@ export function isKeysTarget(rawPath: string): boolean {
 }
 
 /** Throws an RpcError. */
-export function queryOf(rawPath: string): Query {
+export function queryOf(method: string, rawPath: string): Query {
   const path = pathOf(rawPath);
   if (!KEYS_TARGET.test(path)) throw badRequest(`the path must begin with ${KEYS_PATH}`);
   const query: Record<string, string> = Object.create(null);
@@ -32,6 +35,7 @@ export function queryOf(rawPath: string): Query {
     if (pair === "") continue;
     const end = pair.includes("=") ? pair.indexOf("=") : pair.length;
     const name = decoded(pair.slice(0, end));
+    if (name === CACHE_BUSTER && (method === "GET" || method === "HEAD")) continue;
     if (name in query) throw badRequest(`${quoted(name)} is given more than once`);
     query[name] = decoded(pair.slice(end + 1));
   }
@@ -83,14 +87,16 @@ const TTL = v.pipe(
 );
 const READ = { revision: v.optional(POSITIVE), serializable: FLAG, watch: FLAG };
 const PAGE = { prefix: BYTES, after: v.optional(BYTES), limit: v.optional(LIMIT), children: FLAG, ...READ };
+/** `stream` has no effect. `Subscribe` of r3labs/sse adds it. */
+const WATCH = { watch: FLAG, lastEventId: v.optional(v.string(), ""), stream: v.optional(v.string()) };
 
 /** The parameters of each kind of request. A flag that chooses the kind may also be present, and false, in the others. */
 const FORMS = {
   "a get": v.object({ key: KEY, ...READ }),
   "a list": v.object({ ...PAGE, keys: FLAG }),
   "a list of children": v.object(PAGE),
-  "a watch of a key": v.object({ key: KEY, watch: FLAG }),
-  "a watch of a prefix": v.object({ prefix: BYTES, watch: FLAG }),
+  "a watch of a key": v.object({ key: KEY, ...WATCH }),
+  "a watch of a prefix": v.object({ prefix: BYTES, ...WATCH }),
   "a put": v.object({ key: KEY, ttl: v.optional(TTL) }),
   "a delete": v.object({ key: KEY }),
 };

@@ -7,7 +7,6 @@ import { Watch, WatchRequestSchema } from "../../gen/keelson/v1/watch_pb.ts";
 import { Code, pathOf, retryAfterMs, statusOf, type StreamMethod } from "../../transport/rpc/call/mod.ts";
 import { type StreamFormat, StreamResponse } from "../stream/mod.ts";
 import type { Calls } from "./calls.ts";
-import { allowConditions } from "./etags.ts";
 import { encodeResponse, endText, isTransient, pageText, type Positions, RESET } from "./events.ts";
 import { responsePieces } from "./large_events.ts";
 import { type KeyRange, prefixRange } from "./reads.ts";
@@ -50,13 +49,12 @@ export class Watches {
 
   /** Rejects if the failure is permanent. Any status but 200 ends an `EventSource` for good. */
   async respond(request: Request, query: Query, calls: Calls): Promise<Response> {
-    const range = "prefix" in query
-      ? prefixRange(parametersOf("a watch of a prefix", query).prefix)
-      : { key: parametersOf("a watch of a key", query).key, rangeEnd: EMPTY_BYTES };
-    allowConditions(request);
+    const target = parametersOf("prefix" in query ? "a watch of a prefix" : "a watch of a key", query);
+    const range = "prefix" in target ? prefixRange(target.prefix) : { key: target.key, rangeEnd: EMPTY_BYTES };
     // A member that is cut off ends its watches, which would otherwise stay silent.
     calls.metadata.set("hasleader", "true");
-    const known = this.#positions.revisionOf(request.headers.get("last-event-id") ?? "");
+    // An `EventSource` keeps its URL when it reconnects, so the header is newer than the parameter.
+    const known = this.#positions.revisionOf(request.headers.get("last-event-id") || target.lastEventId);
     try {
       return this.#stream(calls, range, await startOf(calls, range, known));
     } catch (reason) {
@@ -70,7 +68,8 @@ export class Watches {
     const { clock, methods } = calls.services, { revision } = start;
     const options = { path: WATCH, headers: HEADERS, client: calls, clock, stopSignal: this.#stopSignal };
     return new StreamResponse(this.#format, options, async (stream) => {
-      await stream.write(utf8(retryText() + (start.page === undefined ? "" : RESET)));
+      const first = start.page === undefined ? this.#positions.event("progress", revision) : RESET;
+      await stream.write(utf8(retryText() + first));
       while (start.page !== undefined) {
         const { text, key } = this.#takePage(start);
         await stream.write(text);
@@ -110,6 +109,7 @@ async function startOf(calls: Calls, range: KeyRange, known: bigint | undefined)
   return { revision: page.header!.revision, page };
 }
 
+/** A field of the event that must follow it. */
 function retryText(waitMs = 0): string {
-  return `retry: ${Math.round(waitMs + RETRY_MS * (1 + Math.random()))}\n\n`;
+  return `retry: ${Math.round(waitMs + RETRY_MS * (1 + Math.random()))}\n`;
 }

@@ -125,7 +125,7 @@ async function restartAndWipe(cluster: Cluster): Promise<void> {
     return events;
   };
   const etag = (await fetch(url, { method: "PUT", body: "dark" })).headers.get("etag")!;
-  const [, id] = /^id: (.+)$/m.exec(await eventsUpTo("event: synced", url))!;
+  const [, id] = /^id: (.+\d)$/m.exec(await eventsUpTo("event: synced", url))!;
   /** What each member makes of the ETag, and then of the ID. */
   const outcomes = async (): Promise<string[]> => {
     const urls = members.map(({ url }) => `${url}/kv/theme`), headers = { "if-none-match": etag };
