@@ -5,7 +5,7 @@
 
 import { type DescMethod, type Message, toBinary } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
-import { compressedFlag, readAllBytes, transformSplitEnvelope } from "@connectrpc/connect/protocol";
+import { compressedFlag } from "@connectrpc/connect/protocol";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Clock } from "../../io/clock.ts";
 import { type MemoryBudget, type Pacing, Reservation, Scheduler } from "../../transport/admission/mod.ts";
@@ -17,10 +17,6 @@ import { negotiate, type Negotiated, type Protocol } from "./protocols.ts";
 import { bodyChunks } from "./request_body.ts";
 import { base64Decoded } from "./web_text.ts";
 
-/** Smaller chunks of a request are joined to blocks of this size. Kept by itself, each takes far more than its bytes. */
-const BLOCK_SIZE = 4 * 1024;
-/** Bytes that are split into envelopes at once. The library makes an object of each, and an empty one takes five bytes. */
-const SLICE_SIZE = 1024;
 /** Flags and length before a message. */
 const ENVELOPE_SIZE = 5;
 
@@ -61,6 +57,9 @@ export class RpcRequest {
   readonly #options: RouteOptions;
   /** The largest message in the request's encoding, decompressed. */
   readonly #sizeMax: number;
+  readonly #chunks: AsyncIterator<Uint8Array>;
+  /** The rest of the last chunk. */
+  #unread = EMPTY_BYTES;
 
   constructor(
     descriptor: DescMethod,
@@ -81,6 +80,7 @@ export class RpcRequest {
       : new RequestRoom(info.budget, http, options.jsonLimits.sizeMax);
     this.#options = options;
     this.#sizeMax = protocol.isJson ? options.jsonLimits.sizeMax : options.maxRequestSize;
+    this.#chunks = protocol.isText ? base64Decoded(bodyChunks(http)) : bodyChunks(http);
   }
 
   get metadata(): Metadata {
@@ -91,26 +91,22 @@ export class RpcRequest {
   /** Reads the request of a method that takes exactly one, decompressed. */
   async readMessage(): Promise<Uint8Array> {
     if (!this.protocol.hasEnvelopes) {
-      const bytes = await readAllBytes(inBlocks(this.#chunks()), this.#sizeMax);
+      const bytes = await this.#read(this.#sizeMax + 1);
+      if (bytes.length > this.#sizeMax) throw tooLarge(this.#sizeMax);
       return this.#checked(this.negotiated.isRequestGzip ? await this.#inflate(bytes) : bytes);
     }
-    const messages = this.readMessages(), first = await messages.next();
-    if (!first.done && (await messages.next()).done) return first.value;
-    const fault = first.done ? "missing" : "received extra", kind = this.descriptor.methodKind.replace("_", "-");
+    const first = await this.#readEnvelope();
+    if (first !== undefined && await this.#readEnvelope() === undefined) return first.message;
+    const fault = first === undefined ? "missing" : "received extra",
+      kind = this.descriptor.methodKind.replace("_", "-");
     throw new ConnectError(`protocol error: ${fault} input message for ${kind} method`, Code.Unimplemented);
   }
 
-  /** Reads the message of each envelope, decompressed. */
+  /** Reads a stream of requests. Each counts in the budget until the next is asked for. */
   async *readMessages(): AsyncGenerator<Uint8Array> {
-    const chunks = this.descriptor.methodKind === "unary" ? inBlocks(this.#chunks()) : this.#chunks();
-    for await (const { flags, data } of transformSplitEnvelope(this.#sizeMax)(inSlices(chunks))) {
-      if (flags !== 0 && !(flags === compressedFlag && this.negotiated.isRequestGzip)) {
-        throw new ConnectError(`protocol error: a message has the flags ${flags}`, Code.Internal);
-      }
-      const message = flags === 0 ? data : await this.#inflate(data);
-      yield this.#checked(message);
-      if (!this.isStream) continue;
-      this.reservation.give(ENVELOPE_SIZE + data.length + (flags === 0 ? 0 : message.length));
+    for (let next; (next = await this.#readEnvelope()) !== undefined;) {
+      yield next.message;
+      this.reservation.give(next.heldSize);
       await this.pacing.pace();
     }
   }
@@ -118,17 +114,48 @@ export class RpcRequest {
   /** Encodes a message that was sent as JSON. Throws if it exceeds the limit for protobuf. */
   toProtobuf(message: Message): Uint8Array {
     const bytes = toBinary(this.descriptor.input, message), { maxRequestSize } = this.#options;
-    if (bytes.length <= maxRequestSize) return bytes;
-    const text = `message size ${bytes.length} is larger than configured readMaxBytes ${maxRequestSize}`;
-    throw new ConnectError(text, Code.ResourceExhausted);
+    if (bytes.length > maxRequestSize) throw tooLarge(maxRequestSize, bytes.length);
+    return bytes;
   }
 
-  async *#chunks(): AsyncGenerator<Uint8Array> {
-    for await (const chunk of this.protocol.isText ? base64Decoded(bodyChunks(this.http)) : bodyChunks(this.http)) {
-      const wait = this.#hold(chunk.length);
-      if (wait !== undefined) await wait;
-      yield chunk;
+  /** Undefined at the end of the body. */
+  async #readEnvelope(): Promise<{ message: Uint8Array; heldSize: number } | undefined> {
+    const head = await this.#read(ENVELOPE_SIZE);
+    if (head.length === 0) return undefined;
+    if (head.length < ENVELOPE_SIZE) throw incompleteEnvelope();
+    const flags = head[0], size = (head[1] << 24 | head[2] << 16 | head[3] << 8 | head[4]) >>> 0;
+    if (size > this.#sizeMax) throw tooLarge(this.#sizeMax, size);
+    const data = await this.#read(size);
+    if (data.length < size) throw incompleteEnvelope();
+    if (flags === 0) return { message: this.#checked(data), heldSize: ENVELOPE_SIZE + size };
+    if (flags !== compressedFlag || !this.negotiated.isRequestGzip) {
+      throw new ConnectError(`protocol error: a message has the flags ${flags}`, Code.Internal);
     }
+    const message = this.#checked(await this.#inflate(data));
+    return { message, heldSize: ENVELOPE_SIZE + size + message.length };
+  }
+
+  /** The next `size` bytes, or fewer if the body ends. The buffer grows only as they arrive. */
+  async #read(size: number): Promise<Uint8Array> {
+    let bytes = EMPTY_BYTES, filled = 0;
+    while (filled < size) {
+      if (this.#unread.length === 0) {
+        const { done, value } = await this.#chunks.next();
+        if (done) break;
+        await this.#hold(value.length);
+        this.#unread = value;
+      }
+      const part = this.#unread.subarray(0, size - filled);
+      this.#unread = part.length < this.#unread.length ? this.#unread.subarray(part.length) : EMPTY_BYTES;
+      if (filled + part.length > bytes.length) {
+        const larger = new Uint8Array(Math.min(size, 2 * filled + part.length));
+        larger.set(bytes);
+        bytes = larger;
+      }
+      bytes.set(part, filled);
+      filled += part.length;
+    }
+    return filled < bytes.length ? bytes.subarray(0, filled) : bytes;
   }
 
   /** A single request may wait for memory. A stream is refused instead. */
@@ -138,39 +165,24 @@ export class RpcRequest {
     return undefined;
   }
 
-  #inflate(compressed: Uint8Array): Promise<Uint8Array> {
-    return this.#options.inflater.inflate(compressed, this.#sizeMax, (size) => this.#hold(size));
+  async #inflate(compressed: Uint8Array): Promise<Uint8Array> {
+    const buffer = await this.#options.inflater.inflate(compressed, this.#sizeMax, (size) => this.#hold(size));
+    // Handlers rely on `slice` making a copy, which that of node's Buffer does not.
+    return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length);
   }
 
   #checked(message: Uint8Array): Uint8Array {
     if (this.protocol.isJson) checkJsonBounds(this.descriptor.input, message, this.#options.jsonLimits.valuesMax);
-    // Handlers rely on `slice` making a copy, which that of node's Buffer does not.
-    return new Uint8Array(message.buffer, message.byteOffset, message.length);
+    return message;
   }
 }
 
-/** Joins chunks that are smaller than a block. The first is left as it is, since most requests have only one. */
-async function* inBlocks(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  let block = EMPTY_BYTES, size = 0, count = 0;
-  for await (const chunk of chunks) {
-    if (size > 0 && size + chunk.length > block.length) {
-      yield block.subarray(0, size);
-      block = EMPTY_BYTES;
-      size = 0;
-    }
-    if (count++ === 0 || chunk.length >= BLOCK_SIZE) {
-      yield chunk;
-      continue;
-    }
-    if (block.length === 0) block = new Uint8Array(BLOCK_SIZE);
-    block.set(chunk, size);
-    size += chunk.length;
-  }
-  if (size > 0) yield block.subarray(0, size);
+function incompleteEnvelope(): ConnectError {
+  return new ConnectError("protocol error: incomplete envelope", Code.InvalidArgument);
 }
 
-async function* inSlices(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  for await (const chunk of chunks) {
-    for (let at = 0; at < chunk.length; at += SLICE_SIZE) yield chunk.subarray(at, at + SLICE_SIZE);
-  }
+/** With the library's text. */
+function tooLarge(sizeMax: number, size?: number): ConnectError {
+  const text = `message size ${size === undefined ? "" : `${size} `}is larger than configured readMaxBytes ${sizeMax}`;
+  return new ConnectError(text, Code.ResourceExhausted);
 }

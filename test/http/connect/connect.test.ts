@@ -359,6 +359,12 @@ test.each(["/etcdserverpb.KV/Put", "/keelson.v1.Watch/Watch"])("%s is served in 
   for (const body of ["AAAAAA", "AAAA!AAA"]) expect(await ask(body)).toMatch(/not%20base64\r\ngrpc-status: 3/);
 });
 
+test.each([3, 5, 6])("an envelope that ends after %d of its 7 bytes is refused", async (size) => {
+  const body = Uint8Array.of(0, 0, 0, 0, 2, 10, 0).slice(0, size), headers = { "content-type": "application/grpc-web" };
+  const response = await fetch(`${server.url}/etcdserverpb.KV/Put`, { method: "POST", headers, body });
+  expect(await response.text()).toContain("incomplete%20envelope\r\ngrpc-status: 3");
+});
+
 test("a method that is defined but not served is not found", async () => {
   const error = await errorOf(createClient(KV, transports["Connect with JSON"]).compact({}));
   expect(error.code).toBe(ConnectCode.Unimplemented);
