@@ -117,7 +117,7 @@ describe.each(FORMS)("%s as %s", (_, type, method) => {
   test("a client that does not read holds a few pieces, and nothing once it has left", async () => {
     body = bodyWith(method, randomBytes(2 << 20));
     const stream = open("gzip").on("error", () => {});
-    await new Promise((resolve) => stream.once("readable", resolve));
+    await until(() => stream.read(1000) !== null);
     expect(body.position).toBeLessThan(body.size);
     expect(server.budget.used).toBeLessThan(1 << 20);
     stream.destroy();
