@@ -42,7 +42,7 @@ const TOOLS = [
   "h2spec",
 ] as const;
 
-/** Other versions: the `tool` line of the go.mod in the folder of that name. Those of bbolt share the program in `bolt`. */
+/** Other versions and outside tools: the `tool` line of the go.mod in the folder of that name. Those of bbolt share the program in `bolt`. */
 const OTHER_VERSIONS = [
   "etcd-3.5",
   "etcd-3.6",
@@ -51,6 +51,7 @@ const OTHER_VERSIONS = [
   "bolt-1.4",
   "bolt-1.5",
   "kube-apiserver-1.37",
+  "connectconformance",
 ] as const;
 
 /** Programs of ours with a go.mod of their own: what they need would change the versions that etcd is built with. */
