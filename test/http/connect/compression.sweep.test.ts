@@ -115,11 +115,12 @@ describe.each(FORMS)("%s as %s", (_, type, method) => {
   // A unary envelope is compressed to its end first, and counts in the budget as a whole.
   if (method === range && isWeb) return;
   test("a client that does not read holds a few pieces, and nothing once it has left", async () => {
-    body = bodyWith(method, randomBytes(2 << 20));
+    body = bodyWith(method, randomBytes(4_000_000));
     const stream = open("gzip").on("error", () => {});
     await until(() => stream.read(1000) !== null);
     expect(body.position).toBeLessThan(body.size);
-    expect(server.budget.used).toBeLessThan(1 << 20);
+    // A front thread also holds two pieces of its relay.
+    expect(server.budget.used).toBeLessThan(body.size / 2);
     stream.destroy();
     await until(() => body.closeCount === 1 && server.budget.used < 20_000);
   });
