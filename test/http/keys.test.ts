@@ -112,6 +112,11 @@ test.each<[line: string, status: number, detail: string, headers?: Record<string
   ["DELETE /kv/a", 400, "if-modified-since", { "if-modified-since": DATE }],
   ["PUT /kv/a", 400, "content-encoding", { "content-encoding": "gzip" }],
   ["DELETE /kv/a", 400, "no body", { "content-length": "1" }, "x"],
+  ["POST /kv/a?renew", 400, "if-match with one ETag"],
+  ["POST /kv/a?renew", 400, "if-match with one ETag", { "if-match": "*" }],
+  ["POST /kv/a?renew", 400, "no body", { "if-match": '"c1-2-0"' }, "x"],
+  ["POST /kv/a?renew&ttl=5", 400, 'no parameter "ttl"'],
+  ["PUT /kv/a?renew", 400, "POST /kv/KEY?renew"],
   ["POST /kv/a", 405, "PUT"],
   ["GET /kv/a", 421, "--host-whitelist", { "host": "rebound.example", "accept-language": "en" }],
 ])("%s is refused with %d: %s", async (line, status, detail, ...rest) => {

@@ -60,6 +60,8 @@ function admit(
     budget.credential = credential;
     budget.setUser(clientNameOf(caller) || undefined);
   }
+  // What cannot be refused must not be counted either, or it could use up the rate that all clients share.
+  if (part?.isRenewal) return undefined;
   // A request is admitted once. Otherwise its first call takes the allowance that its second needs, and under load none
   // completes. A stream lasts, so it still needs a place among the open calls.
   const wait = !part?.isFollowUp ? budget.admitRequest(clock) : kind === "unary" ? undefined : budget.admitCall();

@@ -45,7 +45,9 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
 
 /** Rejects with an RpcError if the call's token cannot be checked. */
 function callerOf({ access, servesGuests }: ServiceMethod, call: Call, member: Member): Caller | Promise<Caller> {
-  const caller = access === "open" ? ANONYMOUS : member.facade.callerOf(call, servesGuests ? "reader" : "other");
+  // A guest renews nothing, and would read past its limits by trying.
+  const use = servesGuests && !call.part?.isRenewal ? "reader" : "other";
+  const caller = access === "open" ? ANONYMOUS : member.facade.callerOf(call, use);
   if (!(caller instanceof Promise)) return caller;
   return caller.then((found) => typeof found === "string" ? Promise.reject(fromLogin(found)) : found);
 }

@@ -344,6 +344,13 @@ export const REASONS = {
     text: "keelson: the key does not meet the request's If-Match or If-None-Match; read it again",
     cause: "The key was created, changed or deleted after the client had read it.",
   },
+  KEY_NOT_RENEWED: {
+    status: "FAILED_PRECONDITION",
+    applied: "no",
+    text: "keelson: the key was not renewed: it is gone, has another ETag, or has no TTL",
+    cause:
+      "The key has expired, was deleted or written again, or was put without `ttl`. If it was a lock, that is lost.",
+  },
   VALUE_TOO_LARGE: {
     status: "INVALID_ARGUMENT",
     applied: "no",
@@ -354,7 +361,7 @@ export const REASONS = {
     status: "UNIMPLEMENTED",
     applied: "no",
     text: "keelson: a key takes GET, HEAD, PUT or DELETE; to write one with curl, add -X PUT",
-    cause: "The request has another HTTP method, such as POST.",
+    cause: "The request has another HTTP method, such as POST without `renew`.",
   },
   UNKNOWN_HOST: {
     status: "PERMISSION_DENIED",

@@ -6,7 +6,8 @@ import { type AccessControl, type RequestOrigin, unknownHost } from "../access.t
 import { Calls } from "./calls.ts";
 import { Positions } from "./events.ts";
 import { get, list, listChildren } from "./reads.ts";
-import { problemResponse } from "./responses.ts";
+import { renew } from "./renewals.ts";
+import { badRequest, problemResponse } from "./responses.ts";
 import { isSet, queryOf } from "./target.ts";
 import { Watches } from "./watches.ts";
 import { put, remove } from "./writes.ts";
@@ -46,6 +47,8 @@ export function createKeysHandler({ keys, methods, clock, access, stopSignal }: 
     // A page's GET to its own origin has no Origin header, so only the host shows DNS rebinding.
     if (info.isBrowser && !info.isSecure && !access.isKnownHost(info.host)) throw unknownHost(info.host);
     const { method } = request, query = queryOf(method, info.rawPath);
+    if (method === "POST" && isSet(query, "renew")) return renew(request, query, calls);
+    if ("renew" in query) throw badRequest("a renewal is POST /kv/KEY?renew");
     if (method === "PUT") return put(request, query, calls, keys.valueSizeMax);
     if (method === "DELETE") return remove(request, query, calls);
     if (method !== "GET" && method !== "HEAD") throw ownError("METHOD_NOT_ALLOWED");

@@ -12,7 +12,7 @@
  * 4. A response holds at most one page of entries in memory, which counts against the client's budget. The store
  *    ends the page, so no more is read or charged than is sent.
  * 5. A position stands for a complete state. A client that has only a part of one has no position.
- * 6. Limits admit a request once, at its first call (`RequestPart`).
+ * 6. Limits admit a request once, at its first call (`RequestPart`). A renewal is exempt, like any keep-alive.
  *
  * Known limits: a URL above 16 KiB gets 414, as does a page's `next` after a key of several KiB. A serializable page gets 400
  * from a member that lacks its revision. A PUT without `ttl` leaves the key's earlier lease to expire. An older copy of a data
@@ -22,7 +22,7 @@
  * Absent on purpose: transactions, deletes by prefix, and any credential that a browser sends by itself.
  *
  * Files, in reading order: `responses`, `target` (path and query), `etags`, `entries`, `calls`, `handler`,
- * `reads`, `writes`, `leases`, `watches`, `events`, `large_events`.
+ * `reads`, `writes`, `leases`, `renewals`, `watches`, `events`, `large_events`.
  */
 
 export { endText } from "./events.ts";

@@ -32,6 +32,7 @@ const STATUSES: Readonly<Record<string, number>> = {
   METHOD_NOT_ALLOWED: 405,
   REQUIRED_REVISION_HAS_BEEN_COMPACTED: 410,
   PRECONDITION_FAILED: 412,
+  KEY_NOT_RENEWED: 412,
   REQUEST_IS_TOO_LARGE: 413,
   VALUE_TOO_LARGE: 413,
   UNKNOWN_HOST: 421,
@@ -72,7 +73,7 @@ export function isDenial(reason: unknown): boolean {
 }
 
 export function problemResponse(error: RpcError, method: string): Response {
-  const problem = problemOf(error, method === "PUT" || method === "DELETE"), { status } = problem;
+  const problem = problemOf(error, ["PUT", "DELETE", "POST"].includes(method)), { status } = problem;
   const body = utf8(`${JSON.stringify(problem)}\n`) as Uint8Array<ArrayBuffer>;
   const headers = new Headers(SAFE_HEADERS);
   headers.set("content-type", "application/problem+json");

@@ -98,6 +98,7 @@ const FORMS = {
   "a watch of a key": v.object({ key: KEY, ...WATCH }),
   "a watch of a prefix": v.object({ prefix: BYTES, ...WATCH }),
   "a put": v.object({ key: KEY, ttl: v.optional(TTL) }),
+  "a renewal": v.object({ key: KEY, renew: FLAG }),
   "a delete": v.object({ key: KEY }),
 };
 

@@ -156,6 +156,7 @@ export class NamespaceGate {
       namespace.release(tenant);
     }
     assign(call, tenant);
+    if (call.part?.isRenewal) return undefined;
     // A range follows only another range of its request, which was counted.
     if (call.part?.isFollowUp || this.permissions.isMaintenance(caller, call)) return undefined;
     const nowMs = this.#nowMs(call), refusal = checkRate(tenant, nowMs);

@@ -106,6 +106,7 @@ export const httpKeysCluster: Case = {
     const cluster = await Cluster.start(context, ["subject", "subject", "subject"], { flags });
     await restartAndWipe(cluster);
     await countByIfMatch(cluster);
+    await renewAndExpire(cluster);
     await refuseAndAudit(cluster, audit);
   },
 };
@@ -164,6 +165,23 @@ async function countByIfMatch({ members }: Cluster): Promise<void> {
     }
   }));
   strictEqual(await (await fetch(`${url}/kv/count`)).text(), String(WRITERS * INCREMENTS));
+}
+
+/** Renewals through every member keep a key beyond its TTL, which a second key measures. */
+async function renewAndExpire({ members }: Cluster): Promise<void> {
+  const [{ url }] = members, isGone = async (key: string) => (await fetch(`${url}/kv/${key}`)).status === 404;
+  const { headers } = await fetch(`${url}/kv/lock?ttl=4`, { method: "PUT" });
+  const renewal = { method: "POST", headers: { "if-match": String(headers.get("etag")) } };
+  const renew = () =>
+    Promise.all(members.map(async ({ url }) => (await fetch(`${url}/kv/lock?renew`, renewal)).status));
+  await fetch(`${url}/kv/timer?ttl=6`, { method: "PUT" });
+  const hasOutlived = async () => {
+    deepStrictEqual(await renew(), [204, 204, 204]);
+    return await isGone("timer");
+  };
+  await until(hasOutlived, "the other key expires", { pollMs: 200 });
+  await until(() => isGone("lock"), "the lock expires", { pollMs: 200 });
+  deepStrictEqual(await renew(), [412, 412, 412]);
 }
 
 async function refuseAndAudit({ members: [{ url }] }: Cluster, audit: string): Promise<void> {

@@ -1,4 +1,5 @@
 import {
+  type Call,
   Code,
   ForwardedStreamCall,
   ForwardedUnaryCall,
@@ -24,12 +25,12 @@ const NO_AUDIT = tryLater("AUDIT_LOG_UNAVAILABLE");
 export function withAudit(methods: readonly ServiceMethod[], options: AuditOptions): ServiceMethod[] {
   return methods.map((method): ServiceMethod => {
     if (method.effect === "none") return method;
-    const checkLog = (): void => {
-      if (!method.isExemptFromLimits && !options.log.takesCalls) throw NO_AUDIT;
+    const checkLog = ({ part }: Call): void => {
+      if (!method.isExemptFromLimits && !part?.isRenewal && !options.log.takesCalls) throw NO_AUDIT;
     };
     if (method.kind === "unary") {
       const handle = (call: UnaryCall, request: Uint8Array, caller: Caller) => {
-        checkLog();
+        checkLog(call);
         const subject = new Subject(method, request), record = new AuditRecord(options, call, caller, subject.isChange);
         const audited = new AuditedUnaryCall(call, record, subject, method);
         return watched(audited, () => method.handle(audited, request, caller));
@@ -37,7 +38,7 @@ export function withAudit(methods: readonly ServiceMethod[], options: AuditOptio
       return { ...method, handle };
     }
     const handle = (call: StreamCall, request: Uint8Array, caller: Caller) => {
-      checkLog();
+      checkLog(call);
       const subject = new Subject(method, request), record = new AuditRecord(options, call, caller, subject.isChange);
       const audited = new AuditedStreamCall(call, record, subject, method);
       return watched(audited, () => method.handle(audited, request, caller));

@@ -62,6 +62,8 @@ export interface Metadata {
 export interface RequestPart {
   /** The client's limits have admitted an earlier call of the request. */
   readonly isFollowUp: boolean;
+  /** The request renews a lease, and returns nothing that it reads. Its calls are exempt from limits, as a keep-alive is. */
+  readonly isRenewal?: boolean;
   /** The call grants the lease for a put of this key, or follows that grant. */
   readonly leaseKey?: Uint8Array;
 }

@@ -20,7 +20,16 @@ import type { Waker } from "../../../io/threads.ts";
 import { type CallLane, type CoreCall, CoreStreamCall, CoreUnaryCall, statusOfFault } from "./core_calls.ts";
 import { Lane } from "./lane.ts";
 import { Link, type LinkEnd } from "./link.ts";
-import { decodeStatus, encodeStatus, nextId, RECORD_HEAD_SIZE, REPORTED_FRACTION, ToCore, ToFront } from "./records.ts";
+import {
+  decodeStatus,
+  encodeStatus,
+  nextId,
+  PartFlag,
+  RECORD_HEAD_SIZE,
+  REPORTED_FRACTION,
+  ToCore,
+  ToFront,
+} from "./records.ts";
 
 /** Bytes of a connection's responses that may wait for the ring. Beyond them the core thread takes none of its requests. */
 const RELAY_RESPONSES_SIZE_MAX = 64 * 1024;
@@ -219,7 +228,12 @@ class CoreLane extends Lane implements CallLane {
         this.certificate = bytes.length === 0 ? undefined : bytes.slice();
         return;
       case ToCore.PART:
-        this.#part = { callId: id, isFollowUp: number === 1, leaseKey: bytes.length === 0 ? undefined : bytes.slice() };
+        this.#part = {
+          callId: id,
+          isFollowUp: (number & PartFlag.FOLLOW_UP) !== 0,
+          isRenewal: (number & PartFlag.RENEWAL) !== 0,
+          leaseKey: bytes.length === 0 ? undefined : bytes.slice(),
+        };
         return;
       case ToCore.FETCH:
         return this.#sendPiece(id, piece.subarray(0, number), 0);

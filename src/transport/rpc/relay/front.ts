@@ -20,7 +20,7 @@ import { FrontBody } from "./front_body.ts";
 import { type FrontCall, FrontStream, FrontUnary } from "./front_calls.ts";
 import { Lane } from "./lane.ts";
 import { Link, type LinkEnd } from "./link.ts";
-import { decodeStatus, encodeStatus, metadataCost, nextId, ToCore, ToFront } from "./records.ts";
+import { decodeStatus, encodeStatus, metadataCost, nextId, PartFlag, ToCore, ToFront } from "./records.ts";
 
 /** What a front has to know of a method. */
 export type MethodShape = Pick<Method, "path" | "kind" | "mayBlock">;
@@ -149,7 +149,10 @@ export class FrontLane extends Lane {
     if (metadata !== this.#metadata) this.#tellMetadata(metadata);
     if (certificate !== this.#certificate) this.send(ToCore.CERTIFICATE, 0, 0, this.#certificate = certificate);
     const id = this.#lastId = nextId(this.#lastId, this.#calls);
-    if (part !== undefined) this.send(ToCore.PART, id, Number(part.isFollowUp), part.leaseKey);
+    if (part !== undefined) {
+      const flags = (part.isFollowUp ? PartFlag.FOLLOW_UP : 0) | (part.isRenewal ? PartFlag.RENEWAL : 0);
+      this.send(ToCore.PART, id, flags, part.leaseKey);
+    }
     // The clocks of two threads need not have the same origin.
     const leftMs = deadlineMs === Infinity ? Infinity : deadlineMs - this.#relay.clock.monotonicMs();
     if (!this.trySend(ToCore.CALL + method, id, leftMs, request)) throw NO_BUFFER_SPACE;

@@ -29,7 +29,7 @@ export const ToCore = {
   FETCH: 6,
   CLOSE_BODY: 7,
   REWIND_BODY: 8,
-  /** The RequestPart of the next call, if that has this id: 1 for a follow-up, and the lease's key. */
+  /** The RequestPart of the next call, if that has this id: its `PartFlag`s, and the lease's key. */
   PART: 9,
   /** The window of a stream's responses, if it is not the usual one. */
   WINDOW: 10,
@@ -95,3 +95,6 @@ export function decodeStatus(textSize: number, bytes: Uint8Array): [code: Code, 
   const end = 1 + textSize;
   return [bytes[0] as Code, utf8Text(bytes.subarray(1, end)), end < bytes.length ? bytes.slice(end) : undefined];
 }
+
+/** The bits in the number of `ToCore.PART`. */
+export const PartFlag = { FOLLOW_UP: 1, RENEWAL: 2 } as const;
