@@ -107,8 +107,9 @@ export class AccessControl {
   readonly #origins: ReadonlySet<string>;
   readonly #allowsAllOrigins: boolean;
   readonly #allowsLocalOrigins: boolean;
-  /** Allowed host names; undefined if all are. */
-  readonly #hosts: ReadonlySet<string> | undefined;
+  /** Those that `--host-whitelist` names one by one, in lower case. */
+  readonly #hosts: ReadonlySet<string>;
+  readonly #allowsAllHosts: boolean;
   readonly #hasOwnHosts: boolean;
   readonly #ownHosts: ReadonlySet<string>;
 
@@ -116,14 +117,17 @@ export class AccessControl {
     this.#origins = new Set(cors.filter((origin) => ![OWN, ALL, LOCALHOST].includes(origin)).map(canonicalOrigin));
     this.#allowsAllOrigins = cors.includes(ALL);
     this.#allowsLocalOrigins = cors.includes(LOCALHOST);
-    this.#hosts = hostWhitelist.includes(ALL) ? undefined : new Set(hostWhitelist);
+    this.#hosts = new Set(
+      hostWhitelist.filter((name) => name !== OWN && name !== ALL).map((name) => name.toLowerCase()),
+    );
+    this.#allowsAllHosts = hostWhitelist.includes(ALL);
     this.#hasOwnHosts = hostWhitelist.length === 0 || hostWhitelist.includes(OWN);
     this.#ownHosts = new Set(["localhost", ...ownHosts.map((name) => name.toLowerCase())]);
   }
 
   /** Whether the name by which `caller` found this server may be one of its names. */
   allowsHost({ host, peer, isSecure, isBrowser }: RequestOrigin): boolean {
-    if (isSecure || this.#hosts === undefined || this.#hosts.has(hostNameOf(host))) return true;
+    if (isSecure || this.#allowsAllHosts || this.#isListedHost(host)) return true;
     const mayBeRebound = isBrowser && host !== "" && isLoopbackHost(hostOfPeer(peer) ?? "");
     return this.#hasOwnHosts && (!mayBeRebound || this.#isOwnHost(host));
   }
@@ -147,6 +151,9 @@ This requirement has been added to help prevent "DNS Rebinding" attacks (CVE-201
   allowsOrigin(origin: string | null, { host, isSecure }: Pick<RequestOrigin, "host" | "isSecure">): boolean {
     if (origin === null || this.#allowsAllOrigins || this.#origins.has(canonicalOrigin(origin))) return true;
     if (this.#allowsLocalOrigins && LOCAL_ORIGIN.test(origin)) return true;
+    // A proxy may have ended TLS, so this connection does not tell which scheme the browser called. An http:// page is therefore
+    // not accepted: anyone on the visitor's network can forge one, and it could then call the https:// site.
+    if (this.#isListedHost(host) && origin.toLowerCase() === canonicalOrigin(`https://${host}`)) return true;
     // A page under a foreign name of this server does not count as the server's own, whatever the address.
     return origin.toLowerCase() === `${isSecure ? "https" : "http"}://${host.toLowerCase()}` && this.#isOwnHost(host);
   }
@@ -173,7 +180,11 @@ This requirement has been added to help prevent "DNS Rebinding" attacks (CVE-201
 
   /** Whether a Host header names this server for certain: "*" in the list does not help. */
   isKnownHost(host: string): boolean {
-    return this.#isOwnHost(host) || this.#hosts?.has(hostNameOf(host)) === true;
+    return this.#isOwnHost(host) || this.#isListedHost(host);
+  }
+
+  #isListedHost(host: string): boolean {
+    return this.#hosts.has(hostNameOf(host).toLowerCase());
   }
 
   #isOwnHost(host: string): boolean {

@@ -220,6 +220,36 @@ test("over the network any name will do, but a page stands only on one of ours",
   expect(access.allowsOrigin("http://etcd.example:2379", { ...caller, host: "etcd.example:2379" })).toBe(true);
 });
 
+test.each([
+  ["own,app.example", "app.example", "https://app.example", true],
+  ["own,App.Example", "app.example:443", "https://app.example", true],
+  ["*,app.example", "app.example:8443", "https://app.example:8443", true],
+  ["own,app.example", "app.example", "https://app.example:8443", false],
+  ["own,app.example", "app.example", "http://app.example", false],
+  ["own,app.example", "app.example", "https://sub.app.example", false],
+  ["own,app.example", "app.example", "null", false],
+  ["own,app.example", "127.0.0.1", "https://app.example", false],
+  ["app.example,other.example", "app.example", "https://other.example", false],
+  ["*", "rebound.example", "https://rebound.example", false],
+  ["own", "own", "https://own", false],
+])("behind a proxy, with --host-whitelist %s, %s serves a page of %s: %p", async (list, host, origin, isServed) => {
+  const server = await startDoors(METHODS, { ...DEFAULTS, hostWhitelist: list.split(",") });
+  for (const [name, path, type] of DOORS) {
+    const headers = { host, origin, "content-type": type };
+    const { status } = await ask(server.url, path, { method: "POST", headers, body: "{}" });
+    expect([name, status !== 403 && status !== 421]).toEqual([name, isServed]);
+  }
+  const connection = new RawConnection(server.port);
+  connection.send(
+    `GET /v3/watch HTTP/1.1\r\nHost: ${host}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nOrigin: ${origin}\r\n` +
+      "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n",
+  );
+  const response = await connection.until((received) => received.includes("\r\n\r\n"));
+  connection.socket.destroy();
+  expect(response.startsWith("HTTP/1.1 101")).toBe(isServed);
+  await server.stop();
+});
+
 test("an origin on its scheme's own port is found on the list with the port or without", () => {
   const access = new AccessControl({ ...DEFAULTS, cors: ["https://page.example:443"] });
   const caller = { host: "etcd.example", peer: "192.0.2.1:5000", isSecure: false, isBrowser: true };
