@@ -8,8 +8,9 @@ import type { Settings } from "./flags/mod.ts";
 
 /** Each gives the member a certificate, as the secret does, or makes a certificate mean something else. */
 const CONTRADICTIONS: readonly string[] = [
-  ...["cert-file", "key-file", "client-cert-file", "client-key-file", "auto-tls"]
-    .flatMap((name) => [name, `peer-${name}`]),
+  ...["client-cert-file", "client-key-file", "auto-tls"].flatMap((name) => [name, `peer-${name}`]),
+  "peer-cert-file",
+  "peer-key-file",
   "join-cert",
   "join-key",
 ];

@@ -41,7 +41,8 @@ export function tlsAdvice(text: string, isSecure: boolean, secret?: TlsSettings[
     return "the server's certificate chain has an insecure signature, such as SHA-1: reissue it with SHA-256";
   }
   if (secret !== undefined && UNKNOWN_CA.test(text)) {
-    return `the server's certificate is not from a secret in ${secret.file}: this is another cluster's secret, or an old one`;
+    return `the server's certificate is not from a secret in ${secret.file}: this is another cluster's secret, or an old one; ` +
+      "if you call a name of the member's --cert-file, add that name to its --tls-san";
   }
   if (secret?.isRoot && REJECTED.test(text)) {
     return `the server rejected the certificate from the first secret in ${secret.file}; its log says why`;

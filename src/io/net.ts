@@ -103,6 +103,14 @@ export type TlsAlert =
 
 export type TlsVersion = "1.2" | "1.3";
 
+/** What a client asks for in its first TLS message. */
+export interface ClientHello {
+  /** SNI; empty if the client calls an IP address. */
+  readonly serverName: string;
+  /** ALPN. */
+  readonly protocols: readonly string[];
+}
+
 /**
  * How a listening socket speaks TLS. The network asks for the settings again for each connection (in Deno: each second), since
  * files change; the same object means that nothing has.
@@ -118,6 +126,11 @@ export interface TlsServer {
   readonly protocols: readonly string[];
   /** Returns the current settings. If it throws, the connection is refused for that reason. */
   settings(): TlsSettings;
+  /**
+   * Present if the server has a second, public certificate. Returns the settings with it, or undefined if this client gets
+   * `settings`. With them `acceptsCertificate` does not apply, because a browser would prompt its user. `requiresCertificate` does.
+   */
+  publicSettings?(hello: ClientHello): TlsSettings | undefined;
   /** Judges a client whose certificate a CA has signed. Throws, or rejects, with the reason to refuse it. */
   admit(security: StreamSecurity, remoteAddress: string): void | Promise<void>;
   /** Called for every connection that ended before it became a stream. */

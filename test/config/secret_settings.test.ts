@@ -24,7 +24,7 @@ test("certificates name the advertised hosts, those of --tls-san, and loopback",
 });
 
 test.each([
-  ["--cert-file=a", "--secret-file and --cert-file cannot"],
+  ["--peer-cert-file=a", "--secret-file and --peer-cert-file cannot"],
   ["--peer-key-file=a", "--secret-file and --peer-key-file cannot"],
   ["--peer-auto-tls", "--secret-file and --peer-auto-tls cannot"],
   ["--auth-cert-username=uri", "--secret-file and --auth-cert-username cannot"],

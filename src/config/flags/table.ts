@@ -274,7 +274,12 @@ const DISCOVERY = group("Discovery", [
 const SECURITY = group("Security", [
   own("secret-file", "string", "", "File from `keelson secret new`; all certificates and CAs are derived from it."),
   own("tls-san", "list", "", "Further names and addresses for the certificates made from --secret-file."),
-  etcd("cert-file", "string", "", "Server certificate for client connections."),
+  etcd(
+    "cert-file",
+    "string",
+    "",
+    "Server certificate for client connections; beside --secret-file, only for its DNS names.",
+  ),
   etcd("key-file", "string", "", "Private key for --cert-file."),
   etcd("client-cert-auth", "bool", "false", "Require client certificates (mTLS)."),
   etcd("client-cert-file", "string", "", "Certificate that this member presents as a client (default: --cert-file)."),

@@ -80,11 +80,15 @@ function tellingOfChanges(security: Security): ClientUrls["security"] {
   return {
     server(options) {
       const tls = security.server(options);
-      const settings = () => {
+      const telling = <Args extends unknown[], Result>(read: (...args: Args) => Result) => (...args: Args): Result => {
         if (security.lookAtFiles()) report({ kind: "files changed" });
-        return tls.settings();
+        return read(...args);
       };
-      return { ...tls, settings };
+      return {
+        ...tls,
+        settings: telling(tls.settings),
+        publicSettings: tls.publicSettings && telling(tls.publicSettings),
+      };
     },
   };
 }

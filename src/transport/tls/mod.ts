@@ -10,7 +10,7 @@
  *
  * Reading order: `security.ts`; `verification.ts` with `name_constraints.ts` (chains, by Go's rules); `admission.ts`; then
  * `pem_files.ts` and `watched_files.ts`. `certificate.ts`, `chain_certificate.ts` and `der.ts` read bytes.
- * Certificates from a cluster secret: `secret.ts`, `derived_ca.ts`, `secret_credentials.ts`.
+ * Certificates from a cluster secret: `secret.ts`, `derived_ca.ts`, `secret_credentials.ts`, `public_certificate.ts`.
  *
  * Differences from etcd:
  * - A revoked certificate is refused with a TLS alert; etcd only closes the connection.
@@ -23,7 +23,7 @@
  * - Insecure cipher suites (RC4 and two others) are not supported. In `--cipher-suites` they draw a warning, or an error
  *   if no other suite is listed.
  * - On Deno, the runtime's verification rules apply, one address cannot serve both `http://` and `https://`, and reloads
- *   take up to a second.
+ *   take up to a second. A port cannot have a public certificate beside a secret.
  */
 
 export { type Certificate, readCertificate } from "./certificate.ts";

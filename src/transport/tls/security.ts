@@ -2,6 +2,7 @@ import { assert } from "../../base/assert.ts";
 import type { Logger } from "../../io/log.ts";
 import {
   type ChainRequest,
+  type ClientHello,
   hostOfPeer,
   type StreamSecurity,
   type TlsClient,
@@ -15,6 +16,7 @@ import { checkAddress, checkChain, quoted } from "./admission.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
 import { hostMismatch } from "./host_names.ts";
 import { type CaBundle, certificatesIn, type KeyPair, watchCaBundle, watchKeyPair } from "./pem_files.ts";
+import { getsPublicCertificate } from "./public_certificate.ts";
 import { readRevocationList } from "./revocation_list.ts";
 import { SecretCredentials, type SecretIdentity } from "./secret_credentials.ts";
 import { systemCas } from "./system_cas.ts";
@@ -24,8 +26,8 @@ import { WatchedFiles } from "./watched_files.ts";
 /** Paths are empty where there is no such file. */
 export interface SecurityOptions {
   /**
-   * Replaces the certificate files, and adds its CAs to those of `caFile`. A peer must then present a certificate;
-   * a client may. Needs `Security.open`.
+   * Provides this side's certificate, and adds its CAs to those of `caFile`. A peer must then present a certificate;
+   * a client may. `certificateFile` is then only for the clients that `getsPublicCertificate` selects. Needs `Security.open`.
    */
   readonly secret?: SecretIdentity;
   /** What this side shows as a server; as a client too, unless there are files for that. */
@@ -72,7 +74,6 @@ export interface RefusedHandshake {
 }
 
 interface MadeSettings {
-  readonly pair: KeyPair | undefined;
   readonly bundle: string | undefined;
   readonly settings: TlsSettings;
 }
@@ -95,8 +96,8 @@ export class Security {
   #seen = "";
   /** As `TlsClient.serverName`. */
   #serverName: string | undefined;
-  /** Of the server, with what they were made of: the network sees by the object whether something has changed. */
-  #newest: MadeSettings;
+  /** The server's settings for each of its certificates. The network sees by the object whether something has changed. */
+  readonly #made = new WeakMap<KeyPair, MadeSettings>();
 
   /** As the constructor, also for options with a secret. */
   static async open(
@@ -149,20 +150,34 @@ export class Security {
     if (revocationFile !== "") {
       this.#revoked = new WatchedFiles([revocationFile], ([file]) => readRevocationList(file), this.#onBroken);
     }
+    if (derived !== undefined && this.#server?.current.own.dnsNames.length === 0) {
+      throw new Error(
+        `--cert-file ${certificateFile} has no DNS name among its SANs: ` +
+          "beside --secret-file, a client gets it only by calling such a name",
+      );
+    }
+    // A missing CA must stop the start, and not the first handshake.
     const pair = this.#serverPair;
-    this.#newest = { pair, bundle: this.#bundle, settings: this.#serverSettings(pair) };
+    if (pair !== undefined) this.#serverSettings(pair);
   }
 
   /** For a listening socket. There must be a certificate. */
   server({ protocols, allowsCleartext }: Pick<TlsServer, "protocols" | "allowsCleartext">): TlsServer {
     assert(this.#serverPair !== undefined, "a server shows a certificate");
     const { checksAddresses } = this.options;
+    const derived = this.#derived, files = this.#server;
     return {
       protocols,
       allowsCleartext,
       requiresCertificate: this.#requiresCertificate,
-      acceptsCertificate: this.#derived !== undefined,
-      settings: () => this.#refresh().settings,
+      acceptsCertificate: derived !== undefined,
+      settings: () => this.#serverSettings(this.#serverPair),
+      publicSettings: derived && files && ((hello: ClientHello) => {
+        const pair = files.current;
+        return getsPublicCertificate(hello, pair.own, derived.current.pair.own)
+          ? this.#serverSettings(pair)
+          : undefined;
+      }),
       admit: (security, remoteAddress) => {
         const own = this.#check(security);
         // A Unix socket has no address, and no other machine can reach it.
@@ -235,7 +250,8 @@ export class Security {
    * `hosts` are those of its advertised TLS URLs. Nothing here stops the start: the others may trust different CAs.
    */
   checkOwnCertificates(hosts: readonly string[]): void {
-    if (this.#server === undefined || this.options.isSelfSigned) return;
+    // A certificate from a secret is made for these hosts, and a public one beside it need not be.
+    if (this.#server === undefined || this.options.isSelfSigned || this.#derived !== undefined) return;
     const warn = ({ paths }: WatchedFiles<KeyPair>, error: string): void =>
       this.#log.warn(`${this.#endpoint}s may refuse this member's certificate`, {
         "cert-file": paths[0],
@@ -271,13 +287,6 @@ export class Security {
     return checkChain(certificates, { commonNames, hostNames, revoked: this.#revoked?.current ?? NOTHING_REVOKED });
   }
 
-  #refresh(): MadeSettings {
-    const pair = this.#serverPair;
-    const bundle = this.#bundle;
-    if (pair === this.#newest.pair && bundle === this.#newest.bundle) return this.#newest;
-    return this.#newest = { pair, bundle, settings: this.#serverSettings(pair) };
-  }
-
   get #serverPair(): KeyPair | undefined {
     return this.#derived?.current.pair ?? this.#server?.current;
   }
@@ -296,7 +305,12 @@ export class Security {
   }
 
   #serverSettings(pair: KeyPair | undefined): TlsSettings {
-    return this.#settingsOf(pair, pair !== undefined && this.#requiresCertificate);
+    assert(pair !== undefined, "a server shows a certificate");
+    const bundle = this.#bundle, made = this.#made.get(pair);
+    if (made !== undefined && made.bundle === bundle) return made.settings;
+    const settings = this.#settingsOf(pair, this.#requiresCertificate);
+    this.#made.set(pair, { bundle, settings });
+    return settings;
   }
 
   /** Throws where the other side is to be verified and there is no CA to verify it with. */

@@ -22,6 +22,7 @@ import {
 import { BunStream, HANDLER, NO_OWNER, type Socket, type SocketOwner } from "./bun_stream.ts";
 import { systemClock } from "../clock.ts";
 import { type DialTarget, hostOptions, tlsServerName } from "./address.ts";
+import { readClientHello } from "./client_hello.ts";
 import { cleartextAlert, sealedAlert, secretIn } from "./tls_alert.ts";
 import { type ShownCertificate, shownChain } from "./tls_chain.ts";
 
@@ -161,13 +162,13 @@ class ServerHandshake implements SocketOwner {
   #begin(): void {
     const { requiresCertificate, acceptsCertificate = false } = this.#tls;
     const protocols = this.#acceptor.protocolsOf?.(this.#remoteAddress) ?? this.#tls.protocols;
-    const upgrade = (settings: TlsSettings): ServerUpgrade => ({
+    const upgrade = (settings: TlsSettings, requestCert: boolean): ServerUpgrade => ({
       isServer: true,
       initialData: this.#head,
       data: NO_OWNER,
       tls: {
         secureContext: contextOf(settings),
-        requestCert: requiresCertificate || acceptsCertificate,
+        requestCert,
         // `#finish` refuses: the runtime would close the connection before we could send an alert.
         rejectUnauthorized: false,
         ALPNProtocols: protocolList(protocols),
@@ -180,7 +181,10 @@ class ServerHandshake implements SocketOwner {
       }),
     });
     try {
-      const options = upgrade(this.#tls.settings());
+      const publicSettings = this.#tls.publicSettings?.(readClientHello(this.#head));
+      const options = publicSettings === undefined
+        ? upgrade(this.#tls.settings(), requiresCertificate || acceptsCertificate)
+        : upgrade(publicSettings, requiresCertificate);
       [, this.#secured] = this.#socket.upgradeTLS(options as unknown as Bun.TLSUpgradeOptions<SocketOwner>);
     } catch (error) {
       // There are no settings, or the runtime cannot use them. Uncaught, it would let any client end the process.

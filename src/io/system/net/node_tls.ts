@@ -25,6 +25,10 @@ const TLS_REFRESH_MS = 1000;
 export function createTlsServer(acceptor: StreamAcceptor, tls: TlsServer): Server {
   let settings = tls.settings();
   if (tls.allowsCleartext) throw new Error("this runtime cannot serve TLS and cleartext on one address");
+  // node:tls requests a certificate from every client of a server, or from none.
+  if (tls.publicSettings !== undefined) {
+    throw new Error("this runtime cannot serve --cert-file beside --secret-file: use Bun, or a proxy that ends TLS");
+  }
   // Deno accepts the option and ignores it.
   if (settings.ciphers !== undefined && "Deno" in globalThis) {
     throw new Error("this runtime cannot choose cipher suites");
