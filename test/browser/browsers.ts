@@ -1,27 +1,30 @@
 /** Headless browsers that open one page and contact nothing else, and the scripts of such pages. */
 
-import { spawn, spawnSync } from "node:child_process";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
+import { fromDebian, type InstalledProgram } from "../runner/mod.ts";
 import { findBrowser } from "./find_browser.ts";
 
 export interface Browser {
   readonly name: string;
-  /** `profile` is a new directory. Returns a function that ends the browser. */
-  open(profile: string, url: string): () => void;
+  /** `profile` is a new directory. Returns a function that ends the browser. With `caFile`, it verifies certificates, and trusts that CA. */
+  open(profile: string, url: string, caFile?: string): () => void;
 }
 
 export const CHROMIUM: Browser = {
   name: "Chromium",
-  open: (profile, url) =>
-    launch(findBrowser("CHROMIUM"), [
+  open(profile, url, caFile) {
+    if (caFile !== undefined) trust(join(profile, ".pki/nssdb"), caFile);
+    return launch(findBrowser("CHROMIUM"), [
       ...["--headless", "--disable-gpu", "--disable-quic", "--no-first-run"],
       ...process.getuid?.() === 0 ? ["--no-sandbox"] : [],
       ...["--disable-background-networking", "--disable-component-update", "--disable-sync"],
-      // It does not know the CA of the test.
-      ...["--ignore-certificate-errors", `--user-data-dir=${profile}`, url],
-    ]),
+      ...caFile === undefined ? ["--ignore-certificate-errors"] : [],
+      ...[`--user-data-dir=${profile}`, url],
+    ], caFile === undefined ? {} : { HOME: profile });
+  },
 };
 
 /** Firefox has no single switch for its background requests. With the last two settings it resolves no name but localhost. */
@@ -52,8 +55,9 @@ const FIREFOX_SETTINGS = {
 
 export const FIREFOX: Browser = {
   name: "Firefox",
-  open(profile, url) {
+  open(profile, url, caFile) {
     mkdirSync(profile);
+    if (caFile !== undefined) trust(profile, caFile);
     const lines = Object.entries(FIREFOX_SETTINGS).map(([name, value]) =>
       `user_pref("${name}", ${JSON.stringify(value)});`
     );
@@ -61,6 +65,16 @@ export const FIREFOX: Browser = {
     return launch(findBrowser("FIREFOX"), ["--headless", "--no-remote", "--profile", profile, url], { HOME: profile });
   },
 };
+
+/** Must be provided before a browser is opened with a CA. */
+export const CERTUTIL: InstalledProgram = fromDebian("libnss3-tools", "certutil");
+
+/** Creates an NSS database, in which both browsers look for the user's CAs. */
+function trust(directory: string, caFile: string): void {
+  mkdirSync(directory, { recursive: true });
+  execFileSync(CERTUTIL.path, ["-d", `sql:${directory}`, "-N", "--empty-password"]);
+  execFileSync(CERTUTIL.path, ["-d", `sql:${directory}`, "-A", "-n", "test", "-t", "C,,", "-i", caFile]);
+}
 
 function launch(program: string, args: readonly string[], environment = {}): () => void {
   const browser = spawn(program, args, { stdio: "ignore", detached: true, env: { ...process.env, ...environment } });

@@ -58,7 +58,8 @@ export const NGINX: ReverseProxy = {
   },
 };
 
-function nginxArguments(directory: string, http: string): string[] {
+/** Writes a configuration whose `http` block has the given contents. */
+export function nginxArguments(directory: string, http: string): string[] {
   const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`);
   const text = `daemon off; master_process off; pid nginx.pid; error_log stderr; events {}
 http { access_log off; ${temporary.join(" ")} ${http} }`;

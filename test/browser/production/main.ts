@@ -1,0 +1,119 @@
+/**
+ * A part of `npm run test:browser`: the README's page, with only its URL changed, on the cluster that the manual recommends. It
+ * runs in Chromium and Firefox, directly and through nginx, and through a rolling restart. The machine needs IPv6 loopback.
+ */
+
+import { deepStrictEqual, strictEqual } from "node:assert";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import process from "node:process";
+import { blocksOf } from "../../docs/page.ts";
+import { freePorts } from "../../harness/free_ports.ts";
+import { until } from "../../harness/until.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
+import { PROJECT_DIRECTORY } from "../../runner/cache.ts";
+import { CERTUTIL, CHROMIUM, FIREFOX, scriptOf } from "../browsers.ts";
+import { Deployment } from "./deployment.ts";
+
+const BROWSERS = [CHROMIUM, FIREFOX];
+const WAITING = { timeoutMs: 60_000, pollMs: 100 };
+
+const deployment = new Deployment(await freePorts(3));
+const { appUrl, otherAppUrl, dbUrl, caFile } = deployment;
+const cleanups = [() => deployment.end()];
+// The browsers have process groups of their own, and would outlive this process.
+process.once("exit", () => cleanups.reverse().forEach((cleanup) => cleanup()));
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
+
+const [readme] = blocksOf(readFileSync(join(PROJECT_DIRECTORY, "README.md"), "utf8"), "js")
+  .filter((code) => code.includes("EventSource"));
+const pages = [
+  { name: "direct", origin: otherAppUrl, script: readme.replace("http://localhost:2379", dbUrl) },
+  { name: "nginx", origin: appUrl, script: readme.replace("http://localhost:2379", "") },
+  { name: "client", origin: appUrl, script: scriptOf("test/browser/production/client_page.ts") },
+];
+
+const written: string[] = [];
+/** The keys that each page has logged, by "/BROWSER/PAGE". */
+const logged = new Map<string, string[]>(
+  BROWSERS.flatMap((browser) => pages.map(({ name }) => [`/${browser.name}/${name}`, []])),
+);
+
+/** Shows a browser all pages in frames, and receives what they log. */
+const collector = Bun.serve({
+  hostname: "127.0.0.1",
+  port: 0,
+  async fetch(request) {
+    const { pathname } = new URL(request.url);
+    if (request.method === "POST") {
+      const { entries } = await request.json() as { entries: { key: string }[] };
+      logged.get(pathname)?.push(...entries.map(({ key }) => key));
+      return new Response();
+    }
+    const frames = pages.map(({ name, origin }) =>
+      `<iframe src="${origin}/${name}.html#${pathname}/${name}"></iframe>`
+    );
+    return new Response(frames.join(""), { headers: { "content-type": "text/html" } });
+  },
+});
+
+function htmlOf(name: string): string {
+  return `<!doctype html><meta charset="utf-8"><script>
+    console.log = (body) => fetch("${collector.url.origin}" + location.hash.slice(1), { method: "POST", mode: "no-cors", body });
+  </script><script type="module" src="${name}.js"></script>`;
+}
+
+/** Writes a new key. Every page must then have logged every key exactly once. */
+async function checkChange(when: string): Promise<void> {
+  const key = `config/${written.length}`;
+  written.push(key);
+  await deployment.keelson("put", key, "value", "--secret-file", "secret");
+  const describe = () => `all pages log ${key}: ${JSON.stringify([...logged])}\n${deployment.nginx.logTail()}`;
+  await until(() => logged.values().every((keys) => keys.includes(key)), describe, WAITING);
+  for (const [page, keys] of logged) deepStrictEqual([page, keys], [page, written]);
+  console.log(`ok     every page is up to date ${when}`);
+}
+
+async function checkWhatNginxPasses(): Promise<void> {
+  const post = ["-H", "content-type: application/json", "-d", JSON.stringify({ key: btoa("config/0") })];
+  const cases: [status: number, path: string, ...flags: string[]][] = [
+    [200, "/kv/config/0"],
+    [200, "/etcdserverpb.KV/Range", ...post, "-H", `origin: ${appUrl}`],
+    [403, "/etcdserverpb.KV/Range", ...post, "-H", "origin: https://foreign.localhost"],
+    [401, "/kv/private"],
+    [403, "/kv/config/0", "-X", "DELETE"],
+    [403, "/etcdserverpb.KV/Put", ...post],
+    [403, "/etcdserverpb.Auth/Authenticate", ...post],
+    [403, "/keelson.v1.Inspect/WhoAmI", ...post],
+    [404, "/v3/kv/range", ...post],
+    [404, "/metrics"],
+    [404, "/console/"],
+    [403, "/%6bv/..\\metrics"],
+    [403, "/console/..%2fkv"],
+  ];
+  for (const [status, path, ...flags] of cases) {
+    const { stdout } = await executeOrThrow("curl", [
+      ...["-sS", "--noproxy", "*", "--connect-to", "::127.0.0.1:", "--cacert", caFile, "--path-as-is"],
+      ...["-o", "/dev/null", "-w", "%{http_code}", ...flags, appUrl + path],
+    ]);
+    strictEqual(`${path} ${stdout}`, `${path} ${status}`);
+  }
+  console.log("ok     nginx passes only reads and watches, as a guest");
+}
+
+await CERTUTIL.provide();
+await deployment.start(
+  Object.fromEntries(pages.flatMap(({ name, script }) => [[`${name}.html`, htmlOf(name)], [`${name}.js`, script]])),
+);
+for (const { name, open } of BROWSERS) {
+  cleanups.push(open(join(deployment.directory, name), collector.url + name, caFile));
+}
+await checkChange("at the start");
+await checkWhatNginxPasses();
+for (const [index, member] of deployment.members.entries()) {
+  await member.stop();
+  await checkChange(`while ${member} is down`);
+  await deployment.startMember(index);
+}
+await checkChange("after the rolling restart");
+process.exit(0);
