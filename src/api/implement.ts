@@ -10,6 +10,7 @@ import type {
   MessageMethod,
 } from "./implementation.ts";
 import { requestsOf, sendAll } from "./message_streams.ts";
+import { PendingResponse } from "./pending_response.ts";
 import { decode, decoderOf, decodeStreamed } from "./request.ts";
 import { encoderOf, fail, type HeaderWriter, replyWithMessage, type ResponseInit } from "./response.ts";
 import type { CallHandler, DeclaredMethod, Service } from "./service.ts";
@@ -67,7 +68,11 @@ function fromMessages(rpc: DescMethod, method: MessageMethod<DescMethod, object>
         handle(call: UnaryCall, view, caller) {
           // The byte fields of a decoded message are views, and the transport reuses its buffer.
           const bytes = view.slice();
-          const reply = (response: ResponseInit): void => replyWithMessage(call, encode(response));
+          const reply = (response: ResponseInit | PendingResponse<ResponseInit> | RpcError): void => {
+            if (response instanceof PendingResponse) response.onSettled(reply);
+            else if (response instanceof RpcError) fail(call, response);
+            else replyWithMessage(call, encode(response));
+          };
           try {
             const response = (handle as Handlers["unary"])(read(bytes), { ...parts, call, caller, bytes });
             return response instanceof Promise

@@ -3,6 +3,7 @@ import type { DescMethod, DescService, MessageInitShape, MessageShape } from "@b
 import type { Caller } from "../member/mod.ts";
 import type { Call, RpcError, StreamCall, UnaryCall } from "../transport/rpc/call/mod.ts";
 import type { Declaration } from "./declaration.ts";
+import type { PendingResponse } from "./pending_response.ts";
 
 /** The second argument of a handler. It also has the parts that the service's set-up function has returned. */
 export interface CallContext<OwnCall extends Call = Call> {
@@ -38,8 +39,10 @@ export interface MessageMethod<Rpc extends DescMethod, Parts>
   readonly omitsHeader?: true;
 }
 
+type MaybePromise<T> = T | Promise<T>;
+
 export interface MessageHandlers<Request, Response, Parts> {
-  unary: (request: Request, context: Parts & CallContext) => Response | Promise<Response>;
+  unary: (request: Request, context: Parts & CallContext) => MaybePromise<Response | PendingResponse<Response>>;
   server_streaming: (request: Request, context: Parts & CallContext<ResponseStream>) => AsyncIterable<Response>;
   bidi_streaming: (
     requests: AsyncIterable<Request>,

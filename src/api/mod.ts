@@ -12,7 +12,8 @@
  * 3. A write that need not wait is proposed before its handler first yields, so a connection's writes keep their order.
  * 4. Everything about a method is declared in its service. No interceptor knows a method by name.
  *
- * Read: services/cluster, as an example; declaration, implementation, implement (request, response, message_streams), service;
+ * Read: services/cluster, as an example; declaration, implementation, implement (request, response, pending_response,
+ * message_streams), service;
  * writes/, services/, inspect/; catalog, interceptors/, assemble.
  */
 export { ApiMetrics } from "./api_metrics.ts";

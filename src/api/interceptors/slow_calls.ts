@@ -51,7 +51,6 @@ class TimedCall extends ForwardedUnaryCall {
   readonly #startMs: number;
   readonly #span: Span | undefined;
   #head: Uint8Array | undefined;
-  #notedPhases: ReadyResponse["phases"] = undefined;
 
   constructor(call: UnaryCall, requestSize: number, head: Uint8Array | undefined, options: SlowCallOptions) {
     super(call);
@@ -66,10 +65,6 @@ class TimedCall extends ForwardedUnaryCall {
     return this.#startMs;
   }
 
-  override notePhases(): void {
-    this.#notedPhases = this.#options.phases(this.#startMs);
-  }
-
   override reply(message: Uint8Array): void {
     const { isClosed } = this.target;
     this.target.reply(message);
@@ -80,8 +75,7 @@ class TimedCall extends ForwardedUnaryCall {
   override replyBody(body: MessageBody): void {
     if (this.isClosed) return this.target.replyBody(body);
     const { size } = body;
-    const phases = this.#notedPhases ?? this.#options.phases(this.#startMs);
-    const ready = { atMs: this.#options.clock.monotonicMs(), phases };
+    const ready = { atMs: this.#options.clock.monotonicMs(), phases: this.#options.phases(this.#startMs) };
     const close = (): void => {
       body.close();
       this.#onResponse(Code.OK, size, ready);
@@ -124,7 +118,7 @@ class TimedCall extends ForwardedUnaryCall {
     if (ready !== undefined) {
       return Object.entries({ ...ready.phases ?? { apply: ready.atMs - this.#startMs }, sending: nowMs - ready.atMs });
     }
-    const phases = this.#notedPhases ?? this.#options.phases(this.#startMs);
+    const phases = this.#options.phases(this.#startMs);
     return phases === undefined ? [] : Object.entries({ ...phases, sending: 0 });
   }
 

@@ -20,6 +20,7 @@ import type { AuditSubject } from "../declaration.ts";
 import { fromApply, fromLogin, fromMember } from "../errors.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
+import type { PendingResponse } from "../pending_response.ts";
 import { replicate, responseOf, resultOf, type WriteContext } from "../writes/mod.ts";
 
 /** Bytes that a waiting login holds besides its request. */
@@ -55,14 +56,13 @@ export const authService = implement(Auth, ({ member: { facade } }: MemberHost) 
     mayBlock: true,
     // Go's client logs in to resume a stream, so a login gets as much time for an election as an open stream.
     withoutLeader: "waits_for_election",
-    async handle({ name, password }, context) {
-      const { facade, call, bytes } = context;
+    async handle({ name, password }, { facade, call, bytes }) {
       // It keeps the request and its strings, which take up to two bytes per character.
       const cost = LOGIN_COST + 3 * bytes.length;
       if (!call.budget.tryReserve(cost)) throw TOO_MANY_LOGINS;
       const outcome = await facade.logins.logIn(name, password, call).finally(() => call.budget.release(cost));
       if (typeof outcome === "string") throw loginError(outcome);
-      return responseOf(context, AuthenticateResponseSchema, (onResult) => onResult(resultOf(outcome, undefined)));
+      return responseOf(AuthenticateResponseSchema, (onResult) => onResult(resultOf(outcome, undefined)));
     },
   },
   userAdd: {
@@ -167,7 +167,7 @@ export const authService = implement(Auth, ({ member: { facade } }: MemberHost) 
 function replicated<In extends DescMessage, Out extends DescMessage>(
   { input, output }: DescMethodUnary<In, Out>,
   operation: number,
-): (request: MessageShape<In>, context: WriteContext) => Promise<MessageInitShape<Out>> {
+): (request: MessageShape<In>, context: WriteContext) => PendingResponse<MessageInitShape<Out>> {
   return (request, context) => replicate(context, operation, toBinary(input, request), output);
 }
 

@@ -80,9 +80,8 @@ export const kvService = implement(KV, setUp, {
     access: "admin",
     effect: "write",
     audit: ({ revision }) => ({ about: { revision: clampInt64(revision) } }),
-    handle({ physical }, context) {
-      const { facade, call, caller, bytes } = context;
-      return responseOf(context, CompactionResponseSchema, (onResult) => {
+    handle({ physical }, { facade, call, caller, bytes }) {
+      return responseOf(CompactionResponseSchema, (onResult) => {
         facade.compact(caller, bytes, physical, (outcome, error) => onResult(resultOf(outcome, error)), call);
       });
     },

@@ -50,7 +50,7 @@ export const leaseService = implement(Lease, setUp, {
     audit: ({ TTL }) => ({ about: { ttl: Number(TTL) } }),
     auditResponse: (response) => ({ about: { ...aboutLease(response).about, ttl: Number(response.TTL) } }),
     handle: (request, context) =>
-      responseOf(context, LeaseGrantResponseSchema, (onResult) => {
+      responseOf(LeaseGrantResponseSchema, (onResult) => {
         admit(GRANT, request, context, { onAdmitted: (admission) => admission.propose(onResult), onRefused: onResult });
       }),
   },

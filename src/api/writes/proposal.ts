@@ -7,6 +7,7 @@ import type { Outcome } from "../../state/apply/mod.ts";
 import type { Reservation } from "../../transport/admission/mod.ts";
 import { RpcError } from "../../transport/rpc/call/mod.ts";
 import { fromApply, fromMember } from "../errors.ts";
+import { PendingResponse } from "../pending_response.ts";
 import type { Demand, WriteContext } from "./demand.ts";
 
 /** Takes an outcome that has no error, or the error for the client. */
@@ -41,31 +42,28 @@ export function resultOf(outcome: Outcome | undefined, error: MemberError | unde
   return outcome.error === undefined ? outcome : fromApply(outcome.error);
 }
 
-/** Proposes a request that needs no admission, since it takes no quota and returns no records. Rejects with an RpcError. */
+/** Proposes a request that needs no admission, since it takes no quota and returns no records. */
 export function replicate<Response extends DescMessage>(
   context: WriteContext,
   operation: number,
   bytes: Uint8Array,
   schema: Response,
-): Promise<MessageInitShape<Response>> {
+): PendingResponse<MessageInitShape<Response>> {
   const demand = { operation, bytes, operationCount: 1 };
-  return responseOf(context, schema, (onResult) => propose(context, demand, undefined, onResult));
+  return responseOf(schema, (onResult) => propose(context, demand, undefined, onResult));
 }
 
-/** The response to the proposal that `start` makes. Its outcome must have no records. Rejects with an RpcError. */
-export async function responseOf<Response extends DescMessage>(
-  { facade, call }: WriteContext,
+/** The response to the proposal that `start` makes. Its outcome must have no records. */
+export function responseOf<Response extends DescMessage>(
   schema: Response,
   start: (onResult: OnResult) => void,
-): Promise<MessageInitShape<Response>> {
-  const { body, revision } = await new Promise<Pick<Outcome, "body" | "revision">>((resolve, reject) =>
-    start((result) => {
-      // By the time that the handler continues, later entries may have been applied.
-      call.notePhases?.();
-      if (result instanceof RpcError) reject(result);
-      else resolve({ body: result.body, revision: result.revision || facade.revision });
-    })
-  );
-  assert(body.every((part) => part instanceof Uint8Array), "an outcome without records is encoded completely");
-  return { ...fromBinary(schema, concatBytes(body)), header: { revision: BigInt(revision) } };
+): PendingResponse<MessageInitShape<Response>> {
+  const pending = new PendingResponse<MessageInitShape<Response>>();
+  start((result) => {
+    if (result instanceof RpcError) return pending.settle(result);
+    const { body, revision } = result;
+    assert(body.every((part) => part instanceof Uint8Array), "an outcome without records is encoded completely");
+    pending.settle({ ...fromBinary(schema, concatBytes(body)), header: { revision: BigInt(revision) } });
+  });
+  return pending;
 }

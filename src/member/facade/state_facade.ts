@@ -129,10 +129,6 @@ export class StateFacade {
     this.#watchRights = new WatchRights(parts);
   }
 
-  get revision(): number {
-    return this.#keyspace.store.revision;
-  }
-
   /** Writes the header of a response as field 1, with the store's current revision where `revision` is 0, as etcd does. */
   writeHeader(writer: WireWriter, revision: number): void {
     this.#parts.headers.write(writer, revision || this.#keyspace.store.revision);

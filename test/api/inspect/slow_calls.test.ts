@@ -104,7 +104,7 @@ test("a read whose client takes its time is slow, and its phases say that the ti
   });
 });
 
-test("a write whose handler responds after an await still has its phases, also if it fails", async () => {
+test("a write whose response is a message object has its phases, also if it fails", async () => {
   const member = await startSlow();
   await member.call(Lease.method.leaseGrant, { ID: 1n, TTL: 60n });
   await member.errorOf(Lease.method.leaseGrant, { ID: 1n, TTL: 60n });

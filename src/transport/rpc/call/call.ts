@@ -93,8 +93,6 @@ export interface Call {
    * happened.
    */
   onCancel(listener: (cause: RpcError) => void): void;
-  /** For a handler that responds later than its entry is applied. Only during that does the member know where the time went. */
-  notePhases?(): void;
 }
 
 /** A large message produced while the client's flow-control window opens, so that it is never whole in memory. */

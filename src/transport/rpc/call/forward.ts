@@ -47,10 +47,6 @@ abstract class ForwardedCall<Target extends Call> implements Call {
 }
 
 export class ForwardedUnaryCall extends ForwardedCall<UnaryCall> implements UnaryCall {
-  notePhases(): void {
-    this.target.notePhases?.();
-  }
-
   reply(message: Uint8Array): void {
     this.target.reply(message);
   }
