@@ -133,6 +133,15 @@ test("a large event has the same entries as a list", async () => {
   await until(() => server.budget.used < 100_000);
 });
 
+test("a member that stops says so, and leaves the response incomplete", async () => {
+  const stopping = await startServer({ keys }), connection = new RawConnection(stopping.port);
+  connection.send("GET /kv/a?watch HTTP/1.1\r\nHost: localhost\r\n\r\n");
+  await connection.until((text) => text.includes("synced"));
+  await stopping.stop();
+  await connection.closed();
+  expect(connection.text).toMatch(/event: interrupted\n.*SERVER_STOPPED.*\n\n\r\n$/);
+});
+
 test("a transient failure is a 200 that says when to return, and a permanent one has its status", async () => {
   let failure = tryLater("RATE_LIMIT_EXCEEDED", { waitMs: 7000 });
   const failing = await startDoors([{

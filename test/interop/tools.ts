@@ -55,7 +55,7 @@ const OTHER_VERSIONS = [
 ] as const;
 
 /** Programs of ours with a go.mod of their own: what they need would change the versions that etcd is built with. */
-const OWN_MODULES = ["history"] as const;
+const OWN_MODULES = ["history", "sse"] as const;
 
 export type Program =
   | typeof PROGRAMS[number]

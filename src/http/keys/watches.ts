@@ -41,6 +41,8 @@ export class Watches {
     this.#positions = positions;
     this.#stopSignal = stopSignal;
     this.#format = {
+      // fetch-event-source and r3labs/sse do not reconnect after a complete response.
+      abortsAtStop: true,
       encode: (message) => encodeResponse(positions, message),
       pieces: (message) => responsePieces(positions, message),
       end: (error) => error === undefined ? EMPTY_BYTES : utf8(endText(error)),

@@ -28,6 +28,8 @@ export interface StreamFormat {
   encode(message: Uint8Array): Uint8Array;
   /** A large message, in pieces of about STREAMED_PIECE_SIZE. A number is the argument for `Outlet.beginFrame`. */
   pieces(message: LocalMessage): Iterable<Piece | number>;
+  /** When the server stops, a stream is aborted after its last bytes, and not completed. */
+  readonly abortsAtStop?: true;
   /** The last bytes of the response. */
   end(error: RpcError | undefined): Uint8Array;
   /** The status of a response that ends before its first message. It may change the headers. Default: 200. */

@@ -236,6 +236,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
       this.#respond(this.#format.statusOfEmpty?.(error, headers) ?? 200);
     }
     this.#write(bytes);
+    if (this.#format.abortsAtStop && this.#stopSignal.aborted && headers === undefined) return this.#abort();
     this.onGone();
     this.#outlet.end();
   }
