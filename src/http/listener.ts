@@ -2,7 +2,7 @@
 
 import { rmSync } from "node:fs";
 import { type Condition } from "../base/conditions/condition.ts";
-import { HandshakeQueue } from "../transport/admission/mod.ts";
+import { type ArrivalQueue, HandshakeQueue } from "../transport/admission/mod.ts";
 import { assert } from "../base/assert.ts";
 import { concatBytes, EMPTY_BYTES } from "../base/bytes.ts";
 import { HTTP_HEADER_TIMEOUT_MS } from "../base/limits.ts";
@@ -41,6 +41,8 @@ export type Traffic = "grpc+http" | "grpc" | "http";
 export interface Acceptor {
   /** As `HttpApp.access`. */
   readonly access?: AccessControl;
+  /** Default: every connection is handed over at once. */
+  readonly arrivals?: ArrivalQueue;
   http1(stream: ByteStream, head: Uint8Array): void;
   http2(stream: ByteStream, head: Uint8Array): void;
 }
@@ -251,6 +253,7 @@ class Sniffer implements ByteStreamListener {
   readonly #onDone: () => void;
   readonly #timer: ReturnType<typeof setTimeout>;
   #head: Uint8Array = EMPTY_BYTES;
+  #leaveQueue: (() => void) | undefined = undefined;
 
   constructor(stream: ByteStream, traffic: Traffic, acceptor: Acceptor, onDone: () => void) {
     this.stream = stream;
@@ -268,10 +271,15 @@ class Sniffer implements ByteStreamListener {
       this.#head = head.slice();
       return;
     }
-    this.#done();
-    if (this.#traffic === (isHttp2 ? "http" : "grpc")) this.stream.destroy();
-    else if (isHttp2) this.#acceptor.http2(this.stream, head);
-    else this.#acceptor.http1(this.stream, strict);
+    const { arrivals } = this.#acceptor;
+    if (arrivals === undefined || arrivals.isOpen) return this.#handOver(strict, isHttp2);
+    clearTimeout(this.#timer);
+    this.stream.pause();
+    this.#head = strict.slice();
+    this.#leaveQueue = arrivals.add(this.stream.remoteAddress, () => {
+      this.stream.resume();
+      this.#handOver(this.#head, isHttp2);
+    });
   }
 
   onEnd(): void {
@@ -284,7 +292,15 @@ class Sniffer implements ByteStreamListener {
     this.#done();
   }
 
+  #handOver(head: Uint8Array, isHttp2: boolean): void {
+    this.#done();
+    if (this.#traffic === (isHttp2 ? "http" : "grpc")) this.stream.destroy();
+    else if (isHttp2) this.#acceptor.http2(this.stream, head);
+    else this.#acceptor.http1(this.stream, head);
+  }
+
   #done(): void {
+    this.#leaveQueue?.();
     clearTimeout(this.#timer);
     this.#onDone();
   }

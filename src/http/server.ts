@@ -1,7 +1,7 @@
 /** The client port: listeners in front, native gRPC and the HTTP application behind. */
 
 import { type Condition } from "../base/conditions/condition.ts";
-import { Budget, type BudgetShare } from "../transport/admission/mod.ts";
+import { ArrivalQueue, Budget, type BudgetShare, Scheduler } from "../transport/admission/mod.ts";
 import type { ByteStream, Network } from "../io/net.ts";
 import type { Logger } from "../io/log.ts";
 import { Code, RpcError } from "../transport/rpc/call/mod.ts";
@@ -112,12 +112,15 @@ export class ClientServer {
     const http1 = new Http1Server(app, budget, options.clock);
     this.#http1 = http1;
     this.#http2 = http2;
+    const arrivals = new ArrivalQueue(Scheduler.of(options.clock));
     const serve = (server: Http1Server | Http2Server, stream: ByteStream, head: Uint8Array): void => {
       const share = budget.share(stream.remoteAddress);
       server.serve(adopt(stream, share), head, share);
+      arrivals.noteBegun(share.time);
     };
     for (const listener of this.#listeners) {
       listener.accept({
+        arrivals,
         access: app.access,
         http1: (stream, head) => serve(http1, stream, head),
         http2: (stream, head) => {

@@ -28,9 +28,10 @@
  * Watch fan-out and hashes are charged to no client.
  *
  * Read: client_account (rate_meter), tenancy, wait_queue, unsent, pools, budget, reservation, login_attempts, scheduler (time_account),
- * handshake_queue.
+ * handshake_queue, arrival_queue.
  */
 
+export { ArrivalQueue } from "./arrival_queue.ts";
 export { Budget, BudgetShare, CLIENT_WAIT_MS, type MemoryBudget, type Wait } from "./budget.ts";
 export { STALL_MS, STALL_PROGRESS_MIN } from "./limits.ts";
 export { BUFFERED_BYTES_MIN, type ClientLimits, type LastingLimit, RPC_BUFFERED_BYTES_MAX } from "./pools.ts";

@@ -1,0 +1,78 @@
+import type { Job } from "../../base/steps.ts";
+import { clientAddress } from "./client_account.ts";
+import type { Scheduler } from "./scheduler.ts";
+import type { TimeAccount } from "./time_account.ts";
+
+/** Connections that are served and have not had a turn of the scheduler yet. */
+export const BEGINNING_CONNECTIONS_MAX = 64;
+/** Connections that begin in one step. */
+const STEP_COUNT_MAX = 8;
+
+/**
+ * New connections that wait to be served. A burst begins only as fast as its connections get their turns. If thousands began at
+ * once, each would hold memory for a half-served request, and a connected client would wait for a round through all of them.
+ *
+ * Addresses take turns, but each step begins with the newest, so a health probe need not wait for a crowd that came before it.
+ * No connection waits for the client of another, only for this thread.
+ */
+export class ArrivalQueue implements Job {
+  readonly #scheduler: Scheduler;
+  readonly #waiting = new Map<string, Set<() => void>>();
+  #newestAddress: string | undefined = undefined;
+  #beginningCount = 0;
+  #isSubmitted = false;
+
+  constructor(scheduler: Scheduler) {
+    this.#scheduler = scheduler;
+  }
+
+  /** False: a new connection has to wait, with `add`. */
+  get isOpen(): boolean {
+    return this.#waiting.size === 0 && this.#beginningCount < BEGINNING_CONNECTIONS_MAX;
+  }
+
+  /** Returns a function to call if the connection closes, so that the limit on connections also limits this queue. */
+  add(remoteAddress: string, serve: () => void): () => void {
+    const address = clientAddress(remoteAddress), ofAddress = this.#waiting.get(address) ?? new Set();
+    if (ofAddress.size === 0) this.#newestAddress = address;
+    this.#waiting.set(address, ofAddress.add(serve));
+    return () => {
+      if (ofAddress.delete(serve) && ofAddress.size === 0) this.#waiting.delete(address);
+    };
+  }
+
+  /** A connection with this account has begun to be served. */
+  noteBegun(account: TimeAccount): void {
+    this.#beginningCount++;
+    this.#scheduler.later(account, () => {
+      this.#beginningCount--;
+      if (this.#isSubmitted || !this.#mayBegin) return;
+      this.#isSubmitted = true;
+      this.#scheduler.submit(undefined, this);
+    });
+  }
+
+  step(): "running" | "done" {
+    for (let count = 0; count < STEP_COUNT_MAX && this.#mayBegin; count++) {
+      const [oldestAddress] = this.#waiting.keys(), address = this.#newestAddress ?? oldestAddress;
+      this.#newestAddress = undefined;
+      this.#serveFirstOf(address);
+    }
+    this.#isSubmitted = this.#mayBegin;
+    return this.#isSubmitted ? "running" : "done";
+  }
+
+  get #mayBegin(): boolean {
+    return this.#waiting.size > 0 && this.#beginningCount < BEGINNING_CONNECTIONS_MAX;
+  }
+
+  #serveFirstOf(address: string): void {
+    const ofAddress = this.#waiting.get(address);
+    if (ofAddress === undefined) return;
+    const [serve] = ofAddress;
+    ofAddress.delete(serve);
+    this.#waiting.delete(address);
+    if (ofAddress.size > 0) this.#waiting.set(address, ofAddress);
+    serve();
+  }
+}
