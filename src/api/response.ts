@@ -2,7 +2,15 @@
 import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { concatBytes } from "../base/bytes.ts";
 import { ResponseHeaderSchema } from "../gen/etcdserverpb/header_pb.ts";
-import { type BodyPart, DeferredCopy, type SmallRange, writeSmallRange } from "../state/apply/mod.ts";
+import {
+  type BodyPart,
+  DeferredCopy,
+  type FoundRange,
+  rangeBody,
+  RESPONSE_COPY_SIZE_MAX,
+  type SmallRange,
+  writeSmallRange,
+} from "../state/apply/mod.ts";
 import { Reservation, Use } from "../transport/admission/mod.ts";
 import { WireWriter } from "../base/varint.ts";
 import { RESPONSE_DROPPED, type RpcError, type StreamCall, type UnaryCall } from "../transport/rpc/call/mod.ts";
@@ -52,12 +60,25 @@ export function replyWithHeader(
   if (!isReady(body)) return replyAfterReads(call, facade, revision, body, reservation);
   scratch.reset();
   facade.writeHeader(scratch, revision);
-  // A copy would leave its reservation behind, and the next response could take the same space.
-  const mustHold = reservation !== undefined && call.budget.isTight === true && sizeOf(body) > UNCOUNTED_SIZE_MAX;
+  const mustHold = reservation !== undefined && isShortOfSpace(call) && sizeOf(body) > UNCOUNTED_SIZE_MAX;
   if (mustHold || !isSmall(body)) return replyWithParts(call, [scratch.finish(), ...body], reservation);
   for (const part of body) scratch.raw(part as Uint8Array);
   call.reply(scratch.view());
   reservation?.end();
+}
+
+/** A copy would then leave its reservation behind, and the next response could take the same space. */
+function isShortOfSpace({ budget }: UnaryCall): boolean {
+  return budget.isTight === true || budget.isCrowded === true;
+}
+
+/** Responds with a range that was found under the reservation `held`, which ends with the response. */
+export function replyWithRange(call: UnaryCall, facade: StateFacade, found: FoundRange, held: Reservation): void {
+  if (found.size > RESPONSE_COPY_SIZE_MAX || !found.isInMemory || isShortOfSpace(call)) {
+    return replyWithHeader(call, facade, found.headerRevision, rangeBody(found), held);
+  }
+  replyWithSmallRange(call, facade, found);
+  held.end();
 }
 
 /** Responds with a range of few records, which are copied only once on their way to the transport. */

@@ -5,7 +5,7 @@
 import { PAGE_METADATA, PAGE_SIZE_MAX } from "../../base/range_request.ts";
 import { clampInt64 } from "../../base/varint.ts";
 import { CompactionResponseSchema, KV } from "../../gen/etcdserverpb/kv_pb.ts";
-import { type FoundRange, isReadOnly, rangeBody } from "../../state/apply/mod.ts";
+import { type FoundRange, isReadOnly } from "../../state/apply/mod.ts";
 import type { UnaryCall } from "../../transport/rpc/call/mod.ts";
 import { decodeRangeRequest, type RangeRequest, type TxnRequest } from "../../transport/wire/mod.ts";
 import type { AuditedKey } from "../declaration.ts";
@@ -13,7 +13,7 @@ import { type ApiError, fromRead, fromRefusal } from "../errors.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
 import { type CallContext, encoded } from "../implementation.ts";
-import { fail, replyWithHeader, replyWithSmallRange } from "../response.ts";
+import { fail, replyWithRange, replyWithSmallRange } from "../response.ts";
 import { type AdmissionListener, admit, responseOf, resultOf, type WriteContext } from "../writes/mod.ts";
 import { DELETE_RANGE, PUT, TXN } from "./kv_writes.ts";
 import { RangeStream } from "./range_stream.ts";
@@ -41,7 +41,7 @@ export const kvService = implement(KV, setUp, {
       facade.range(caller, call, request, (found, held) => {
         if (typeof found === "string") fail(call, fromRead(found));
         else if (held === undefined) replyWithSmallRange(call, facade, found);
-        else replyWithHeader(call, facade, found.headerRevision, rangeBody(found as FoundRange), held);
+        else replyWithRange(call, facade, found as FoundRange, held);
       });
     },
   }),

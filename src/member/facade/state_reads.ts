@@ -138,7 +138,7 @@ export class StateReads {
     granted?: Reservation,
   ): void {
     const { store } = this.#parts.replica.keyspace;
-    const copySizeMax = call.budget.isTight ? TINY_RESULT_SIZE_MAX : RESPONSE_COPY_SIZE_MAX;
+    const copySizeMax = call.budget.isTight || call.budget.isCrowded ? TINY_RESULT_SIZE_MAX : RESPONSE_COPY_SIZE_MAX;
     const denied = this.#check(caller, request);
     const key = denied === undefined && granted === undefined ? store.getAtOnce(request, copySizeMax) : undefined;
     if (key !== undefined) {

@@ -107,8 +107,11 @@ export function writeSmallRange(writer: WireWriter, found: SmallRange): void {
   writer.integerField(RangeResponseField.count, found.count);
 }
 
+/** The fields `more` and `count`. Without space for them, the writer would double its buffer behind the records. */
+const RANGE_END_SIZE_MAX = 16;
+
 function copyRecords(writer: WireWriter, found: SmallRange): void {
-  writer.reserve(found.size);
+  writer.reserve(found.size + RANGE_END_SIZE_MAX);
   writer.position = found.copyAll(writer.bytes, writer.position);
   found.close();
 }

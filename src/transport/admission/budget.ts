@@ -49,6 +49,8 @@ export interface MemoryBudget {
   /** False, and nothing is taken, where `size` more bytes would exceed the limit. */
   tryReserve(size: number): boolean;
   release(size: number): void;
+  /** The calls of all clients hold so much that a range needs a reservation, or a crowd's copies would displace watchers. */
+  readonly isCrowded?: boolean;
   /** The client holds so much that responses have to wait for a reservation before they are made. */
   readonly isTight?: boolean;
   /** What keeps the client from `size` more bytes of lasting memory; undefined: nothing. */
@@ -148,6 +150,10 @@ export class BudgetShare implements MemoryBudget {
     }
   }
 
+  get isCrowded(): boolean {
+    return this.#budget.isCrowded;
+  }
+
   get isTight(): boolean {
     const { sharedPool, unreservedSizeMax, limits } = this.#budget;
     if (sharedPool.used < unreservedSizeMax) return false;
@@ -228,10 +234,10 @@ export class BudgetShare implements MemoryBudget {
   /** `total`: what the reservation will hold with `size` more. */
   hasTransitRoom(size: number, total: number): boolean {
     if (this.#isWithinAllowance(this.#transit, size)) return true;
-    const { transitPool, limits } = this.#budget;
+    const { transitSpace, limits } = this.#budget;
     // Small reservations may take more than large ones, so a connection full of large calls still serves them.
     const isSmall = this.isSmall(total), weight = isSmall ? 1 / 2 : 1;
-    return hasRoom(transitPool, weight * (this.#transit + size), weight * this.#ofClient(transitOf), size) &&
+    return hasRoom(transitSpace, weight * (this.#transit + size), weight * this.#ofClient(transitOf), size) &&
       weight * (this.#client.transit.used + size) <= limits.clientBytesMax * TRANSIT_FRACTION &&
       this.#clientHasRoom(size, isSmall ? Fraction.SMALL : Fraction.LARGE);
   }
@@ -484,6 +490,7 @@ export class BudgetShare implements MemoryBudget {
     if (this.#tenant !== undefined) addTo(this.#tenant, allowance, shared, lasting, transit);
     budget.allowancePool.add(allowance);
     budget.sharedPool.add(shared);
+    if (lasting !== 0) budget.lasting.add(lasting);
     if (transit !== 0) budget.transitPool.add(transit);
     if (allowance + shared > 0) return budget.notePeak();
     if (shared < 0) budget.reviewQueues();

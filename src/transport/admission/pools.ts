@@ -7,7 +7,7 @@
  * | `sharedPool`    | the next three rows                         | the other 3/4        |               |                                   |
  * | - calls         | open calls and their queues                 | `Fraction.CALLS`     | refuses       | they cannot wait                  |
  * | - lasting       | watchers; what a burst of requests borrows  | 15/16 of that pool   | refuses       | a wait for it might never end     |
- * | - `transitPool` | requests, results and conversions           | 1/2 of that pool     | calls wait    | bursts leave space for the others |
+ * | - `transitPool` | requests, results and conversions           | 1/2 of what is left  | calls wait    | bursts leave space for the others |
  * | `overdrafts`    | one reservation per stage and thread        | beyond the budget    | calls wait    | waiting calls cannot deadlock     |
  * | `unsent`        | what clients of HTTP streams have not read  | what the pools leave | ends a stream | a paused client delays no call    |
  *
@@ -32,6 +32,8 @@ const ALLOWANCE_SIZE_FRACTION = 1 / 64;
 const ALLOWANCE_POOL_FRACTION = 1 / 4;
 /** The part of the shared pool, and of a client's own limit, that may be in transit. */
 export const TRANSIT_FRACTION = 1 / 2;
+/** The server is crowded while calls hold more than this part of what watchers leave of the shared pool. */
+const CROWDED_FRACTION = 1 / 8;
 /**
  * All clients together get lasting memory only up to this part of the shared pool. However many watches are admitted, the rest
  * is left for the events and calls of those that run.
@@ -73,6 +75,8 @@ export type LastingLimit = "server" | "share" | "client";
 /** The counters of a budget: the refusals for each limit, then this one, then those of the queues. */
 const PEAK_COUNTER = CLIENT_LIMITS.length;
 const STAGE_COUNT = 4;
+/** A fixed cell of a tally, behind that of the `UnsentPool`. */
+const LASTING_CELL = 10;
 
 /** An amount with a limit. `hasRoom` decides how much of it one client may take. */
 export class Pool extends Amount {
@@ -103,6 +107,8 @@ export class Pools {
   /** What one connection may hold in `allowancePool`. */
   readonly allowanceSize: number;
   readonly transitPool: Pool;
+  /** The part of `sharedPool` that is lasting. */
+  readonly lasting: Amount;
   readonly overdrafts: Amount;
   readonly unsent: UnsentPool;
   /** By the stage of a call: see `Use`. */
@@ -135,6 +141,7 @@ export class Pools {
     this.allowancePool = new Pool(allowanceLimit, tally, 0, TALLY_UNIT_SIZE);
     this.sharedPool = new Pool(limit - allowanceLimit, tally, 1, TALLY_UNIT_SIZE);
     this.transitPool = new Pool(this.sharedPool.limit * TRANSIT_FRACTION, tally, 3, TALLY_UNIT_SIZE);
+    this.lasting = new Amount(tally, LASTING_CELL, TALLY_UNIT_SIZE);
     this.overdrafts = new Amount(tally, 4, TALLY_UNIT_SIZE);
     this.unsent = new UnsentPool(this, tally);
     this.queues = Array.from({ length: STAGE_COUNT }, (_, stage) => new WaitQueue(stage, this.#counters, tally));
@@ -153,6 +160,18 @@ export class Pools {
 
   get pooledSize(): number {
     return this.allowancePool.used + this.sharedPool.used;
+  }
+
+  /** As `MemoryBudget.isCrowded`. */
+  get isCrowded(): boolean {
+    const lastingSize = this.lasting.used;
+    return this.pooledSize - lastingSize > CROWDED_FRACTION * (this.sharedPool.limit - lastingSize);
+  }
+
+  /** `transitPool`, with a limit that shrinks as watchers are added. A burst of reads would otherwise take all that they leave. */
+  get transitSpace(): Pick<Pool, "limit" | "used"> {
+    const { limit, used } = this.transitPool;
+    return { limit: limit - TRANSIT_FRACTION * this.lasting.used, used };
   }
 
   /** What all clients together may still take as lasting memory. */

@@ -11,7 +11,7 @@
 
 import { assert } from "../../../base/assert.ts";
 import type { MemoryBudget } from "../../admission/mod.ts";
-import { NO_BUFFER_SPACE } from "./room.ts";
+import { countUntilReceived, NO_BUFFER_SPACE } from "./room.ts";
 import {
   type Call,
   Code,
@@ -204,6 +204,7 @@ export class LocalUnaryCall extends LocalCall implements UnaryCall {
     if (this.isClosed) return;
     this.metrics.sent(message.length);
     this.close(Code.OK);
+    countUntilReceived(this.budget, message.length);
     this.#resolve(message.slice());
   }
 

@@ -1,7 +1,7 @@
 /** Calls that find no space in the budget. */
 
 import type { Job } from "../../../base/steps.ts";
-import { Reservation, type TimeAccount, Use } from "../../admission/mod.ts";
+import { BudgetShare, type MemoryBudget, Reservation, type TimeAccount, Use } from "../../admission/mod.ts";
 import type { Call, RpcError } from "./call.ts";
 import { ownError, tryLater } from "./errors.ts";
 
@@ -12,6 +12,19 @@ export const CALL_EVICTED: RpcError = tryLater("BUFFER_LIMIT_EXCEEDED");
 export const RESULT_TOO_LARGE: RpcError = ownError("RESPONSE_TOO_LARGE", { metadata: { applied: "no" } });
 /** The last resort, when unread responses fill the whole budget. The client must not repeat the request. */
 export const RESPONSE_DROPPED: RpcError = ownError("RESPONSE_DROPPED");
+
+/** The cost of its request covers a unary response up to this size. */
+const UNCOUNTED_REPLY_SIZE_MAX = 4 * 1024;
+
+/**
+ * Counts a response that is passed on by a promise. Thousands of reads may end in one turn, before any caller can count its
+ * response, and each has to see the copies of the earlier ones (`MemoryBudget.isCrowded`).
+ */
+export function countUntilReceived(budget: MemoryBudget, size: number): void {
+  if (size <= UNCOUNTED_REPLY_SIZE_MAX || !(budget instanceof BudgetShare)) return;
+  budget.reserve(size);
+  queueMicrotask(() => budget.release(size));
+}
 
 type WaitingCall = Pick<Call, "budget" | "onCancel">;
 
