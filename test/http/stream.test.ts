@@ -1,5 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
-import { sharedEncoding, type StreamFormat } from "../../src/http/stream/format.ts";
+import type { StreamFormat } from "../../src/http/stream/format.ts";
+import { sharedEncoding } from "../../src/http/stream/shared_encoding.ts";
 import { Budget } from "../../src/transport/admission/mod.ts";
 import type { StreamCall } from "../../src/transport/rpc/call/mod.ts";
 import { until } from "../harness/until.ts";

@@ -7,11 +7,13 @@ import {
   collectPieces,
   type ConversionRoom,
   gzipPieces,
+  gzipShared,
   mapPieces,
   messagePieces,
   type Piece,
   responseStream,
   sizeOf,
+  splitRange,
 } from "../stream/mod.ts";
 import { envelopeHead, lastEnvelope } from "./envelope_format.ts";
 import { connectErrorResponse } from "./errors.ts";
@@ -41,6 +43,19 @@ export async function routerResponse(
   }
   room.end();
   return new Response(bytes, { status, headers });
+}
+
+/** A range in protobuf, over Connect. Pages that read the same keys share its compression. */
+export async function rangeResponse(
+  { protocol, negotiated, pacing }: RpcRequest,
+  message: Uint8Array,
+  room: ConversionRoom,
+): Promise<Response> {
+  const isGzip = negotiated.isResponseGzip && message.length >= COMPRESSED_SIZE_MIN;
+  await pacing.pace();
+  const { header, rest } = splitRange(message), bytes = isGzip ? gzipShared(header, rest) : message;
+  const headers = { ...responseHeaders(protocol, isGzip), "content-length": String(bytes.length) };
+  return new Response(responseStream([bytes].values(), undefined, () => room.end()), { headers });
 }
 
 /** For an error that the router has not seen. */

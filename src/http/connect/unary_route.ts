@@ -1,8 +1,9 @@
 /**
  * A unary method over Connect and gRPC-Web. Connect's router decodes the request, calls `unaryImplementation`, and encodes its
- * response or error. It converts a message in one step, so it is spared two kinds:
+ * response or error. It converts a message in one step, so it is spared three kinds:
  *
  * - A protobuf request that is not `isDecodable` goes straight to its method, which decodes or rejects it as for native gRPC.
+ * - So does a range of keys in protobuf over Connect. Thousands of pages read the same, and `rangeResponse` compresses it once.
  * - A large response is written by `piecewiseResponse`, and the router's part of the call is canceled.
  */
 
@@ -10,6 +11,7 @@ import { fromBinary, type Message } from "@bufbuild/protobuf";
 import { Code, ConnectError, createContextKey, createContextValues, type HandlerContext } from "@connectrpc/connect";
 import { encodeEnvelope, type UniversalHandler, type UniversalServerRequest } from "@connectrpc/connect/protocol";
 import { assert } from "../../base/assert.ts";
+import { KV } from "../../gen/etcdserverpb/kv_pb.ts";
 import type { Clock } from "../../io/clock.ts";
 import {
   gatherMessage,
@@ -18,13 +20,14 @@ import {
   startUnary,
   type UnaryMethod,
 } from "../../transport/rpc/call/mod.ts";
+import { decodeRangeRequest } from "../../transport/wire/mod.ts";
 import { awaitResponse, callOptions, ConversionRoom } from "../stream/mod.ts";
 import { isDecodable } from "./binary_bounds.ts";
 import { connectErrorOf } from "./errors.ts";
 import { AT_ONCE_SIZE_MAX, WHOLE_RESPONSE_SIZE_MAX } from "./limits.ts";
 import { contentTypeOf } from "./protocols.ts";
 import type { RpcRequest } from "./request.ts";
-import { errorResponse, isSentWhole, piecewiseResponse, routerResponse } from "./unary_response.ts";
+import { errorResponse, isSentWhole, piecewiseResponse, rangeResponse, routerResponse } from "./unary_response.ts";
 
 /** Calls the method for one HTTP request, with that request's peer, budget and deadline. */
 const INVOKE = createContextKey<((request: Message) => Promise<Message>) | undefined>(undefined);
@@ -70,6 +73,11 @@ export async function serveUnary(
     if (!protocol.isJson && !isDecodable(descriptor.input, bytes)) {
       return await piecewiseResponse(request, await call(bytes), room);
     }
+    if (isStateRead(request, bytes)) {
+      const response = await call(bytes);
+      const isWhole = response instanceof Uint8Array && response.length <= WHOLE_RESPONSE_SIZE_MAX;
+      return await (isWhole ? rangeResponse(request, response, room) : piecewiseResponse(request, response, room));
+    }
     let large: LocalMessage | undefined;
     const contextValues = createContextValues().set(INVOKE, async (message) => {
       // A method takes protobuf, so a request that was sent as such is not encoded again.
@@ -92,6 +100,12 @@ export async function serveUnary(
   } finally {
     request.reservation.end();
   }
+}
+
+/** Whether it reads a range of keys as the client's `observe` does. */
+function isStateRead({ descriptor, protocol }: RpcRequest, bytes: Uint8Array): boolean {
+  if (descriptor !== KV.method.range || protocol.isJson || protocol.isWeb) return false;
+  return decodeRangeRequest(bytes).rangeEnd.length > 0;
 }
 
 /** The request with its body as it was read: neither compressed nor in base64. */

@@ -10,7 +10,7 @@ import {
   CANCELED,
   factsOf,
   gatherMessage,
-  type MessageBody,
+  type LocalMessage,
   type Method,
   pathOf,
   type RequestPart,
@@ -19,7 +19,7 @@ import {
   type UnaryMethod,
 } from "../../transport/rpc/call/mod.ts";
 import { HTTP_REQUEST_COST } from "../limits.ts";
-import { awaitResponse, ConversionRoom, responseStream } from "../stream/mod.ts";
+import { awaitResponse, ConversionRoom, responseStream, sizeOf } from "../stream/mod.ts";
 import { SAFE_HEADERS } from "./responses.ts";
 
 /** A call is refused if any user or role changes while it runs. gRPC's clients repeat it; plain HTTP's would take it for a 401. */
@@ -96,16 +96,16 @@ export class Calls {
     this.#room = undefined;
   }
 
-  async #invoke<In extends DescMessage, Out extends DescMessage>(
-    rpc: DescMethodUnary<In, Out>,
+  /** Returns the encoded response, whose memory the caller has to count. The call is canceled once `gone` is aborted. */
+  async callEncoded<In extends DescMessage>(
+    rpc: DescMethodUnary<In>,
     request: MessageInitShape<In>,
     gone?: AbortSignal,
-  ): Promise<MessageShape<Out>> {
-    this.release();
+  ): Promise<LocalMessage> {
     if (gone?.aborted) throw CANCELED;
     const method = this.services.methods.get(pathOf(rpc)) as UnaryMethod;
     const bytes = toBinary(rpc.input, create(rpc.input, request));
-    const attempt = (count: number): Promise<Uint8Array | MessageBody> => {
+    const attempt = (count: number): Promise<LocalMessage> => {
       const call = startUnary(method, bytes, this);
       // If a limit refuses this call, the request makes no other.
       this.part = { ...this.part, isFollowUp: true };
@@ -116,9 +116,18 @@ export class Calls {
         return attempt(count + 1);
       });
     };
-    const message = await attempt(1);
-    if ((message instanceof Uint8Array ? message.length : message.size) > HTTP_REQUEST_COST) {
-      this.#room = new ConversionRoom(this.budget, method.path, gone);
+    return await attempt(1);
+  }
+
+  async #invoke<In extends DescMessage, Out extends DescMessage>(
+    rpc: DescMethodUnary<In, Out>,
+    request: MessageInitShape<In>,
+    gone?: AbortSignal,
+  ): Promise<MessageShape<Out>> {
+    this.release();
+    const message = await this.callEncoded(rpc, request, gone);
+    if (sizeOf(message) > HTTP_REQUEST_COST) {
+      this.#room = new ConversionRoom(this.budget, pathOf(rpc), gone);
       await this.#room.holdWhole(message);
       // The conversion then counts as this client's time.
       await Scheduler.of(this.services.clock).pace(this.budget.time);

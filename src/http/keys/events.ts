@@ -66,8 +66,8 @@ export class Positions {
   }
 }
 
-/** A page of the state, as any number of messages. */
-export function pageText(entries: readonly KeyValue[], revision: bigint): string {
+/** A page of the state, as any number of messages. Each lacks its `stateMessageEnd`. */
+export function stateMessageStarts(entries: readonly KeyValue[]): string[] {
   const messages: string[][] = [];
   let freeSize = 0;
   for (const json of entries.map(entryJson)) {
@@ -79,7 +79,11 @@ export function pageText(entries: readonly KeyValue[], revision: bigint): string
     messages[messages.length - 1].push(json);
     freeSize -= size;
   }
-  return messages.map((message) => `data: {"entries":[${message.join(",")}],"revision":${revision}}\n\n`).join("");
+  return messages.map((message) => `data: {"entries":[${message.join(",")}]`);
+}
+
+export function stateMessageEnd(revision: bigint): string {
+  return `,"revision":${revision}}\n\n`;
 }
 
 /** Whether the same request may succeed later, or on another member. After a compaction it gets the state again. */

@@ -22,7 +22,7 @@
  * Absent on purpose: transactions, deletes by prefix, and any credential that a browser sends by itself.
  *
  * Files, in reading order: `responses`, `target` (path and query), `etags`, `entries`, `calls`, `handler`,
- * `reads`, `writes`, `leases`, `renewals`, `watches`, `events`, `large_events`.
+ * `reads`, `writes`, `leases`, `renewals`, `watches`, `events`, `state_pages`, `large_events`.
  */
 
 export { endText } from "./events.ts";

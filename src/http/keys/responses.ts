@@ -72,9 +72,13 @@ export function isDenial(reason: unknown): boolean {
   return [401, 403].includes(problemOf(statusOf(reason)).status);
 }
 
+export function problemBody(problem: Problem): Uint8Array<ArrayBuffer> {
+  return utf8(`${JSON.stringify(problem)}\n`) as Uint8Array<ArrayBuffer>;
+}
+
 export function problemResponse(error: RpcError, method: string): Response {
   const problem = problemOf(error, ["PUT", "DELETE", "POST"].includes(method)), { status } = problem;
-  const body = utf8(`${JSON.stringify(problem)}\n`) as Uint8Array<ArrayBuffer>;
+  const body = problemBody(problem);
   const headers = new Headers(SAFE_HEADERS);
   headers.set("content-type", "application/problem+json");
   headers.set("content-length", String(body.length));

@@ -1,16 +1,24 @@
 /** GET with `watch`: the state of a key or prefix, unless the client has it already, and then its changes. */
 
 import { create, toBinary } from "@bufbuild/protobuf";
-import { EMPTY_BYTES, successor, utf8 } from "../../base/bytes.ts";
-import { KV, type RangeResponse } from "../../gen/etcdserverpb/kv_pb.ts";
+import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
+import { KV } from "../../gen/etcdserverpb/kv_pb.ts";
 import { Watch, WatchRequestSchema } from "../../gen/keelson/v1/watch_pb.ts";
-import { Code, pathOf, retryAfterMs, statusOf, type StreamMethod } from "../../transport/rpc/call/mod.ts";
-import { type StreamFormat, StreamResponse } from "../stream/mod.ts";
+import {
+  Code,
+  pathOf,
+  retryAfterMs,
+  type RpcError,
+  statusOf,
+  type StreamMethod,
+} from "../../transport/rpc/call/mod.ts";
+import { type HttpStream, type StreamFormat, StreamResponse } from "../stream/mod.ts";
 import type { Calls } from "./calls.ts";
-import { encodeResponse, endText, isTransient, pageText, type Positions, RESET } from "./events.ts";
+import { encodeResponse, endText, isTransient, type Positions, RESET } from "./events.ts";
 import { responsePieces } from "./large_events.ts";
 import { type KeyRange, prefixRange } from "./reads.ts";
-import { SAFE_HEADERS } from "./responses.ts";
+import { problemBody, problemOf, problemResponse, SAFE_HEADERS } from "./responses.ts";
+import { statePageOf } from "./state_pages.ts";
 import { PAGE_LENGTH_MAX, parametersOf, type Query } from "./target.ts";
 
 const WATCH = pathOf(Watch.method.watch);
@@ -25,11 +33,12 @@ const HEADERS = {
   "cache-control": "no-store, no-transform",
 };
 
-/** How a stream begins: with the state at `revision`, or behind it. */
-interface Start {
-  readonly revision: bigint;
-  /** The next page of the state. A paused client holds only its text. */
-  page?: RangeResponse;
+/** How far the state was sent. */
+interface Progress {
+  /** Undefined before the first page. */
+  readonly revision?: bigint;
+  /** Undefined after the last page. */
+  readonly nextKey?: Uint8Array;
 }
 
 export class Watches {
@@ -46,10 +55,15 @@ export class Watches {
       encode: (message) => encodeResponse(positions, message),
       pieces: (message) => responsePieces(positions, message),
       end: (error) => error === undefined ? EMPTY_BYTES : utf8(endText(error)),
+      statusOfEmpty,
+      bodyOfEmpty,
     };
   }
 
-  /** Rejects if the failure is permanent. Any status but 200 ends an `EventSource` for good. */
+  /**
+   * The stream is admitted before anything is read for it. Its first read is linearizable, so a member that is behind does not
+   * take a position for one in the future. It also checks the permission for the whole range while a refusal can have its status.
+   */
   async respond(request: Request, query: Query, calls: Calls): Promise<Response> {
     const target = parametersOf("prefix" in query ? "a watch of a prefix" : "a watch of a key", query);
     const range = "prefix" in target ? prefixRange(target.prefix) : { key: target.key, rangeEnd: EMPTY_BYTES };
@@ -57,58 +71,75 @@ export class Watches {
     calls.metadata.set("hasleader", "true");
     // An `EventSource` keeps its URL when it reconnects, so the header is newer than the parameter.
     const known = this.#positions.revisionOf(request.headers.get("last-event-id") || target.lastEventId);
-    try {
-      return this.#stream(calls, range, await startOf(calls, range, known));
-    } catch (reason) {
-      const error = statusOf(reason);
-      if (!isTransient(error)) throw error;
-      return new Response(retryText(retryAfterMs(error.details)) + endText(error), { headers: HEADERS });
-    }
-  }
-
-  #stream(calls: Calls, range: KeyRange, start: Start): Response {
-    const { clock, methods } = calls.services, { revision } = start;
+    if (request.method === "HEAD") return await headOf(calls, range);
+    const { clock, methods } = calls.services;
     const options = { path: WATCH, headers: HEADERS, client: calls, clock, stopSignal: this.#stopSignal };
     return new StreamResponse(this.#format, options, async (stream) => {
-      const first = start.page === undefined ? this.#positions.event("progress", revision) : RESET;
-      await stream.write(utf8(retryText() + first));
-      while (start.page !== undefined) {
-        const { text, key } = this.#takePage(start);
-        await stream.write(text);
-        if (key === undefined) break;
-        const next = { ...range, key, revision, limit: PAGE_LENGTH_MAX, serializable: true };
-        start.page = await calls.complete(KV.method.range, next).finally(() => calls.release());
-      }
-      const request = create(WatchRequestSchema, { creates: [{ ...range, startRevision: revision + 1n }] });
-      stream.call(methods.get(WATCH) as StreamMethod, toBinary(WatchRequestSchema, request), calls);
+      const isResumed = known !== undefined && await this.#tryResume(stream, calls, range, known);
+      const revision = isResumed ? known : await this.#sendState(stream, calls, range);
+      const watch = create(WatchRequestSchema, { creates: [{ ...range, startRevision: revision + 1n }] });
+      stream.call(methods.get(WATCH) as StreamMethod, toBinary(WatchRequestSchema, watch), calls);
     });
   }
 
-  /** `key` is where the next page begins. */
-  #takePage(start: Start): { text: Uint8Array; key?: Uint8Array } {
-    const { kvs, more } = start.page!, text = pageText(kvs, start.revision);
-    start.page = undefined;
-    if (more) return { text: utf8(text), key: successor(kvs.at(-1)!.key) };
-    return { text: utf8(text + this.#positions.event("synced", start.revision)) };
+  /** False, and nothing is sent, if `revision` is compacted or in the future. */
+  async #tryResume(stream: HttpStream, calls: Calls, range: KeyRange, revision: bigint): Promise<boolean> {
+    try {
+      await stream.sendRead(
+        (gone) => calls.callEncoded(KV.method.range, { ...range, revision, countOnly: true }, gone),
+        () => [utf8(retryText() + this.#positions.event("progress", revision))],
+      );
+      return true;
+    } catch (reason) {
+      if (statusOf(reason).code !== Code.OUT_OF_RANGE) throw reason;
+      return false;
+    }
+  }
+
+  /** Reads each page when the client has taken the one before. Returns the revision of the state. */
+  async #sendState(stream: HttpStream, calls: Calls, { key, rangeEnd }: KeyRange): Promise<bigint> {
+    let sent: Progress = { nextKey: key };
+    while (sent.revision === undefined || sent.nextKey !== undefined) {
+      const isFirst = sent.revision === undefined;
+      const page = {
+        key: sent.nextKey,
+        rangeEnd,
+        revision: sent.revision,
+        limit: PAGE_LENGTH_MAX,
+        serializable: !isFirst,
+      };
+      await stream.sendRead((gone) => calls.callEncoded(KV.method.range, page, gone), (response) => {
+        const { text, revision, nextKey } = statePageOf(response, sent.revision);
+        sent = { revision, nextKey };
+        const before = isFirst ? retryText() + RESET : "";
+        const after = nextKey === undefined ? this.#positions.event("synced", revision) : "";
+        return [utf8(before), text, utf8(after)];
+      });
+    }
+    return sent.revision;
   }
 }
 
-/**
- * Both reads are linearizable, so a member that is behind does not take a position for one in the future. They also check the
- * permission for the whole range while a refusal can still have its own status.
- */
-async function startOf(calls: Calls, range: KeyRange, known: bigint | undefined): Promise<Start> {
-  try {
-    if (known !== undefined) {
-      await calls.call(KV.method.range, { ...range, revision: known, countOnly: true });
-      return { revision: known };
-    }
-  } catch (reason) {
-    // Compacted, or in the future.
-    if (statusOf(reason).code !== Code.OUT_OF_RANGE) throw reason;
-  }
-  const page = await calls.call(KV.method.range, { ...range, limit: PAGE_LENGTH_MAX });
-  return { revision: page.header!.revision, page };
+/** HEAD starts no stream, but has the status of one. */
+async function headOf(calls: Calls, range: KeyRange): Promise<Response> {
+  await calls.call(KV.method.range, { ...range, countOnly: true }).catch((reason) => {
+    if (!isTransient(statusOf(reason))) throw reason;
+  });
+  return new Response(null, { headers: HEADERS });
+}
+
+/** Any status but 200 ends an `EventSource` for good, so only a permanent failure gets one. */
+function statusOfEmpty(error: RpcError | undefined, headers: Headers): number {
+  if (error === undefined || isTransient(error)) return 200;
+  const problem = problemResponse(error, "GET");
+  for (const [name, value] of problem.headers) headers.set(name, value);
+  return problem.status;
+}
+
+function bodyOfEmpty(error: RpcError | undefined): Uint8Array {
+  if (error === undefined) return EMPTY_BYTES;
+  if (!isTransient(error)) return problemBody(problemOf(error));
+  return utf8(retryText(retryAfterMs(error.details)) + endText(error));
 }
 
 /** A field of the event that must follow it. */

@@ -9,6 +9,7 @@ import { Buffer } from "node:buffer";
 import { constants, crc32, deflateRawSync } from "node:zlib";
 import { concatBytes, EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Piece } from "./format.ts";
+import { sharedEncoding } from "./shared_encoding.ts";
 
 /** Compression runs on the thread that serves requests, so speed counts more than the last percent. */
 export const GZIP_LEVEL = 2;
@@ -26,7 +27,7 @@ export function* gzipPieces(pieces: Iterable<Piece>, blockSize: number): Generat
     checksum = crc32(bytes, checksum);
     size += filled;
     filled = 0;
-    return concatBytes([head, deflateRawSync(bytes, { level: GZIP_LEVEL, finishFlush: constants.Z_SYNC_FLUSH })]);
+    return concatBytes([head, deflateBlock(bytes)]);
   }
   for (const piece of pieces) {
     if (!(piece instanceof Uint8Array)) {
@@ -41,8 +42,34 @@ export function* gzipPieces(pieces: Iterable<Piece>, blockSize: number): Generat
       if (filled === blockSize) yield takeBlock();
     }
   }
-  const last = takeBlock(), trailer = Buffer.alloc(8);
+  const last = takeBlock();
+  yield concatBytes([last, FINAL_BLOCK, trailerOf(checksum, size)]);
+}
+
+/** `own`, which is short, and then `shared`, which is compressed once for all clients that get the same bytes. */
+export function gzipShared(own: Uint8Array, shared: Uint8Array): Uint8Array {
+  const trailer = trailerOf(crc32(shared, crc32(own)), own.length + shared.length);
+  return concatBytes([HEADER, storedHead(own.length), own, sharedEncoding(DEFLATE, shared), FINAL_BLOCK, trailer]);
+}
+
+/** zlib returns a view of a larger buffer, which the cache would not count. */
+const DEFLATE = { encode: (bytes: Uint8Array): Uint8Array => new Uint8Array(deflateBlock(bytes)) };
+
+function deflateBlock(bytes: Uint8Array): Uint8Array {
+  return deflateRawSync(bytes, { level: GZIP_LEVEL, finishFlush: constants.Z_SYNC_FLUSH });
+}
+
+/** Begins a block that is not compressed (RFC 1951, section 3.2.4). */
+function storedHead(size: number): Uint8Array {
+  const head = Buffer.alloc(5);
+  head.writeUInt16LE(size, 1);
+  head.writeUInt16LE(size ^ 0xffff, 3);
+  return head;
+}
+
+function trailerOf(checksum: number, size: number): Uint8Array {
+  const trailer = Buffer.alloc(8);
   trailer.writeUInt32LE(checksum);
   trailer.writeUInt32LE(size >>> 0, 4);
-  yield concatBytes([last, FINAL_BLOCK, trailer]);
+  return trailer;
 }

@@ -8,17 +8,19 @@
  * 2. Equal messages are encoded once per format. Each stream is given its own messages, so sharing grants no access.
  * 3. A client that does not read holds back its handler. It keeps one shared encoding, or a few pieces of a large message. They
  *    count in the `UnsentPool`, never as memory in transit, and no other stream waits for them.
- * 4. A stream is admitted or refused when it begins. No later stream can take that memory.
+ * 4. A stream is admitted or refused when it begins, before anything is read for it. No later stream can take that memory.
  * 5. An open stream keeps nothing of its fetch request but the metadata.
  *
- * Read: outlet, format, pieces, gzip, shared_pieces, room, calls, metadata, stream; for large unary responses, response_stream.
+ * Read: outlet, format, shared_encoding, pieces, gzip, shared_pieces, room, calls, metadata, stream; for large
+ * unary responses, response_stream.
  */
 
 export { awaitResponse, callOptions } from "./calls.ts";
 export { type Piece, STREAMED_PIECE_SIZE, type StreamFormat, withSize } from "./format.ts";
 export { type Outlet, type OutletListener } from "./outlet.ts";
-export { GZIP_LEVEL, gzipPieces } from "./gzip.ts";
+export { GZIP_LEVEL, gzipPieces, gzipShared } from "./gzip.ts";
 export { collectPieces, mapPieces, messagePieces, sizeOf, whenReadable } from "./pieces.ts";
 export { responseStream } from "./response_stream.ts";
 export { ConversionRoom, RequestRoom } from "./room.ts";
-export { sendResponse, type StreamOptions, StreamResponse } from "./stream.ts";
+export { sharedEncoding, splitRange } from "./shared_encoding.ts";
+export { type HttpStream, sendResponse, type StreamOptions, StreamResponse } from "./stream.ts";

@@ -8,9 +8,13 @@ const PIECED_RESPONSE_STALL_MS = 5 * 60 * 1000;
 
 /**
  * Streams `pieces` as fast as the client takes them, each in a step of its own. `onEnd` runs once: after the last piece, when the client leaves,
- * when a piece fails, or when the client has taken nothing for too long.
+ * when a piece fails, or when the client has taken nothing for too long. Pieces that are made already need no `pacing`.
  */
-export function responseStream(pieces: Iterator<Piece>, pacing: Pacing, onEnd: () => void): ReadableStream<Uint8Array> {
+export function responseStream(
+  pieces: Iterator<Piece>,
+  pacing: Pacing | undefined,
+  onEnd: () => void,
+): ReadableStream<Uint8Array> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   let isOver = false;
   const end = () => {
@@ -27,10 +31,11 @@ export function responseStream(pieces: Iterator<Piece>, pacing: Pacing, onEnd: (
     }, PIECED_RESPONSE_STALL_MS);
   };
   const nextPiece = (): IteratorResult<Piece> => isOver ? { done: true, value: undefined } : pieces.next();
+  const nextInTurn = () => pacing?.wait().then(nextPiece) ?? nextPiece();
   const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
     try {
-      let next = await pacing.wait().then(nextPiece);
-      for (; next.value instanceof Promise; next = await pacing.wait().then(nextPiece)) await next.value;
+      let next = await nextInTurn();
+      for (; next.value instanceof Promise; next = await nextInTurn()) await next.value;
       if (isOver) return;
       if (next.done) {
         end();

@@ -18,11 +18,12 @@ import {
   tryLater,
 } from "../../transport/rpc/call/mod.ts";
 import { type CallContext, callOptions, cancelAtDeadline, WATCH_PATHS } from "./calls.ts";
-import { sharedEncoding, STREAMED_MESSAGE_COST, type StreamFormat, WHOLE_MESSAGE_SIZE_MAX } from "./format.ts";
+import { STREAMED_MESSAGE_COST, type StreamFormat, WHOLE_MESSAGE_SIZE_MAX } from "./format.ts";
 import { KeptMetadata } from "./metadata.ts";
 import type { Outlet, OutletListener } from "./outlet.ts";
 import { sizeOf } from "./pieces.ts";
 import { ConversionRoom } from "./room.ts";
+import { sharedEncoding } from "./shared_encoding.ts";
 import { sharedPieces } from "./shared_pieces.ts";
 
 /** What an open stream keeps beside its transport, its metadata and its watchers: its call, and the state of its handler. */
@@ -52,6 +53,9 @@ export interface StreamOptions {
 
 /** Begins a stream. An exception or a rejection ends it with that error. */
 type Start = (stream: HttpStream) => void | Promise<void>;
+
+/** Converts a whole message to the bytes that are written for it. */
+type Encode = (message: Uint8Array) => readonly Uint8Array[];
 
 /** A response whose body bypasses fetch. Nothing starts before a transport has taken it, so it may also be dropped. */
 export class StreamResponse extends Response {
@@ -122,6 +126,8 @@ export class HttpStream implements StreamReceiver, OutletListener {
   readonly #held: Reservation;
   /** Undefined once they are sent. */
   #headers: Headers | undefined;
+  /** For the calls of `sendRead`. */
+  #reading: AbortController | undefined = undefined;
   #call: LocalStreamCall | undefined = undefined;
   #deadline: Timer | undefined = undefined;
   /** For the message that is not sent at once. */
@@ -163,15 +169,22 @@ export class HttpStream implements StreamReceiver, OutletListener {
     return this.#outlet.chunks;
   }
 
-  /** Sends bytes of this stream alone, before `call`. Resolves when the client takes more. Rejects if the stream is over. */
-  async write(bytes: Uint8Array): Promise<void> {
-    const { drained } = await this.#writeWithRoom(bytes, (whole) => whole);
+  /**
+   * Sends the response of a unary call, before `call`. `read` makes that call, and cancels it once `gone` is aborted. `encode` runs
+   * when there is space for its result, and nothing waits between it and the write. Resolves when the client takes more. Rejects
+   * if the stream is over.
+   */
+  async sendRead(read: (gone: AbortSignal) => Promise<LocalMessage>, encode: Encode): Promise<void> {
+    this.#reading ??= new AbortController();
+    // A variable for the message would keep it in memory while the client pauses.
+    const { drained } = await read(this.#reading.signal).then((message) => this.#writeWithRoom(message, encode));
     await drained;
     if (this.#held.isOver) throw CANCELED;
   }
 
   /** Calls `method`, whose responses are the rest of the stream. `request` is as for `startStream`. */
   call(method: StreamMethod, request: Uint8Array | undefined, context: CallContext): LocalStreamCall {
+    this.#reading = undefined;
     const metadata = new KeptMetadata(context.metadata);
     this.hold((request?.length ?? 0) + metadata.size);
     const options = callOptions({ peer: this.#peer, budget: this.#budget }, { ...context, metadata });
@@ -230,7 +243,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
 
   end(error: RpcError | undefined): void {
     if (this.#held.isOver) return;
-    const bytes = this.#format.end(error), headers = this.#headers;
+    const headers = this.#headers, bytes = (headers && this.#format.bodyOfEmpty?.(error)) ?? this.#format.end(error);
     if (headers !== undefined) {
       headers.set("content-length", String(bytes.length));
       this.#respond(this.#format.statusOfEmpty?.(error, headers) ?? 200);
@@ -252,6 +265,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
     streamsOf(this.#stopSignal).delete(this);
     this.#held.end();
     this.#room?.end();
+    this.#reading?.abort();
     this.#deadline?.cancel();
     this.#call?.cancel(CANCELED);
     this.onDrain();
@@ -295,7 +309,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
     let drained: Promise<void> | undefined;
     try {
       if (size > WHOLE_MESSAGE_SIZE_MAX) await this.#sendPieces(message, size);
-      else ({ drained } = await this.#writeWithRoom(message, (whole) => sharedEncoding(this.#format, whole)));
+      else ({ drained } = await this.#writeWithRoom(message, (whole) => [sharedEncoding(this.#format, whole)]));
     } catch (reason) {
       this.end(statusOf(reason));
     }
@@ -305,13 +319,18 @@ export class HttpStream implements StreamReceiver, OutletListener {
   /** Resolves once the outlet has the bytes, and counts them. */
   async #writeWithRoom(
     message: LocalMessage,
-    encode: (whole: Uint8Array) => Uint8Array,
+    encode: Encode,
   ): Promise<{ readonly drained: Promise<void> | undefined }> {
     const room = this.#room = new ConversionRoom(this.#budget, this.#path);
     try {
       await room.holdWhole(message);
       const whole = await gatherMessage(message);
-      return { drained: this.#write(encode(whole)) ? undefined : this.#drained() };
+      // Space is granted to many streams at once, and each conversion has to count as its own client's time.
+      await Scheduler.of(this.#clock).pace(this.#budget.time);
+      if (this.#held.isOver) throw CANCELED;
+      let isFlowing = true;
+      for (const bytes of encode(whole)) isFlowing = this.#write(bytes) && isFlowing;
+      return { drained: isFlowing ? undefined : this.#drained() };
     } finally {
       this.#room = room.end();
     }
