@@ -35,6 +35,8 @@ export interface Scale {
   readonly callsPerKind: number;
   /** Connections of the rows browsers-*. */
   readonly browsers: number;
+  /** Those of the rows pages-*. */
+  readonly pages: number;
   /** The size of the file that etcd leaves for a first start. */
   readonly takeoverMegabytes: number;
 }
@@ -59,6 +61,7 @@ export const FULL: Scale = {
   leases: 50_000,
   callsPerKind: 600,
   browsers: 15_000,
+  pages: 10_000,
   takeoverMegabytes: 2000,
 };
 
@@ -83,6 +86,7 @@ export const SMOKE: Scale = {
   leases: 2000,
   callsPerKind: 30,
   browsers: 300,
+  pages: 300,
   takeoverMegabytes: 100,
 };
 

@@ -10,7 +10,7 @@
  *   --tenant-seconds N     length of the row namespace-tenants
  *   --services N           size of the row fleet-services
  *   --leases N             size of the row fleet-leases
- *   --browsers N           connections of the rows browsers-*
+ *   --browsers N           connections of the rows browsers-* and pages-*
  *   --takeover-megabytes N size of the aged file of the rows takeover*
  *   --alone                measures only Keelson, so there are no ratios
  *   --reference "command"  takes the place of etcd, or of the last release: for example the previous commit's executable
@@ -60,7 +60,7 @@ const scale: Scale = {
   ...(flags.rounds && { rounds: positive("rounds") }),
   ...(flags["kubernetes-seconds"] && { kubernetesSeconds: positive("kubernetes-seconds") }),
   ...(flags["tenant-seconds"] && { tenantSeconds: positive("tenant-seconds") }),
-  ...(flags.browsers && { browsers: positive("browsers") }),
+  ...(flags.browsers && { browsers: positive("browsers"), pages: positive("browsers") }),
   ...(flags["takeover-megabytes"] && { takeoverMegabytes: positive("takeover-megabytes") }),
   ...(flags.services && { services: positive("services") }),
   ...(flags.leases && { leases: positive("leases") }),

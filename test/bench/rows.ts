@@ -10,6 +10,7 @@ import { KUBERNETES_GROUPS, KUBERNETES_ROWS } from "./kubernetes_rows.ts";
 import { MEMBER_GROUPS, MEMBER_ROWS } from "./member_rows.ts";
 import { MEMORY_GROUPS, MEMORY_ROWS } from "./memory_rows.ts";
 import { NAMESPACE_GROUPS, NAMESPACE_ROWS } from "./namespace_rows.ts";
+import { PAGE_GROUPS, PAGE_ROWS } from "./page_rows.ts";
 import { RELEASE_GROUPS, RELEASE_ROWS } from "./release_rows.ts";
 import { SMALL_VALUE_GROUPS, SMALL_VALUE_ROWS } from "./small_value_rows.ts";
 import { TAKEOVER_GROUPS, TAKEOVER_ROWS } from "./takeover_rows.ts";
@@ -20,6 +21,7 @@ export const ROWS: Row[] = [
   ...RELEASE_ROWS,
   ...HTTP_KEYS_ROWS,
   ...BROWSER_ROWS,
+  ...PAGE_ROWS,
   ...MEMORY_ROWS,
   ...SMALL_VALUE_ROWS,
   ...TLS_ROWS,
@@ -36,6 +38,7 @@ export const GROUPS: (Group | ClusterGroup)[] = [
   ...RELEASE_GROUPS,
   ...HTTP_KEYS_GROUPS,
   ...BROWSER_GROUPS,
+  ...PAGE_GROUPS,
   ...MEMORY_GROUPS,
   ...SMALL_VALUE_GROUPS,
   ...TLS_GROUPS,

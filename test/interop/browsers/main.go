@@ -1,4 +1,4 @@
-// Command browsers is the load of the benchmark rows browsers-*: many connections, each with a few watchers.
+// Command browsers is the load of the benchmark rows browsers-* and pages-*: many connections, each with a few watchers.
 //
 // It works in phases. After each it prints the phase's name and a number, and waits for a line on its standard input, so that
 // the benchmark can read what the server has used. It ends with an error if any connection misses an event.
@@ -33,6 +33,8 @@ const (
 	// Fan-outs during which another client puts. Its puts would distort the CPU time of the earlier ones.
 	disturbedPuts = 2
 	phaseTimeout  = 3 * time.Minute
+	// The longest text that a scanner finds across two reads.
+	scannedSizeMax = 512
 )
 
 var (
@@ -57,6 +59,10 @@ func main() {
 	protocol, ok := protocols[*name]
 	if !ok {
 		log.Fatalf("unknown protocol %q", *name)
+	}
+	if *arrival > 0 {
+		runCrowd(protocol)
+		return
 	}
 	writer, bystander := newWriter(), newWriter()
 	writer("other", value(0))
@@ -154,7 +160,7 @@ func (s *scanner) skipPast(wanted []byte) {
 			s.buffer = append(s.buffer[:0], s.buffer[at+len(wanted):]...)
 			return
 		}
-		s.buffer = append(s.buffer[:0], s.buffer[max(0, len(s.buffer)-512):]...)
+		s.buffer = append(s.buffer[:0], s.buffer[max(0, len(s.buffer)-scannedSizeMax):]...)
 		size, err := s.source.Read(s.buffer[len(s.buffer):cap(s.buffer)])
 		s.buffer = s.buffer[:len(s.buffer)+size]
 		if err != nil && size == 0 {

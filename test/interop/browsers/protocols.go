@@ -35,6 +35,9 @@ var protocols = map[string]protocol{
 
 const watchPath = "/keelson.v1.Watch/Watch"
 
+// Of keelson.v1.WatchRequest, for which no Go code is generated.
+const createsField, streamIDField = 1, 2
+
 // What Chromium adds to a request. The server may keep these for as long as the watch lasts.
 var browserFields = [][2]string{
 	{"user-agent", "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Safari/537.36"},
@@ -75,24 +78,41 @@ func openGrpcWeb(conn io.Writer, input *scanner) {
 	awaitBinaryCreates(input)
 }
 
-// openConnect opens windows that no run fills.
 func openConnect(conn io.Writer, input *scanner) {
-	var output, block bytes.Buffer
-	encoder := hpack.NewEncoder(&block)
-	for _, field := range append([][2]string{
-		{":method", "POST"}, {":scheme", "https"}, {":authority", *endpoint}, {":path", watchPath},
-		{"content-type", "application/connect+proto"}, {"connect-protocol-version", "1"},
-	}, browserFields...) {
-		encoder.WriteField(hpack.HeaderField{Name: field[0], Value: field[1]})
-	}
-	output.WriteString(http2.ClientPreface)
-	framer := http2.NewFramer(&output, nil)
-	framer.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 6 << 20})
-	framer.WriteWindowUpdate(0, 15<<20)
-	framer.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: block.Bytes(), EndHeaders: true})
-	framer.WriteData(1, true, []byte(envelopedCreates()))
-	must(output.WriteTo(conn))
+	newHTTP2Client(conn).post(watchPath, "application/connect+proto", []byte(envelopedCreates()))
 	awaitBinaryCreates(input)
+}
+
+type http2Client struct {
+	conn          io.Writer
+	output, block bytes.Buffer
+	framer        *http2.Framer
+	encoder       *hpack.Encoder
+	streamID      uint32
+}
+
+// newHTTP2Client opens windows that no run fills. The preface leaves with the first request.
+func newHTTP2Client(conn io.Writer) *http2Client {
+	c := &http2Client{conn: conn, streamID: 1}
+	c.framer, c.encoder = http2.NewFramer(&c.output, nil), hpack.NewEncoder(&c.block)
+	c.output.WriteString(http2.ClientPreface)
+	c.framer.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 6 << 20})
+	c.framer.WriteWindowUpdate(0, 15<<20)
+	return c
+}
+
+func (c *http2Client) post(path, contentType string, body []byte) {
+	c.block.Reset()
+	for _, field := range append([][2]string{
+		{":method", "POST"}, {":scheme", "https"}, {":authority", *endpoint}, {":path", path},
+		{"content-type", contentType}, {"connect-protocol-version", "1"},
+	}, browserFields...) {
+		c.encoder.WriteField(hpack.HeaderField{Name: field[0], Value: field[1]})
+	}
+	c.framer.WriteHeaders(http2.HeadersFrameParam{StreamID: c.streamID, BlockFragment: c.block.Bytes(), EndHeaders: true})
+	c.framer.WriteData(c.streamID, true, body)
+	c.streamID += 2
+	must(c.output.WriteTo(c.conn))
 }
 
 // openEvents has one watcher for all prefixes, since an EventSource cannot have more.
@@ -146,9 +166,17 @@ func envelopedCreates() string {
 	for i := range *watchers {
 		end := clientv3.GetPrefixRangeEnd(prefix(i))
 		create := &etcdserverpb.WatchCreateRequest{Key: []byte(prefix(i)), RangeEnd: []byte(end), WatchId: int64(i + 1)}
-		message = protowire.AppendBytes(protowire.AppendTag(message, 1, protowire.BytesType), must(proto.Marshal(create)))
+		message = appendCreate(message, create)
 	}
-	return string(append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...))
+	return string(enveloped(message))
+}
+
+func appendCreate(message []byte, create *etcdserverpb.WatchCreateRequest) []byte {
+	return protowire.AppendBytes(protowire.AppendTag(message, createsField, protowire.BytesType), must(proto.Marshal(create)))
+}
+
+func enveloped(message []byte) []byte {
+	return append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...)
 }
 
 func awaitJSONCreates(input *scanner) {
@@ -157,7 +185,9 @@ func awaitJSONCreates(input *scanner) {
 	}
 }
 
-// awaitBinaryCreates waits for the fields watch_id and created of the last watcher.
 func awaitBinaryCreates(input *scanner) {
-	input.skipPast([]byte{0x10, byte(*watchers), 0x18, 1})
+	input.skipPast(createdFields(*watchers))
 }
+
+// createdFields returns the fields watch_id and created of the response that confirms a watcher.
+func createdFields(watchID int) []byte { return []byte{0x10, byte(watchID), 0x18, 1} }

@@ -1,0 +1,100 @@
+/**
+ * A crowd of pages arrives within two seconds. Each reads a prefix of 30 KB and then watches it, while a gRPC client puts and adds
+ * watchers. The run fails if any of them is refused. etcd serves a range and a watch through its gateway, in one run for all rows.
+ */
+import { mkdtempSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { Server } from "../interop/process.ts";
+import { programPath } from "../interop/tools.ts";
+import { executeOrThrow } from "../processes/execute.ts";
+import { atMost, cpu, type Group, latency, type Row, type Scale } from "./definitions.ts";
+import { cpuMicroseconds, type Figures } from "./measure.ts";
+
+const TIMEOUT_MS = 5 * 60_000;
+const GUEST_ROLE = "public", ROOT_PASSWORD = "bench";
+
+interface Load {
+  /** As test/interop/browsers/crowd.go names them. */
+  readonly protocol: string;
+  readonly frontCount?: number;
+  readonly isGuest?: true;
+}
+
+const LOADS: Record<string, Load & { readonly title: string }> = {
+  "pages-events": { title: "EventSource", protocol: "events" },
+  "pages-observe": { title: "observe", protocol: "connect" },
+  "pages-events-guests": { title: "EventSource, guests", protocol: "events", isGuest: true },
+  "pages-observe-guests": { title: "observe, guests", protocol: "connect", isGuest: true },
+  "pages-events-fronts": { title: "EventSource, 2 fronts", protocol: "events", frontCount: 2 },
+  "pages-observe-fronts": { title: "observe, 2 fronts", protocol: "connect", frontCount: 2 },
+};
+
+export const PAGE_ROWS: Row[] = Object.entries(LOADS).map(([name, { title, frontCount }]) => ({
+  name,
+  title: `pages at once, ${title}`,
+  figures: {
+    cpu: { ...cpu(frontCount === undefined ? atMost(0.5) : undefined), title: "CPU per page" },
+    opened: latency("all have the state", atMost(1)),
+    otherPut: latency("another put, p99", atMost(1)),
+  },
+}));
+
+export const PAGE_GROUPS: Group[] = [{
+  rows: Object.keys(LOADS),
+  once: false,
+  needs: ["browsers"],
+  async run(first, scale, wanted) {
+    await first.stop("SIGKILL");
+    const ofEtcd = first.kind === "etcd" ? await measure(first, { protocol: "gateway" }, scale) : undefined;
+    const figures: Record<string, Figures> = {};
+    for (const name of Object.keys(LOADS).filter(wanted)) {
+      figures[name] = ofEtcd ?? await measure(first, LOADS[name], scale);
+    }
+    return figures;
+  },
+}];
+
+/** Runs the load on a new server in the place of the given one. */
+async function measure({ kind, command, port, dataDirectory }: Server, load: Load, scale: Scale): Promise<Figures> {
+  const server = new Server({
+    kind,
+    command,
+    directory: mkdtempSync(join(dirname(dataDirectory), "pages-")),
+    clientPort: port,
+    peerPort: port + 1,
+    environment: { KEELSON_HTTP_KEYS: "true", KEELSON_FRONT_THREADS: String(load.frontCount ?? 0) },
+    flags: load.isGuest ? ["--auth-guest-role", GUEST_ROLE] : [],
+  });
+  const endpoint = `127.0.0.1:${port}`, phases: Record<string, { figure: number; usedCpu: number }> = {};
+  await server.start();
+  try {
+    if (load.isGuest) await enableGuests(endpoint);
+    await executeOrThrow(programPath("browsers"), [
+      ...["-endpoint", endpoint, "-protocol", load.protocol, "-connections", String(scale.pages)],
+      ...["-arrival", "2s", "-direct", ...load.isGuest ? ["-root-password", ROOT_PASSWORD] : []],
+    ], {
+      timeoutMs: TIMEOUT_MS,
+      async onLine(line) {
+        const [phase, figure] = line.split(" ");
+        phases[phase] = { figure: Number(figure), usedCpu: cpuMicroseconds(server.pid) };
+        return "\n";
+      },
+    });
+  } finally {
+    await server.stop("SIGKILL");
+  }
+  const { ready, opened, disturbed } = phases;
+  return { cpu: (opened.usedCpu - ready.usedCpu) / scale.pages, opened: opened.figure, otherPut: disturbed.figure };
+}
+
+async function enableGuests(endpoint: string): Promise<void> {
+  const commands = [
+    `user add root:${ROOT_PASSWORD}`,
+    `role add ${GUEST_ROLE}`,
+    `role grant-permission ${GUEST_ROLE} --prefix read app/`,
+    "auth enable",
+  ];
+  for (const command of commands) {
+    await executeOrThrow(programPath("etcdctl"), ["--endpoints", endpoint, ...command.split(" ")]);
+  }
+}
