@@ -3,7 +3,6 @@ import { fromBinary } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
 import { Buffer } from "node:buffer";
 import { connect } from "node:net";
-import process from "node:process";
 import { gunzipSync } from "node:zlib";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV, RangeRequestSchema, RangeResponseSchema } from "../../src/gen/etcdserverpb/kv_pb.ts";
@@ -38,16 +37,17 @@ async function startMember(stateSize: number, parked?: { call: UnaryCall; resume
   return { ...server, grpc, [Symbol.asyncDispose]: () => (grpc.close(), server.stop()) };
 }
 
-// Only Linux has all of 127/8 on its loopback interface.
-test.skipIf(process.platform !== "linux").each(
+test.each(
   [["EventSource", 60_000], ["EventSource", 100_000], ["observe", 60_000], ["observe", 100_000]] as const,
 )("reads of %s that end at once leave space for another client's watchers: %d bytes", async (kind, size) => {
   const pageCount = 250, parked: Parameters<typeof startMember>[1] = [];
   await using server = await startMember(size, parked);
   const bystander = server.budget.share("10.0.0.1:1"), served = new Set<number>();
   expect(new Reservation(bystander, Use.LASTING).tryHold(3 << 20)).toBe(true);
+  // Each page counts as another address.
+  server.budget.share = (peer) => Budget.prototype.share.call(server.budget, peer.replace(":", "-"));
   const sockets = Array.from({ length: pageCount }, (_, i) => {
-    const socket = connect({ host: "127.0.0.1", port: server.port, localAddress: `127.1.0.${1 + i}` });
+    const socket = connect({ host: "127.0.0.1", port: server.port });
     let tail = "";
     socket.write(REQUESTS[kind]);
     return socket.on("data", (data) => (tail = tail.slice(-10) + data).includes("the end") && served.add(i));
