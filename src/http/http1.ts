@@ -278,8 +278,8 @@ export class Http1Server {
       return;
     }
     connection.waitsSinceMs = performance.now();
-    // All requests from before the stop have been served.
-    if (this.#isStopping) socket.destroySoon();
+    // All of its requests have been served.
+    if (this.#isStopping || socket.budget.isSurplus) socket.destroySoon();
   }
 
   #serveWaiting(socket: Http1Socket): void {
@@ -321,7 +321,7 @@ export class Http1Server {
     socket.writer = duplex;
     if (outgoing !== undefined) return void outgoing.end();
     this.#served(socket);
-    if (isLast || this.#isStopping) return socket.destroySoon();
+    if (isLast || this.#isStopping || socket.budget.isSurplus) return socket.destroySoon();
     connection.duplex = this.#attach(socket);
     socket.resumeInput();
   }

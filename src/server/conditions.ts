@@ -17,7 +17,7 @@ import type { Logger } from "../io/log.ts";
 import { Level, type Member } from "../member/mod.ts";
 import { idText, quorumOf } from "../cluster/membership/mod.ts";
 import type { PeerStatistics } from "../cluster/peer/mod.ts";
-import type { Budget } from "../transport/admission/mod.ts";
+import type { Budget, GuestLimit } from "../transport/admission/mod.ts";
 import type { Expiry } from "../transport/tls/mod.ts";
 
 const LOOK_MS = 500;
@@ -40,6 +40,8 @@ export interface ProcessState extends QuorumWatchParts {
   readonly expiries: readonly Expiry[];
   readonly isUsersFileFailing: boolean;
   readonly isShortOf?: Budget["isShortOf"];
+  /** The limit at which guests were refused recently. */
+  readonly guestLimit?: GuestLimit;
   readonly backup?: { readonly sharedWith: readonly string[] };
 }
 
@@ -57,6 +59,9 @@ export function processConditions(state: ProcessState): Condition[] {
     state.isUsersFileFailing && conditionOf("USERS_FILE_FAILING"),
     state.isShortOf?.bytes && conditionOf("CLIENT_MEMORY_LOW"),
     state.isShortOf?.connections && conditionOf("CONNECTIONS_LOW"),
+    state.guestLimit && conditionOf("GUESTS_REFUSED", {
+      limit: state.guestLimit + (state.guestLimit === "--max-connections" ? " and the limit on file descriptors" : ""),
+    }),
   ].flatMap((one) => one || []);
 }
 

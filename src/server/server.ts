@@ -149,7 +149,8 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
         }),
       conditions: () => {
         const isUsersFileFailing = authentication.isFileFailing === true;
-        const state = { isReady, expiries: expiries(), isUsersFileFailing, isShortOf: budget.isShortOf };
+        const guestLimit = budget.guests.recentLimit(systemClock.monotonicMs());
+        const state = { isReady, expiries: expiries(), isUsersFileFailing, isShortOf: budget.isShortOf, guestLimit };
         return member === undefined
           ? []
           : [...processConditions({ ...watched(), ...state, backup: backup?.statistics }), ...pilot?.conditions ?? []];

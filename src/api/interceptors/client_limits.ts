@@ -11,6 +11,7 @@ import {
   type UnaryCall,
 } from "../../transport/rpc/call/mod.ts";
 import { type Caller, clientNameOf } from "../../member/mod.ts";
+import { fromApply } from "../errors.ts";
 import type { ServiceMethod } from "../service.ts";
 
 /** Bytes that a request moves, either way, for which it counts as one more request of its client. */
@@ -27,12 +28,12 @@ const LIMIT_REASONS = {
 /** Refuses clients that exceed a limit. From here on, what the connection holds counts for the identified user. */
 export function withClientLimits(methods: readonly ServiceMethod[], clock: MonotonicClock): ServiceMethod[] {
   return methods.map((method): ServiceMethod => {
-    if (method.isExemptFromLimits) return method;
+    if (method.isExemptFromLimits && method.access === "open") return method;
     if (method.kind === "unary") {
       const handle = (call: UnaryCall, request: Uint8Array, caller: Caller) => {
         const share = admit(method, call, caller, clock);
         if (share === undefined) return method.handle(call, request, caller);
-        const work = new WorkCounter(share, clock);
+        const work = new WorkCounter(share, caller, clock);
         work.count(request.length);
         return method.handle(new CountedUnaryCall(call, work), request, caller);
       };
@@ -40,7 +41,11 @@ export function withClientLimits(methods: readonly ServiceMethod[], clock: Monot
     }
     const handle = (call: StreamCall, request: Uint8Array, caller: Caller) => {
       const share = admit(method, call, caller, clock);
-      return method.handle(share ? new CountedStreamCall(call, new WorkCounter(share, clock)) : call, request, caller);
+      return method.handle(
+        share ? new CountedStreamCall(call, new WorkCounter(share, caller, clock)) : call,
+        request,
+        caller,
+      );
     };
     return { ...method, handle };
   });
@@ -48,14 +53,21 @@ export function withClientLimits(methods: readonly ServiceMethod[], clock: Monot
 
 /** Throws why the client has to wait. Returns the share on which its work has to be counted; undefined: on none. */
 function admit(
-  { kind }: ServiceMethod,
+  method: ServiceMethod,
   { budget, part }: Call,
   caller: Caller,
   clock: MonotonicClock,
 ): BudgetShare | undefined {
   // What this process asks of itself has no share.
   if (!(budget instanceof BudgetShare)) return undefined;
-  const { credential } = caller;
+  if (caller.proof === "guest") {
+    budget.noteGuestCall();
+    admitGuest(method, budget, part, clock.monotonicMs());
+    return budget.countsRequests ? budget : undefined;
+  }
+  budget.noteUserCall();
+  if (method.isExemptFromLimits) return undefined;
+  const { credential } = caller, { kind } = method;
   if (credential !== undefined && credential !== budget.credential) {
     budget.credential = credential;
     budget.setUser(clientNameOf(caller) || undefined);
@@ -69,6 +81,21 @@ function admit(
   return budget.countsRequests ? budget : undefined;
 }
 
+/** Throws why a guest has to wait. No method is exempt for guests, who have no lease to renew. */
+function admitGuest(
+  { kind, servesGuests }: ServiceMethod,
+  share: BudgetShare,
+  part: Call["part"],
+  nowMs: number,
+): void {
+  if (part?.isFollowUp && kind === "unary") return;
+  const limit = part?.isFollowUp ? share.admitGuestCall(nowMs) : share.admitGuestRequest(nowMs);
+  if (limit === undefined) return;
+  // Waiting would not help this call, and a client that has a password logs in when it gets this error.
+  if (!servesGuests) throw fromApply("user_empty");
+  throw typeof limit === "string" ? tryLater("GUEST_LIMIT_EXCEEDED", { detail: limit }) : refusal(limit);
+}
+
 function refusal({ limit, waitMs }: Wait): RpcError {
   return tryLater(LIMIT_REASONS[limit], { waitMs });
 }
@@ -76,15 +103,19 @@ function refusal({ limit, waitMs }: Wait): RpcError {
 /** Counts what a call moves, as so many requests more. */
 class WorkCounter {
   readonly #share: BudgetShare;
+  readonly #isGuest: boolean;
   readonly #clock: MonotonicClock;
 
-  constructor(share: BudgetShare, clock: MonotonicClock) {
+  constructor(share: BudgetShare, caller: Caller, clock: MonotonicClock) {
+    this.#isGuest = caller.proof === "guest";
     this.#share = share;
     this.#clock = clock;
   }
 
   count(size: number): void {
-    this.#share.countRequests(size / REQUEST_COST_SIZE, this.#clock.monotonicMs());
+    const count = size / REQUEST_COST_SIZE, nowMs = this.#clock.monotonicMs();
+    if (this.#isGuest) this.#share.countGuestRequests(count, nowMs);
+    else this.#share.countRequests(count, nowMs);
   }
 }
 

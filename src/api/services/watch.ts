@@ -84,6 +84,7 @@ class WatchSession implements WatchOwner {
     this.#watchers = new Reservation(call.budget, Use.LASTING);
     this.#stream = facade.watch({
       owner: this,
+      isGuest: caller.proof === "guest",
       responseSizeMax: host.requestSizeMax + WATCH_FRAGMENT_OVERHEAD,
       progressIntervalMs: host.watchProgressIntervalMs,
       denialText: (denied, key, rangeEnd) => {
@@ -205,6 +206,7 @@ class WatchSession implements WatchOwner {
   /** Watchers cost memory for as long as their client likes, so each has to fit into its share. */
   #create(request: WatchCreateRequest, bytes: Uint8Array): void {
     const cost = watcherCost(request.key, request.rangeEnd);
+    if (this.#caller.proof === "guest" && !this.#admitGuest(request, bytes, cost)) return;
     const hasRoom = this.#watchers.tryHold(cost);
     // Clients resume their watchers before they add new ones.
     if (request.startRevision <= 0) this.#resumesUntilMs = 0;
@@ -221,6 +223,17 @@ class WatchSession implements WatchOwner {
     if (refusal !== undefined) this.#call.refused?.(bytes, refusal);
     const id = this.#stream.create(request, denied === undefined ? refusal?.message : denialText(denied));
     if (!isOver) this.#tenantWatchers.add(id, tenant);
+  }
+
+  /** False: the watcher was refused, with the reason after which clients create it again. Throws if the stream has no other. */
+  #admitGuest(request: WatchCreateRequest, bytes: Uint8Array, cost: number): boolean {
+    const limit = this.#call.budget.admitGuestMemory?.(cost, this.#host.clock.monotonicMs());
+    if (limit === undefined) return true;
+    const refusal = tryLater("TOO_MANY_STREAMS", { detail: `the guests' part of ${limit}` });
+    if (this.#stream.watcherCount === 0) throw refusal;
+    this.#call.refused?.(bytes, refusal);
+    this.#stream.create(request, refusal.message);
+    return false;
   }
 
   /** Another member may have space, but clients take a cancellation as final. So this throws, unless watchers run on the stream. */

@@ -136,6 +136,11 @@ export const MEMBER_ROWS = {
     "has little memory left for clients, and may refuse new watches",
     "spread the clients over more members, or raise --max-buffered-bytes",
   ],
+  GUESTS_REFUSED: [
+    "warning",
+    "has refused guests in the last minute, to keep capacity for authenticated clients",
+    "spread the guests over more members, or raise {limit}",
+  ],
   CONNECTIONS_LOW: [
     "warning",
     "has few connections left, and may refuse new ones",

@@ -116,6 +116,14 @@ export const REASONS = {
     cause: "The client sends too many requests per second.",
     remedy: "Retry after the delay given in the error's details.",
   },
+  GUEST_LIMIT_EXCEEDED: {
+    status: "RESOURCE_EXHAUSTED",
+    applied: "no",
+    text: "keelson: the limit for guests is reached (#); retry later, or log in",
+    cause: "The request has no credential, and the rest of a limit is kept for authenticated clients.",
+    remedy:
+      "Raise the flag that the text names, or spread the guests over more members. Connections also need file descriptors.",
+  },
   BUFFER_LIMIT_EXCEEDED: {
     status: "RESOURCE_EXHAUSTED",
     applied: "maybe",

@@ -63,6 +63,8 @@ export interface NamedAlarm {
 
 /** Options of a stream of watchers. */
 export interface WatchOptions extends GuardedWatch {
+  /** Its events are sent after those of users. Default: false. */
+  readonly isGuest?: boolean;
   /** A watcher that asked for fragments gets no larger message. */
   readonly responseSizeMax: number;
   /** Milliseconds between automatic progress notifications. */

@@ -36,6 +36,8 @@ export interface WatchOwner {
 
 export interface OutboxOptions {
   readonly owner: WatchOwner;
+  /** A guest's stream is served after those of users, and what it has queued does not limit them. Default: false. */
+  readonly isGuest?: boolean;
   readonly header: HeaderWriter;
   /** A watcher that asked for fragments gets no larger message: max-request-bytes and 512 KiB. */
   readonly responseSizeMax: number;
@@ -56,10 +58,18 @@ const ITEM_OVERHEAD = 64;
 
 const SCRATCH_SIZE = 4096;
 
+interface ReadyOutbox {
+  readonly owner: WatchOwner;
+  readonly isGuest: boolean;
+  isReady: boolean;
+}
+
 /** What the outboxes of a hub share: their limit, the list of those with something to send, and the buffer for messages. */
 export class Output {
   /** Bytes queued in all outboxes. */
   queuedSize = 0;
+  /** The part of them that is for guests. */
+  guestQueuedSize = 0;
   /** Bytes taken from all of them so far. */
   takenSize = 0;
   /** Events given to transports so far, and events that wait in the outboxes. */
@@ -68,7 +78,8 @@ export class Output {
   /** The progress notifications for whole streams, and the last one, which the heartbeats of all streams share. */
   readonly progressMessages = new WeakSet<Uint8Array>();
   #progress: { readonly header: Uint8Array; readonly message: Uint8Array } | undefined = undefined;
-  readonly #ready = new RingBuffer<{ readonly owner: WatchOwner; isReady: boolean }>();
+  readonly #ready = new RingBuffer<ReadyOutbox>();
+  readonly #readyGuests = new RingBuffer<ReadyOutbox>();
   #scratch = new Uint8Array(SCRATCH_SIZE);
   // Of the scratch buffer, by size.
   #views: (Uint8Array | undefined)[] = [];
@@ -77,30 +88,31 @@ export class Output {
   #events: Uint8Array | undefined = undefined;
   #size = 0;
 
-  get isOverfull(): boolean {
-    return this.queuedSize >= WATCH_QUEUED_SIZE_MAX;
-  }
-
-  /** Whether any owner has messages to take. */
+  /** Whether any user has messages to take. In a crowd some guest always has, so nothing may wait for guests. */
   get hasReady(): boolean {
     return this.#ready.peek() !== undefined;
   }
 
-  addReady(outbox: { readonly owner: WatchOwner; isReady: boolean }): void {
+  addReady(outbox: ReadyOutbox): void {
     outbox.isReady = true;
-    this.#ready.push(outbox);
+    (outbox.isGuest ? this.#readyGuests : this.#ready).push(outbox);
   }
 
-  /** Lets owners take about WATCH_FLUSH_SIZE bytes. Returns whether others still have messages to take. */
+  /** Lets users, and then guests, take about WATCH_FLUSH_SIZE bytes. Returns whether others still have messages to take. */
   flush(): boolean {
+    this.#flush(this.#ready);
+    this.#flush(this.#readyGuests);
+    return this.hasReady || this.#readyGuests.size > 0;
+  }
+
+  #flush(ready: RingBuffer<ReadyOutbox>): void {
     const end = this.takenSize + WATCH_FLUSH_SIZE;
     for (let count = 0; this.takenSize < end && count < WATCH_FLUSH_STREAMS_MAX; count++) {
-      const outbox = this.#ready.shift();
-      if (outbox === undefined) return false;
+      const outbox = ready.shift();
+      if (outbox === undefined) return;
       outbox.isReady = false;
       outbox.owner.drain();
     }
-    return this.hasReady;
   }
 
   progressMessage(header: Uint8Array): Uint8Array {
@@ -135,6 +147,7 @@ export class Output {
 /** The responses that wait for one client, in order. */
 export class Outbox<R extends Recipient> {
   readonly owner: WatchOwner;
+  readonly isGuest: boolean;
   /** Watchers found it full: it takes nothing more until half of it is free. */
   isWaitedFor = false;
   /** In the list of those that have something to send. */
@@ -157,6 +170,7 @@ export class Outbox<R extends Recipient> {
 
   constructor(output: Output, options: OutboxOptions, events: OutboxEvents<R>) {
     this.owner = options.owner;
+    this.isGuest = options.isGuest ?? false;
     this.#output = output;
     this.#options = options;
     this.#events = events;
@@ -171,8 +185,19 @@ export class Outbox<R extends Recipient> {
     return this.#size >= this.#sizeMax;
   }
 
+  /** The bytes of all outboxes that limit this one. */
+  get #commonSize(): number {
+    return this.#output.queuedSize - (this.isGuest ? 0 : this.#output.guestQueuedSize);
+  }
+
+  #countSize(size: number): void {
+    this.#size += size;
+    this.#output.queuedSize += size;
+    if (this.isGuest) this.#output.guestQueuedSize += size;
+  }
+
   get #sizeMax(): number {
-    const isWide = this.#isWide && this.#output.queuedSize < WATCH_WIDE_QUEUED_SIZE_MAX;
+    const isWide = this.#isWide && this.#commonSize < WATCH_WIDE_QUEUED_SIZE_MAX;
     return isWide ? WATCH_WIDE_OUTBOX_SIZE_MAX : WATCH_OUTBOX_SIZE_MAX;
   }
 
@@ -186,16 +211,14 @@ export class Outbox<R extends Recipient> {
   get hasRoom(): boolean {
     if (this.isFull || this.isWaitedFor) return false;
     // Above the common limit, an empty outbox still takes one response. So clients that keep up continue.
-    return this.#size === 0 || !this.#output.isOverfull;
+    return this.#size === 0 || this.#commonSize < WATCH_QUEUED_SIZE_MAX;
   }
 
   push(item: Block | LargeResponse | Uint8Array, recipient: R | undefined): void {
     if (this.#isClosed) return;
     this.#items.push(item);
     this.#recipients.push(recipient);
-    const size = sizeOf(item);
-    this.#size += size;
-    this.#output.queuedSize += size;
+    this.#countSize(sizeOf(item));
     this.#countEvents(item, 1);
     if (!this.isReady) this.#output.addReady(this);
   }
@@ -233,9 +256,9 @@ export class Outbox<R extends Recipient> {
     this.isWaitedFor = false;
     this.#items.clear();
     this.#recipients.clear();
-    this.#output.queuedSize -= this.#size;
+    this.#countSize(-this.#size);
     this.#output.queuedEventCount -= this.#eventCount;
-    this.#size = this.#eventCount = 0;
+    this.#eventCount = 0;
   }
 
   /** Later responses stay behind the one that waits, progress notifications too. */
@@ -302,9 +325,8 @@ export class Outbox<R extends Recipient> {
     if (this.#staleCount > 0) this.#staleCount--;
     const size = sizeOf(item);
     this.#countEvents(item, -1);
-    this.#size -= size;
+    this.#countSize(-size);
     assert(this.#size >= 0, "an outbox counts each response once");
-    this.#output.queuedSize -= size;
     this.#output.takenSize += size;
     if (!this.isWaitedFor || this.#size > this.#sizeMax / 2) return;
     this.isWaitedFor = false;

@@ -15,13 +15,17 @@
  * apply to that user, or to the address if there is none.
  *
  * A connection that works for a tenant (see tenancy) gets its part of memory and time from the tenant's account instead, so
- * tenants that share a user or an address do not compete. The operator's limits per client still apply to it.
+ * tenants that share a user or an address do not compete. The operator's limits per client still apply to it. All guests
+ * together are such a tenant: see guests.
  *
  * With front threads each thread has a Budget, and a connection has a share in its front's and in the core thread's. Bytes
  * and connections are added up in a `Tally`. Calls and request rates are limited by the core thread, which sees them all.
+ *
+ * The file is long because every check reads the private counters of a connection, which move between accounts together.
  */
 import { assert } from "../../base/assert.ts";
 import { addTo, allowanceOf, callsOf, chargedOf, type ClientAccount, lastingOf, transitOf } from "./client_account.ts";
+import { GUEST_ALLOWANCE_SIZE, GUEST_FRACTION, GUEST_TENANT, type GuestLimit } from "./guests.ts";
 import { Fraction, STALL_MS } from "./limits.ts";
 import { type ClientLimit, hasRoom, LASTING_LEFT_FRACTION, Pools, TRANSIT_FRACTION } from "./pools.ts";
 import type { LastingLimit } from "./pools.ts";
@@ -55,6 +59,8 @@ export interface MemoryBudget {
   readonly isTight?: boolean;
   /** What keeps the client from `size` more bytes of lasting memory; undefined: nothing. */
   lastingLimit?(size: number): LastingLimit | undefined;
+  /** The same for a guest, which has to pass both checks. Counts the refusal. */
+  admitGuestMemory?(size: number, nowMs: number): GuestLimit | undefined;
   /** As `UnsentPool.hold`, for this client. */
   holdUnsent?(onStall: () => void): Unsent;
   /** Counts and logs that the client did not get memory, or lost it. */
@@ -90,7 +96,7 @@ export class BudgetShare implements MemoryBudget {
   remoteBodyCount = 0;
   readonly time: TimeAccount;
   readonly #budget: Pools;
-  readonly #address: ClientAccount;
+  #address: ClientAccount;
   /** The user who calls on this connection, or its address. */
   #client: ClientAccount;
   #tenant: ClientAccount | undefined = undefined;
@@ -107,6 +113,8 @@ export class BudgetShare implements MemoryBudget {
   #transit = 0;
   #overdraft = 0;
   #callCount = 0;
+  /** A call that is not a guest's may be open. */
+  #servesUsers = false;
   #isClosed = false;
 
   constructor(budget: Pools, address: ClientAccount) {
@@ -167,6 +175,11 @@ export class BudgetShare implements MemoryBudget {
     return this.#vote?.tenant;
   }
 
+  /** It serves only guests, and takes a connection that is kept for users. Its transport closes it once it has no call. */
+  get isSurplus(): boolean {
+    return this.#address.isOfGuests && this.#budget.guests.areConnectionsFull;
+  }
+
   /** Whether the work that calls make has to be counted with `countRequests`. */
   get countsRequests(): boolean {
     return this.#budget.limitsRequests;
@@ -203,7 +216,8 @@ export class BudgetShare implements MemoryBudget {
   }
 
   holdUnsent(onStall: () => void): Unsent {
-    return this.#budget.unsent.hold(this.#tenant ?? this.#client, () => (this.noteRefusal(), onStall()));
+    const account = this.#address.isOfGuests ? this.#address : this.#tenant ?? this.#client;
+    return this.#budget.unsent.hold(account, () => (this.noteRefusal(), onStall()));
   }
 
   noteRefusal(): void {
@@ -233,7 +247,9 @@ export class BudgetShare implements MemoryBudget {
 
   /** `total`: what the reservation will hold with `size` more. */
   hasTransitRoom(size: number, total: number): boolean {
-    if (this.#isWithinAllowance(this.#transit, size)) return true;
+    // The usual allowances of a crowd would add up to the whole budget.
+    const hasAllowance = !this.#address.isOfGuests || this.#transit + size <= GUEST_ALLOWANCE_SIZE;
+    if (hasAllowance && this.#isWithinAllowance(this.#transit, size)) return true;
     const { transitSpace, limits } = this.#budget;
     // Small reservations may take more than large ones, so a connection full of large calls still serves them.
     const isSmall = this.isSmall(total), weight = isSmall ? 1 / 2 : 1;
@@ -333,6 +349,7 @@ export class BudgetShare implements MemoryBudget {
 
   /** Notes that a permitted request was for this tenant; undefined: for none. */
   noteTenant(tenant: NamedTenant | undefined): void {
+    if (this.#address.isOfGuests) return;
     if ((this.#vote ??= new TenantVote()).add(tenant)) this.setTenant(tenant?.id);
   }
 
@@ -344,6 +361,8 @@ export class BudgetShare implements MemoryBudget {
       this.#countFor(previous, -1);
       this.#budget.forgetTenantIfUnused(previous);
     }
+    if (id === GUEST_TENANT) this.#moveToAddress("guests");
+    else if (this.#address.isOfGuests) this.#moveToAddress("address");
     this.#tenant = id === undefined ? undefined : this.#budget.tenant(id);
     if (this.#tenant !== undefined) this.#countFor(this.#tenant, 1);
     this.#placeTime();
@@ -383,6 +402,66 @@ export class BudgetShare implements MemoryBudget {
     this.#client.requests.add(count, nowMs);
     this.#budget.requests.add(count, nowMs);
   }
+
+  // --- Guests.
+
+  /** A call has begun that is not a guest's. To be called before `setUser`. */
+  noteUserCall(): void {
+    if (this.#servesUsers) return;
+    this.#servesUsers = true;
+    if (this.#address.isOfGuests) this.setTenant(undefined);
+  }
+
+  /** A guest's call has begun. The connection counts for the guests from now on, unless a user's call may be open on it. */
+  noteGuestCall(): void {
+    if (this.#address.isOfGuests || this.#servesUsers && this.#callCount > 1) return;
+    this.#servesUsers = false;
+    this.credential = this.#vote = undefined;
+    this.setTenant(GUEST_TENANT);
+  }
+
+  admitGuestMemory(size: number, nowMs: number): GuestLimit | undefined {
+    // A user may call on this connection at any time, and needs space beside what the guests hold of it.
+    const leavesRoom = this.#used <= this.#budget.allowanceSize || this.hasRoomFor(this.#used);
+    if (!this.#isWithinClientLimit(size, GUEST_FRACTION * Fraction.LASTING)) {
+      return this.#refuseGuest("bytes", "--max-client-buffered-bytes", nowMs);
+    }
+    if (leavesRoom && this.#budget.guests.hasRoomFor(size)) return undefined;
+    return this.#refuseGuest("bytes", "--max-buffered-bytes", nowMs);
+  }
+
+  /** As `admitCall`, for a guest. */
+  admitGuestCall(nowMs: number): GuestLimit | Wait | undefined {
+    const { guests, limits } = this.#budget;
+    // Refusing one of several calls would free no connection.
+    if (this.#callCount <= 1 && this.isSurplus) return this.#refuseGuest("connections", "--max-connections", nowMs);
+    if (guests.areCallsFull) return this.#refuseGuest("calls", "--max-calls", nowMs);
+    if (this.#client.callCount > Math.ceil(GUEST_FRACTION * limits.clientCallsMax)) {
+      return this.#refuseGuest("calls", "--max-client-calls", nowMs);
+    }
+    return this.admitGuestMemory(0, nowMs) ?? this.admitCall();
+  }
+
+  /** As `admitRequest`, for a guest. */
+  admitGuestRequest(nowMs: number): GuestLimit | Wait | undefined {
+    const budget = this.#budget, refusal = this.admitGuestCall(nowMs);
+    if (refusal !== undefined || !budget.limitsRequests) return refusal;
+    budget.pruneAccounts(nowMs);
+    const { clientRequestsMax, requestsMax } = budget.limits;
+    if (budget.requests.level(nowMs) + budget.guests.requests.level(nowMs) > GUEST_FRACTION * requestsMax) {
+      return this.#refuseGuest("requests", "--max-requests-per-second", nowMs);
+    }
+    const own = budget.accountAt(this.#address, "guests").requests.level(nowMs);
+    return own <= clientRequestsMax ? void this.countGuestRequests(1, nowMs) : this.#wait("requests", CLIENT_WAIT_MS);
+  }
+
+  /** As `countRequests`, but never for a user of this connection. */
+  countGuestRequests(count: number, nowMs: number): void {
+    this.#budget.accountAt(this.#address, "guests").requests.add(count, nowMs);
+    this.#budget.guests.requests.add(count, nowMs);
+  }
+
+  // --- Closing, and the accounts.
 
   /** The connection is gone. What is still held for it stays counted until it is released. */
   close(): void {
@@ -439,6 +518,26 @@ export class BudgetShare implements MemoryBudget {
     account.shareCount += sign;
     account.exemptLasting.add(sign * this.#exemptLasting);
     addTo(account, sign * allowance, sign * shared, sign * this.#lasting, sign * this.#transit);
+  }
+
+  /** Moves the connection, with all that it holds, to the other account of its address. It has no user afterwards. */
+  #moveToAddress(kind: "address" | "guests"): void {
+    this.setUser(undefined);
+    this.#leave();
+    const previous = this.#address;
+    this.#address = this.#client = this.#budget.accountAt(previous, kind);
+    for (const [account, sign] of [[previous, -1], [this.#address, 1]] as const) {
+      this.#countFor(account, sign);
+      account.callCount += sign * this.#callCount;
+      account.borrowedSize += sign * this.#borrowed;
+    }
+    this.#budget.forgetIfUnused(previous, previous);
+  }
+
+  #refuseGuest(counted: ClientLimit, limit: GuestLimit, nowMs: number): GuestLimit {
+    this.#budget.noteRefusal(counted);
+    this.#budget.guests.noteRefusal(limit, nowMs);
+    return limit;
   }
 
   #placeTime(): void {

@@ -7,9 +7,13 @@ import { Amount, type Tally } from "../../base/tally.ts";
 /** Idle accounts are pruned at this number of accounts, and then whenever the number has doubled. */
 const ACCOUNTS_PRUNED_AT_MIN = 1024;
 
+type AccountKind = "address" | "guests" | "user" | "tenant";
+
 /** A client, known by its address or as a user, or a tenant; and what all of its connections hold together. */
 export class ClientAccount {
   readonly name: string;
+  /** It counts the guests at the address `name`. */
+  readonly isOfGuests: boolean;
   /** Connections that have not been closed, and shares of them in the budget. */
   readonly connections: Amount;
   shareCount = 0;
@@ -35,8 +39,9 @@ export class ClientAccount {
   /** A tenant's time by client: see `timeWithin`. */
   clientTimes: WeakMap<ClientAccount, TimeAccount> | undefined = undefined;
 
-  constructor(kind: string, name: string, tally: Tally | undefined) {
+  constructor(kind: AccountKind, name: string, tally: Tally | undefined) {
     this.name = name;
+    this.isOfGuests = kind === "guests";
     this.connections = new Amount(tally, `connections of ${kind} ${name}`, 1);
     this.allowance = new Amount(tally, `allowance bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
     this.shared = new Amount(tally, `shared bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
@@ -57,10 +62,10 @@ export class ClientAccounts {
   readonly #accounts = new Map<string, ClientAccount>();
   /** The number of accounts at which `prune` next removes the idle ones. */
   #prunedAt = ACCOUNTS_PRUNED_AT_MIN;
-  readonly #kind: string;
+  readonly #kind: AccountKind;
   readonly #tally: Tally | undefined;
 
-  constructor(kind: "address" | "user" | "tenant", tally: Tally | undefined) {
+  constructor(kind: AccountKind, tally: Tally | undefined) {
     this.#kind = kind;
     this.#tally = tally;
   }

@@ -12,6 +12,7 @@
  *    A request does not count as stalled while others of its connection wait their turn, since it may be behind them.
  * 5. What is held stays within the budget and one overdraft per stage and thread. Memory is released once.
  * 6. What waits for the client of a stream over HTTP is in no pool that calls or watchers need. Nothing waits for it.
+ * 7. A guest is refused while users still have space, also on a connection that they share.
  *
  * Known limits, with the default budget
  * - One client's watchers get half of it (about 250,000), and so do its open calls; those of one connection get 30%. Beyond about
@@ -27,8 +28,8 @@
  * heavy writes. Background work gets at least one step per iteration. Time is measured, except for applying, which is estimated.
  * Watch fan-out and hashes are charged to no client.
  *
- * Read: client_account (rate_meter), tenancy, wait_queue, unsent, pools, budget, reservation, login_attempts, scheduler (time_account),
- * handshake_queue, arrival_queue.
+ * Read: client_account (rate_meter), tenancy, guests, wait_queue, unsent, pools, budget, reservation, login_attempts,
+ * scheduler (time_account), handshake_queue, arrival_queue.
  */
 
 export { ArrivalQueue } from "./arrival_queue.ts";
@@ -36,6 +37,7 @@ export { Budget, BudgetShare, CLIENT_WAIT_MS, type MemoryBudget, type Wait } fro
 export { STALL_MS, STALL_PROGRESS_MIN } from "./limits.ts";
 export { BUFFERED_BYTES_MIN, type ClientLimits, type LastingLimit, RPC_BUFFERED_BYTES_MAX } from "./pools.ts";
 export { clientAddress } from "./client_account.ts";
+export type { GuestLimit } from "./guests.ts";
 export { HandshakeQueue } from "./handshake_queue.ts";
 export { LoginAttempts } from "./login_attempts.ts";
 export { Reservation, Use } from "./reservation.ts";

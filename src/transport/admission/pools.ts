@@ -14,8 +14,9 @@
  * `Use` chooses the row for a reservation, and `Fraction` limits one client's part of the shared pool.
  */
 import { type ClientAccount, ClientAccounts, clientAddress, lastingOf } from "./client_account.ts";
+import { Guests } from "./guests.ts";
 import { HandshakeQueue } from "./handshake_queue.ts";
-import { Fraction, STALL_MS, TALLY_UNIT_SIZE } from "./limits.ts";
+import { CONNECTIONS_LEFT_MAX, Fraction, STALL_MS, TALLY_UNIT_SIZE } from "./limits.ts";
 import { RateMeter } from "./rate_meter.ts";
 import { UnsentPool } from "./unsent.ts";
 import { WaitQueue } from "./wait_queue.ts";
@@ -43,8 +44,6 @@ const LASTING_POOL_FRACTION = 15 / 16;
 export const LASTING_LEFT_FRACTION = 1 / 32;
 /** The operator is warned while less than this part of the shared pool is left for watches. */
 const LASTING_MARGIN_FRACTION = 1 / 32;
-/** An address leaves half as many connections as it has for the others, but no more than these: it may be a proxy. */
-const CONNECTIONS_LEFT_MAX = 2048;
 /** Metrics name this many of the clients that hold the most memory, if they hold at least this size. */
 const CLIENT_METRICS_MAX = 10;
 const CLIENT_METRICS_SIZE_MIN = 1024 * 1024;
@@ -120,11 +119,13 @@ export class Pools {
   readonly connections: Pool;
   readonly calls: Pool;
   readonly requests = new RateMeter();
+  readonly guests: Guests = new Guests(this);
   /** Whether any limit applies to calls, and whether a rate limit does. */
   readonly limitsCalls: boolean;
   readonly limitsRequests: boolean;
   readonly #counters: BigInt64Array;
   readonly #addresses: ClientAccounts;
+  readonly #guestAddresses: ClientAccounts;
   readonly #users: ClientAccounts;
   readonly #tenants: ClientAccounts;
   #peak = 0;
@@ -132,6 +133,7 @@ export class Pools {
   constructor(limit: number = RPC_BUFFERED_BYTES_MAX, limits: ClientLimits = {}, tally?: Tally) {
     this.#counters = tally?.counters ?? new BigInt64Array(PEAK_COUNTER + 1 + STAGE_COUNT);
     this.#addresses = new ClientAccounts("address", tally);
+    this.#guestAddresses = new ClientAccounts("guests", tally);
     this.#users = new ClientAccounts("user", tally);
     this.#tenants = new ClientAccounts("tenant", tally);
     this.limit = limit;
@@ -228,7 +230,7 @@ export class Pools {
 
   /** Addresses, users and tenants that are known. */
   get accountCount(): number {
-    return this.#addresses.size + this.#users.size + this.#tenants.size;
+    return this.#addresses.size + this.#guestAddresses.size + this.#users.size + this.#tenants.size;
   }
 
   /** For BudgetShare, after each change. */
@@ -240,11 +242,12 @@ export class Pools {
 
   /** The client addresses that hold the most memory, largest first. */
   largestClients(): { readonly address: string; readonly size: number }[] {
-    const found: { readonly address: string; readonly size: number }[] = [];
-    for (const { name, allowance, shared } of this.#addresses.values()) {
+    const sizes = new Map<string, number>();
+    for (const { name, allowance, shared } of [...this.#addresses.values(), ...this.#guestAddresses.values()]) {
       const size = allowance.used + shared.used;
-      if (size >= CLIENT_METRICS_SIZE_MIN) found.push({ address: name, size });
+      if (size >= CLIENT_METRICS_SIZE_MIN) sizes.set(name, size + (sizes.get(name) ?? 0));
     }
+    const found = Array.from(sizes, ([address, size]) => ({ address, size }));
     return found.sort((a, b) => b.size - a.size).slice(0, CLIENT_METRICS_MAX);
   }
 
@@ -281,6 +284,11 @@ export class Pools {
     return this.#addresses.get(clientAddress(remoteAddress));
   }
 
+  /** For BudgetShare. An address has one account for its guests, and one for its other clients. */
+  accountAt({ name }: ClientAccount, kind: "address" | "guests"): ClientAccount {
+    return (kind === "guests" ? this.#guestAddresses : this.#addresses).get(name);
+  }
+
   /** For BudgetShare. */
   user(name: string): ClientAccount {
     return this.#users.get(name);
@@ -298,13 +306,14 @@ export class Pools {
 
   /** For BudgetShare, after it has closed or released memory. */
   forgetIfUnused(address: ClientAccount, client: ClientAccount): void {
-    this.#addresses.forgetIfUnused(address);
+    (address.isOfGuests ? this.#guestAddresses : this.#addresses).forgetIfUnused(address);
     if (client !== address) this.#users.forgetIfUnused(client);
   }
 
   /** For BudgetShare. */
   pruneAccounts(nowMs: number): void {
     this.#addresses.prune(nowMs);
+    this.#guestAddresses.prune(nowMs);
     this.#users.prune(nowMs);
   }
 }

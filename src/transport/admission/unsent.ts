@@ -3,8 +3,8 @@
  * of the budget, and count against no call or watcher, so a paused client keeps nothing from the others.
  *
  * Nothing waits for this space: only a write shows whether a socket takes its bytes, so a wait before the write would put
- * clients that read behind those that do not. When the space is exceeded, holders are ended: the stalled ones before all others,
- * and in either group those that have held most for longest.
+ * clients that read behind those that do not. When the space is exceeded, holders are ended: guests before users, then the stalled
+ * ones before the others, and in each group those that have held most for longest.
  */
 import { Amount, type Tally } from "../../base/tally.ts";
 import { chargedOf, type ClientAccount } from "./client_account.ts";
@@ -92,10 +92,14 @@ export class UnsentPool {
     const excess = [...this.#holders].filter(({ client }) => this.#isExceeded(client, 1, overdraft))
       .map((holder) => ({
         holder,
+        isGuest: holder.client.isOfGuests,
         isStalled: nowMs - holder.movedMs >= STALL_MS,
         cost: partOf(holder) * (this.#step - holder.step),
       }));
-    for (const { holder } of excess.sort((a, b) => Number(b.isStalled) - Number(a.isStalled) || b.cost - a.cost)) {
+    excess.sort((a, b) =>
+      Number(b.isGuest) - Number(a.isGuest) || Number(b.isStalled) - Number(a.isStalled) || b.cost - a.cost
+    );
+    for (const { holder } of excess) {
       if (!this.#holders.has(holder) || !this.#isExceeded(holder.client, 1 - FREED_FRACTION, overdraft)) continue;
       this.#end(holder);
       holder.onStall();

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
+import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { Health } from "../../../src/gen/grpc/health/v1/health_pb.ts";
 import { retryAfterMs } from "../../../src/transport/rpc/call/errors.ts";
 import type { RpcError } from "../../../src/transport/rpc/call/call.ts";
@@ -49,5 +50,39 @@ test("requests count for the user who makes them, not for the connection", async
   while (await server.errorOf(KV.method.range, { key: utf8("a") }, ann) === "no error");
   expect(await server.errorOf(KV.method.range, { key: utf8("a") }, ann)).toBe(TOO_OFTEN);
   expect(await server.errorOf(KV.method.range, { key: utf8("a") }, bob)).toBe("no error");
+  await server.stop();
+});
+
+test("guests are refused at half the request rate, while a user of their connection logs in and reads", async () => {
+  const server = await TestMember.start({ limits: { requestsMax: 100 }, member: { guestRole: "ann" } });
+  await enableAccess(server, { ann: ["rw a"] });
+  const range = { key: utf8("a") };
+  while (await server.errorOf(KV.method.range, range) === "no error");
+  expect(await server.errorOf(KV.method.range, range)).toBe(
+    "8 keelson: the limit for guests is reached (--max-requests-per-second); retry later, or log in",
+  );
+  expect(await server.errorOf(KV.method.put, range)).toBe("3 etcdserver: user name is empty");
+  expect(await server.errorOf(KV.method.range, range, await logIn(server, "ann"))).toBe("no error");
+  await server.clock.advance(1000);
+  expect(await server.errorOf(KV.method.range, range)).toBe("no error");
+  await server.stop();
+});
+
+test("the watchers of a guest's stream leave memory for a user of the same connection", async () => {
+  const server = await TestMember.start({ budget: 1 << 20, member: { guestRole: "ann" } });
+  await enableAccess(server, { ann: ["rw a"] });
+  const create = { requestUnion: { case: "createRequest", value: { key: utf8("a") } } } as const;
+  const guest = server.stream(Watch.method.watch);
+  let reason = "";
+  while (reason === "") {
+    guest.send(create);
+    reason = (await guest.next())?.cancelReason ?? "the stream has ended";
+  }
+  expect(reason).toContain("the guests' part of --max-buffered-bytes");
+  const user = server.stream(Watch.method.watch, undefined, await logIn(server, "ann"));
+  for (let i = 0; i < 100; i++) {
+    user.send(create);
+    expect(await user.next()).toMatchObject({ created: true, canceled: false });
+  }
   await server.stop();
 });

@@ -153,3 +153,29 @@ test("a stream with very many watchers is closed in steps", () => {
   world.settle(JOB_STEP_BUDGET);
   expect([world.hub.watcherCount, world.hub.slowWatcherCount, world.hub.queuedSize]).toEqual([0, 0, 0]);
 });
+
+test("a user catches up while a crowd of guests still waits for an event", () => {
+  const world = new World(), user = world.client();
+  const guests = Array.from({ length: 5000 }, () => world.client({ isGuest: true }));
+  for (const guest of guests) guest.watch("a");
+  world.settle();
+  world.flush = () => {};
+  user.watch("a", { startRevision: world.put("a") });
+  for (let turn = 0; turn < 5; turn++) {
+    world.hub.step(1e6);
+    world.hub.flush();
+  }
+  const hasEvent = ({ responses }: Client) => responses.some(({ events }) => events.length > 0);
+  expect([hasEvent(user), guests.some(hasEvent), guests.every(hasEvent)]).toEqual([true, true, false]);
+});
+
+test("guests that do not read leave a user's outbox its size", () => {
+  const world = new World(), user = world.client();
+  for (const client of [...Array.from({ length: 200 }, () => world.client({ isGuest: true })), user]) {
+    client.watch("a");
+    client.room = 0;
+  }
+  for (let i = 0; i < 80; i++) world.put("a", "v".repeat(10_000));
+  expect(world.hub.slowWatcherCount).toBe(200);
+  expect(user.stream.queuedSize).toBeGreaterThan(800_000);
+});

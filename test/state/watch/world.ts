@@ -33,6 +33,8 @@ export type Write = { readonly put: string; readonly value?: string } | {
 /** Far more than any test needs. */
 const STEPS_MAX = 10_000;
 
+type ClientOptions = { responseSizeMax?: number; progressIntervalMs?: number; now?: number; isGuest?: boolean };
+
 export class World {
   store = new Store();
   readonly hub = new WatchHub(this.store);
@@ -109,7 +111,7 @@ export class World {
     while (this.hub.flush());
   }
 
-  client(options: { responseSizeMax?: number; progressIntervalMs?: number; now?: number } = {}): Client {
+  client(options: ClientOptions = {}): Client {
     return new Client(this, options);
   }
 }
@@ -121,9 +123,10 @@ export class Client {
   /** Messages the transport takes before it asks to wait. */
   room = Infinity;
 
-  constructor(world: World, options: { responseSizeMax?: number; progressIntervalMs?: number; now?: number }) {
+  constructor(world: World, options: ClientOptions) {
     this.stream = new WatchStream(world.hub, {
       owner: this,
+      isGuest: options.isGuest,
       header,
       responseSizeMax: options.responseSizeMax ?? 2 << 20,
       progressIntervalMs: options.progressIntervalMs ?? 600_000,

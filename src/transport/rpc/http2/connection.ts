@@ -260,6 +260,7 @@ export class Http2Connection implements ByteStreamListener {
       if (inStateMs >= HTTP2_PREFACE_TIMEOUT_MS) this.#drop();
       return;
     }
+    if (this.#streams.size === 0 && this.#budget.isSurplus && this.#state === OPEN) return this.drain();
     if (this.#state === DRAINING && inStateMs >= HTTP2_DRAIN_PING_TIMEOUT_MS) this.#finishDrain();
     const isUnread = this.#writer.blockedMs(nowMs) >= HTTP2_WRITE_STALL_MS &&
       !this.#streams.values().some(({ mayStall }) => mayStall);

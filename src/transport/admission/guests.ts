@@ -1,0 +1,75 @@
+/**
+ * The limits of guests: callers without a credential, who may read public keys.
+ *
+ * A guest is admitted only while half of each limit is free, whichever client uses the rest. A limit on what guests hold would
+ * not be enough: a transport takes memory before it knows the caller, and a proxy sends guests and users on one connection.
+ *
+ * The connections that serve only guests also form one tenant. So they get one client's part of the CPU time and of the memory
+ * in transit, from however many addresses. They do not count for their address, which users may share.
+ */
+import { CONNECTIONS_LEFT_MAX } from "./limits.ts";
+import { RateMeter } from "./rate_meter.ts";
+
+/** The ID of that tenant. */
+export const GUEST_TENANT = "\0guests";
+/** The part of a limit up to which guests are admitted. */
+export const GUEST_FRACTION = 1 / 2;
+/** Memory in transit for which a guests' connection does not wait. Its next request may be a user's login or lease renewal. */
+export const GUEST_ALLOWANCE_SIZE = 1024;
+/** For so long after a refusal, the member reports it. */
+const REPORTED_MS = 60_000;
+
+/** The flag whose limit keeps a guest out. */
+export type GuestLimit =
+  | "--max-buffered-bytes"
+  | "--max-connections"
+  | "--max-calls"
+  | "--max-requests-per-second"
+  | "--max-client-buffered-bytes"
+  | "--max-client-calls";
+
+interface Level {
+  readonly used: number;
+  readonly limit: number;
+}
+
+type Levels = Readonly<Record<"allowancePool" | "sharedPool" | "transitPool" | "connections" | "calls", Level>>;
+
+export class Guests {
+  /** Separate from the server's meter: the events of admitted watches count too, and would use up the users' rate. */
+  readonly requests = new RateMeter();
+  readonly #levels: Levels;
+  #refusal: { readonly limit: GuestLimit; readonly atMs: number } | undefined = undefined;
+
+  constructor(levels: Levels) {
+    this.#levels = levels;
+  }
+
+  /** Guests leave twice as many connections as one address must, so a user behind their proxy can still connect. */
+  get areConnectionsFull(): boolean {
+    const { used, limit } = this.#levels.connections;
+    return used > Math.max(GUEST_FRACTION * limit, limit - 2 * CONNECTIONS_LEFT_MAX);
+  }
+
+  get areCallsFull(): boolean {
+    const { used, limit } = this.#levels.calls;
+    return used > GUEST_FRACTION * limit;
+  }
+
+  /** Memory in transit does not count, since calls wait for it. */
+  hasRoomFor(size: number): boolean {
+    const { allowancePool, sharedPool, transitPool } = this.#levels;
+    return sharedPool.used - transitPool.used + size <= GUEST_FRACTION * sharedPool.limit &&
+      allowancePool.used <= GUEST_FRACTION * allowancePool.limit;
+  }
+
+  noteRefusal(limit: GuestLimit, nowMs: number): void {
+    this.#refusal = { limit, atMs: nowMs };
+  }
+
+  /** The limit at which a guest was last refused, if that was recent. */
+  recentLimit(nowMs: number): GuestLimit | undefined {
+    const refusal = this.#refusal;
+    return refusal !== undefined && nowMs - refusal.atMs < REPORTED_MS ? refusal.limit : undefined;
+  }
+}
