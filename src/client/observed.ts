@@ -1,6 +1,6 @@
 import type { Caller, CallOptions } from "./caller.ts";
 import { Entry, INSPECT, type Inspect } from "./entry.ts";
-import { type EtcdError, refusalOf } from "./error.ts";
+import { EtcdError, refusalOf } from "./error.ts";
 import { type Event, KV, type RangeResponse } from "./messages/mod.ts";
 import { DESCEND, type KeyRange, SORT_BY_MOD } from "./range.ts";
 import { ValueError } from "./typed/schema.ts";
@@ -9,6 +9,8 @@ import { checking, EVENT_DELETE, HOW_TO_WATCH, readAll, watchResponses } from ".
 
 /** Milliseconds before a refused comparison with the cluster is tried again. */
 const COMPARE_RETRY_MS = 1000;
+/** A refused guest reads again after one to two times this. */
+const GUEST_RETRY_MS = 2000;
 
 /** The state of an `Observed` at one moment. It never changes. */
 export interface Snapshot<Value = Entry> extends ReadonlyMap<string, Value> {
@@ -23,6 +25,19 @@ export interface Reading<Value> {
   readonly prefix: string;
   parse(entry: Entry): Promise<Value | ValueError>;
   readonly onError?: (error: ValueError) => void;
+}
+
+/** A page waits until the member has space for a guest, as an `EventSource` does. A random delay spreads a crowd's retries. */
+async function readFirst(caller: Caller, range: KeyRange, options: CallOptions): Promise<RangeResponse> {
+  const { signal } = options;
+  for (;;) {
+    try {
+      return await caller.call(KV.range, range, options);
+    } catch (error) {
+      if (!(error instanceof EtcdError) || error.reason !== "GUEST_LIMIT_EXCEEDED") throw error;
+      await caller.waitFor(pause(GUEST_RETRY_MS * (1 + Math.random()), signal, caller.closed), signal);
+    }
+  }
 }
 
 /**
@@ -62,7 +77,7 @@ export class Observed<Value = Entry>
     options: CallOptions,
     reading?: Reading<Value>,
   ): Promise<Observed<Value>> {
-    const observed = new Observed(caller, range, options, reading), first = await caller.call(KV.range, range, options);
+    const observed = new Observed(caller, range, options, reading), first = await readFirst(caller, range, options);
     await observed.#replace(first);
     observed.#follow(first).catch(async (error) => {
       if (observed.#closing.signal.aborted) return;

@@ -433,13 +433,16 @@ export class BudgetShare implements MemoryBudget {
   /** As `admitCall`, for a guest. */
   admitGuestCall(nowMs: number): GuestLimit | Wait | undefined {
     const { guests, limits } = this.#budget;
-    // Refusing one of several calls would free no connection.
-    if (this.#callCount <= 1 && this.isSurplus) return this.#refuseGuest("connections", "--max-connections", nowMs);
     if (guests.areCallsFull) return this.#refuseGuest("calls", "--max-calls", nowMs);
     if (this.#client.callCount > Math.ceil(GUEST_FRACTION * limits.clientCallsMax)) {
       return this.#refuseGuest("calls", "--max-client-calls", nowMs);
     }
-    return this.admitGuestMemory(0, nowMs) ?? this.admitCall();
+    const memoryLimit = this.admitGuestMemory(0, nowMs);
+    if (memoryLimit !== undefined) return memoryLimit;
+    // Checked last, since guests that another limit keeps out stay connected.
+    // Refusing one of several calls would free no connection.
+    if (this.#callCount <= 1 && this.isSurplus) return this.#refuseGuest("connections", "--max-connections", nowMs);
+    return this.admitCall();
   }
 
   /** As `admitRequest`, for a guest. */

@@ -28,6 +28,7 @@ interface Crowd {
 }
 
 const CROWDS: readonly Crowd[] = [
+  // With the refused pages still connected, this crowd reaches the limits on both memory and connections.
   { flags: [], pageCount: 15_000, admittedMin: 10_000, limit: "--max-" },
   ...["--front-threads=0", "--front-threads=2"].flatMap((threads) => [
     {
@@ -53,7 +54,10 @@ export const guestCrowd: Case = {
 
 /** Returns how many pages were admitted. */
 async function serve(context: Context, { flags, pageCount, admittedMin, limit }: Crowd): Promise<number> {
-  const server = context.server({ flags: ["--auth-guest-role=guest", "--http-keys", ...flags], wrapper: withDescriptors(20_000) });
+  const server = context.server({
+    flags: ["--auth-guest-role=guest", "--http-keys", ...flags],
+    wrapper: withDescriptors(20_000),
+  });
   await server.start();
   const url = `http://127.0.0.1:${server.port}`;
   const run = (command: string) => new Tool(context, [...command.split(" "), `--endpoints=${url}`]);
