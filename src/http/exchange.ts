@@ -13,6 +13,7 @@ import type { HttpField } from "../io/net.ts";
 import type { Http2Exchange } from "../transport/rpc/http2/mod.ts";
 import { isFromBrowser } from "./access.ts";
 import type { HttpApp } from "./app.ts";
+import { ExchangeRequest } from "./exchange_request.ts";
 import { refusalOf, TOO_MANY_REQUESTS } from "./refusals.ts";
 import { applicationUrl } from "./request_head.ts";
 import { type Outlet, type OutletListener, sendResponse, StreamResponse } from "./stream/mod.ts";
@@ -72,11 +73,11 @@ function requestOf(exchange: Http2Exchange, signal: AbortSignal): Request | unde
       if (!name.startsWith(":")) headers.append(name, value);
     }
     if (exchange.authority !== "") headers.set("host", exchange.authority);
-    const hasBody = exchange.method !== "GET" && exchange.method !== "HEAD";
-    const body = hasBody ? bodyOf(exchange, signal) : undefined;
-    if (!hasBody) ignoreBody(exchange);
     const url = applicationUrl(exchange.path.startsWith("/") ? exchange.path : "/");
-    return new Request(url, { method: exchange.method, headers, body, signal, duplex: "half" } as RequestInit);
+    const { method } = exchange;
+    if (method !== "GET" && method !== "HEAD") return new ExchangeRequest(exchange, url, headers, signal);
+    ignoreBody(exchange);
+    return new Request(url, { method, headers, signal });
   } catch {
     // fetch refuses such a name, value or URL.
     return undefined;
@@ -86,34 +87,6 @@ function requestOf(exchange: Http2Exchange, signal: AbortSignal): Request | unde
 function ignoreBody(exchange: Http2Exchange): void {
   exchange.onData(() => {});
   exchange.onEnd(() => {});
-}
-
-function bodyOf(exchange: Http2Exchange, gone: AbortSignal): ReadableStream<Uint8Array> {
-  let isOver = false;
-  return new ReadableStream<Uint8Array>({
-    start(controller) {
-      exchange.onData((chunk) => {
-        if (isOver) return;
-        controller.enqueue(chunk.slice());
-        if ((controller.desiredSize ?? 0) <= 0) exchange.pause();
-      });
-      exchange.onEnd(() => {
-        if (isOver) return;
-        isOver = true;
-        controller.close();
-      });
-      gone.addEventListener("abort", () => {
-        if (isOver) return;
-        isOver = true;
-        controller.error(new Error("the client went away"));
-      }, { once: true });
-    },
-    pull: () => exchange.resume(),
-    cancel() {
-      isOver = true;
-      exchange.resume();
-    },
-  });
 }
 
 class ExchangeOutlet implements Outlet {

@@ -30,7 +30,7 @@ import { SocketDuplex } from "./duplex.ts";
 import { isGatewayTarget, serveWebSocket } from "./gateway/mod.ts";
 import { lastResponse, TOO_MANY_REQUESTS } from "./refusals.ts";
 import { Http1Socket } from "./socket.ts";
-import { StreamResponse } from "./stream/mod.ts";
+import { ReadyResponse, StreamResponse } from "./stream/mod.ts";
 import { isTunnel, serveTunnel, WebSocketConnection } from "./websocket/mod.ts";
 import { applicationUrl, hasKnownFraming, readTarget, type RequestTarget } from "./request_head.ts";
 
@@ -99,7 +99,8 @@ export class Http1Server {
     this.#writeStallMs = patience.writeStallMs ?? HTTP_WRITE_STALL_MS;
     const adapter = getRequestListener(async (request, env) => {
       const incoming = env.incoming as IncomingMessage as AdaptedMessage;
-      const response = await app.fetch(request, incoming.info);
+      const fetched = await app.fetch(request, incoming.info);
+      const response = fetched instanceof ReadyResponse ? fetched.withBody() : fetched;
       const outgoing = env.outgoing as ServerResponse;
       if (response instanceof StreamResponse) this.#stream(response, incoming, outgoing);
       else {

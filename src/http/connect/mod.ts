@@ -24,4 +24,4 @@ export { envelopedError } from "./envelope_format.ts";
 export { jsonLimits, tooManyValues } from "./json_bounds.ts";
 export { BodyWindow, FIELD_HEAD_SIZE_MAX, htmlEscaped, jsonPieces, messageToJson } from "./json_writer.ts";
 export { AT_ONCE_SIZE_MAX, WHOLE_RESPONSE_SIZE_MAX } from "./limits.ts";
-export { bodyChunks } from "./request_body.ts";
+export { bodyChunks, type RequestBody } from "./request_body.ts";

@@ -14,7 +14,7 @@ import { RequestRoom } from "../stream/mod.ts";
 import type { Inflater } from "./inflater.ts";
 import { checkJsonBounds, type JsonLimits } from "./json_bounds.ts";
 import { negotiate, type Negotiated, type Protocol } from "./protocols.ts";
-import { bodyChunks } from "./request_body.ts";
+import { bodyChunks, type RequestBody } from "./request_body.ts";
 import { base64Decoded } from "./web_text.ts";
 
 /** Flags and length before a message. */
@@ -41,7 +41,7 @@ export interface HandlerInfo {
 }
 
 /** The parts of a Request that count here. */
-export type HandlerRequest = Pick<Request, "method" | "url" | "headers" | "body" | "signal">;
+export type HandlerRequest = Pick<Request, "method" | "url" | "signal"> & RequestBody;
 
 export class RpcRequest {
   readonly descriptor: DescMethod;

@@ -11,6 +11,7 @@ import {
   mapPieces,
   messagePieces,
   type Piece,
+  ReadyResponse,
   responseStream,
   sizeOf,
   splitRange,
@@ -54,8 +55,7 @@ export async function rangeResponse(
   const isGzip = negotiated.isResponseGzip && message.length >= COMPRESSED_SIZE_MIN;
   await pacing.pace();
   const { header, rest } = splitRange(message), bytes = isGzip ? gzipShared(header, rest) : message;
-  const headers = { ...responseHeaders(protocol, isGzip), "content-length": String(bytes.length) };
-  return new Response(responseStream([bytes].values(), undefined, () => room.end()), { headers });
+  return new ReadyResponse(bytes, responseHeaders(protocol, isGzip), () => room.end());
 }
 
 /** For an error that the router has not seen. */

@@ -78,12 +78,12 @@ export function consoleRoutes(options: ConsoleHandlerOptions): Hono<{ Bindings: 
 }
 
 /** The request with the session's token in place of its own credentials. */
-function withToken(request: Request, token: string | undefined): HandlerRequest {
+function withToken(request: HandlerRequest, token: string | undefined): HandlerRequest {
   const headers = new Headers(request.headers);
   for (const name of CREDENTIALS) headers.delete(name);
   if (token !== undefined) headers.set("token", token);
-  const { method, url, body, signal } = request;
-  return { method, url, headers, body, signal };
+  const { method, url, body, chunks, signal } = request;
+  return { method, url, headers, body, chunks, signal };
 }
 
 const FOREIGN_PAGE = ownError("CONSOLE_FOREIGN_ORIGIN");

@@ -20,7 +20,7 @@ export { type Piece, STREAMED_PIECE_SIZE, type StreamFormat, withSize } from "./
 export { type Outlet, type OutletListener } from "./outlet.ts";
 export { GZIP_LEVEL, gzipPieces, gzipShared } from "./gzip.ts";
 export { collectPieces, mapPieces, messagePieces, sizeOf, whenReadable } from "./pieces.ts";
-export { responseStream } from "./response_stream.ts";
+export { ReadyResponse, responseStream } from "./response_stream.ts";
 export { ConversionRoom, RequestRoom } from "./room.ts";
 export { sharedEncoding, splitRange } from "./shared_encoding.ts";
 export { type HttpStream, sendResponse, type StreamOptions, StreamResponse } from "./stream.ts";

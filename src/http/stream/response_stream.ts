@@ -2,9 +2,47 @@
 
 import type { Pacing } from "../../transport/admission/mod.ts";
 import type { Piece } from "./format.ts";
+import type { Outlet } from "./outlet.ts";
 
 /** Milliseconds without the client taking anything of such a response, after which it is given up and its rows are released. */
 const PIECED_RESPONSE_STALL_MS = 5 * 60 * 1000;
+
+/** A response of status 200 whose bytes are made already. An outlet that takes them at once needs no web stream. */
+export class ReadyResponse extends Response {
+  readonly bodySize: number;
+  readonly #bytes: Uint8Array;
+  readonly #onEnd: () => void;
+
+  /** `onEnd` is as for `responseStream`. */
+  constructor(bytes: Uint8Array, headers: Readonly<Record<string, string>>, onEnd: () => void) {
+    super(null, { headers: { ...headers, "content-length": String(bytes.length) } });
+    this.bodySize = bytes.length;
+    this.#bytes = bytes;
+    this.#onEnd = onEnd;
+  }
+
+  /** Writes the body in one piece. */
+  sendTo(outlet: Outlet): void {
+    let timer: ReturnType<typeof setTimeout> | undefined, isOver = false;
+    const end = (how?: "end" | "abort"): void => {
+      if (isOver) return;
+      isOver = true;
+      clearTimeout(timer);
+      this.#onEnd();
+      if (how !== undefined) outlet[how]();
+    };
+    outlet.listen({ onDrain: () => timer !== undefined && end("end"), onGone: () => end() });
+    if (isOver) return;
+    outlet.respond(this.status, this.headers);
+    if (outlet.write(this.#bytes)) end("end");
+    else if (!isOver) timer = setTimeout(() => end("abort"), PIECED_RESPONSE_STALL_MS);
+  }
+
+  /** The same as an ordinary response. */
+  withBody(): Response {
+    return new Response(responseStream([this.#bytes].values(), undefined, this.#onEnd), { headers: this.headers });
+  }
+}
 
 /**
  * Streams `pieces` as fast as the client takes them, each in a step of its own. `onEnd` runs once: after the last piece, when the client leaves,

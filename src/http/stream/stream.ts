@@ -22,6 +22,7 @@ import { STREAMED_MESSAGE_COST, type StreamFormat, WHOLE_MESSAGE_SIZE_MAX } from
 import { KeptMetadata } from "./metadata.ts";
 import type { Outlet, OutletListener } from "./outlet.ts";
 import { sizeOf } from "./pieces.ts";
+import { ReadyResponse } from "./response_stream.ts";
 import { ConversionRoom } from "./room.ts";
 import { sharedEncoding } from "./shared_encoding.ts";
 import { sharedPieces } from "./shared_pieces.ts";
@@ -75,9 +76,12 @@ export class StreamResponse extends Response {
   }
 }
 
-/** Sends a response of either kind. Never rejects. */
+/** Sends a response of any kind. Never rejects. */
 export async function sendResponse(response: Response, outlet: Outlet): Promise<void> {
   if (response instanceof StreamResponse) return response.sendTo(outlet);
+  if (response instanceof ReadyResponse) {
+    return response.bodySize <= WRITE_SIZE ? response.sendTo(outlet) : sendResponse(response.withBody(), outlet);
+  }
   const reader = response.body?.getReader();
   let isGone = false, wake = (): void => {};
   // An unread body would hold its memory until the time limit for idle responses ends it.
