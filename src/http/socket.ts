@@ -10,7 +10,7 @@ import type { OutletListener } from "./stream/mod.ts";
 /** Bytes given to the stream at once, so that the progress of a slow client through a large write can be seen. */
 const HTTP_WRITE_SIZE = 256 * 1024;
 /** Bytes of small writes that leave in one system call. */
-const GATHERED_SIZE_MAX = 64 * 1024;
+const GATHERED_SIZE_MAX = 48 * 1024;
 
 /** Takes the input of a socket. */
 export interface SocketReader {

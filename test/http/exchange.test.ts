@@ -1,6 +1,8 @@
 import { expect, test } from "bun:test";
+import { Buffer } from "node:buffer";
 import { Budget } from "../../src/transport/admission/budget.ts";
 import { HTTP2_EXCHANGE_COST } from "../../src/http/limits.ts";
+import { bodyChunks } from "../../src/http/connect/mod.ts";
 import { serveExchange } from "../../src/http/exchange.ts";
 import { exchangeApplication } from "../../src/transport/rpc/http2/mod.ts";
 import { FrameType } from "../../src/transport/rpc/common/mod.ts";
@@ -49,7 +51,7 @@ test("a request counts for as long as it is served, and one for which there is n
 });
 
 test("a client that expects 100 Continue gets it before it sends the body", async () => {
-  const fetch = async (request: Request) => new Response(await request.text());
+  const fetch = async (request: Request) => new Response(Buffer.concat(await Array.fromAsync(bodyChunks(request))));
   const application = exchangeApplication((exchange, budget) =>
     void serveExchange({ fetch, admits: () => true }, exchange, budget)
   );
