@@ -57,6 +57,7 @@ export function frontOptions(plan: FrontPlan, relay: FrontRelay, { files, ...par
       logIn: async (credentials, client) => utf8Text(await ask(logIn, credentials, client)),
     },
     adopt: (stream, share) => withLane(relay, stream, share),
+    afterCoreTurn: (share, onDone) => relay.afterCoreTurn(share, onDone),
   };
 }
 

@@ -40,6 +40,8 @@ export interface ClientServerOptions extends Omit<HttpAppOptions, "stopSignal"> 
   readonly isServing?: () => boolean;
   /** Sees each connection before it is served, and returns the stream to serve in its place. Default: the same one. */
   readonly adopt?: (stream: ByteStream, share: BudgetShare) => ByteStream;
+  /** On a front thread: as `FrontRelay.afterCoreTurn`. */
+  readonly afterCoreTurn?: (share: BudgetShare, onDone: () => void) => void;
 }
 
 export type ClientAddress = Pick<Listener, "url" | "address" | "traffic" | "isSecure" | "allowsCleartext">;
@@ -116,7 +118,7 @@ export class ClientServer {
     const serve = (server: Http1Server | Http2Server, stream: ByteStream, head: Uint8Array): void => {
       const share = budget.share(stream.remoteAddress);
       server.serve(adopt(stream, share), head, share);
-      arrivals.noteBegun(share.time);
+      arrivals.noteBegun(share.time, options.afterCoreTurn?.bind(undefined, share));
     };
     for (const listener of this.#listeners) {
       listener.accept({

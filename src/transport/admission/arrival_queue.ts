@@ -13,7 +13,7 @@ const STEP_COUNT_MAX = 8;
  * once, each would hold memory for a half-served request, and a connected client would wait for a round through all of them.
  *
  * Addresses take turns, but each step begins with the newest, so a health probe need not wait for a crowd that came before it.
- * No connection waits for the client of another, only for this thread.
+ * No connection waits for the client of another, only for the server.
  */
 export class ArrivalQueue implements Job {
   readonly #scheduler: Scheduler;
@@ -41,16 +41,18 @@ export class ArrivalQueue implements Job {
     };
   }
 
-  /** A connection with this account has begun to be served. */
-  noteBegun(account: TimeAccount): void {
+  /** A connection with this account has begun to be served. On a front thread, it also counts until its turn on the core thread. */
+  noteBegun(account: TimeAccount, afterCoreTurn: (onDone: () => void) => void = (onDone) => onDone()): void {
     this.#beginningCount++;
-    this.#scheduler.later(account, () => {
-      this.#beginningCount--;
-      if (this.#isSubmitted || !this.#mayBegin) return;
-      this.#isSubmitted = true;
-      this.#scheduler.submit(undefined, this);
-    });
+    this.#scheduler.later(account, () => afterCoreTurn(this.#onTurn));
   }
+
+  readonly #onTurn = (): void => {
+    this.#beginningCount--;
+    if (this.#isSubmitted || !this.#mayBegin) return;
+    this.#isSubmitted = true;
+    this.#scheduler.submit(undefined, this);
+  };
 
   step(): "running" | "done" {
     for (let count = 0; count < STEP_COUNT_MAX && this.#mayBegin; count++) {

@@ -235,6 +235,8 @@ class CoreLane extends Lane implements CallLane {
           leaseKey: bytes.length === 0 ? undefined : bytes.slice(),
         };
         return;
+      case ToCore.PING:
+        return this.send(ToFront.PONG, 0);
       case ToCore.FETCH:
         return this.#sendPiece(id, piece.subarray(0, number), 0);
       case ToCore.CLOSE_BODY:

@@ -1,4 +1,5 @@
 /** The relay on a front thread: methods that pass their calls on to the core thread. */
+import { assert } from "../../../base/assert.ts";
 import { type BudgetShare, type MemoryBudget, Scheduler } from "../../admission/mod.ts";
 import { EMPTY_BYTES, utf8, utf8Text } from "../../../base/bytes.ts";
 import { IdMap } from "../../../base/id_map.ts";
@@ -64,6 +65,13 @@ export class FrontRelay {
     return lane;
   }
 
+  /** As `FrontLane.afterCoreTurn`, for the lane of `share`. */
+  afterCoreTurn(share: BudgetShare, onDone: () => void): void {
+    const lane = this.#laneOfShare.get(share);
+    assert(lane !== undefined, "a connection has a lane before it is served");
+    lane.afterCoreTurn(onDone);
+  }
+
   /** Stand-ins for the methods of the core thread, which `shapes` lists in their order there. */
   methods(shapes: readonly MethodShape[]): Method[] {
     const laneOf = (call: Call) => this.#laneOfShare.get(call.budget)!;
@@ -88,6 +96,7 @@ export class FrontLane extends Lane {
   /** Bytes of the records that the core thread has handled. */
   #takenSize = 0;
   #isHeld = false;
+  #onPong: (() => void) | undefined = undefined;
   /** What the core thread knows of the caller. */
   #metadata = NO_METADATA;
   #metadataText = "";
@@ -111,6 +120,13 @@ export class FrontLane extends Lane {
     stream.listen();
   }
 
+  /** Calls `onDone` once the core thread has handled what was sent so far, or the lane is closed. One wait at a time. */
+  afterCoreTurn(onDone: () => void): void {
+    if (this.isClosed) return onDone();
+    this.#onPong = onDone;
+    this.send(ToCore.PING, 0);
+  }
+
   override trySend(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
     // The transport has counted the request already, so its copy may exceed the client's share.
     if (!this.#isHeld || this.share.canOverrun(bytes.length)) this.send(kind, id, number, bytes);
@@ -124,6 +140,7 @@ export class FrontLane extends Lane {
 
   override close(): void {
     super.close();
+    this.#endPing();
     this.#relay.lanes.delete(this.id);
     this.#keepMetadata(NO_METADATA, "", 0);
     for (const body of this.#bodies.values()) body.fail(CANCELED);
@@ -189,6 +206,9 @@ export class FrontLane extends Lane {
       case ToFront.TAKEN:
         this.#onTaken(number);
         break;
+      case ToFront.PONG:
+        this.#endPing();
+        break;
       case ToFront.USER:
         this.share.setUser(utf8Text(bytes) || undefined);
         break;
@@ -218,6 +238,11 @@ export class FrontLane extends Lane {
     } else if (kind === ToFront.FAIL) found?.call.fail(...decodeStatus(number, bytes));
     else found?.take(kind, number, bytes);
     if (found?.call.isClosed) this.#calls.delete(id);
+  }
+
+  #endPing(): void {
+    this.#onPong?.();
+    this.#onPong = undefined;
   }
 
   #onTaken(size: number): void {

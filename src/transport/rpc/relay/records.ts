@@ -33,8 +33,10 @@ export const ToCore = {
   PART: 9,
   /** The window of a stream's responses, if it is not the usual one. */
   WINDOW: 10,
+  /** Asks for a PONG. */
+  PING: 11,
   /** Plus the position of the method: a call, with its request if it has only one, and the milliseconds that it has. */
-  CALL: 11,
+  CALL: 12,
 } as const;
 
 /** From the core thread. */
@@ -58,6 +60,8 @@ export const ToFront = {
   USER: 9,
   /** The tenant for which the connection counts; empty for none. */
   TENANT: 10,
+  /** The records before the PING have been handled. */
+  PONG: 11,
 } as const;
 
 /** A receiver reports what it has taken once that is this part of a window. To report each message would double the wake-ups. */
