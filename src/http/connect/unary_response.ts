@@ -8,6 +8,7 @@ import {
   type ConversionRoom,
   gzipPieces,
   gzipShared,
+  gzipWithSize,
   mapPieces,
   messagePieces,
   type Piece,
@@ -26,8 +27,6 @@ import { GRPC_WEB_TEXT_TYPE, toText } from "./web_text.ts";
 
 /** A body up to this size is covered by what its transport counts for each request. */
 const UNCOUNTED_BODY_SIZE_MAX = 2048;
-/** The largest protobuf message that is held in memory only to compress it for gRPC-Web. */
-const COMPRESSED_ENVELOPE_SIZE_MAX = 16 * 1024 * 1024;
 
 export async function routerResponse(
   { protocol, pacing }: RpcRequest,
@@ -67,12 +66,10 @@ export function errorResponse({ protocol, negotiated }: RpcRequest, error: Error
 
 /**
  * Whether a message is encoded to its end before any of it is sent. An envelope begins with the size of its contents, which
- * for JSON and gzip is known only then. Protobuf that is too large for that is sent uncompressed rather than refused.
+ * for JSON is known only then.
  */
-export function isSentWhole({ protocol, negotiated }: RpcRequest, size: number, room: ConversionRoom): boolean {
-  if (size <= WHOLE_RESPONSE_SIZE_MAX) return true;
-  const canCompress = negotiated.isResponseGzip && size <= COMPRESSED_ENVELOPE_SIZE_MAX && room.canHoldWhole(size);
-  return protocol.isWeb && (protocol.isJson || canCompress);
+export function isSentWhole({ protocol }: RpcRequest, size: number): boolean {
+  return size <= WHOLE_RESPONSE_SIZE_MAX || protocol.isWeb && protocol.isJson;
 }
 
 /** Encodes `message` as the router would, but one piece in each time slice. */
@@ -82,22 +79,25 @@ export async function piecewiseResponse(
   room: ConversionRoom,
 ): Promise<Response> {
   const { descriptor, protocol, negotiated, pacing } = request, { isWeb, isJson, isText } = protocol;
-  const isWhole = isSentWhole(request, sizeOf(message), room);
-  const isGzip = negotiated.isResponseGzip && sizeOf(message) >= COMPRESSED_SIZE_MIN && (isWhole || !isWeb);
+  const isWhole = isSentWhole(request, sizeOf(message));
+  const isGzip = negotiated.isResponseGzip && sizeOf(message) >= COMPRESSED_SIZE_MIN;
   const headers = responseHeaders(protocol, isWeb ? negotiated.isResponseGzip : isGzip);
 
   let pieces: IterableIterator<Piece> = isJson
     ? jsonPieces(descriptor.output, message, "json")
     : messagePieces(message, UNARY_PIECE_SIZE);
   let size = sizeOf(message);
-  if (isGzip) pieces = gzipPieces(pieces, UNARY_PIECE_SIZE);
+  // Protobuf always has a length. Otherwise, a response that a proxy cuts between two fields would pass as a shorter one.
+  if (isGzip && !isWhole && !isJson) {
+    ({ pieces, size } = await gzipWithSize(message, room, pacing, request.http.signal));
+  } else if (isGzip) pieces = gzipPieces(pieces, UNARY_PIECE_SIZE);
   if (isWhole) {
     const all = await collectPieces(pieces, pacing, request.http.signal);
     size = all.reduce((sum, { length }) => sum + length, 0);
     pieces = all.values();
   }
   if (isWeb) pieces = between(envelopeHead(size, isGzip), pieces, lastEnvelope(protocol, undefined));
-  else if (isWhole || !(isJson || isGzip)) headers["content-length"] = String(size);
+  else if (isWhole || !isJson) headers["content-length"] = String(size);
   if (isText) pieces = mapPieces(pieces, toText);
   return new Response(responseStream(pieces, pacing, () => room.end()), { headers });
 }

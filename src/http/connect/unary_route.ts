@@ -58,7 +58,7 @@ export async function serveUnary(
     if (method.mayBlock) request.reservation.end();
     const response = await awaitResponse(started, http.signal, clock);
     request.reservation.end();
-    if (response instanceof Uint8Array || isSentWhole(request, response.size, room)) await room.holdWhole(response);
+    if (response instanceof Uint8Array || isSentWhole(request, response.size)) await room.holdWhole(response);
     else await room.holdPieces(response);
     if (response instanceof Uint8Array || response.size <= WHOLE_RESPONSE_SIZE_MAX) {
       return await gatherMessage(response);

@@ -8,7 +8,10 @@
 import { Buffer } from "node:buffer";
 import { constants, crc32, deflateRawSync } from "node:zlib";
 import { concatBytes, EMPTY_BYTES } from "../../base/bytes.ts";
+import type { Pacing, Reservation } from "../../transport/admission/mod.ts";
+import { CANCELED, type LocalMessage } from "../../transport/rpc/call/mod.ts";
 import type { Piece } from "./format.ts";
+import { messagePieces, sizeOf } from "./pieces.ts";
 import { sharedEncoding } from "./shared_encoding.ts";
 
 /** Compression runs on the thread that serves requests, so speed counts more than the last percent. */
@@ -16,9 +19,18 @@ export const GZIP_LEVEL = 2;
 
 const HEADER = Uint8Array.of(0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff);
 const FINAL_BLOCK = Uint8Array.of(3, 0);
+const STORED_HEAD_SIZE = 5, TRAILER_SIZE = 8;
+
+/** For `gzipWithSize`: its blocks, of which a stored one must be below 64 KiB, and the compressed bytes that it may hold. */
+const SIZED_BLOCK_SIZE = 48 * 1024;
+const HELD_SIZE_MAX = 1024 * 1024;
 
 /** The result does not depend on where `pieces` are cut, so a second pass over a message has the size of the first. */
-export function* gzipPieces(pieces: Iterable<Piece>, blockSize: number): Generator<Piece> {
+export function* gzipPieces(
+  pieces: Iterable<Piece>,
+  blockSize: number,
+  encodeBlock: (bytes: Uint8Array) => Uint8Array = deflateBlock,
+): Generator<Piece> {
   const block = new Uint8Array(blockSize);
   let filled = 0, size = 0, checksum = 0;
   function takeBlock(): Uint8Array {
@@ -27,7 +39,7 @@ export function* gzipPieces(pieces: Iterable<Piece>, blockSize: number): Generat
     checksum = crc32(bytes, checksum);
     size += filled;
     filled = 0;
-    return concatBytes([head, deflateBlock(bytes)]);
+    return concatBytes([head, encodeBlock(bytes)]);
   }
   for (const piece of pieces) {
     if (!(piece instanceof Uint8Array)) {
@@ -46,6 +58,38 @@ export function* gzipPieces(pieces: Iterable<Piece>, blockSize: number): Generat
   yield concatBytes([last, FINAL_BLOCK, trailerOf(checksum, size)]);
 }
 
+/**
+ * gzip whose size is known before its first byte is sent, of a message that can be read only once. It is compressed ahead while
+ * the result fits into HELD_SIZE_MAX and into `room`. The rest follows in stored blocks, whose size is predictable, while the
+ * client reads. Rejects once `gone` is aborted.
+ */
+export async function gzipWithSize(
+  message: LocalMessage,
+  room: Reservation,
+  pacing: Pacing,
+  gone: AbortSignal,
+): Promise<{ readonly size: number; readonly pieces: IterableIterator<Piece> }> {
+  let size = 0, restSize = sizeOf(message), isFull = false;
+  const held: Uint8Array[] = [];
+  const rest = gzipPieces(messagePieces(message, SIZED_BLOCK_SIZE), SIZED_BLOCK_SIZE, (block) => {
+    restSize -= block.length;
+    return isFull ? concatBytes([storedHead(block.length), block]) : deflateBlock(block);
+  });
+  while (!isFull) {
+    await pacing.wait();
+    if (gone.aborted) throw CANCELED;
+    const next = rest.next();
+    if (next.done) return { size, pieces: held.values() };
+    if (next.value instanceof Uint8Array) {
+      held.push(next.value);
+      size += next.value.length;
+      isFull = restSize > 0 && (size >= HELD_SIZE_MAX || !room.tryHold(next.value.length));
+    } else await next.value;
+  }
+  size += restSize + STORED_HEAD_SIZE * Math.ceil(restSize / SIZED_BLOCK_SIZE) + FINAL_BLOCK.length + TRAILER_SIZE;
+  return { size, pieces: [held, rest].values().flatMap<Piece>((pieces) => pieces) };
+}
+
 /** `own`, which is short, and then `shared`, which is compressed once for all clients that get the same bytes. */
 export function gzipShared(own: Uint8Array, shared: Uint8Array): Uint8Array {
   const trailer = trailerOf(crc32(shared, crc32(own)), own.length + shared.length);
@@ -61,14 +105,14 @@ function deflateBlock(bytes: Uint8Array): Uint8Array {
 
 /** Begins a block that is not compressed (RFC 1951, section 3.2.4). */
 function storedHead(size: number): Uint8Array {
-  const head = Buffer.alloc(5);
+  const head = Buffer.alloc(STORED_HEAD_SIZE);
   head.writeUInt16LE(size, 1);
   head.writeUInt16LE(size ^ 0xffff, 3);
   return head;
 }
 
 function trailerOf(checksum: number, size: number): Uint8Array {
-  const trailer = Buffer.alloc(8);
+  const trailer = Buffer.alloc(TRAILER_SIZE);
   trailer.writeUInt32LE(checksum);
   trailer.writeUInt32LE(size >>> 0, 4);
   return trailer;

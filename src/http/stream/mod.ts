@@ -18,7 +18,7 @@
 export { awaitResponse, callOptions } from "./calls.ts";
 export { type Piece, STREAMED_PIECE_SIZE, type StreamFormat, withSize } from "./format.ts";
 export { type Outlet, type OutletListener } from "./outlet.ts";
-export { GZIP_LEVEL, gzipPieces, gzipShared } from "./gzip.ts";
+export { GZIP_LEVEL, gzipPieces, gzipShared, gzipWithSize } from "./gzip.ts";
 export { collectPieces, mapPieces, messagePieces, sizeOf, whenReadable } from "./pieces.ts";
 export { ReadyResponse, responseStream } from "./response_stream.ts";
 export { ConversionRoom, RequestRoom } from "./room.ts";

@@ -68,11 +68,6 @@ export class ConversionRoom extends Reservation {
     this.#sizeMax = budget instanceof BudgetShare && !WATCH_PATHS.has(path) ? budget.resultSizeMax : Infinity;
   }
 
-  /** False: `holdWhole` refuses a message of this size. */
-  canHoldWhole(size: number): boolean {
-    return CONVERSION_COPIES * size <= this.#sizeMax;
-  }
-
   /** Waits for space to convert `message` whole. Closes the message if it rejects. */
   holdWhole(message: LocalMessage): Promise<void> {
     return this.#hold(message, CONVERSION_COPIES * sizeOf(message));
@@ -99,7 +94,7 @@ export class ConversionRoom extends Reservation {
     budget?.reserve(waitingSize);
     try {
       if (size > this.#sizeMax) {
-        budget!.noteRefusal();
+        budget?.noteRefusal();
         throw ownError("RESPONSE_TOO_LARGE");
       }
       await hold(this, size, this.#gone);

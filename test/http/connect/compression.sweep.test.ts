@@ -93,6 +93,7 @@ describe.each(FORMS)("%s as %s", (_, type, method) => {
     let bytes = Buffer.concat(await stream.toArray());
     if (isText) bytes = Buffer.concat(String(bytes).split("=").map((text) => Buffer.from(text, "base64")));
     const isGzip = headers[isWeb ? "grpc-encoding" : `${prefix}content-encoding`] === "gzip";
+    if (type === "proto") expect(Number(headers["content-length"])).toBe(bytes.length);
     if (!hasEnvelopes) return { data: bytes, isCompressed: isGzip };
     expect(isGzip).toBe(accepted === "gzip");
     const end = 5 + bytes.readUInt32BE(1);
@@ -112,10 +113,16 @@ describe.each(FORMS)("%s as %s", (_, type, method) => {
     }
   });
 
-  // A unary envelope is compressed to its end first, and counts in the budget as a whole.
-  if (method === range && isWeb) return;
+  test.each([1_070_000, 1_100_000, 1_600_000])("%d bytes that do not compress arrive whole", async (size) => {
+    body = bodyWith(method, randomBytes(size));
+    const expected = isJson ? utf8(toJsonString(method.output, fromBinary(method.output, body.bytes))) : body.bytes;
+    expect(gunzipSync((await receive("gzip")).data).equals(expected)).toBe(true);
+  });
+
+  // A unary envelope of JSON is converted to its end first, and counts in the budget as a whole.
+  if (method === range && isWeb && isJson) return;
   test("a client that does not read holds a few pieces, and nothing once it has left", async () => {
-    body = bodyWith(method, randomBytes(4_000_000));
+    body = bodyWith(method, randomBytes(6_000_000));
     const stream = open("gzip").on("error", () => {});
     await until(() => stream.read(1000) !== null);
     expect(body.position).toBeLessThan(body.size);
@@ -126,12 +133,13 @@ describe.each(FORMS)("%s as %s", (_, type, method) => {
   });
 });
 
-test("protobuf that is too large to hold is sent uncompressed over gRPC-Web", async () => {
+test("large protobuf is compressed for gRPC-Web without being held whole", async () => {
   body = bodyWith(range, new Uint8Array(17 << 20));
   const headers = { "content-type": "application/grpc-web+proto", "grpc-accept-encoding": "gzip" };
   const response = await fetch(server.url + pathOf(range), { method: "POST", headers, body: new Uint8Array(5) });
   const bytes = Buffer.from(await response.bytes());
-  expect([bytes[0], bytes.readUInt32BE(1)]).toEqual([0, body.size]);
+  expect(gunzipSync(bytes.subarray(5, 5 + bytes.readUInt32BE(1))).length).toBe(body.size);
+  expect(bytes.length).toBeLessThan(body.size / 10);
   expect(server.budget.peak).toBeLessThan(body.size / 2);
 });
 
