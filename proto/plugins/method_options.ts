@@ -39,7 +39,7 @@ function* problemsOf(method: DescMethod, allRoutes: readonly string[]): Generato
   const gateway = optionOf(method, "gateway");
   if (gateway === undefined) yield `needs option (${PACKAGE}.gateway) = {routes: "/v3/..."}, or {} for no route`;
   for (const route of gateway?.routes ?? []) {
-    if (!/^\/v3(?:\/[\w-]+)+$/.test(route)) yield `has the route "${route}", which is not a path below /v3/`;
+    if (!/^\/v3(?:\/[\w-]+)+$/.test(route)) yield `has the route "${route}", which is not a path that begins with /v3/`;
     if (allRoutes.indexOf(route) !== allRoutes.lastIndexOf(route)) yield `has the duplicate route "${route}"`;
   }
   if (!isClientService(method.parent)) return;

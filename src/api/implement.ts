@@ -16,7 +16,10 @@ import { encoderOf, fail, type HeaderWriter, replyWithMessage, type ResponseInit
 import type { CallHandler, DeclaredMethod, Service } from "./service.ts";
 
 interface ServiceParts {
-  /** If given, it writes the `header` of each response. A handler sets at most the header's revision. */
+  /**
+   * It writes the `header` of each response, of which a handler sets at most the revision. A service that only calls others has
+   * none, and its handlers return the header that they have received.
+   */
   readonly headers?: HeaderWriter;
 }
 
@@ -61,7 +64,7 @@ function fromMessages(rpc: DescMethod, method: MessageMethod<DescMethod, object>
     return decodeInput(bytes);
   });
   const handlerWith = (parts: ServiceParts): CallHandler => {
-    const encode = encoderOf(rpc.output, omitsHeader ? undefined : parts.headers);
+    const encode = encoderOf(rpc.output, omitsHeader ? "omitted" : parts.headers ?? "from_handler");
     if (kind === "unary") {
       return {
         kind,

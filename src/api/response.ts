@@ -26,14 +26,20 @@ export type HeaderWriter = Pick<StateFacade, "writeHeader">;
 /** What a handler returns, for any method. */
 export type ResponseInit = MessageInitShape<DescMessage> & { readonly header?: { readonly revision?: bigint } };
 
-/** With `headers`, a response that has a header gets this member's, with the handler's revision or else the current one. */
+/** A `HeaderWriter` writes this member's header, with the handler's revision or else the current one. */
 export function encoderOf(
   schema: DescMessage,
-  headers: HeaderWriter | undefined,
+  headers: HeaderWriter | "from_handler" | "omitted",
 ): (response: ResponseInit) => Uint8Array {
-  const encode = (response: ResponseInit): Uint8Array => toBinary(schema, create(schema, response));
+  const names = new Set(["$typeName", "$unknown", ...schema.members.map(({ localName }) => localName)]);
   const header = schema.fields.find(({ message }) => message === ResponseHeaderSchema);
-  if (headers === undefined || header === undefined) return encode;
+  const encode = (response: ResponseInit): Uint8Array => {
+    // The compiler accepts both mistakes, since all fields are optional and a returned object may have further ones.
+    for (const name in response) if (!names.has(name)) throw new Error(`${schema} has no field "${name}"`);
+    if (headers === "from_handler" && header && !response.header) throw new Error(`the handler must return ${header}`);
+    return toBinary(schema, create(schema, response));
+  };
+  if (typeof headers === "string" || header === undefined) return encode;
   if (header.number !== 1) throw new Error(`${header} must have the number 1`);
   return ({ header, ...rest }) => {
     scratch.reset();

@@ -107,7 +107,7 @@ message ClientOptions {
 }
 
 message GatewayOptions {
-  // Paths below /v3/ that accept the request as a POST of JSON.
+  // Paths that accept the request as a POST of JSON. Each begins with /v3/.
   repeated string routes = 1;
 }
 `,

@@ -29,13 +29,22 @@ test("a method without a handler is a type error, and is named when its service 
 
 test("a handler keeps its request after the transport has reused the buffer", async () => {
   const [lock] = implement(Lock, noParts, {
-    lock: { ...OPEN, handle: ({ name }) => nextIteration().then(() => ({ key: name })) },
+    lock: { ...OPEN, handle: ({ name }) => nextIteration().then(() => ({ header: {}, key: name })) },
     unlock: { ...OPEN, handle: () => ({}) },
   }).methods(undefined);
   const buffer = toBinary(LockRequestSchema, create(LockRequestSchema, { name: utf8("mine") }));
   const response = callUnary(calledBy(ANONYMOUS, lock) as UnaryMethod, buffer);
   buffer.fill(0);
   expect(fromBinary(LockResponseSchema, await response).key).toEqual(utf8("mine"));
+});
+
+test("a response with a misspelled field, or without the header that it must pass on, is an error", async () => {
+  const [lock, unlock] = implement(Lock, noParts, {
+    lock: { ...OPEN, handle: ({ name }) => ({ header: {}, keys: name }) },
+    unlock: { ...OPEN, handle: () => ({}) },
+  }).methods(undefined).map((method) => calledBy(ANONYMOUS, method) as UnaryMethod);
+  await expect(callUnary(lock, utf8(""))).rejects.toThrow('has no field "keys"');
+  await expect(callUnary(unlock, utf8(""))).rejects.toThrow("must return field v3lockpb.UnlockResponse.header");
 });
 
 /** A stream with 100 requests, each of which gets a response of 64 KiB. */
@@ -49,7 +58,7 @@ function startEcho() {
           for await (const { requestUnion: request } of requests) {
             handler.takenCount++;
             if (request.case === "cancelRequest") {
-              yield { watchId: request.value.watchId, cancelReason: "x".repeat(65536) };
+              yield { header: {}, watchId: request.value.watchId, cancelReason: "x".repeat(65536) };
             }
           }
         } finally {

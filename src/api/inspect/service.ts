@@ -27,7 +27,7 @@ const LOCAL_READ = { effect: "read", onLearner: true, whileBehind: true } as con
 const setUp = (host: InspectHost) => {
   const { member, clock, events, slowCalls } = host;
   const operations = new LongOperations(member.facade, clock), overviews = new Overviews(member, clock, events);
-  return { member, pages: host, slowCalls, operations, overviews };
+  return { member, headers: member.facade, pages: host, slowCalls, operations, overviews };
 };
 
 export const inspectService = implement(Inspect, setUp, {

@@ -1,5 +1,6 @@
 import type { Handles } from "../../base/handles.ts";
 import { successor } from "../../base/bytes.ts";
+import type { RangeOptions } from "../../base/range_request.ts";
 import { WIRE_BYTES, WireWriter } from "../../base/varint.ts";
 import { RangeResponseField, RangeStreamResponseField } from "../../gen/fields/etcdserverpb.ts";
 import type { Caller, StateFacade } from "../../member/mod.ts";
@@ -10,6 +11,11 @@ import { type Part, Parts, type RangeRequest, SortTarget } from "../../transport
 import { fromRead } from "../errors.ts";
 import { fail } from "../response.ts";
 
+// Every chunk is read with a copy of the request, so an option that applies to the range as a whole needs handling.
+true satisfies Handles<
+  RangeOptions,
+  "key" | "rangeEnd" | "revision" | "limit" | "sizeMax" | "sortOrder" | "sortTarget" | "keysOnly" | "countOnly"
+>;
 true satisfies Handles<typeof RangeStreamResponseField, "rangeResponse">;
 true satisfies Handles<typeof RangeResponseField, "header" | "kvs" | "more" | "count">;
 

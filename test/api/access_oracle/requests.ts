@@ -5,8 +5,10 @@ import {
   fromBinary,
   type MessageInitShape,
   type MessageShape,
+  ScalarType,
   toBinary,
 } from "@bufbuild/protobuf";
+import { serviceDescriptors } from "../../../src/api/mod.ts";
 import { bytesFromLatin1, utf8 } from "../../../src/base/bytes.ts";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { Cluster } from "../../../src/gen/etcdserverpb/cluster_pb.ts";
@@ -50,6 +52,7 @@ export interface Request extends Asked {
 }
 
 interface Source {
+  readonly path: string;
   readonly weight: number;
   draw(random: Random): Request;
 }
@@ -77,6 +80,7 @@ function source<Schema extends DescMessage>(
 ): Source {
   const path = pathOf(method);
   return {
+    path,
     weight,
     draw: (random) => {
       const message: MessageShape<Schema> = create(method.input, draw(random));
@@ -204,7 +208,7 @@ const CHANGES = [
 const NOTHING = () => ({});
 
 const SOURCES = [
-  ...CHANGES.map(({ draw }) => ({ weight: 1, draw })),
+  ...CHANGES.map((change) => ({ ...change, weight: 1 })),
   source(8, KV.method.range, (random) => ({ ...range(random), serializable: random.chance(0.5) })),
   source(5, KV.method.rangeStream, range),
   source(10, KV.method.put, put),
@@ -290,6 +294,17 @@ const SOURCES = [
   source(1, Auth.method.roleList, NOTHING),
   source(2, Auth.method.roleGet, (random) => ({ role: roleName(random) })),
 ];
+
+// A method without a source of its own, such as a new one, gets a key in each field of bytes. So every rule is tried.
+for (const method of serviceDescriptors.flatMap(({ methods }) => methods)) {
+  if (SOURCES.some(({ path }) => path === pathOf(method))) continue;
+  const fields = method.input.fields.filter(({ fieldKind, scalar }) =>
+    fieldKind === "scalar" && scalar === ScalarType.BYTES
+  );
+  SOURCES.push(
+    source(2, method, (random) => Object.fromEntries(fields.map(({ localName }) => [localName, key(random)]))),
+  );
+}
 
 function refusalOf({ canceled, cancelReason }: WatchResponse): string {
   return canceled ? plainReason(cancelReason) : "";
