@@ -108,6 +108,7 @@ export {
   type Tenant,
   type TenantReport,
   TenantWatchers,
+  type TxnPlan,
 } from "./namespaces/mod.ts";
 // Values of the core that appear in requests and responses.
 export { type Permission, PermissionType } from "../state/auth/mod.ts";

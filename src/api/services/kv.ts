@@ -12,15 +12,15 @@ import type { AuditedKey } from "../declaration.ts";
 import { type ApiError, fromRead, fromRefusal } from "../errors.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
-import { type CallContext, encoded } from "../implementation.ts";
+import { encoded } from "../implementation.ts";
 import { fail, replyWithRange, replyWithSmallRange } from "../response.ts";
 import { type AdmissionListener, admit, responseOf, resultOf, type WriteContext } from "../writes/mod.ts";
 import { DELETE_RANGE, PUT, TXN } from "./kv_writes.ts";
 import { RangeStream } from "./range_stream.ts";
 import { checkRange, checkRangeStream } from "./validation.ts";
 
-const EXECUTE: AdmissionListener<CallContext<UnaryCall>> = {
-  onAdmitted: (admission, { call }) => admission.execute(call),
+const EXECUTE: AdmissionListener<WriteContext<UnaryCall>> = {
+  onAdmitted: (admission) => admission.execute(),
   onRefused: (error, { call }) => fail(call, error),
 };
 

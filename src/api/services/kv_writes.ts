@@ -2,6 +2,7 @@
 import { type DescMessage, toBinary } from "@bufbuild/protobuf";
 import { runThrough, type Steps } from "../../base/steps.ts";
 import { DeleteRangeRequestSchema, TxnRequestSchema } from "../../gen/etcdserverpb/kv_pb.ts";
+import type { TxnPlan } from "../../member/mod.ts";
 import {
   decodeTxn,
   isReadOnly,
@@ -23,6 +24,7 @@ import {
   RaftOperation,
   TXN_DEPTH_VALID_MAX,
   TxnDecoder,
+  txnHasEmptyEnd,
   type TxnRequest,
 } from "../../transport/wire/mod.ts";
 import { ApiError } from "../errors.ts";
@@ -36,20 +38,22 @@ export const TXN_OPERATION_COST = 1536;
 
 export const PUT: Write<PutRequest> = {
   decode: decodePutRequest,
-  assess: (request, { facade, call, caller, bytes }) => ({
+  admitTenants: (request, { facade, call, caller }) => facade.namespaces.admitPut(caller, call, request),
+  assess: (request, { facade, bytes }) => ({
     operation: RaftOperation.PUT,
     bytes,
     operationCount: 1,
     cost: putCost(request),
     resultSize: request.prevKv ? facade.resultSizes.ofRecords(request.key) : undefined,
-    admitTenants: () => facade.namespaces.admitPut(caller, call, request),
+    subject: request,
     objection: checkPut(request),
   }),
 };
 
 export const DELETE_RANGE: Write<DeleteRangeRequest> = {
   decode: decodeDeleteRangeRequest,
-  assess(request, { facade, call, caller, bytes }) {
+  admitTenants: (request, { facade, call, caller }) => facade.namespaces.admitDelete(caller, call, request),
+  assess(request, { facade, bytes }) {
     const objection = checkDeleteRange(request);
     if (objection !== undefined) throw objection;
     return {
@@ -58,7 +62,7 @@ export const DELETE_RANGE: Write<DeleteRangeRequest> = {
       operationCount: 1,
       cost: 0,
       resultSize: request.prevKv ? facade.resultSizes.ofRecords(request.key, request.rangeEnd) : 0,
-      admitTenants: () => facade.namespaces.admitDelete(caller, call, request),
+      subject: request,
     };
   },
 };
@@ -73,11 +77,12 @@ interface TxnContext extends WriteContext {
   readonly limits: Pick<HostOptions, "txnOperationsMax">;
 }
 
-export const TXN: Write<TxnBeginning, TxnContext> = {
+export const TXN: Write<TxnBeginning, TxnPlan | undefined, TxnContext> = {
   decode(bytes) {
     const decoder = new TxnDecoder(bytes);
     return { isWhole: decoder.step(TXN_STEP_OPERATIONS), txn: decoder.request };
   },
+  admitTenants: (plan, { facade, call, caller }) => plan && facade.namespaces.admitTxn(caller, call, plan),
   assess({ txn, isWhole }, context) {
     if (isWhole && !isReadOnly(txn)) return runThrough(assessTxn(txn, context));
     // A read may wait for the leader, and steps for their turn, so both outlive the transport's buffer.
@@ -87,7 +92,7 @@ export const TXN: Write<TxnBeginning, TxnContext> = {
   },
 };
 
-function* assessLongTxn(context: TxnContext): Steps<Demand> {
+function* assessLongTxn(context: TxnContext): Steps<Demand<TxnPlan | undefined>> {
   let txn: TxnRequest;
   try {
     txn = yield* decodeTxn(context.bytes);
@@ -99,7 +104,10 @@ function* assessLongTxn(context: TxnContext): Steps<Demand> {
   return yield* assessTxn(txn, context);
 }
 
-function* assessTxn(txn: TxnRequest, { facade, call, caller, bytes, limits }: TxnContext): Steps<Demand> {
+function* assessTxn(
+  txn: TxnRequest,
+  { facade, call, caller, bytes, limits }: TxnContext,
+): Steps<Demand<TxnPlan | undefined>> {
   const { namespaces } = facade;
   const objection = yield* checkTxn(txn, limits.txnOperationsMax), isValid = objection === undefined;
   const cost = txnCost(txn), count = operationCount(txn), isRead = isReadOnly(txn);
@@ -107,11 +115,11 @@ function* assessTxn(txn: TxnRequest, { facade, call, caller, bytes, limits }: Tx
   const plan = namespaces.mustPlan(cost > 0) ? yield* namespaces.planTxn(caller, txn, cost > 0) : undefined;
   return {
     operation: RaftOperation.TXN,
-    bytes: isValid && !isRead && hasEmptyEnd(txn) ? withoutEmptyFields(TxnRequestSchema, bytes) : bytes,
+    bytes: isValid && !isRead && txnHasEmptyEnd(txn) ? withoutEmptyFields(TxnRequestSchema, bytes) : bytes,
     operationCount: count,
     cost,
     resultSize,
-    admitTenants: () => plan && namespaces.admitTxn(caller, call, plan),
+    subject: plan,
     objection,
     skipsSpaceWait: !isValid,
     isMaintenance: cost > 0 && namespaces.permissions.isMaintenance(caller, call),

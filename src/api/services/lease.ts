@@ -22,9 +22,10 @@ import { admit, replicate, responseOf, type Write } from "../writes/mod.ts";
 import { keepAlive } from "./lease_keep_alive.ts";
 import { replyWithLeases, replyWithTimeToLive } from "./lease_lists.ts";
 
-const GRANT: Write<LeaseGrantRequest> = {
+const GRANT: Write<LeaseGrantRequest, bigint> = {
   decode: decoderOf(LeaseGrantRequestSchema),
-  assess(request, { facade, call, caller, bytes }) {
+  admitTenants: (ID, { facade, call, caller }) => facade.namespaces.admitGrant(caller, call, ID),
+  assess(request, { facade, bytes }) {
     // For an ID of 0 the server chooses one. It does so before replication, so that all members agree.
     const ID = request.ID || facade.leases.nextId();
     return {
@@ -33,7 +34,7 @@ const GRANT: Write<LeaseGrantRequest> = {
       operationCount: 1,
       cost: LEASE_COST,
       resultSize: undefined,
-      admitTenants: () => facade.namespaces.admitGrant(caller, call, ID),
+      subject: ID,
     };
   },
 };

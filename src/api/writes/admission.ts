@@ -1,11 +1,11 @@
 import type { AdmittedWrite } from "../../member/mod.ts";
 import type { Reservation } from "../../transport/admission/mod.ts";
-import { RESPONSE_DROPPED, RpcError, type UnaryCall } from "../../transport/rpc/call/mod.ts";
+import { type Call, RESPONSE_DROPPED, RpcError, type UnaryCall } from "../../transport/rpc/call/mod.ts";
 import { RaftOperation, type TxnRequest } from "../../transport/wire/mod.ts";
 import { fromRead } from "../errors.ts";
 import { fail, replyWithHeader, sizeOf } from "../response.ts";
 import type { Demand, WriteContext } from "./demand.ts";
-import { type OnResult, propose } from "./proposal.ts";
+import { type OnResult, type OnSettled, propose } from "./proposal.ts";
 
 interface Readmission {
   waitForMemory(bytes: Uint8Array, refused: Reservation): void;
@@ -14,18 +14,16 @@ interface Readmission {
 /**
  * An admitted request, and the owner of all that was reserved for it. It is used once, by `propose` or `execute`, and
  * releases everything whatever becomes of the call.
- *
- * The callbacks of a proposal do not refer to `this`, which would keep the decoded request in memory until it settles.
  */
-export class Admission {
-  readonly #context: WriteContext;
+export class Admission<OwnCall extends Call> {
+  readonly #context: WriteContext<OwnCall>;
   readonly #demand: Demand;
   readonly #memory: Reservation | undefined;
   readonly #tenants: AdmittedWrite | undefined;
   readonly #readmission: Readmission;
 
   constructor(
-    context: WriteContext,
+    context: WriteContext<OwnCall>,
     demand: Demand,
     memory: Reservation | undefined,
     tenants: AdmittedWrite | undefined,
@@ -40,32 +38,24 @@ export class Admission {
 
   /** Proposes a write whose response has no records. */
   propose(onResult: OnResult): void {
-    const tenants = this.#tenants;
     this.#memory?.end();
-    propose(this.#context, this.#demand, undefined, (result) => {
-      tenants?.end();
-      onResult(result);
-    });
+    propose(this.#context, this.#demand, onResult, this.#tenants);
   }
 
   /** Proposes the write, or runs a transaction that only reads, and responds with the encoded result. */
-  execute(call: UnaryCall): void {
-    const memory = this.#memory, tenants = this.#tenants;
-    const { facade } = this.#context, { operation, readOnlyTxn } = this.#demand;
+  execute(this: Admission<UnaryCall>): void {
+    const memory = this.#memory, { operation, readOnlyTxn } = this.#demand;
     if (memory !== undefined) {
-      if (readOnlyTxn !== undefined) return this.#read(call, readOnlyTxn, memory);
+      if (readOnlyTxn !== undefined) return this.#read(this.#context.call, readOnlyTxn, memory);
       memory.isOwed = true;
     }
-    propose(this.#context, this.#demand, memory, (result) => {
-      tenants?.end();
-      // After an error the entry may still be applied. It then finds the reservation ended, and holds nothing.
-      if (result instanceof RpcError) return refuse(call, result, memory);
-      // A put copies its previous record without counting it.
-      if (operation === RaftOperation.PUT && memory?.tryHold(sizeOf(result.body)) === false) {
-        return refuse(call, RESPONSE_DROPPED, memory);
-      }
-      replyWithHeader(call, facade, result.revision, result.body, memory);
-    });
+    propose(
+      this.#context,
+      this.#demand,
+      operation === RaftOperation.PUT ? respondToPut : respond,
+      this.#tenants,
+      memory,
+    );
   }
 
   #read(call: UnaryCall, request: TxnRequest, memory: Reservation): void {
@@ -79,6 +69,18 @@ export class Admission {
     });
   }
 }
+
+const respond: OnSettled<UnaryCall> = (result, call, facade, memory) => {
+  // After an error the entry may still be applied. It then finds the reservation ended, and holds nothing.
+  if (result instanceof RpcError) refuse(call, result, memory);
+  else replyWithHeader(call, facade, result.revision, result.body, memory);
+};
+
+/** A put copies its previous record without counting it. */
+const respondToPut: OnSettled<UnaryCall> = (result, call, facade, memory) => {
+  const isHeld = memory === undefined || result instanceof RpcError || memory.tryHold(sizeOf(result.body));
+  respond(isHeld ? result : RESPONSE_DROPPED, call, facade, memory);
+};
 
 function refuse(call: UnaryCall, error: RpcError, memory: Reservation | undefined): void {
   memory?.end();

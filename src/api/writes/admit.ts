@@ -1,4 +1,5 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
+import type { Steps } from "../../base/steps.ts";
 import { NamespaceRefusal } from "../../member/mod.ts";
 import { Reservation, Use } from "../../transport/admission/mod.ts";
 import { RESULT_TOO_LARGE, retryWithRoom, type RpcError, statusOf } from "../../transport/rpc/call/mod.ts";
@@ -8,15 +9,15 @@ import type { Demand, Write, WriteContext } from "./demand.ts";
 import { LongRequests } from "./long_requests.ts";
 
 /** Callbacks, because a promise would let other writes be admitted before this one is proposed. */
-export interface AdmissionListener<Context> {
+export interface AdmissionListener<Context extends WriteContext> {
   /** It must use the admission before it returns. */
-  readonly onAdmitted: (admission: Admission, context: Context) => void;
+  readonly onAdmitted: (admission: Admission<Context["call"]>) => void;
   readonly onRefused: (error: RpcError, context: Context) => void;
 }
 
 /** Admits a request, nearly always before this returns. The listener hears nothing if the call ends while it waits. */
-export function admit<Request, Context extends WriteContext>(
-  write: Write<Request, NoInfer<Context>>,
+export function admit<Request, Subject, Context extends WriteContext>(
+  write: Write<Request, Subject, NoInfer<Context>>,
   request: Request,
   context: Context,
   listener: AdmissionListener<Context>,
@@ -24,14 +25,14 @@ export function admit<Request, Context extends WriteContext>(
   new PendingWrite(write, context, listener).assess(request);
 }
 
-class PendingWrite<Request, Context extends WriteContext> {
-  readonly #write: Write<Request, Context>;
+class PendingWrite<Request, Subject, Context extends WriteContext> {
+  readonly #write: Write<Request, Subject, Context>;
   readonly #listener: AdmissionListener<Context>;
   #context: Context;
   /** A read that needs more memory is admitted again, but counts only once in its tenants' request rates. */
   #wasAdmitted = false;
 
-  constructor(write: Write<Request, Context>, context: Context, listener: AdmissionListener<Context>) {
+  constructor(write: Write<Request, Subject, Context>, context: Context, listener: AdmissionListener<Context>) {
     this.#write = write;
     this.#context = context;
     this.#listener = listener;
@@ -40,14 +41,18 @@ class PendingWrite<Request, Context extends WriteContext> {
   /** `granted` is the memory that the request has waited for, if any. */
   assess(request: Request, granted?: Reservation): void {
     const demand = this.#write.assess(request, this.#context);
-    if ("cost" in demand) return this.#admit(demand, granted);
+    if ("cost" in demand) this.#admit(demand, granted);
+    else this.#assessInSteps(demand, granted);
+  }
+
+  #assessInSteps(steps: Steps<Demand<Subject>>, granted: Reservation | undefined): void {
     // The steps have their own copy, and a view would keep the transport's buffer in memory.
     const { facade, call } = this.#context = { ...this.#context, bytes: EMPTY_BYTES };
-    LongRequests.of(facade).run(call, demand, (assessed) => this.#admit(assessed, granted))
+    LongRequests.of(facade).run(call, steps, (assessed) => this.#admit(assessed, granted))
       .catch((reason) => this.#refuse(statusOf(reason), granted));
   }
 
-  #admit(demand: Demand, granted: Reservation | undefined): void {
+  #admit(demand: Demand<Subject>, granted: Reservation | undefined): void {
     const { facade, call, caller } = this.#context, { cost, resultSize, objection } = demand;
 
     // 1. Space in the quota, on the disk and in memory. A waiting write may cause a compaction, so only a user's may wait.
@@ -67,7 +72,7 @@ class PendingWrite<Request, Context extends WriteContext> {
     }
 
     // 3. The tenants' limits. A tenant that exceeds its own quota must not raise the alarm that stops all others.
-    const tenants = this.#wasAdmitted ? undefined : demand.admitTenants();
+    const tenants = this.#wasAdmitted ? undefined : this.#write.admitTenants(demand.subject, this.#context);
     if (tenants instanceof NamespaceRefusal) return this.#refuse(fromRefusal(tenants), result);
 
     // 4. The cluster's quota, and then the request's validity.
@@ -79,7 +84,7 @@ class PendingWrite<Request, Context extends WriteContext> {
     }
 
     this.#wasAdmitted = true;
-    this.#listener.onAdmitted(new Admission(this.#context, demand, result, tenants, this), this.#context);
+    this.#listener.onAdmitted(new Admission(this.#context, demand, result, tenants, this));
   }
 
   /** Ends `refused`, and admits the request again once more memory is reserved for it. */

@@ -1,22 +1,24 @@
 import type { Steps } from "../../base/steps.ts";
 import type { AdmittedWrite, NamespaceRefusal, StateFacade } from "../../member/mod.ts";
-import type { RpcError } from "../../transport/rpc/call/mod.ts";
+import type { Call, RpcError } from "../../transport/rpc/call/mod.ts";
 import type { TxnRequest } from "../../transport/wire/mod.ts";
 import type { CallContext } from "../implementation.ts";
 
-export interface WriteContext extends CallContext {
+export interface WriteContext<OwnCall extends Call = Call> extends CallContext<OwnCall> {
   readonly facade: StateFacade;
 }
 
 /** A kind of request that needs admission. After a wait it is decoded and assessed again, since the state has changed. */
-export interface Write<Request, Context extends WriteContext = WriteContext> {
+export interface Write<Request, Subject = Request, Context extends WriteContext = WriteContext> {
   readonly decode: (bytes: Uint8Array) => Request;
   /** Reserves nothing. It returns steps if it needs more than one time slice, and those must own the request's bytes. */
-  readonly assess: (request: Request, context: Context) => Demand | Steps<Demand>;
+  readonly assess: (request: Request, context: Context) => Demand<Subject> | Steps<Demand<Subject>>;
+  /** Counts the request against the limits of its tenants, or refuses it. */
+  readonly admitTenants: (subject: Subject, context: Context) => AdmittedWrite | NamespaceRefusal | undefined;
 }
 
 /** What one request needs. */
-export interface Demand {
+export interface Demand<Subject = unknown> {
   /** A `RaftOperation`, and the request as it will stand in the WAL. */
   readonly operation: number;
   readonly bytes: Uint8Array;
@@ -26,8 +28,8 @@ export interface Demand {
   readonly cost: number;
   /** Bytes of memory for the records in the response. Undefined if it cannot have any. */
   readonly resultSize: number | undefined;
-  /** Counts the request against the limits of its tenants, or refuses it. */
-  readonly admitTenants: () => AdmittedWrite | NamespaceRefusal | undefined;
+  /** What `Write.admitTenants` needs to know of the request. */
+  readonly subject: Subject;
   /** Why the request is invalid. As in etcd, an exceeded quota is reported first. */
   readonly objection?: RpcError;
   /** It is refused at once if the quota has no space, without waiting for a compaction. */

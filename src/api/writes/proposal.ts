@@ -2,10 +2,10 @@
 import { type DescMessage, fromBinary, type MessageInitShape } from "@bufbuild/protobuf";
 import { assert } from "../../base/assert.ts";
 import { concatBytes } from "../../base/bytes.ts";
-import type { MemberError } from "../../member/mod.ts";
+import type { AdmittedWrite, MemberError, StateFacade } from "../../member/mod.ts";
 import type { Outcome } from "../../state/apply/mod.ts";
 import type { Reservation } from "../../transport/admission/mod.ts";
-import { RpcError } from "../../transport/rpc/call/mod.ts";
+import { type Call, RpcError } from "../../transport/rpc/call/mod.ts";
 import { fromApply, fromMember } from "../errors.ts";
 import { PendingResponse } from "../pending_response.ts";
 import type { Demand, WriteContext } from "./demand.ts";
@@ -13,19 +13,30 @@ import type { Demand, WriteContext } from "./demand.ts";
 /** Takes an outcome that has no error, or the error for the client. */
 export type OnResult = (result: Outcome | RpcError) => void;
 
+/** An `OnResult` that need not be a closure. Each closure adds about 1% to the CPU time of a put. */
+export type OnSettled<OwnCall> = (
+  result: Outcome | RpcError,
+  call: OwnCall,
+  facade: StateFacade,
+  memory?: Reservation,
+) => void;
+
 /** Proposes a request, and charges its client for applying it. `memory` is for the records of the result. */
-export function propose(
-  { facade, call, caller }: WriteContext,
+export function propose<OwnCall extends Call>(
+  { facade, call, caller }: WriteContext<OwnCall>,
   demand: Pick<Demand, "operation" | "bytes" | "operationCount" | "isMaintenance">,
-  memory: Reservation | undefined,
-  onResult: OnResult,
+  onSettled: OnSettled<OwnCall>,
+  tenants?: AdmittedWrite,
+  memory?: Reservation,
 ): void {
   const estimatedMs = facade.beginWrite(call, demand.operationCount, demand.bytes.length);
   const settle = (outcome: Outcome | undefined, error: MemberError | undefined): void => {
     facade.endWrite(call, estimatedMs);
-    onResult(resultOf(outcome, error));
+    tenants?.end();
+    onSettled(resultOf(outcome, error), call, facade, memory);
   };
-  (demand.isMaintenance ? facade.maintenance : facade).propose(
+  const target = demand.isMaintenance ? facade.maintenance : facade;
+  target.propose(
     caller,
     demand.operation,
     demand.bytes,
@@ -50,7 +61,7 @@ export function replicate<Response extends DescMessage>(
   schema: Response,
 ): PendingResponse<MessageInitShape<Response>> {
   const demand = { operation, bytes, operationCount: 1 };
-  return responseOf(schema, (onResult) => propose(context, demand, undefined, onResult));
+  return responseOf(schema, (onResult) => propose(context, demand, onResult));
 }
 
 /** The response to the proposal that `start` makes. Its outcome must have no records. */

@@ -1,5 +1,5 @@
 import { type ApplyError, estimateApplyMs, failed, mayPropose, type Outcome } from "../../state/apply/mod.ts";
-import type { AuthError } from "../../state/auth/mod.ts";
+import type { AuthError, Requester } from "../../state/auth/mod.ts";
 import { type Reservation, Scheduler, type TimeAccount } from "../../transport/admission/mod.ts";
 import type { WireWriter } from "../../base/varint.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -188,9 +188,14 @@ export class StateFacade {
     if (caller.proof === "guest" && operation !== RaftOperation.AUTH_STATUS) {
       return settle(failed("user_empty"), undefined);
     }
-    const requester = caller.identify((user) => mayPropose(this.#keyspace, operation, body, user));
+    const requester = caller.proof === "oidc" ? this.#chooseUser(caller, operation, body) : caller.identify();
     if (typeof requester === "string") return settle(failed(requester), undefined);
     this.#parts.requests.propose(operation, body, settle, reservation, requester, call);
+  }
+
+  /** Only an OIDC caller can be several users. In `propose`, this closure would be allocated for every write. */
+  #chooseUser(caller: Caller, operation: number, body: Uint8Array): Requester | AuthError {
+    return caller.identify((user) => mayPropose(this.#keyspace, operation, body, user));
   }
 
   /** Compacts the history; `isPhysical`: settles only when the deletions have been executed. */

@@ -25,3 +25,4 @@ export { NamespaceRefusal } from "./refusal.ts";
 export type { NamespaceReport, TenantReport } from "./report.ts";
 export type { Tenant } from "./tenant.ts";
 export { isDefinitionKey } from "./txn_plan.ts";
+export type { TxnPlan } from "./txn_plan.ts";

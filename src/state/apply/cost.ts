@@ -14,10 +14,12 @@ export function estimateApplyMs(operationCount: number, size: number): number {
 
 /** The comparisons and operations of both branches, including nested ones. */
 export function operationCount({ compare, success, failure }: TxnRequest): number {
-  let count = compare.length;
-  for (const operations of [success, failure]) {
-    for (const operation of operations) count += operation.kind === "txn" ? 1 + operationCount(operation.txn) : 1;
-  }
+  return compare.length + branchCount(success) + branchCount(failure);
+}
+
+function branchCount(operations: readonly RequestOp[]): number {
+  let count = operations.length;
+  for (const operation of operations) if (operation.kind === "txn") count += operationCount(operation.txn);
   return count;
 }
 

@@ -52,15 +52,20 @@ export class DepthError extends WireError {
 }
 
 /** Whether a `range_end` is present and empty. etcd 3.5 and 3.6 take that in an entry for "all keys from here on". */
-export function hasEmptyEnd(request: TxnRequest | { readonly rangeEnd: Uint8Array }): boolean {
-  if ("rangeEnd" in request) return request.rangeEnd.length === 0 && request.rangeEnd !== EMPTY_BYTES;
-  const has = (one: RequestOp): boolean =>
-    one.kind === "txn"
-      ? hasEmptyEnd(one.txn)
-      : one.kind === "range"
-      ? hasEmptyEnd(one.range)
-      : one.kind === "delete" && hasEmptyEnd(one.delete);
-  return request.compare.some(hasEmptyEnd) || request.success.some(has) || request.failure.some(has);
+export function hasEmptyEnd({ rangeEnd }: { readonly rangeEnd: Uint8Array }): boolean {
+  return rangeEnd.length === 0 && rangeEnd !== EMPTY_BYTES;
+}
+
+/** The same for any comparison or operation of a transaction. */
+export function txnHasEmptyEnd({ compare, success, failure }: TxnRequest): boolean {
+  return compare.some(hasEmptyEnd) || success.some(operationHasEmptyEnd) || failure.some(operationHasEmptyEnd);
+}
+
+function operationHasEmptyEnd(operation: RequestOp): boolean {
+  if (operation.kind === "txn") return txnHasEmptyEnd(operation.txn);
+  return operation.kind === "range"
+    ? hasEmptyEnd(operation.range)
+    : operation.kind === "delete" && hasEmptyEnd(operation.delete);
 }
 
 /** Levels of nested transactions, counted without recursion; the request may be malformed. */
