@@ -1,13 +1,22 @@
 /** What the access oracle does not cover of `--auth-guest-role`: running watches, tenants, certificates and conditions. */
+import { create, type DescMessage, type DescMethod, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { afterEach, expect, test } from "bun:test";
 import { latin1, utf8 } from "../../src/base/bytes.ts";
 import { findingsOf, type MemberHealth } from "../../src/cluster/membership/mod.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
+import { Lease } from "../../src/gen/etcdserverpb/lease_pb.ts";
 import { Watch } from "../../src/gen/etcdserverpb/watch_pb.ts";
 import { Namespaces } from "../../src/gen/keelson/v1/namespace_pb.ts";
 import { WATCH_SUSPENSION_MS } from "../../src/member/facade/watch_rights.ts";
 import type { MemberOptions } from "../../src/member/mod.ts";
+import {
+  callUnary,
+  metadataFromPairs,
+  pathOf,
+  PROXY_METADATA,
+  type UnaryMethod,
+} from "../../src/transport/rpc/call/mod.ts";
 import { type Shown, TestMember } from "../harness/member.ts";
 import { SimulatedClock } from "../harness/simulated_clock.ts";
 import { enableAccess, logIn, permissionOf, plainReason, withToken } from "../harness/users.ts";
@@ -44,7 +53,39 @@ test("a caller with any credential is no guest", async () => {
   }
   expect(await readAs(await logIn(server, "ann"))).toBe("7 etcdserver: permission denied");
   expect(await readAs({ certificate: utf8("stranger") })).toBe("7 etcdserver: permission denied");
-  expect(await readAs({ certificate: utf8("") })).toBe("no error");
+});
+
+test("a proxy's certificate gives its clients nothing, whichever name it has", async () => {
+  await start({ certificateUser: latin1 });
+  const metadata = metadataFromPairs([[PROXY_METADATA, "true"]]);
+  for (const shown of [{ certificate: utf8("") }, { certificate: utf8("root"), metadata }]) {
+    expect(await server.errorOf(KV.method.range, KEY, shown)).toBe("no error");
+    expect(await server.errorOf(KV.method.put, KEY, shown)).toBe(NO_USER);
+    expect(await server.errorOf(Lease.method.leaseGrant, { TTL: 60n }, shown)).toBe(NO_USER);
+  }
+});
+
+test("the memory that a denied write asks for does not depend on the keys that it may not read", async () => {
+  await start();
+  const ann = await logIn(server, "ann"), secret = { key: utf8("secret"), prevKv: true };
+  const remove = { ...secret, rangeEnd: utf8("t") };
+  const probe = async (shown?: Shown) => {
+    const sizes: number[] = [], budget = { tryReserve: (size: number) => sizes.push(size) > 0, release() {} };
+    const requests: [DescMethod, MessageInitShape<DescMessage>][] = [[KV.method.put, secret], [
+      KV.method.deleteRange,
+      remove,
+    ], [KV.method.txn, { success: [{ request: { case: "requestDeleteRange", value: remove } }] }]];
+    for (const [rpc, request] of requests) {
+      const method = server.methods.get(pathOf(rpc)) as UnaryMethod,
+        bytes = toBinary(rpc.input, create(rpc.input, request));
+      await clock.run(Promise.allSettled([callUnary(method, bytes, { ...shown, budget })]));
+    }
+    return sizes;
+  };
+  const before = [await probe(), await probe(ann)];
+  await server.call(KV.method.put, secret, root);
+  expect([await probe(), await probe(ann)]).toEqual(before);
+  expect(await probe(root)).not.toEqual(before[0]);
 });
 
 test.each([false, true])(

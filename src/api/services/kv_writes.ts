@@ -39,12 +39,12 @@ export const TXN_OPERATION_COST = 1536;
 export const PUT: Write<PutRequest> = {
   decode: decodePutRequest,
   admitTenants: (request, { facade, call, caller }) => facade.namespaces.admitPut(caller, call, request),
-  assess: (request, { facade, bytes }) => ({
+  assess: (request, { facade, caller, bytes }) => ({
     operation: RaftOperation.PUT,
     bytes,
     operationCount: 1,
     cost: putCost(request),
-    resultSize: request.prevKv ? facade.resultSizes.ofRecords(request.key) : undefined,
+    resultSize: request.prevKv ? facade.resultSizes.ofRecords(caller, request.key) : undefined,
     subject: request,
     objection: checkPut(request),
   }),
@@ -53,7 +53,7 @@ export const PUT: Write<PutRequest> = {
 export const DELETE_RANGE: Write<DeleteRangeRequest> = {
   decode: decodeDeleteRangeRequest,
   admitTenants: (request, { facade, call, caller }) => facade.namespaces.admitDelete(caller, call, request),
-  assess(request, { facade, bytes }) {
+  assess(request, { facade, caller, bytes }) {
     const objection = checkDeleteRange(request);
     if (objection !== undefined) throw objection;
     return {
@@ -61,7 +61,7 @@ export const DELETE_RANGE: Write<DeleteRangeRequest> = {
       bytes: hasEmptyEnd(request) ? withoutEmptyFields(DeleteRangeRequestSchema, bytes) : bytes,
       operationCount: 1,
       cost: 0,
-      resultSize: request.prevKv ? facade.resultSizes.ofRecords(request.key, request.rangeEnd) : 0,
+      resultSize: request.prevKv ? facade.resultSizes.ofRecords(caller, request.key, request.rangeEnd) : 0,
       subject: request,
     };
   },
@@ -111,7 +111,7 @@ function* assessTxn(
   const { namespaces } = facade;
   const objection = yield* checkTxn(txn, limits.txnOperationsMax), isValid = objection === undefined;
   const cost = txnCost(txn), count = operationCount(txn), isRead = isReadOnly(txn);
-  const resultSize = !isValid ? 0 : isRead ? TXN_OPERATION_COST * count : yield* facade.resultSizes.ofTxn(txn);
+  const resultSize = !isValid ? 0 : isRead ? TXN_OPERATION_COST * count : yield* facade.resultSizes.ofTxn(caller, txn);
   const plan = namespaces.mustPlan(cost > 0) ? yield* namespaces.planTxn(caller, txn, cost > 0) : undefined;
   return {
     operation: RaftOperation.TXN,

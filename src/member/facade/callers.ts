@@ -1,5 +1,5 @@
 import { type AuthError, NO_USER, type Requester } from "../../state/auth/mod.ts";
-import type { Call } from "../../transport/rpc/call/mod.ts";
+import { type Call, PROXY_METADATA } from "../../transport/rpc/call/mod.ts";
 import { type Person, ProviderUnavailableError, type TokenClaims } from "../../io/tokens.ts";
 import {
   type AccessOptions,
@@ -42,10 +42,11 @@ export class Callers {
     if (shown === undefined) {
       // A gateway shows its own certificate, for every client.
       const isOwn = call.metadata.get(GATEWAY_SIGN) === undefined;
-      const username = isOwn && call.certificate ? certificateUser?.(call.certificate) : undefined;
-      if (username === undefined) return this.#guests?.[guest] ?? ANONYMOUS;
-      // A gRPC proxy's certificate has no name, and is no credential of its clients. It may still list the members.
-      if (username === "" && guest === "reader" && this.#guests !== undefined) return this.#guests.reader;
+      const named = isOwn && call.certificate ? certificateUser?.(call.certificate) : undefined;
+      const username = named && call.metadata.get(PROXY_METADATA) !== undefined ? "" : named;
+      if (!username && this.#guests !== undefined) return this.#guests[guest];
+      // As in etcd, a certificate with an empty name is a user without any permission.
+      if (username === undefined) return ANONYMOUS;
       return new CertifiedCaller(this.#parts, username);
     }
     const token = shown.startsWith(BEARER) ? shown.slice(BEARER.length) : shown;

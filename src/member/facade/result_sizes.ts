@@ -1,6 +1,8 @@
 /**
  * Estimates of the memory that the result of a request will hold. An entry cannot wait for memory while it is applied, so a
  * write waits for this much before it is proposed.
+ *
+ * Only keys that the caller may read count. Otherwise a wait or a refusal for memory would tell it which other keys exist.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
@@ -9,20 +11,25 @@ import { RESPONSE_COPY_SIZE_MAX, TXN_STEP_OPERATIONS } from "../../state/apply/m
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { NO_ROW, RECORD_FULL } from "../../state/mvcc/mod.ts";
 import { newRangeRequest, type RangeRequest, type RequestOp, type TxnRequest } from "../../transport/wire/mod.ts";
+import type { Caller } from "../core/mod.ts";
+import type { StateAccess } from "./state_access.ts";
 
 /** A row takes 8 bytes in a list that doubles as it grows. */
 const ROW_SIZE = 16;
 
 export class ResultSizes {
   readonly #keyspace: Keyspace;
+  readonly #access: StateAccess;
   #operationCount = 0;
 
-  constructor(keyspace: Keyspace) {
+  constructor(keyspace: Keyspace, access: StateAccess) {
+    this.#access = access;
     this.#keyspace = keyspace;
   }
 
   /** For the current records of a key or a range. */
-  ofRecords(key: Uint8Array, rangeEnd: Uint8Array = EMPTY_BYTES, rowsMax: number = Infinity): number {
+  ofRecords(caller: Caller, key: Uint8Array, rangeEnd: Uint8Array = EMPTY_BYTES, rowsMax: number = Infinity): number {
+    if (this.#access.isEnabled && this.#access.checkRead(caller, key, rangeEnd) !== undefined) return 0;
     const { store } = this.#keyspace;
     if (rangeEnd.length === 0) {
       const row = store.getRow(key, 0);
@@ -37,12 +44,14 @@ export class ResultSizes {
   }
 
   /** For the larger branch. */
-  *ofTxn({ success, failure }: TxnRequest): Steps<number> {
+  *ofTxn(caller: Caller, { success, failure }: TxnRequest): Steps<number> {
     let largest = 0;
     for (let branch = 0; branch < 2; branch++) {
       let size = 0;
       for (const operation of branch === 0 ? success : failure) {
-        size += operation.kind === "txn" ? yield* this.ofTxn(operation.txn) : this.#ofOperation(operation);
+        size += operation.kind === "txn"
+          ? yield* this.ofTxn(caller, operation.txn)
+          : this.#ofOperation(caller, operation);
         if (++this.#operationCount % TXN_STEP_OPERATIONS === 0) yield;
       }
       largest = Math.max(largest, size);
@@ -50,16 +59,16 @@ export class ResultSizes {
     return largest;
   }
 
-  #ofOperation(operation: Exclude<RequestOp, { readonly kind: "txn" }>): number {
+  #ofOperation(caller: Caller, operation: Exclude<RequestOp, { readonly kind: "txn" }>): number {
     switch (operation.kind) {
       case "range": {
         const { key, rangeEnd, countOnly } = operation.range;
-        return countOnly ? 0 : this.ofRecords(key, rangeEnd, rowsMaxOf(operation.range));
+        return countOnly ? 0 : this.ofRecords(caller, key, rangeEnd, rowsMaxOf(operation.range));
       }
       case "put":
-        return operation.put.prevKv ? this.ofRecords(operation.put.key) : 0;
+        return operation.put.prevKv ? this.ofRecords(caller, operation.put.key) : 0;
       case "delete":
-        return operation.delete.prevKv ? this.ofRecords(operation.delete.key, operation.delete.rangeEnd) : 0;
+        return operation.delete.prevKv ? this.ofRecords(caller, operation.delete.key, operation.delete.rangeEnd) : 0;
       case "none":
         return 0;
     }

@@ -107,7 +107,7 @@ export class StateFacade {
     this.access = new StateAccess(parts.replica, parts.requests);
     this.logins = new Logins(parts);
     this.inspection = new Inspection(parts);
-    this.resultSizes = new ResultSizes(this.#keyspace);
+    this.resultSizes = new ResultSizes(this.#keyspace, this.access);
     this.maintenance = new MaintenanceWrites({
       keyspace: this.#keyspace,
       proposeOwn: parts.requests.propose,

@@ -19,6 +19,9 @@ import { subjectText } from "./subject.ts";
 /** Requests of reads that are kept until their response, in case that is a refusal; of a larger one its text is made at once. */
 const AUDIT_REQUEST_KEPT_SIZE_MAX = 4 * 1024;
 
+/** Lines for the refused watchers of one stream without a user. One request could otherwise displace the whole audit log. */
+const ANONYMOUS_REFUSALS_MAX = 16;
+
 const NO_AUDIT = tryLater("AUDIT_LOG_UNAVAILABLE");
 
 /** Records every write, and every call that is refused. */
@@ -148,6 +151,7 @@ class AuditedStreamCall extends ForwardedStreamCall {
   readonly #subject: Subject;
   readonly #method: DeclaredMethod;
   #isWritten = false;
+  #refusalCount = 0;
 
   constructor(call: StreamCall, record: AuditRecord, subject: Subject, method: DeclaredMethod) {
     super(call);
@@ -174,6 +178,7 @@ class AuditedStreamCall extends ForwardedStreamCall {
   }
 
   override refused(request: Uint8Array, { code, message }: RpcError): void {
+    if (++this.#refusalCount > ANONYMOUS_REFUSALS_MAX && !this.#record.hasUser) return;
     this.#record.write(describe(this.#method, request), { code, error: message, revision: 0, isHeard: true });
   }
 

@@ -68,6 +68,10 @@ export class AuditRecord {
     this.#username = isChange ? usernameOf(caller) : undefined;
   }
 
+  get hasUser(): boolean {
+    return usernameOf(this.#caller) !== "";
+  }
+
   /** `fields`: what the request is about, as JSON without braces. */
   write(fields: string, { code, error, revision, isHeard }: Ending): void {
     const { log, clock } = this.#options;

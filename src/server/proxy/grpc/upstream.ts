@@ -139,7 +139,7 @@ export class Upstream {
       isBidirectional: true,
       tellsUnsent: true,
       mayRepeat: false,
-      open: (path, headers, listener) => this.next().open(path, headers, listener),
+      open: (path, headers, listener) => this.next().openAsProxy(path, headers, listener),
       close() {},
     };
   }

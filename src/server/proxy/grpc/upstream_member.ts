@@ -6,6 +6,7 @@
 import { type CallListener, EtcdError, probe, type Transport, type TransportCall } from "../../../client/mod.ts";
 import { Lease } from "../../../client/messages/mod.ts";
 import type { Logger } from "../../../io/log.ts";
+import { PROXY_METADATA } from "../../../transport/rpc/call/mod.ts";
 
 /** Milliseconds between two rounds of probes. */
 export const PROBE_ROUND_MS = 500;
@@ -59,6 +60,11 @@ export class UpstreamMember {
 
   /** As `Transport.open`, except that a call without a `patienceMs` waits for as long as its connection lasts. */
   open(...[path, headers, listener]: Parameters<Transport["open"]>): TransportCall {
+    return this.openAsProxy(path, [...headers, [PROXY_METADATA, "true"]], listener);
+  }
+
+  /** For the proxy's own calls, such as its registration, which may act as the user of its certificate. */
+  openAsProxy(...[path, headers, listener]: Parameters<Transport["open"]>): TransportCall {
     let isOver = false;
     const call = this.transport.open(path, headers, {
       admit: (size) => listener.admit?.(size),

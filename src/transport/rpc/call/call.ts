@@ -49,6 +49,9 @@ export class RpcError extends Error {
 export const CANCELED: RpcError = new RpcError(Code.CANCELED, "context canceled");
 export const OUT_OF_TIME: RpcError = new RpcError(Code.DEADLINE_EXCEEDED, "context deadline exceeded");
 
+/** The gRPC proxy sends this with its clients' calls. A member then takes no user from its certificate, which all its clients share. */
+export const PROXY_METADATA = "keelson-proxy";
+
 /** Request metadata: names are lower case; of a repeated name `get` gives the first value. Binary (`-bin`) values are base64 text. */
 export interface Metadata {
   get(name: string): string | undefined;

@@ -14,6 +14,7 @@ export {
   type Metadata,
   type Method,
   OUT_OF_TIME,
+  PROXY_METADATA,
   type RequestPart,
   RpcError,
   type StreamCall,

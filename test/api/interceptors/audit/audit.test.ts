@@ -155,6 +155,15 @@ describe("with users", () => {
     ]);
   });
 
+  test("a stream without a user gets few lines, however many of its watchers are denied", async () => {
+    for (const [shown, count] of [[undefined, 16], [ann, 50]] as const) {
+      const watch = server.stream(Watch.method.watch, undefined, shown);
+      for (let i = 0; i < 50; i++) watch.send({ requestUnion: { case: "createRequest", value: { key: utf8("z") } } });
+      for (let i = 0; i < 50; i++) await watch.next();
+      expect(lines.take()).toHaveLength(count);
+    }
+  });
+
   test("who disables access control is named, and who deletes himself", async () => {
     await server.call(Auth.method.userAdd, { name: "eve", password: SECRET }, root);
     await server.call(Auth.method.userGrantRole, { user: "eve", role: "root" }, root);
