@@ -8,10 +8,11 @@
 import { Buffer } from "node:buffer";
 import { constants, crc32, deflateRawSync } from "node:zlib";
 import { concatBytes, EMPTY_BYTES } from "../../base/bytes.ts";
-import type { Pacing, Reservation } from "../../transport/admission/mod.ts";
+import type { Pacing } from "../../transport/admission/mod.ts";
 import { CANCELED, type LocalMessage } from "../../transport/rpc/call/mod.ts";
 import type { Piece } from "./format.ts";
 import { messagePieces, sizeOf } from "./pieces.ts";
+import type { ConversionRoom } from "./room.ts";
 import { sharedEncoding } from "./shared_encoding.ts";
 
 /** Compression runs on the thread that serves requests, so speed counts more than the last percent. */
@@ -24,6 +25,8 @@ const STORED_HEAD_SIZE = 5, TRAILER_SIZE = 8;
 /** For `gzipWithSize`: its blocks, of which a stored one must be below 64 KiB, and the compressed bytes that it may hold. */
 const SIZED_BLOCK_SIZE = 48 * 1024;
 const HELD_SIZE_MAX = 1024 * 1024;
+/** The room of a response that is sent in pieces already covers so many of them. */
+const COVERED_SIZE = 96 * 1024;
 
 /** The result does not depend on where `pieces` are cut, so a second pass over a message has the size of the first. */
 export function* gzipPieces(
@@ -60,12 +63,12 @@ export function* gzipPieces(
 
 /**
  * gzip whose size is known before its first byte is sent, of a message that can be read only once. It is compressed ahead while
- * the result fits into HELD_SIZE_MAX and into `room`. The rest follows in stored blocks, whose size is predictable, while the
+ * the result fits into HELD_SIZE_MAX and into spare memory. The rest follows in stored blocks, whose size is predictable, while the
  * client reads. Rejects once `gone` is aborted.
  */
 export async function gzipWithSize(
   message: LocalMessage,
-  room: Reservation,
+  room: ConversionRoom,
   pacing: Pacing,
   gone: AbortSignal,
 ): Promise<{ readonly size: number; readonly pieces: IterableIterator<Piece> }> {
@@ -83,7 +86,8 @@ export async function gzipWithSize(
     if (next.value instanceof Uint8Array) {
       held.push(next.value);
       size += next.value.length;
-      isFull = restSize > 0 && (size >= HELD_SIZE_MAX || !room.tryHold(next.value.length));
+      const isHeld = size <= COVERED_SIZE || room.tryHoldSpare(next.value.length);
+      isFull = restSize > 0 && (size >= HELD_SIZE_MAX || !isHeld);
     } else await next.value;
   }
   size += restSize + STORED_HEAD_SIZE * Math.ceil(restSize / SIZED_BLOCK_SIZE) + FINAL_BLOCK.length + TRAILER_SIZE;

@@ -78,6 +78,11 @@ export class ConversionRoom extends Reservation {
     return this.#hold(message, PIECED_RESPONSE_COST);
   }
 
+  /** Holds more memory for work that is optional, but only while other calls are far from needing it. */
+  tryHoldSpare(size: number): boolean {
+    return !this.#budget.isCrowded && !this.#budget.isTight && this.tryHold(size);
+  }
+
   /** Exchanges this space for `size` unsent bytes of `owner`, which count until the end, so that no call waits for a paused client. */
   exchange(owner: object, size: number, onStall: () => void): Unsent | undefined {
     const unsent = this.#budget.holdUnsent?.(onStall);

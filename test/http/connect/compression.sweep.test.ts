@@ -9,7 +9,7 @@ import { concatBytes, utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Watch } from "../../../src/gen/keelson/v1/watch_pb.ts";
 import { envelopeFormat } from "../../../src/http/connect/envelope_format.ts";
-import { gzipPieces, messagePieces } from "../../../src/http/stream/mod.ts";
+import { ConversionRoom, gzipPieces, gzipWithSize, messagePieces } from "../../../src/http/stream/mod.ts";
 import { sharedPieces } from "../../../src/http/stream/shared_pieces.ts";
 import { Budget, Reservation } from "../../../src/transport/admission/mod.ts";
 import { type MessageBody, pathOf } from "../../../src/transport/rpc/call/mod.ts";
@@ -141,6 +141,17 @@ test("large protobuf is compressed for gRPC-Web without being held whole", async
   expect(gunzipSync(bytes.subarray(5, 5 + bytes.readUInt32BE(1))).length).toBe(body.size);
   expect(bytes.length).toBeLessThan(body.size / 10);
   expect(server.budget.peak).toBeLessThan(body.size / 2);
+});
+
+test("compressing for slow readers leaves most of the memory in transit to other calls", async () => {
+  const budget = new Budget(32 << 20),
+    message = randomBytes(2 << 20),
+    pacing = { wait: async () => {}, pace: () => undefined };
+  for (let i = 0; i < 15; i++) {
+    const room = new ConversionRoom(budget.share(`10.0.0.${i}:1`), pathOf(range));
+    await gzipWithSize(message, room, pacing, new AbortController().signal);
+  }
+  expect(budget.used).toBeWithin(1 << 20, budget.transitPool.limit / 3);
 });
 
 test.each([0, 1, 999, 1000, 3000, 3001])("gzip of %d bytes does not depend on where its input is cut", (size) => {
