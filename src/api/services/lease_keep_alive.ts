@@ -12,6 +12,7 @@ import { fail } from "../response.ts";
 /** A stream is not read while this many of its renewals wait for a response. */
 export const LEASE_RENEWALS_MAX = 1024;
 
+true satisfies Handles<LeaseKeepAliveRequest, "$typeName" | "$unknown" | "ID">;
 true satisfies Handles<typeof LeaseKeepAliveResponseField, "header" | "ID" | "TTL">;
 
 interface KeepAliveContext extends CallContext<StreamCall> {

@@ -22,6 +22,7 @@ import { RESULT_TOO_LARGE, retryWithRoom, type UnaryCall } from "../../transport
 import { fromApply } from "../errors.ts";
 import { fail, replyWithHeader } from "../response.ts";
 
+true satisfies Handles<LeaseTimeToLiveRequest, "$typeName" | "$unknown" | "ID" | "keys">;
 true satisfies Handles<typeof LeaseTimeToLiveResponseField, "header" | "ID" | "TTL" | "grantedTTL" | "keys">;
 true satisfies Handles<typeof LeaseLeasesResponseField, "header" | "leases">;
 true satisfies Handles<typeof LeaseStatusField, "ID">;
