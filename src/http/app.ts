@@ -14,6 +14,7 @@ import { type ConsoleOptions, consoleRoutes } from "./console/mod.ts";
 import { createGateway } from "./gateway/mod.ts";
 import { createKeysHandler, isKeysTarget, KEYS_PATH, type KeysOptions } from "./keys/mod.ts";
 import { respondOnce } from "./seen_requests.ts";
+import { StreamResponse } from "./stream/mod.ts";
 
 /** Path and query of an HTTP request; a longer one is rejected with 414. */
 const HTTP_PATH_SIZE_MAX = 16 * 1024;
@@ -46,6 +47,11 @@ export interface HttpAppOptions extends AccessOptions {
   readonly console?: ConsoleOptions;
   /** Further pages, and others in the place of /health and /metrics, by path. Default: none. */
   readonly pages?: Readonly<Record<string, Page>>;
+  /**
+   * The member cannot serve, and not just for an election. Clients of Connect, gRPC-Web and /kv are then asked to reconnect:
+   * a browser cannot leave a connection by itself, so a load balancer could never move it. Default: always false.
+   */
+  readonly isUnavailable?: () => boolean;
   /** Aborted with an RpcError when the server stops; open streams end with that error. */
   readonly stopSignal: AbortSignal;
 }
@@ -113,6 +119,9 @@ export function createHttpApp(options: HttpAppOptions): HttpApp {
     }
     const kind = path === KEYS_PATH ? "keys" : rpcPaths.has(path) ? "rpc" : "etcd";
     access.addHeaders(context.res.headers, context.req.raw.headers, kind);
+    if (kind !== "etcd" && options.isUnavailable?.() && !isServed(context.res)) {
+      context.res.headers.set("connection", "close");
+    }
   });
 
   app.all(KEYS_PATH, (context) => keys(context.req.raw, context.env));
@@ -142,6 +151,15 @@ export function createHttpApp(options: HttpAppOptions): HttpApp {
     admits: (caller, origin) => access.allowsHost(caller) && access.allowsOrigin(origin, caller),
     fetch: async (request, info) => await app.fetch(request, info),
   };
+}
+
+/** Serializable reads need no quorum, and must not cost a handshake each. */
+function isServed(response: Response): boolean {
+  // These have status 200 even if they fail.
+  if (response instanceof StreamResponse || response.headers.get("content-type")?.startsWith("application/grpc-web")) {
+    return false;
+  }
+  return response.status < 500;
 }
 
 /** The decoded path, with etcd's old name of the gateway replaced. */

@@ -37,7 +37,7 @@ export class ChunkedOutlet implements Outlet {
 
   respond(status: number, headers: Headers): void {
     let head = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? "unknown"}\r\n`;
-    for (const [name, value] of headers) head += `${name}: ${value}\r\n`;
+    for (const [name, value] of headers) if (name !== "connection") head += `${name}: ${value}\r\n`;
     head += `Date: ${new Date().toUTCString()}\r\nConnection: ${this.#isLast ? "close" : "keep-alive"}\r\n`;
     this.#isChunked &&= !headers.has("content-length");
     this.#socket.write(bytesFromLatin1(`${head}${this.#isChunked ? "Transfer-Encoding: chunked\r\n" : ""}\r\n`));

@@ -43,6 +43,7 @@ export async function serveExchange(app: HttpApp, exchange: Http2Exchange, budge
       isBrowser: isFromBrowser((name) => request.headers.get(name)),
       budget,
     });
+    if (response.headers.get("connection") === "close") exchange.drainConnection();
     const outlet = response instanceof StreamResponse
       ? new StreamOutlet(exchange, budget)
       : new ExchangeOutlet(exchange);

@@ -296,7 +296,8 @@ export class Http1Server {
     const connection = this.#connections.get(socket);
     if (connection === undefined) return;
     const isChunked = incoming.httpVersion !== "1.0";
-    const isLast = !isChunked || !outgoing.shouldKeepAlive || this.#isStopping;
+    const isLast = !isChunked || !outgoing.shouldKeepAlive || this.#isStopping ||
+      response.headers.get("connection") === "close";
     outgoing.shouldKeepAlive = !isLast;
     connection.outgoing = outgoing;
     duplex.isMuted = true;

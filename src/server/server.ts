@@ -394,6 +394,7 @@ function serve({ config, log, member, front }: Running, { methods, operations, d
     central: new OwnCentral({ ...operations, debug, methods, clock: systemClock }),
     log,
     isServing: () => !member.isInQuarantine,
+    isUnavailable: () => member.isLeaderLost || member.isInQuarantine || member.capacity.isFallingBehind,
     methods,
     descriptors: serviceDescriptors,
     clock: systemClock,

@@ -42,8 +42,8 @@ async function obey(order: Order): Promise<void> {
     case "waiting":
       return server!.reportWaiting(order.conditions, order.metrics);
     case "start": {
-      const isServing = () => setup.isRefusing[0] === 0;
-      const parts = { descriptors: serviceDescriptors, log, files: consoleFiles, isServing };
+      const isServing = () => setup.isRefusing[0] === 0, isUnavailable = () => setup.isUnavailable[0] === 1;
+      const parts = { descriptors: serviceDescriptors, log, files: consoleFiles, isServing, isUnavailable };
       return server!.start(frontOptions(order.plan, relay, parts));
     }
     case "look at files":

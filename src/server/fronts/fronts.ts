@@ -16,6 +16,8 @@ import { urlsAfterFirst } from "./ports.ts";
 
 /** How often the core thread looks whether a member that has sent its clients away serves again. */
 const SERVING_LOOK_MS = 10;
+/** How often it tells the fronts whether the member is unavailable. */
+const AVAILABILITY_POLL_MS = 250;
 
 export interface FrontsOptions extends FrontUrls {
   readonly count: number;
@@ -34,12 +36,19 @@ export class Fronts {
   readonly #options: FrontsOptions;
   readonly #fronts: readonly Front[];
   readonly #isRefusing = sharedCell();
+  readonly #isUnavailable = sharedCell();
   #isServing = () => true;
 
   private constructor(options: FrontsOptions) {
     const { count, budget, security } = options;
     const tally = newTally(new Int32Array(systemEntropy.fill(new Uint8Array(4)).buffer)[0]);
-    const setup = { tally, budget, security: security?.options, isRefusing: this.#isRefusing };
+    const setup = {
+      tally,
+      budget,
+      security: security?.options,
+      isRefusing: this.#isRefusing,
+      isUnavailable: this.#isUnavailable,
+    };
     this.#options = options;
     this.budget = new Budget(budget.bytesMax, budget.limits, tally);
     this.#fronts = Array.from({ length: count }, (_, number) => new Front(number, setup, this.#onReport));
@@ -61,11 +70,12 @@ export class Fronts {
   }
 
   start(options: ClientServerOptions): void {
-    const { clock, isServing = () => true } = options;
+    const { clock, isServing = () => true, isUnavailable } = options;
     const { plan, methods } = divide(options);
     logRefusedBytes(this.budget, options.log);
     this.#isServing = isServing;
     this.#tellServing();
+    setInterval(() => Atomics.store(this.#isUnavailable, 0, isUnavailable?.() ? 1 : 0), AVAILABILITY_POLL_MS).unref();
     for (const front of this.#fronts) {
       front.relay = new CoreRelay({ end: front.end, waker: systemWaker, clock, methods, budget: this.budget });
       front.tell({ kind: "start", plan });

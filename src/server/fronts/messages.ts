@@ -16,6 +16,8 @@ export interface FrontSetup {
   /** One cell each: 1 while the member serves no clients; the reports of this front that the core thread has not read. */
   readonly isRefusing: Int32Array;
   readonly unreadCount: Int32Array;
+  /** One cell: 1 while `ClientServerOptions.isUnavailable`. */
+  readonly isUnavailable: Int32Array;
 }
 
 /** Whether others may listen on a front's ports: none, only the fronts that come after it, or any process. */

@@ -84,7 +84,7 @@ export class Http2Connection implements ByteStreamListener {
     );
     this.#writer = new FrameWriter(socket, shared.buffers, this.#budget, clock, shared.flushes, () => this.#flush());
     this.#turns = new SendTurns(this.#writer, credit);
-    this.#streams = new StreamTable(this.#writer, this.#turns, this.#budget, shared, socket);
+    this.#streams = new StreamTable(this.#writer, this.#turns, this.#budget, shared, socket, this);
     this.#pings = new Pings(this.#writer, clock, shared, shared.probes);
     this.#handler = new FrameHandler(shared, this.#streams, this.#pings, credit, () => this.#finishDrain());
     this.#reader = new FrameReader(this.#handler, this.#budget, shared.scheduler);

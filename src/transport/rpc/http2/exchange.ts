@@ -95,6 +95,11 @@ export class Http2Exchange implements HttpExchange {
     return this.#stream.isAlone;
   }
 
+  /** As `Http2Stream.drainConnection`. */
+  drainConnection(): void {
+    this.#stream.drainConnection();
+  }
+
   /** The application takes this much only once it has space for the announced length. Without one, it may pause at any byte. */
   take(chunk: Uint8Array): void {
     const wasSmall = this.#takenSize <= HTTP2_STREAM_WINDOW_SIZE;

@@ -135,6 +135,11 @@ export class Http2Stream extends SendQueue {
     return this.#table.size === 1;
   }
 
+  /** Sends GOAWAY and lets open streams finish. Does nothing if that would end a gRPC stream, as on a proxy's connection. */
+  drainConnection(): void {
+    if (!this.#table.values().some(({ endsAtDrain }) => endsAtDrain)) this.#table.connection.drain();
+  }
+
   // Sending.
 
   /** The interim response for which a client with `expect: 100-continue` waits before it sends the body. */
@@ -370,6 +375,7 @@ export type StreamEnd = "here" | "by_client" | "forgotten";
 
 /** The streams of a connection, with what they share. */
 export class StreamTable {
+  readonly connection: { drain(): void };
   readonly writer: FrameWriter;
   readonly turns: SendTurns;
   readonly budget: BudgetShare;
@@ -400,7 +406,9 @@ export class StreamTable {
     budget: BudgetShare,
     { buffers, scheduler }: Pick<StreamTable, "buffers" | "scheduler">,
     socket: ByteStream,
+    connection: StreamTable["connection"],
   ) {
+    this.connection = connection;
     this.writer = writer;
     this.turns = turns;
     this.budget = budget;
