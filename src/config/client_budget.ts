@@ -43,6 +43,7 @@ export function readBudget(settings: Settings): BudgetSettings {
       clientCallsMax: limitOf("max-client-calls"),
       clientRequestsMax: limitOf("max-client-requests-per-second"),
       clientBytesMax: limitOf("max-client-buffered-bytes"),
+      hasGuests: settings.string("auth-guest-role") !== "",
     },
   };
 }

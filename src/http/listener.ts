@@ -88,8 +88,8 @@ export interface ConnectionCounter {
   readonly refusedMax?: number;
   /** A counted connection has completed its handshake, if it has one. */
   onStream?(stream: ByteStream): void;
-  /** The queue for the TLS handshake of a counted connection. Default: one for the whole listener. */
-  handshakesOf?(remoteAddress: string, clock: Clock): HandshakeQueue;
+  /** The queue for the TLS handshake of a counted connection; undefined: refuse it. Default: one for the whole listener. */
+  handshakesOf?(remoteAddress: string, clock: Clock, mayBeBrowser: () => boolean): HandshakeQueue | undefined;
 }
 
 /** Options of a listener besides its URL. */
@@ -188,7 +188,11 @@ export class Listener implements StreamAcceptor {
   }
 
   admitsConnection(remoteAddress: string): boolean {
-    if (this.#limit.tryConnect(remoteAddress)) return true;
+    return this.#limit.tryConnect(remoteAddress) || this.#tryKeepRefused(remoteAddress);
+  }
+
+  /** Whether a connection beyond the limit is kept, to tell its client why. */
+  #tryKeepRefused(remoteAddress: string): boolean {
     // The clients of a Unix socket cannot be told apart.
     const isTold = this.traffic !== "grpc" && this.url.path === "" && !this.#refused.has(remoteAddress) &&
       this.#refused.size < (this.#limit.refusedMax ?? 0);
@@ -197,9 +201,17 @@ export class Listener implements StreamAcceptor {
   }
 
   /** A signature takes 0.5 ms with P-256 and 9 ms with RSA-4096, and all clients of a failed member arrive at once. */
-  scheduleHandshake(remoteAddress: string, clock: Clock, begin: Handshake): void {
-    const own = this.#refused.has(remoteAddress) ? undefined : this.#limit.handshakesOf?.(remoteAddress, clock);
+  scheduleHandshake(remoteAddress: string, clock: Clock, begin: Handshake, mayBeBrowser: () => boolean): boolean {
+    let own: HandshakeQueue | undefined;
+    if (this.#limit.handshakesOf !== undefined && !this.#refused.has(remoteAddress)) {
+      own = this.#limit.handshakesOf(remoteAddress, clock, mayBeBrowser);
+      if (own === undefined) {
+        if (!this.#tryKeepRefused(remoteAddress)) return false;
+        this.#limit.disconnect(remoteAddress);
+      }
+    }
     (own ?? (this.#handshakes ??= new HandshakeQueue(clock))).add(begin);
+    return true;
   }
 
   /** A browser beyond the limit gets HTTP/1.1, on which it can be told why. A gRPC client offers only HTTP/2. */

@@ -193,8 +193,11 @@ export interface StreamAcceptor {
    * method every connection is taken.
    */
   admitsConnection?(remoteAddress: string): boolean;
-  /** Calls `begin`, now or later, to start a TLS handshake. `clock` is the network's. Without this method it starts at once. */
-  scheduleHandshake?(remoteAddress: string, clock: Clock, begin: Handshake): void;
+  /**
+   * Calls `begin`, now or later, to start a TLS handshake, or returns false to drop the connection. `clock` is the network's.
+   * `mayBeBrowser` judges the client's hello. Without this method the handshake starts at once.
+   */
+  scheduleHandshake?(remoteAddress: string, clock: Clock, begin: Handshake, mayBeBrowser: () => boolean): boolean;
   /** Takes the place of `TlsServer.protocols` for one connection, where the runtime can do that (Bun). */
   protocolsOf?(remoteAddress: string): readonly string[] | undefined;
   /** Takes a new stream. Listen to it, now or later, or destroy it. */

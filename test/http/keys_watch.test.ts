@@ -151,6 +151,8 @@ test("a transient failure is a 200 that says when to return, and a permanent one
   }], { keys });
   const body = expect.stringMatching(/^retry: [89]\d{3}\nevent: interrupted\ndata: .*RATE_LIMIT_EXCEEDED.*\n\n$/);
   expect(await ask(failing.url, "/kv/a?watch")).toMatchObject({ status: 200, body });
+  failure = tryLater("GUEST_LIMIT_EXCEEDED", { detail: "--max-connections" });
+  expect((await ask(failing.url, "/kv/a?watch")).body).toMatch(/^retry: [12]\d{4}\n/);
   failure = new RpcError(Code.PERMISSION_DENIED, "etcdserver: permission denied");
   expect((await ask(failing.url, "/kv/a?watch")).status).toBe(403);
   await failing.stop();

@@ -25,6 +25,8 @@ const WATCH = pathOf(Watch.method.watch);
 
 /** A client reconnects after one to two times this, so that those of a failed member do not all arrive at once. */
 const RETRY_MS = 1000;
+/** The same for a refused guest. It is one of a crowd, and each attempt may cost a TLS handshake. */
+const GUEST_RETRY_MS = 10_000;
 
 const HEADERS = {
   ...SAFE_HEADERS,
@@ -139,10 +141,11 @@ function statusOfEmpty(error: RpcError | undefined, headers: Headers): number {
 function bodyOfEmpty(error: RpcError | undefined): Uint8Array {
   if (error === undefined) return EMPTY_BYTES;
   if (!isTransient(error)) return problemBody(problemOf(error));
-  return utf8(retryText(retryAfterMs(error.details)) + endText(error));
+  const retryMs = problemOf(error).reason === "GUEST_LIMIT_EXCEEDED" ? GUEST_RETRY_MS : RETRY_MS;
+  return utf8(retryText(retryAfterMs(error.details), retryMs) + endText(error));
 }
 
 /** A field of the event that must follow it. */
-function retryText(waitMs = 0): string {
-  return `retry: ${Math.round(waitMs + RETRY_MS * (1 + Math.random()))}\n`;
+function retryText(waitMs = 0, retryMs: number = RETRY_MS): string {
+  return `retry: ${Math.round(waitMs + retryMs * (1 + Math.random()))}\n`;
 }

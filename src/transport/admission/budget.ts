@@ -80,6 +80,7 @@ export class Budget extends Pools {
   share(remoteAddress: string): BudgetShare {
     const address = this.address(remoteAddress);
     address.shareCount++;
+    this.newcomers.delete(remoteAddress);
     return new BudgetShare(this, address);
   }
 }
@@ -409,6 +410,7 @@ export class BudgetShare implements MemoryBudget {
   noteUserCall(): void {
     if (this.#servesUsers) return;
     this.#servesUsers = true;
+    if (this.#budget.limits.hasGuests) this.#budget.newcomers.noteUserAt(this.#address.name);
     if (this.#address.isOfGuests) this.setTenant(undefined);
   }
 

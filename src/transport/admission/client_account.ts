@@ -36,6 +36,8 @@ export class ClientAccount {
   readonly time = new TimeAccount();
   /** Of an address: its connections that have no share yet. */
   handshakes: HandshakeQueue | undefined = undefined;
+  /** The same for its newcomers that may be browsers. */
+  browserHandshakes: HandshakeQueue | undefined = undefined;
   /** A tenant's time by client: see `timeWithin`. */
   clientTimes: WeakMap<ClientAccount, TimeAccount> | undefined = undefined;
 

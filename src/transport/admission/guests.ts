@@ -8,6 +8,7 @@
  * in transit, from however many addresses. They do not count for their address, which users may share.
  */
 import { CONNECTIONS_LEFT_MAX } from "./limits.ts";
+import type { Newcomers } from "./newcomers.ts";
 import { RateMeter } from "./rate_meter.ts";
 
 /** The ID of that tenant. */
@@ -16,6 +17,8 @@ export const GUEST_TENANT = "\0guests";
 export const GUEST_FRACTION = 1 / 2;
 /** Memory in transit for which a guests' connection does not wait. Its next request may be a user's login or lease renewal. */
 export const GUEST_ALLOWANCE_SIZE = 1024;
+/** What a newcomer leaves of the users' connections: when it is accepted, and once its TLS hello looks like a browser's. */
+const RESERVE_LEFT_FRACTIONS = { unknown: 1 / 4, browser: 3 / 4 };
 /** For so long after a refusal, the member reports it. */
 const REPORTED_MS = 60_000;
 
@@ -33,7 +36,9 @@ interface Level {
   readonly limit: number;
 }
 
-type Levels = Readonly<Record<"allowancePool" | "sharedPool" | "transitPool" | "connections" | "calls", Level>>;
+type Levels = Readonly<Record<"allowancePool" | "sharedPool" | "transitPool" | "connections" | "calls", Level>> & {
+  readonly newcomers: Newcomers;
+};
 
 export class Guests {
   /** Separate from the server's meter: the events of admitted watches count too, and would use up the users' rate. */
@@ -45,10 +50,21 @@ export class Guests {
     this.#levels = levels;
   }
 
-  /** Guests leave twice as many connections as one address must, so a user behind their proxy can still connect. */
+  /** Newcomers do not count, or a crowd that waits for its handshakes would keep all of its pages out. */
   get areConnectionsFull(): boolean {
+    const { connections: { used, limit }, newcomers } = this.#levels;
+    return used - newcomers.count.used > limit - this.#reservedCount;
+  }
+
+  /** Whether enough of the reserved connections are left after `moreCount` further ones. */
+  hasRoomForNewcomer(kind: keyof typeof RESERVE_LEFT_FRACTIONS, moreCount: number): boolean {
     const { used, limit } = this.#levels.connections;
-    return used > Math.max(GUEST_FRACTION * limit, limit - 2 * CONNECTIONS_LEFT_MAX);
+    return limit - used - moreCount >= Math.floor(RESERVE_LEFT_FRACTIONS[kind] * this.#reservedCount);
+  }
+
+  /** Guests leave twice as many connections as one address must, so a user behind their proxy can still connect. */
+  get #reservedCount(): number {
+    return Math.min((1 - GUEST_FRACTION) * this.#levels.connections.limit, 2 * CONNECTIONS_LEFT_MAX);
   }
 
   get areCallsFull(): boolean {

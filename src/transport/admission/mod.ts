@@ -28,7 +28,7 @@
  * heavy writes. Background work gets at least one step per iteration. Time is measured, except for applying, which is estimated.
  * Watch fan-out and hashes are charged to no client.
  *
- * Read: client_account (rate_meter), tenancy, guests, wait_queue, unsent, pools, budget, reservation, login_attempts,
+ * Read: client_account (rate_meter), tenancy, guests, newcomers, wait_queue, unsent, pools, budget, reservation, login_attempts,
  * scheduler (time_account), handshake_queue, arrival_queue.
  */
 

@@ -17,6 +17,7 @@ import { type ClientAccount, ClientAccounts, clientAddress, lastingOf } from "./
 import { Guests } from "./guests.ts";
 import { HandshakeQueue } from "./handshake_queue.ts";
 import { CONNECTIONS_LEFT_MAX, Fraction, STALL_MS, TALLY_UNIT_SIZE } from "./limits.ts";
+import { Newcomers } from "./newcomers.ts";
 import { RateMeter } from "./rate_meter.ts";
 import { UnsentPool } from "./unsent.ts";
 import { WaitQueue } from "./wait_queue.ts";
@@ -62,6 +63,8 @@ export interface ClientLimits {
   readonly clientBytesMax?: number;
   /** Bytes that the result of one call may take beyond the whole budget. Default: 0. */
   readonly resultExcessMax?: number;
+  /** Whether callers may be guests. Default: false. */
+  readonly hasGuests?: boolean;
 }
 
 /** The limits that a client can exceed. */
@@ -96,6 +99,7 @@ const NO_LIMITS: Required<ClientLimits> = {
   clientRequestsMax: Infinity,
   clientBytesMax: Infinity,
   resultExcessMax: 0,
+  hasGuests: false,
 };
 
 export class Pools {
@@ -120,6 +124,7 @@ export class Pools {
   readonly calls: Pool;
   readonly requests = new RateMeter();
   readonly guests: Guests = new Guests(this);
+  readonly newcomers: Newcomers;
   /** Whether any limit applies to calls, and whether a rate limit does. */
   readonly limitsCalls: boolean;
   readonly limitsRequests: boolean;
@@ -151,6 +156,7 @@ export class Pools {
     const { connectionsMax, callsMax, requestsMax, clientConnectionsMax, clientCallsMax, clientRequestsMax } =
       this.limits;
     this.connections = new Pool(connectionsMax, tally, 2, 1);
+    this.newcomers = new Newcomers(tally);
     this.calls = new Pool(callsMax, undefined, 0, 1);
     this.limitsRequests = Math.min(requestsMax, clientRequestsMax) < Infinity;
     this.limitsCalls = this.limitsRequests || Math.min(callsMax, clientConnectionsMax, clientCallsMax) < Infinity;
@@ -256,6 +262,14 @@ export class Pools {
    * many, is not counted, and must be closed.
    */
   tryConnect(remoteAddress: string): boolean {
+    // Before the address gets an account: a crowd is refused thousands of times a second.
+    if (this.limits.hasGuests && !this.newcomers.hasUserAt(clientAddress(remoteAddress))) {
+      if (!this.guests.hasRoomForNewcomer("unknown", 1)) {
+        this.noteRefusal("connections");
+        return false;
+      }
+      this.newcomers.add(remoteAddress);
+    }
     const address = this.#addresses.get(clientAddress(remoteAddress));
     const { connections } = this;
     // Counted first: otherwise two threads could both take the last connection.
@@ -271,13 +285,18 @@ export class Pools {
     const address = this.#addresses.get(clientAddress(remoteAddress));
     address.connections.add(-1);
     this.connections.add(-1);
+    this.newcomers.delete(remoteAddress);
     this.#addresses.forgetIfUnused(address);
   }
 
-  /** The queue for the TLS handshake of a connection that `tryConnect` has counted. */
-  handshakesOf(remoteAddress: string, clock: Clock): HandshakeQueue {
+  /** The queue for the TLS handshake of a connection that `tryConnect` has counted. Undefined: it must be refused. */
+  handshakesOf(remoteAddress: string, clock: Clock, mayBeBrowser?: () => boolean): HandshakeQueue | undefined {
     const address = this.address(remoteAddress);
-    return address.handshakes ??= new HandshakeQueue(clock, address.time);
+    if (!this.newcomers.has(remoteAddress) || !mayBeBrowser?.()) {
+      return address.handshakes ??= new HandshakeQueue(clock, address.time);
+    }
+    if (!this.guests.hasRoomForNewcomer("browser", 0)) return void this.noteRefusal("connections");
+    return address.browserHandshakes ??= new HandshakeQueue(clock, this.newcomers.time);
   }
 
   protected address(remoteAddress: string): ClientAccount {

@@ -12,7 +12,7 @@ async function congested() {
   const clock = new ManualClock(), budget = new Budget();
   const begun: string[] = [], ends: (() => void)[] = [];
   const connect = (name: string, host = "10.0.0.1"): void =>
-    budget.handshakesOf(`${host}:1000`, clock).add((onEnd) => {
+    budget.handshakesOf(`${host}:1000`, clock)?.add((onEnd) => {
       begun.push(name);
       ends.push(onEnd);
     });

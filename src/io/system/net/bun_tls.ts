@@ -138,8 +138,22 @@ class ServerHandshake implements SocketOwner {
       this.#begin();
       this.#head = EMPTY_BYTES;
     };
-    if (this.#acceptor.scheduleHandshake === undefined) begin(() => {});
-    else this.#acceptor.scheduleHandshake(this.#remoteAddress, systemClock, begin);
+    if (this.#acceptor.scheduleHandshake === undefined) return begin(() => {});
+    if (this.#acceptor.scheduleHandshake(this.#remoteAddress, systemClock, begin, () => this.#mayBeBrowser())) return;
+    this.#end();
+    this.#socket.terminate();
+  }
+
+  /** A browser needs the public certificate, if there are two. Unlike a gRPC client, it offers HTTP/1.1. */
+  #mayBeBrowser(): boolean {
+    try {
+      const hello = readClientHello(this.#head);
+      if (this.#tls.publicSettings === undefined) return hello.protocols.includes("http/1.1");
+      return this.#tls.publicSettings(hello) !== undefined;
+    } catch {
+      // There are no settings, which `#begin` reports.
+      return true;
+    }
   }
 
   receiveEnd(): void {

@@ -35,7 +35,7 @@ class Greeter {
     const greeter = new Greeter();
     greeter.#server = await network.listen({ host: "127.0.0.1", port: 0 }, {
       admitsConnection: () => ++greeter.connectionCount > 0,
-      scheduleHandshake: (_address, _clock, begin) => begin(() => greeter.handshakeEndCount++),
+      scheduleHandshake: (_address, _clock, begin) => (begin(() => greeter.handshakeEndCount++), true),
       onStream(stream) {
         greeter.streams.push(stream);
         stream.listen({

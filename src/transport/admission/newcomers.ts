@@ -1,0 +1,57 @@
+/**
+ * New connections of a member that has guests, from addresses at which no user has called. Until its first request, such a
+ * connection may be a page's, and a crowd of them would take the connections and the CPU time that guests must leave to users.
+ */
+import { Amount, type Tally } from "../../base/tally.ts";
+import { TimeAccount } from "./time_account.ts";
+
+/** So many addresses of users are remembered: those that connected last. */
+export const USER_ADDRESSES_MAX = 4096;
+/** A fixed cell of a tally, behind that of the lasting memory. */
+const NEWCOMERS_CELL = 11;
+
+export class Newcomers {
+  readonly count: Amount;
+  /** For the TLS handshakes of all that may be browsers. */
+  readonly time = new TimeAccount();
+  readonly #tally: Tally | undefined;
+  readonly #remoteAddresses = new Set<string>();
+  readonly #userAddresses = new Set<string>();
+
+  constructor(tally: Tally | undefined) {
+    this.#tally = tally;
+    this.count = new Amount(tally, NEWCOMERS_CELL, 1);
+  }
+
+  has(remoteAddress: string): boolean {
+    return this.#remoteAddresses.has(remoteAddress);
+  }
+
+  add(remoteAddress: string): void {
+    if (this.has(remoteAddress)) return;
+    this.#remoteAddresses.add(remoteAddress);
+    this.count.add(1);
+  }
+
+  delete(remoteAddress: string): void {
+    if (this.#remoteAddresses.delete(remoteAddress)) this.count.add(-1);
+  }
+
+  hasUserAt(address: string): boolean {
+    return this.#tally === undefined ? this.#userAddresses.has(address) : this.#markOf(address).used > 0;
+  }
+
+  noteUserAt(address: string): void {
+    if (!this.#userAddresses.delete(address)) this.#markOf(address).add(1);
+    this.#userAddresses.add(address);
+    if (this.#userAddresses.size <= USER_ADDRESSES_MAX) return;
+    const [oldest] = this.#userAddresses;
+    this.#userAddresses.delete(oldest);
+    this.#markOf(oldest).add(-1);
+  }
+
+  /** Shows a user's address to the front threads, which accept connections but do not know callers. */
+  #markOf(address: string): Amount {
+    return new Amount(this.#tally, `users at ${address}`, 1);
+  }
+}
