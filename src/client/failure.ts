@@ -40,7 +40,7 @@ export function failureText(reason: unknown, endpoint: string, hasResponded: boo
   // OpenSSL's message is a line of its own source; `reason` is the readable part.
   const text = (cause as { reason?: unknown } | undefined)?.reason ?? cause?.message.trim() ?? reason;
   const advice = UNTRUSTED.test(all)
-    ? "; pass the cluster's CA as tls.ca (keelson/grpc) or in NODE_EXTRA_CA_CERTS"
+    ? "; pass the cluster's CA as tls.ca (keelson/grpc) or in NODE_EXTRA_CA_CERTS; for a name in the member's --cert-file, pass that certificate's CA"
     : hasResponded
     ? ""
     : firstContactAdvice(all, reason, endpoint);
