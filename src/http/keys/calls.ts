@@ -53,6 +53,7 @@ export class Calls {
     // In HTTP, the case of a scheme does not matter.
     if (token !== null) this.metadata.set("authorization", token.replace(/^bearer +/i, "Bearer "));
     if (trace !== null) this.metadata.set("traceparent", trace);
+    if (headers.get("hasleader") === "true") this.metadata.set("hasleader", "true");
   }
 
   get isAbandoned(): boolean {

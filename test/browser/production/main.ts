@@ -1,9 +1,10 @@
 /**
  * A part of `npm run test:browser`: the README's page, with only its URL changed, on the cluster that the manual recommends. It
- * runs in Chromium and Firefox, directly and through nginx, and through a rolling restart. The machine needs IPv6 loopback.
+ * runs in Chromium and Firefox, directly and through nginx, through a rolling restart and, behind nginx, an outage.
+ * The machine needs IPv6 loopback.
  */
 
-import { deepStrictEqual, strictEqual } from "node:assert";
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
@@ -74,6 +75,15 @@ async function checkChange(when: string): Promise<void> {
   console.log(`ok     every page is up to date ${when}`);
 }
 
+async function request(path: string, ...flags: string[]) {
+  const { stdout, stderr } = await executeOrThrow("curl", [
+    ...["-sS", "--noproxy", "*", "--connect-to", "::127.0.0.1:", "--cacert", caFile, "--path-as-is", "-m", "25"],
+    ...["-w", "%{stderr}%{http_code} %{time_total} %{content_type}", ...flags, appUrl + path],
+  ]);
+  const [status, seconds, type] = stderr.split(" ");
+  return { status: Number(status), seconds: Number(seconds), type, body: stdout };
+}
+
 async function checkWhatNginxPasses(): Promise<void> {
   const post = ["-H", "content-type: application/json", "-d", JSON.stringify({ key: btoa("config/0") })];
   const cases: [status: number, path: string, ...flags: string[]][] = [
@@ -81,6 +91,8 @@ async function checkWhatNginxPasses(): Promise<void> {
     [200, "/etcdserverpb.KV/Range", ...post, "-H", `origin: ${appUrl}`],
     [403, "/etcdserverpb.KV/Range", ...post, "-H", "origin: https://foreign.localhost"],
     [401, "/kv/private"],
+    [200, "/kv/config/0", "-u", "visitor:password"],
+    [401, "/kv/config/0", "-H", "authorization: Bearer wrong"],
     [403, "/kv/config/0", "-X", "DELETE"],
     [403, "/etcdserverpb.KV/Put", ...post],
     [403, "/etcdserverpb.Auth/Authenticate", ...post],
@@ -92,13 +104,59 @@ async function checkWhatNginxPasses(): Promise<void> {
     [403, "/console/..%2fkv"],
   ];
   for (const [status, path, ...flags] of cases) {
-    const { stdout } = await executeOrThrow("curl", [
-      ...["-sS", "--noproxy", "*", "--connect-to", "::127.0.0.1:", "--cacert", caFile, "--path-as-is"],
-      ...["-o", "/dev/null", "-w", "%{http_code}", ...flags, appUrl + path],
-    ]);
-    strictEqual(`${path} ${stdout}`, `${path} ${status}`);
+    strictEqual(`${path} ${(await request(path, ...flags)).status}`, `${path} ${status}`);
   }
   console.log("ok     nginx passes only reads and watches, as a guest");
+}
+
+async function checkHungMember(): Promise<void> {
+  const [member] = deployment.members;
+  member.signal("SIGSTOP");
+  let slowCount = 0;
+  // If it was the leader, the others refuse until they have elected one.
+  for (let i = 0; i < 9; i++) {
+    await until(
+      async () => {
+        const { status, seconds } = await request("/kv/config/0");
+        if (seconds > 9) slowCount++;
+        return status === 200;
+      },
+      "a read succeeds",
+      WAITING,
+    );
+  }
+  member.signal("SIGCONT");
+  ok(slowCount <= 1, `${slowCount} reads waited for ${member}`);
+  console.log("ok     nginx avoids a member that hangs");
+}
+
+async function checkOutage(): Promise<void> {
+  const [last, ...others] = deployment.members;
+  for (const member of others) await member.stop();
+  await until(
+    async () => {
+      const { status, seconds } = await request("/kv/config/0");
+      return status >= 502 && seconds < 2;
+    },
+    "a member without a leader refuses at once",
+    WAITING,
+  );
+  await last.stop();
+  strictEqual((await request("/kv/config/0")).status, 502);
+  const bodies = new Set<string>();
+  // This takes long enough for every page to get the same response.
+  for (let i = 0; i < 7; i++) {
+    const { status, type, body } = await request("/kv/config/a.html?watch", "-H", "accept: text/event-stream");
+    deepStrictEqual([status, type], [200, "text/event-stream"]);
+    match(body, /^retry: [1-5]\d{3}\n\n$/);
+    bodies.add(body);
+    await Bun.sleep(1000);
+  }
+  ok(bodies.size > 1, "the delays differ");
+  await Promise.all(deployment.members.map((_, index) => deployment.startMember(index)));
+  // Without nginx, a browser may have given up.
+  for (const { name } of BROWSERS) logged.delete(`/${name}/direct`);
+  await checkChange("behind nginx after an outage of all members");
 }
 
 await CERTUTIL.provide();
@@ -110,10 +168,12 @@ for (const { name, open } of BROWSERS) {
 }
 await checkChange("at the start");
 await checkWhatNginxPasses();
+await checkHungMember();
 for (const [index, member] of deployment.members.entries()) {
   await member.stop();
   await checkChange(`while ${member} is down`);
   await deployment.startMember(index);
 }
 await checkChange("after the rolling restart");
+await checkOutage();
 process.exit(0);
