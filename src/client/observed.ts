@@ -1,6 +1,6 @@
 import type { Caller, CallOptions } from "./caller.ts";
 import { Entry, INSPECT, type Inspect } from "./entry.ts";
-import { EtcdError, refusalOf } from "./error.ts";
+import { EtcdError, isPassing, isThrottled, refusalOf } from "./error.ts";
 import { type Event, KV, type RangeResponse } from "./messages/mod.ts";
 import { DESCEND, type KeyRange, SORT_BY_MOD } from "./range.ts";
 import { ValueError } from "./typed/schema.ts";
@@ -9,8 +9,8 @@ import { checking, EVENT_DELETE, HOW_TO_WATCH, readAll, watchResponses } from ".
 
 /** Milliseconds before a refused comparison with the cluster is tried again. */
 const COMPARE_RETRY_MS = 1000;
-/** A refused guest reads again after one to two times this. */
-const GUEST_RETRY_MS = 2000;
+/** A first read that a limit has refused is repeated after one to two times this. */
+const FIRST_READ_RETRY_MS = 2000;
 
 /** The state of an `Observed` at one moment. It never changes. */
 export interface Snapshot<Value = Entry> extends ReadonlyMap<string, Value> {
@@ -27,15 +27,18 @@ export interface Reading<Value> {
   readonly onError?: (error: ValueError) => void;
 }
 
-/** A page waits until the member has space for a guest, as an `EventSource` does. A random delay spreads a crowd's retries. */
+/** A page waits out the limits of a busy member, as an `EventSource` does. A random delay spreads a crowd's retries. */
 async function readFirst(caller: Caller, range: KeyRange, options: CallOptions): Promise<RangeResponse> {
   const { signal } = options;
   for (;;) {
     try {
       return await caller.call(KV.range, range, options);
     } catch (error) {
-      if (!(error instanceof EtcdError) || error.reason !== "GUEST_LIMIT_EXCEEDED") throw error;
-      await caller.waitFor(pause(GUEST_RETRY_MS * (1 + Math.random()), signal, caller.closed), signal);
+      if (!(error instanceof EtcdError)) throw error;
+      // A reset connection may also mean a wrong URL, and a client's own connections may never close.
+      const mayPass = isPassing(error) || error.reason === "CONNECTION_LIMIT_EXCEEDED";
+      if (!(options.waitsForReady ? mayPass : isThrottled(error))) throw error;
+      await caller.waitFor(pause(FIRST_READ_RETRY_MS * (1 + Math.random()), signal, caller.closed), signal);
     }
   }
 }

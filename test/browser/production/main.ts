@@ -148,7 +148,7 @@ async function checkOutage(): Promise<void> {
   for (let i = 0; i < 7; i++) {
     const { status, type, body } = await request("/kv/config/a.html?watch", "-H", "accept: text/event-stream");
     deepStrictEqual([status, type], [200, "text/event-stream"]);
-    match(body, /^retry: [1-5]\d{3}\n\n$/);
+    match(body, /^retry: [1-5]\d{3}\nevent: interrupted\ndata: \{\}\n\n$/);
     bodies.add(body);
     await Bun.sleep(1000);
   }
