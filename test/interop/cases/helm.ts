@@ -195,6 +195,7 @@ export const helmChart: Case = {
     await release.expectRefusal({ backup: { url: "s3://b", restoreFrom: "s3://b" } }, /must differ from backup.url/);
     await release.expectRefusal({ auth: { users: EVERY_OPTION.auth.users } }, /needs auth.passwordsSecret/);
     await release.expectRefusal({ insecure: true, existingSecret: "mine" }, /excludes existingSecret/);
+    await release.expectRefusal({ insecure: true, guestRole: "guest" }, /excludes .*guestRole/);
     await release.expectRefusal({ offline: { args: ["recover"] } }, /needs replicas=0/);
     await release.expectRefusal({ image: { digest: "abc" } }, /digest/);
     await expectValuesToApply(release);

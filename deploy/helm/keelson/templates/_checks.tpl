@@ -7,8 +7,8 @@
 {{- if and (gt $replicas 0) (.Values.offline | default dict).args -}}
   {{- fail "offline.args needs replicas=0." -}}
 {{- end -}}
-{{- if and .Values.insecure (or .Values.existingSecret .Values.extraNames .Values.publishCa .Values.auth.users .Values.auth.roles .Values.auth.passwordsSecret) -}}
-  {{- fail "insecure=true turns off TLS and authentication, so it excludes existingSecret, extraNames, publishCa and auth." -}}
+{{- if and .Values.insecure (or .Values.existingSecret .Values.extraNames .Values.publishCa .Values.guestRole .Values.auth.users .Values.auth.roles .Values.auth.passwordsSecret) -}}
+  {{- fail "insecure=true turns off TLS and authentication, so it excludes existingSecret, extraNames, publishCa, guestRole and auth." -}}
 {{- end -}}
 {{- if and (not .Values.backup.url) (or .Values.backup.restoreIfEmpty .Values.backup.verifySchedule) -}}
   {{- fail "backup.restoreIfEmpty and backup.verifySchedule need backup.url." -}}
