@@ -28,10 +28,15 @@ const KEPT: Probe[] = [["GET", "/kv/a?serializable"], ["GET", "/console/"], ["GE
 ]];
 const WAITING = { timeoutMs: 30_000, pollMs: 50 };
 
+/** It makes the other probes fail at once, but would also refuse a serializable read. */
+const hasleader = (path: string) => String(!path.endsWith("?serializable"));
+
 async function closes(port: number, [method, path, type = "text/plain", body = ""]: Probe): Promise<boolean> {
   const connection = new RawConnection(port);
   connection.send(
-    `${method} ${path} HTTP/1.1\r\nHost: localhost\r\nhasleader: true\r\nGrpc-Metadata-hasleader: true\r\n`,
+    `${method} ${path} HTTP/1.1\r\nHost: localhost\r\nhasleader: ${
+      hasleader(path)
+    }\r\nGrpc-Metadata-hasleader: true\r\n`,
   );
   connection.send(`Content-Type: ${type}\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
   const isLast = /^connection: close/im.test(await connection.until((text) => text.includes("\r\n\r\n")));
@@ -44,7 +49,7 @@ async function sendsGoaway(port: number, [method, path, type = "text/plain", bod
   const session = connect(`http://127.0.0.1:${port}`);
   let hasGoaway = false;
   session.on("goaway", () => hasGoaway = true);
-  const headers = { "content-type": type, hasleader: "true", "grpc-metadata-hasleader": "true" };
+  const headers = { "content-type": type, hasleader: hasleader(path), "grpc-metadata-hasleader": "true" };
   await once(session.request({ ":method": method, ":path": path, ...headers }).end(body).resume(), "end");
   session.destroy();
   return hasGoaway;
