@@ -1,3 +1,4 @@
+import { AssertionError } from "../../base/assert.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Steps } from "../../base/steps.ts";
 import { NamespaceRefusal } from "../../member/mod.ts";
@@ -49,7 +50,11 @@ class PendingWrite<Request, Subject, Context extends WriteContext> {
     // The steps have their own copy, and a view would keep the transport's buffer in memory.
     const { facade, call } = this.#context = { ...this.#context, bytes: EMPTY_BYTES };
     LongRequests.of(facade).run(call, steps, (assessed) => this.#admit(assessed, granted))
-      .catch((reason) => this.#refuse(statusOf(reason), granted));
+      .catch((reason) => {
+        // A broken invariant must end the process, and not become a response.
+        if (reason instanceof AssertionError) throw reason;
+        this.#refuse(statusOf(reason), granted);
+      });
   }
 
   #admit(demand: Demand<Subject>, granted: Reservation | undefined): void {
