@@ -53,7 +53,6 @@ export {
 } from "./startup/mod.ts";
 export {
   type DowngradeError,
-  type DowngradeSettle,
   LEASE_KEYS_PER_STEP,
   MemberRemovedError,
   type ReconfigurationError,
@@ -61,7 +60,7 @@ export {
   shortVersion,
   type WatchChangeOutcome,
 } from "./cluster/mod.ts";
-export { CorruptionError, type KvHashSettle, readQuarantine } from "./integrity/mod.ts";
+export { CorruptionError, readQuarantine } from "./integrity/mod.ts";
 export type { TransferError } from "./leadership/mod.ts";
 export {
   Bucket,

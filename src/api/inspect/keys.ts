@@ -1,6 +1,6 @@
 /** keelson.v1.Inspect: requests about keys that are served at once. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { prefixEnd, utf8 } from "../../base/bytes.ts";
+import { utf8 } from "../../base/bytes.ts";
 import { clampInt64 } from "../../base/varint.ts";
 import type {
   HistoryRequest,
@@ -48,7 +48,7 @@ export async function listFolder(
   const { prefix } = request;
   // A user gets the keys that it may read. A guest gets all or an error, by which a client that has a password knows to log in.
   const denied = caller.proof === "guest" &&
-    member.facade.access.checkRead(caller, prefix.length === 0 ? Uint8Array.of(0) : prefix, prefixEnd(prefix));
+    member.facade.access.checkPrefixRead(caller, prefix);
   if (denied) throw fromApply(denied);
   const page = await member.facade.inspection.folder(caller, call, {
     prefix,

@@ -1,6 +1,7 @@
 /** keelson.v1.Watch: etcd's Watch for clients that cannot stream their requests. */
 import { Watch as EtcdWatch } from "../../gen/etcdserverpb/watch_pb.ts";
 import { Watch } from "../../gen/keelson/v1/watch_pb.ts";
+import { TXN_STEP_OPERATIONS } from "../../state/apply/mod.ts";
 import { ownError } from "../../transport/rpc/call/mod.ts";
 import { countWatchCreates, decodeWatchRequest, watchCreatesIn, watchStreamIdIn } from "../../transport/wire/mod.ts";
 import type { AuditedKey } from "../declaration.ts";
@@ -12,8 +13,8 @@ import { WatchChanges } from "./watch_changes.ts";
 
 /** A change may be relayed, and this is the limit for a request between members. */
 const CHANGE_SIZE_MAX = 64 * 1024;
-/** The creates of one request that the audit log looks at. */
-const AUDITED_CREATES_MAX = 512;
+/** The creates of one request that the audit log looks at: as many as the operations of a transaction. */
+const AUDITED_CREATES_MAX = TXN_STEP_OPERATIONS;
 
 const setUp = ({ local, clock, member }: DerivedHost) => ({
   local,

@@ -1,5 +1,5 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import { concatBytes, latin1, prefixEnd } from "../../base/bytes.ts";
+import { concatBytes, latin1 } from "../../base/bytes.ts";
 import type { OwnReason } from "../../base/errors/reasons.ts";
 import { limitFields, type Limits, limitsFrom, NO_LIMITS } from "../../base/namespace_limits.ts";
 import { keyText } from "../../base/text/key_text.ts";
@@ -175,7 +175,7 @@ async function checkPlan(
     throw ownError("INVALID_REQUEST", { detail: "the plan has too many parts or leases to be checked" });
   }
   await facade.namespaceAdministration.catchUp();
-  const denied = facade.access.checkRead(caller, prefix.length === 0 ? Uint8Array.of(0) : prefix, prefixEnd(prefix));
+  const denied = facade.access.checkPrefixRead(caller, prefix);
   if (denied !== undefined) throw fromApply(denied);
   const layout = facade.planCheck.layout(caller, prefix);
   if (parts.length === 0) return layout;

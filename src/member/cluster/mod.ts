@@ -34,7 +34,7 @@ export { LEASE_KEYS_PER_STEP } from "./peer_service.ts";
 export { Peers } from "./peers.ts";
 export { Reconfiguration, type ReconfigurationSettle } from "./reconfiguration.ts";
 export type { LearnerProgress, ReconfigurationError } from "./reconfiguration_checks.ts";
-export { type DowngradeError, type DowngradeSettle, shortVersion, Versions } from "./versions.ts";
+export { type DowngradeError, shortVersion, Versions } from "./versions.ts";
 export { assembleCluster, type ClusterSubsystem } from "./assemble.ts";
 export type { WatchChangeOutcome, WatchRelay } from "./watch_relay.ts";
 export { PeerClient } from "./peer_client.ts";

@@ -1,3 +1,4 @@
+import { prefixEnd } from "../../base/bytes.ts";
 import { type AuthError, failsToReduce, type Permission } from "../../state/auth/mod.ts";
 import type { Caller, MemberError, Patience, Replica } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
@@ -35,6 +36,11 @@ export class StateAccess {
     const { auth } = this.#replica.keyspace;
     const requester = caller.identify((user) => auth.checkRead(user, key, rangeEnd) === undefined);
     return typeof requester === "string" ? requester : auth.checkRead(requester, key, rangeEnd);
+  }
+
+  /** The same for all keys with a prefix, which may be empty. */
+  checkPrefixRead(caller: Caller, prefix: Uint8Array): AuthError | undefined {
+    return this.checkRead(caller, prefix.length === 0 ? Uint8Array.of(0) : prefix, prefixEnd(prefix));
   }
 
   /** Whether the grant would leave the role access that it is meant to take away, as of every acknowledged change. */
