@@ -1,3 +1,4 @@
+import { markAsHandle } from "../base/handle.ts";
 import { refuseMore, wrongType } from "./arguments.ts";
 import { Caller, type CallerOptions, type CallOptions } from "./caller.ts";
 import { Entry } from "./entry.ts";
@@ -63,6 +64,10 @@ export class Client implements Disposable, AsyncDisposable {
   readonly #caller: Caller;
   readonly #updates: Updates;
   #closed: Promise<void> | undefined;
+
+  static {
+    markAsHandle(this, "Client");
+  }
 
   constructor(transports: readonly Transport[], options: CallerOptions) {
     this.#caller = new Caller(transports, options);

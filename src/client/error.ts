@@ -182,7 +182,8 @@ export function abortError({ reason }: AbortSignal): EtcdError {
 }
 
 export function cancellation(reason: unknown): EtcdError {
-  return reason instanceof Error && reason.name === "TimeoutError"
+  // Under Jest, the runtime's errors are of another realm, and no instances of Error.
+  return (reason as Error | undefined)?.name === "TimeoutError"
     ? new EtcdError("DEADLINE_EXCEEDED", "context deadline exceeded", { cause: reason })
     : new EtcdError("CANCELED", "context canceled", { cause: reason });
 }

@@ -1,3 +1,4 @@
+import { markAsHandle } from "../base/handle.ts";
 import { wrongType } from "./arguments.ts";
 import type { Caller, CallOptions } from "./caller.ts";
 import { abortError, EtcdError, isInterruption, isThrottled } from "./error.ts";
@@ -76,6 +77,10 @@ export class Lease implements AsyncDisposable {
   #untilMs = 0;
   readonly #candidates = new Lines();
   readonly #keyUsers = new Lines();
+
+  static {
+    markAsHandle(this, "Lease");
+  }
 
   /** `askedMs`: by `performance.now()`, before the lease was granted. */
   constructor(caller: Caller, id: bigint, ttl: number, askedMs: number) {

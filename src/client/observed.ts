@@ -1,11 +1,14 @@
+import { markAsHandle } from "../base/handle.ts";
+import { wrongType } from "./arguments.ts";
 import type { Caller, CallOptions } from "./caller.ts";
 import { Entry, INSPECT, type Inspect } from "./entry.ts";
 import { EtcdError, isPassing, isThrottled, refusalOf } from "./error.ts";
 import { type Event, KV, type RangeResponse } from "./messages/mod.ts";
+import { CALL } from "./options.ts";
 import { DESCEND, type KeyRange, SORT_BY_MOD } from "./range.ts";
 import { ValueError } from "./typed/schema.ts";
-import { anyOf, pause } from "./waiting.ts";
-import { checking, EVENT_DELETE, HOW_TO_WATCH, readAll, watchResponses } from "./watch.ts";
+import { anyOf, pause, throwIfAborted, unlessAborted } from "./waiting.ts";
+import { checking, EVENT_DELETE, HOW_TO_WATCH, readAll, refuseLoop, watchResponses } from "./watch.ts";
 
 /** Milliseconds before a refused comparison with the cluster is tried again. */
 const COMPARE_RETRY_MS = 1000;
@@ -72,6 +75,10 @@ export class Observed<Value = Entry>
   /** Loops that wait for a change. */
   #waiting: (() => void)[] = [];
   readonly #listeners = new Set<() => void>();
+
+  static {
+    markAsHandle(this, "Observed");
+  }
 
   /** @internal Resolves once everything was read. Rejects with an EtcdError. */
   static async open<Value = Entry>(
@@ -236,6 +243,35 @@ export class Observed<Value = Entry>
     });
   };
 
+  /**
+   * Resolves to the first snapshot that `predicate` accepts. It is called at once and then after changes, also of `isCurrent`,
+   * and may miss a state that does not last. Rejects with an EtcdError if the map fails, if it or its client is closed, or if
+   * `signal` is aborted, which ends only this wait.
+   */
+  async until(
+    predicate: (now: Snapshot<Value>) => unknown,
+    options: { readonly signal?: AbortSignal } = {},
+  ): Promise<Snapshot<Value>> {
+    if (typeof predicate !== "function") throw wrongType("the predicate", "a function", predicate);
+    CALL.check(options);
+    const signal = options.signal ?? undefined, ends = [signal, this.#caller.closed, this.#closing.signal];
+    let wake = () => {};
+    const unsubscribe = this.#subscribe(() => wake());
+    try {
+      for (;;) {
+        throwIfAborted(...ends);
+        const now = this.#getSnapshot(), changed = new Promise<void>((resolve) => wake = resolve);
+        if (await unlessAborted(predicate(now), ...ends)) return now;
+        await unlessAborted(changed, ...ends);
+      }
+    } catch (error) {
+      await this.#caller.untilEnded(signal);
+      throw error;
+    } finally {
+      unsubscribe();
+    }
+  }
+
   get size(): number {
     return this.#state.size;
   }
@@ -269,6 +305,7 @@ export class Observed<Value = Entry>
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<ReadonlyMap<string, Value>, void, undefined> {
+    if (this.#closing.signal.aborted || this.#caller.closed.aborted) await refuseLoop(this.#caller);
     for (let shown = 0; !this.#closing.signal.aborted;) {
       if (this.#error !== undefined) throw this.#error;
       if (this.#changeCount === shown) {
@@ -288,7 +325,7 @@ export class Observed<Value = Entry>
     return `Observed ${inspect(this.current, options)}`;
   }
 
-  /** Stops following. The map stays as it is, and loops end. */
+  /** Stops following. The map stays as it is. Running loops end normally, while `until` and later loops throw. */
   close(): void {
     this.#closing.abort();
     this.#onLink(false);

@@ -87,7 +87,7 @@ const HOPELESS = /^(ENOTFOUND|EACCES|ERR_TLS|ERR_SSL|CERT_|.*CERT|DNS_)|dns erro
 export function isHopeless(error: EtcdError): boolean {
   if (isWrongProtocol(error)) return true;
   if (error.cause instanceof AggregateError) return error.cause.errors.every(isHopeless);
-  for (let cause: unknown = error; cause instanceof Error; cause = cause.cause) {
+  for (let cause: Error | undefined = error; cause; cause = cause.cause as Error | undefined) {
     if (HOPELESS.test(`${(cause as { code?: unknown }).code} ${cause.message}`)) return true;
   }
   return false;

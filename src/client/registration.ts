@@ -1,6 +1,7 @@
 /** Service registration: a key that exists for as long as its process runs. */
 
 import { equalBytes } from "../base/bytes.ts";
+import { markAsHandle } from "../base/handle.ts";
 import { rawText } from "../base/text/raw_text.ts";
 import type { Caller, CallOptions, QueuedOptions } from "./caller.ts";
 import { EtcdError, isInterruption } from "./error.ts";
@@ -48,6 +49,10 @@ export class Registration implements AsyncDisposable {
   #isWritten = true;
   /** Values of its last puts that have no response, and so may still be applied. */
   #unsure: readonly Uint8Array[] = [];
+
+  static {
+    markAsHandle(this, "Registration");
+  }
 
   /** @internal Resolves once the key is written. Rejects with an EtcdError. */
   static async open(

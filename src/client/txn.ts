@@ -1,5 +1,6 @@
 /** Transactions: conditions, and what to do where all of them hold or where one does not. */
 
+import { markAsHandle } from "../base/handle.ts";
 import { isInteger, isRecord, isUint8Array, refuseMore, wrongType } from "./arguments.ts";
 import type { Caller, CallOptions } from "./caller.ts";
 import { Entry } from "./entry.ts";
@@ -82,6 +83,10 @@ export class Operations {
   /** @internal */
   readonly requests: Init<RequestOp>[] = [];
 
+  static {
+    markAsHandle(this, "Operations");
+  }
+
   put(key: Bytes, value: Bytes, options: PutOptions = {}): this {
     checkPut(PUT_IN_TXN, options);
     return this.#add({ request_put: { key: toBytes(key), value: toBytes(value, "value"), lease: leaseOf(options) } });
@@ -154,6 +159,7 @@ export class Txn {
   readonly #else: Part[] = [];
 
   static {
+    markAsHandle(this, "Txn");
     // Awaiting a transaction does not run it.
     for (const name of ["succeeded", "results"]) {
       Object.defineProperty(this.prototype, name, {

@@ -1,8 +1,9 @@
 /** Changes of keys, in order, each once, across lost connections. */
 
+import { markAsHandle } from "../base/handle.ts";
 import type { Caller, CallOptions } from "./caller.ts";
 import { Entry } from "./entry.ts";
-import { refusalOf } from "./error.ts";
+import { abortError, EtcdError, refusalOf } from "./error.ts";
 import {
   type Event,
   type Init,
@@ -123,19 +124,38 @@ export async function waitForEvent(
   }
 }
 
-/** A loop that ends normally when its client is closed. One that is opened later fails, or a program that retries would spin. */
+/** For a loop that begins on a closed handle. If it ended normally, a program that retries would spin. */
+export async function refuseLoop(caller: Caller): Promise<never> {
+  throw await caller.untilEnded()
+    ? abortError(caller.closed)
+    : new EtcdError("CANCELED", "the watch or observer is closed: open a new one");
+}
+
+/** A running loop ends normally when its client is closed. One that begins after that, or after `items` have ended, throws. */
 export function endingOnClose<Item>(
   caller: Caller,
   items: AsyncGenerator<Item, void, undefined>,
 ): AsyncGenerator<Item, void, undefined> {
-  if (caller.closed.aborted) return items;
-  return (async function* () {
+  const wasClosed = caller.closed.aborted;
+  let hasEnded = false;
+  const loop = (async function* () {
     try {
       yield* items;
     } catch (error) {
-      if (!await caller.untilEnded()) throw error;
+      if (!await caller.untilEnded() || wasClosed) throw error;
+    } finally {
+      hasEnded = true;
     }
   })();
+  const end = loop.return.bind(loop);
+  return Object.assign(loop, {
+    // A generator that has not started skips its `finally`.
+    return() {
+      hasEnded = true;
+      return end();
+    },
+    [Symbol.asyncIterator]: () => hasEnded || caller.closed.aborted ? { next: () => refuseLoop(caller) } : loop,
+  });
 }
 
 /** The events of a watch, for `for await`. It ends with the loop that reads it, with `return`, or with its client. */
@@ -151,6 +171,10 @@ export class Watch implements AsyncIterableIterator<WatchEvent, void, undefined>
    * with an EtcdError.
    */
   readonly begun: Promise<number>;
+
+  static {
+    markAsHandle(this, "Watch");
+  }
 
   constructor(caller: Caller, range: KeyRange, options: WatchOptions) {
     this.#caller = caller;
@@ -214,7 +238,8 @@ export class Watch implements AsyncIterableIterator<WatchEvent, void, undefined>
   }
 
   [Symbol.asyncIterator](): this {
-    return this;
+    const loop: unknown = this.#events[Symbol.asyncIterator]();
+    return loop === this.#events ? this : loop as this;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,5 +1,6 @@
 /** What a client holds alone: a lock, or a leadership. */
 
+import { markAsHandle } from "../../base/handle.ts";
 import { rawText } from "../../base/text/raw_text.ts";
 import { wrongType } from "../arguments.ts";
 import type { Caller, CallOptions } from "../caller.ts";
@@ -35,6 +36,10 @@ export class Held implements AsyncDisposable {
    * the loss too late; a transaction with this condition then fails.
    */
   readonly condition: Condition;
+
+  static {
+    markAsHandle(this, "Held");
+  }
 
   constructor(candidacy: Candidacy, ownsLease: boolean) {
     this.#candidacy = candidacy;

@@ -3,6 +3,7 @@
  * longer than a whole `get` on the command line may take, and most of what a page would download for this client.
  */
 
+import { markAsHandle } from "../../base/handle.ts";
 import {
   varintSize,
   WIRE_BYTES,
@@ -132,6 +133,10 @@ export class Schema<Message> {
   readonly name: string;
   readonly #table: () => Fields;
   #layout: Layout | undefined;
+
+  static {
+    markAsHandle(this, "Schema");
+  }
 
   constructor(name: string, table: () => Fields) {
     this.name = name;

@@ -1,3 +1,4 @@
+import { markAsHandle } from "../../base/handle.ts";
 import { wrongType } from "../arguments.ts";
 import type { Caller, CallOptions } from "../caller.ts";
 import type { Entry } from "../entry.ts";
@@ -25,6 +26,10 @@ export class View<Input, Output = Input> {
   readonly #caller: Caller;
   readonly #keys: KeyValues;
   readonly #schema: ValueSchema<Input, Output>;
+
+  static {
+    markAsHandle(this, "View");
+  }
 
   constructor(caller: Caller, keys: KeyValues, prefix: string, schema: ValueSchema<Input, Output>) {
     if (typeof prefix !== "string") throw wrongType("the prefix", "a string", prefix);
