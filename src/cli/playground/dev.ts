@@ -14,7 +14,7 @@ export async function runDev({ flags, console }: Invocation): Promise<number> {
   const [member] = ownMembers(
     directory,
     [{ name: "dev", clientUrl: `http://${address}`, peerUrl: `unix://${directory}/peer.sock` }],
-    ["--unsafe-no-fsync", "--quota-auto-compaction", "--http-keys", "--cors", origins.join(",")],
+    ["--quota-auto-compaction", "--http-keys", "--cors", origins.join(",")],
   );
   const interrupted = interruption(console);
   try {

@@ -1,6 +1,6 @@
 /** What `dev` and `demo` share: members of this very program, in a directory that goes with them. */
 
-import { existsSync, mkdtempSync } from "node:fs";
+import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
@@ -8,13 +8,20 @@ import { ownCommand } from "../../io/system/mod.ts";
 import { localCluster, type LocalMember, type MemberAddress } from "../../package/local/mod.ts";
 import { CommandError, type Console, ExitCode, type FlagValues } from "../../terminal/command_line/mod.ts";
 
-/** Linux's own disk in memory. */
-const MEMORY_DIRECTORY = "/dev/shm";
 const PORT_MAX = 65_535;
 
-/** In memory where the system has such a place. */
+/** Not /dev/shm by choice: a container has 64 MiB there, and one WAL segment fills that. Throws a CommandError. */
 export function temporaryDirectory(prefix: string): string {
-  return mkdtempSync(join(existsSync(MEMORY_DIRECTORY) ? MEMORY_DIRECTORY : tmpdir(), prefix));
+  let failure: Error | undefined;
+  // The second is all that a container with a read-only file system has.
+  for (const parent of [tmpdir(), "/dev/shm"]) {
+    try {
+      return mkdtempSync(join(parent, prefix));
+    } catch (error) {
+      failure ??= error as Error;
+    }
+  }
+  throw new CommandError(ExitCode.ERROR, `cannot create a temporary directory: ${failure?.message}`);
 }
 
 /** `--port`, above which `following` more are needed. Throws a CommandError. */
@@ -24,12 +31,18 @@ export function firstPort(flags: FlagValues, following: number): number {
   throw new CommandError(ExitCode.BAD_ARGUMENTS, `--port must be from 1 to ${PORT_MAX - following}`);
 }
 
+/** They do not sync, since their data need not outlast the machine. */
 export function ownMembers(
   directory: string,
   addresses: readonly MemberAddress[],
   flags: readonly string[],
 ): LocalMember[] {
-  return localCluster(addresses, { command: ownCommand(), environment: process.env, directory, flags });
+  return localCluster(addresses, {
+    command: ownCommand(),
+    environment: process.env,
+    directory,
+    flags: ["--unsafe-no-fsync", ...flags],
+  });
 }
 
 /** Resolves to false if the user interrupts first. Throws a CommandError. */

@@ -1,7 +1,10 @@
 /** Members to play with, as real processes. */
 import { expect, test } from "bun:test";
-import { existsSync, readdirSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { connect } from "../../../src/client/grpc/mod.ts";
+import { LINUX, ROOT_USER } from "../../runner/requirement.ts";
+import { testWith } from "../../runner/test_with.ts";
 import { freePorts } from "../../harness/free_ports.ts";
 import { until } from "../../harness/until.ts";
 import { runTool } from "../tool.ts";
@@ -10,13 +13,12 @@ import { builtExecutable } from "../../runner/executable.ts";
 const KEELSON = builtExecutable();
 
 function leftovers(): string[] {
-  const directories = ["/dev/shm", tmpdir()].filter((path) => existsSync(path));
-  return directories.flatMap((path) => readdirSync(path)).filter((name) => /^keelson-(dev|demo)-/.test(name));
+  return readdirSync(tmpdir()).filter((name) => /^keelson-(dev|demo)-/.test(name));
 }
 
 /** Starts a command and resolves when its output matches. */
-async function start(args: string[], expected: RegExp) {
-  const child = Bun.spawn([KEELSON, ...args], { stdin: "pipe", stdout: "pipe", stderr: "inherit" });
+async function start(args: string[], expected: RegExp, launcher: string[] = []) {
+  const child = Bun.spawn([...launcher, KEELSON, ...args], { stdin: "pipe", stdout: "pipe", stderr: "inherit" });
   const decoder = new TextDecoder();
   const reader = child.stdout.getReader();
   let text = "";
@@ -37,6 +39,13 @@ test("dev serves data to play with, and leaves nothing", async () => {
   const child = await start(["dev", "--port", String(port)], / put --endpoints/);
   const { out } = await runTool(["get", "greeting", "--endpoints", `127.0.0.1:${port}`], { program: "keelson" });
   expect(out).toBe("greeting\nhello\n");
+  await using client = connect(`127.0.0.1:${port}`);
+  expect(await client.tryLock("locks/sample")).toBeUndefined();
+  // Without syncs there is no latency for which `doctor` or the console could advise an SSD.
+  const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
+  expect(metrics).toContain("\netcd_disk_wal_fsync_duration_seconds_count 0\n");
+  expect(metrics).toMatch(/^etcd_disk_wal_write_duration_seconds_count [1-9]/m);
+  await client.close();
   child.kill("SIGINT");
   expect(await child.exited).toBe(0);
   expect(leftovers()).toEqual(before);
@@ -51,4 +60,13 @@ test("a member of dev does not outlive the process that started it", async () =>
   const args = ["endpoint", "health", "--endpoints", `127.0.0.1:${port}`, "--command-timeout", "1s"];
   await until(async () => (await runTool(args, { program: "keelson" })).error.includes("deadline exceeded"));
   await until(() => leftovers().every((name) => before.includes(name)));
+});
+
+testWith([LINUX, ROOT_USER], "dev takes large puts with the 64 MiB of /dev/shm that a container has", async () => {
+  const container = ["unshare", "-m", "sh", "-c", 'mount -t tmpfs -o size=64m shm /dev/shm && exec "$@"', "sh"];
+  const [port] = await freePorts(1);
+  await using _child = await start(["dev", "--port", String(port), "--empty"], /Serving/, container);
+  await using client = connect(`127.0.0.1:${port}`);
+  for (let n = 0; n < 80; n++) await client.put(`key${n}`, new Uint8Array(1_000_000));
+  expect(await client.get("key79")).toBeDefined();
 });
