@@ -92,7 +92,7 @@ export class Member implements MemberDatabase {
     const membership = newMembership(options);
     const keyspace = newKeyspace(options);
     const applier = new Applier(keyspace, membership);
-    const statistics = new Statistics();
+    const statistics = new Statistics(options);
     // Until there is a member, the error of the read ends the start.
     let started: Member | undefined = undefined;
     const measured: MemberOptions = {

@@ -282,6 +282,7 @@ function startMember(start: MemberStart): Promise<Member> {
   const valueCacheSize = chooseValueCacheSize(config, memoryLimit(), log);
   return Member.start({
     disk: config.unsafeNoFsync ? withoutSync(systemDisk) : systemDisk,
+    unsafeNoFsync: config.unsafeNoFsync,
     clock: systemClock,
     crypto: systemCrypto,
     ...accessOptions(config, log),

@@ -67,6 +67,8 @@ export interface AccessOptions {
 /** The machine and the settings of a member. Durations are in milliseconds. */
 export interface MemberOptions extends AccessOptions {
   readonly disk: Disk;
+  /** The disk skips its syncs, so there is no fsync latency to report. Default: false. */
+  readonly unsafeNoFsync?: boolean;
   readonly clock: Clock;
   readonly crypto: Crypto;
   readonly entropy: Entropy;

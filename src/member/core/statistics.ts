@@ -53,7 +53,9 @@ export class Statistics implements WalObserver {
   slowReadIndexCount = 0;
 
   /** Durable writes to the log. */
-  readonly walSyncSeconds = new Histogram(DISK_SECONDS);
+  readonly walWriteSeconds = new Histogram(DISK_SECONDS);
+  /** One operation writes and syncs, so this is the same histogram. Without fsync it stays empty, as etcd's does. */
+  readonly walSyncSeconds: Histogram;
   walWrittenSize = 0;
   /** Writes to the database file, and waits for them to be durable. */
   readonly databaseWriteSeconds = new Histogram(DISK_SECONDS);
@@ -115,9 +117,13 @@ export class Statistics implements WalObserver {
   scrubbedSize = 0;
   scrubPassCount = 0;
 
+  constructor({ unsafeNoFsync }: { readonly unsafeNoFsync?: boolean } = {}) {
+    this.walSyncSeconds = unsafeNoFsync ? new Histogram(DISK_SECONDS) : this.walWriteSeconds;
+  }
+
   /** See WalObserver. */
   synced(durationMs: number): void {
-    this.walSyncSeconds.observe(durationMs / 1000);
+    this.walWriteSeconds.observe(durationMs / 1000);
   }
 
   written(size: number): void {

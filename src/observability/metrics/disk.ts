@@ -14,11 +14,10 @@ export function diskMetrics({ statistics, databaseSizes }: Member): Metric[] {
       "The latency distributions of fsync called by WAL.",
       statistics.walSyncSeconds,
     ),
-    // One operation writes and syncs here.
     histogram(
       "etcd_disk_wal_write_duration_seconds",
       "The latency distributions of write called by WAL.",
-      statistics.walSyncSeconds,
+      statistics.walWriteSeconds,
     ),
     gauge("etcd_disk_wal_write_bytes_total", "Total number of bytes written in WAL.", statistics.walWrittenSize),
     gauge(
