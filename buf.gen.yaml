@@ -2,6 +2,7 @@
 version: v2
 clean: true
 plugins:
+  # 2.13 is its last version for Node.js 20. The `overrides` of package.json let it use the current libraries.
   - local: node_modules/.bin/protoc-gen-es
     out: src/gen
     opt:

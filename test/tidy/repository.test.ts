@@ -24,6 +24,12 @@ test("the lock file pins packages by their content and not by where they came fr
   expect(checkLockFile(readFileSync(join(ROOT, "package-lock.json"), "utf8"))).toEqual([]);
 });
 
+test("npm's scripts mean the same to sh and to cmd.exe: plain words, joined by &&", () => {
+  const { scripts } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+  const commands = Object.values<string>(scripts).flatMap((script) => script.split(" && "));
+  expect(commands.filter((command) => !/^\w+( [\w./:-]+)*$/.test(command))).toEqual([]);
+});
+
 /** Put together here, so that this file does not hold what it forbids. */
 const BAD_LINES = [
   ["const path = '", "/ho", "me/me/project';"],
