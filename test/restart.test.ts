@@ -3,6 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { areReservationsLimited, RUNTIME_OPTIONS } from "../src/restart.ts";
+import { LINUX } from "./runner/requirement.ts";
+import { testWith } from "./runner/test_with.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "keelson-restart-"));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -24,26 +26,31 @@ async function buildProgram(): Promise<string> {
   return program;
 }
 
-test("a server starts itself again with the runtime's options, and is otherwise the same process", async () => {
-  const program = await buildProgram();
-  const run = async (args: string[], env: Record<string, string> = {}) => {
-    const child = Bun.spawn([program, ...args], { env, stdout: "pipe" });
-    const said = JSON.parse(await new Response(child.stdout).text());
-    expect(await child.exited).toBe(3);
-    expect(said).toMatchObject({ pid: child.pid, argv0: program, args });
-    return said.env;
-  };
-  expect(await run(["--name", "a b"], { HOME: "/" })).toEqual({ HOME: "/", ...RUNTIME_OPTIONS });
-  expect(await run([])).toEqual({ ...RUNTIME_OPTIONS });
-  expect(await run(["/usr/local/bin/etcd", "--name=a"])).toEqual({ ...RUNTIME_OPTIONS });
+testWith(
+  [LINUX],
+  "a server starts itself again with the runtime's options, and is otherwise the same process",
+  async () => {
+    const program = await buildProgram();
+    const run = async (args: string[], env: Record<string, string> = {}) => {
+      const child = Bun.spawn([program, ...args], { env, stdout: "pipe" });
+      const said = JSON.parse(await new Response(child.stdout).text());
+      expect(await child.exited).toBe(3);
+      expect(said).toMatchObject({ pid: child.pid, argv0: program, args });
+      return said.env;
+    };
+    expect(await run(["--name", "a b"], { HOME: "/" })).toEqual({ HOME: "/", ...RUNTIME_OPTIONS });
+    expect(await run([])).toEqual({ ...RUNTIME_OPTIONS });
+    expect(await run(["/usr/local/bin/etcd", "--name=a"])).toEqual({ ...RUNTIME_OPTIONS });
 
-  // What the operator has chosen counts, and tools gain nothing by it.
-  const [name] = Object.keys(RUNTIME_OPTIONS) as [string];
-  expect(await run(["--name=a"], { [name]: "77777" })).toEqual({ ...RUNTIME_OPTIONS, [name]: "77777" });
-  expect(await run(["snapshot", "status"])).toEqual({});
-  expect(await run(["--version"])).toEqual({});
-  expect(await run(["get", "a"], { NODE_TLS_REJECT_UNAUTHORIZED: "0" })).toEqual({});
-}, 120_000);
+    // What the operator has chosen counts, and tools gain nothing by it.
+    const [name] = Object.keys(RUNTIME_OPTIONS) as [string];
+    expect(await run(["--name=a"], { [name]: "77777" })).toEqual({ ...RUNTIME_OPTIONS, [name]: "77777" });
+    expect(await run(["snapshot", "status"])).toEqual({});
+    expect(await run(["--version"])).toEqual({});
+    expect(await run(["get", "a"], { NODE_TLS_REJECT_UNAUTHORIZED: "0" })).toEqual({});
+  },
+  120_000,
+);
 
 test.each([
   ["0\n", "Max data size  unlimited  unlimited  bytes\nMax stack size  8388608  unlimited  bytes", false],

@@ -30,7 +30,7 @@ test("a member may be named by its name, and an unknown one lists those that exi
 });
 
 test("a path in place of a backup's URL is told its URL", async () => {
-  expect((await run("backup list --from ./backups")).error).toContain(`Did you mean file://${process.cwd()}/backups?`);
+  expect((await run("backup list --from ./backups")).error).toContain(`Did you mean ${Bun.pathToFileURL("backups")}?`);
 });
 
 test("a directory in place of a snapshot's file is refused before the download", async () => {

@@ -2,7 +2,7 @@
 
 import { plugin } from "bun";
 
-const ROOT = new URL("../../", import.meta.url).pathname;
+const ROOT = Bun.fileURLToPath(new URL("../../", import.meta.url));
 
 /** Whatever `load` imports for the first time sees the files (named from the project's root) as `changes` leave them. */
 export async function withChangedSources<Module>(

@@ -6,6 +6,7 @@ import { request as httpsRequest } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
+import { freePorts } from "../harness/free_ports.ts";
 import { hex, utf8 } from "../../src/base/bytes.ts";
 import { ClientServer } from "../../src/http/mod.ts";
 import { silentLogger } from "../../src/io/log.ts";
@@ -63,7 +64,7 @@ beforeAll(async () => {
     "client",
   );
   const url = { ...tcpUrl(0), scheme: "https" as const };
-  const other = { ...url, host: "127.0.0.2" };
+  const other = { ...url, port: `${(await freePorts(1))[0]}` };
   const opened = await ClientServer.open({ network: systemNetwork, urls: [url], httpUrls: [other], security });
   doors = await startDoors([put], {}, [], [], opened);
 });

@@ -17,6 +17,8 @@ import { Authority } from "../harness/certificates.ts";
 import { unsentLimit } from "../io/system/net/socket_options.ts";
 import { ask, RawConnection, startDoors, tcpUrl } from "./support.ts";
 import { until } from "../harness/until.ts";
+import { LINUX } from "../runner/requirement.ts";
+import { testWith } from "../runner/test_with.ts";
 
 /** HTTP/1.1 alone, on a port of its own. */
 async function startHttp1(
@@ -43,7 +45,7 @@ async function startHttp1(
 
 const GET = "GET /version HTTP/1.1\r\nHost: x\r\n\r\n";
 
-test.if(process.platform === "linux")("the kernel queues little ahead of a client's next watch event", async () => {
+testWith([LINUX], "the kernel queues little ahead of a client's next watch event", async () => {
   const server = await startDoors([]);
   const socket = connect(server.port, "127.0.0.1");
   socket.write(GET);

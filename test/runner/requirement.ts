@@ -25,6 +25,12 @@ export const ROOT_USER: Requirement = {
   },
 };
 
+export const LINUX: Requirement = {
+  provide() {
+    if (process.platform !== "linux") throw new MissingRequirement("needs Linux");
+  },
+};
+
 /** A program that the machine must already have. */
 export function onPath(program: string): Requirement {
   return {

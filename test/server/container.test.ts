@@ -3,6 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArguments, Settings } from "../../src/config/mod.ts";
 import { defaultToDataVolume, withoutOverriddenDefaults } from "../../src/server/container.ts";
+import { LINUX } from "../runner/requirement.ts";
+import { testWith } from "../runner/test_with.ts";
 
 const DEFAULTS = ["--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://localhost:2379"];
 const IMAGE = { KEELSON_IMAGE_ARGS: DEFAULTS.join(" ") };
@@ -26,16 +28,17 @@ test("with a secret the image's default URLs are https", () => {
   ]);
 });
 
-test.each([
-  ["/proc", ["--name=m1"], "/proc/m1.etcd"],
-  ["/proc", ["--data-dir=own"], "own"],
-  [join(tmpdir(), "not-mounted"), ["--name=m1"], ""],
-  [undefined, ["--name=m1"], ""],
-])("with the volume %p and %j the data directory is %p", (volume, args, directory) => {
-  const settings = new Settings();
-  parseArguments(args, settings);
-  defaultToDataVolume(settings, { KEELSON_IMAGE_VOLUME: volume });
-  expect(settings.string("data-dir")).toBe(directory);
+testWith([LINUX], "the data directory is on the image's volume if that is mounted, unless a flag names another", () => {
+  const directoryWith = (volume: string | undefined, flag: string) => {
+    const settings = new Settings();
+    parseArguments([flag], settings);
+    defaultToDataVolume(settings, { KEELSON_IMAGE_VOLUME: volume });
+    return settings.string("data-dir");
+  };
+  expect(directoryWith("/proc", "--name=m1")).toBe("/proc/m1.etcd");
+  expect(directoryWith("/proc", "--data-dir=own")).toBe("own");
+  expect(directoryWith(join(tmpdir(), "not-mounted"), "--name=m1")).toBe("");
+  expect(directoryWith(undefined, "--name=m1")).toBe("");
 });
 
 test("the first argument may name one of etcd's programs", async () => {

@@ -33,7 +33,7 @@ export function completionCommands(program: string, root: () => Command): readon
     ],
     description: "Prints the script that completes commands, flags, files, keys, leases, members, users\n" +
       "and roles with the Tab key. For the present shell alone:\n\n" +
-      `  bash, zsh:   source <(${program} completion bash)\n` +
+      `  bash, zsh:   eval "$(${program} completion bash)"\n` +
       `  fish:        ${program} completion fish | source\n` +
       `  PowerShell:  ${program} completion powershell | Out-String | Invoke-Expression`,
     argumentCount: 1,

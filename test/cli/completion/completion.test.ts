@@ -83,7 +83,7 @@ function inBash(line: string): string[] {
     "-c",
     `
     keelson() { "${KEELSON}" "$@"; }
-    source <(keelson completion bash)
+    eval "$(keelson completion bash)"
     COMP_LINE=$1 COMP_POINT=\${#1}
     _keelson keelson
     printf '%s\\n' "\${COMPREPLY[@]}"

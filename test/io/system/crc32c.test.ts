@@ -2,7 +2,12 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { type CodeLibrary, loadCrc32cInstruction, openCodeLibrary } from "../../../src/io/system/crc32c.ts";
 
-const DENO = [new URL("../../../node_modules/.bin/deno", import.meta.url).pathname, "run", "--no-lock", "--no-prompt"];
+const DENO = [
+  Bun.fileURLToPath(new URL("../../../node_modules/.bin/deno", import.meta.url)),
+  "run",
+  "--no-lock",
+  "--no-prompt",
+];
 const isSupported = process.platform === "linux" &&
   /^(flags.* pclmulqdq .* sse4_2|Features.* crc32)\b/m.test(readFileSync("/proc/cpuinfo", "utf8"));
 const BEST = isSupported ? "instruction" : "tables";
@@ -13,7 +18,7 @@ test.each([
   ["Bun without executable memory", "tables", [process.execPath], { BUN_JSC_useJIT: "0" }],
   ["Deno without FFI", "tables", [...DENO, "-A", "--deny-ffi"], {}],
 ])("%s computes the same checksums with the %s", (_name, expected, command, environment) => {
-  const script = new URL("crc32c_exercise.ts", import.meta.url).pathname;
+  const script = Bun.fileURLToPath(new URL("crc32c_exercise.ts", import.meta.url));
   const { stdout, stderr } = Bun.spawnSync([...command, script], { env: { ...process.env, ...environment } });
   expect(stdout.toString() || stderr.toString()).toBe(`${expected}, 0 wrong`);
 });

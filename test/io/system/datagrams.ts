@@ -3,17 +3,19 @@ import { expect } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 
 /** node's sockets do not speak datagrams over Unix sockets. */
-const { symbols: libc } = dlopen("libc.so.6", {
-  socket: { args: ["i32", "i32", "i32"], returns: "i32" },
-  bind: { args: ["i32", "ptr", "u32"], returns: "i32" },
-  recv: { args: ["i32", "ptr", "u64", "i32"], returns: "i64" },
-  close: { args: ["i32"], returns: "i32" },
-});
+const openLibc = () =>
+  dlopen("libc.so.6", {
+    socket: { args: ["i32", "i32", "i32"], returns: "i32" },
+    bind: { args: ["i32", "ptr", "u32"], returns: "i32" },
+    recv: { args: ["i32", "ptr", "u64", "i32"], returns: "i64" },
+    close: { args: ["i32"], returns: "i32" },
+  });
 
 const DO_NOT_WAIT = 0x40;
 
 /** The last datagram that arrives at a socket of this name, while `send` runs. */
 export async function received(path: string, send: () => Promise<void>): Promise<string> {
+  const libc = openLibc().symbols;
   const fd = libc.socket(1, 2, 0);
   const name = utf8(path.replace(/^@/, "\0"));
   const address = new Uint8Array([1, 0, ...name]);

@@ -39,14 +39,14 @@ list ax b bx cx
 left 0
 `;
 
-const repository = new URL("../../..", import.meta.url).pathname;
+const repository = Bun.fileURLToPath(new URL("../../..", import.meta.url));
 
 test.each([
   ["Bun", [process.execPath]],
   ["Deno", [join(repository, "node_modules/.bin/deno"), "run", "-A", "--no-lock"]],
 ])("every operation does on %s what the interface says", (_name, command) => {
   const directory = join(root, _name);
-  const script = new URL("exercise.ts", import.meta.url).pathname;
+  const script = Bun.fileURLToPath(new URL("exercise.ts", import.meta.url));
   const { stdout, stderr } = Bun.spawnSync([...command, script, directory], { cwd: repository });
   expect(stdout.toString().replace(/"size":\d+(,"isDirectory":true)/, '"size":4096$1') + errorsOf(stderr)).toBe(
     EXPECTED,

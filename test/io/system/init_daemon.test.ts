@@ -4,8 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { notifyInitDaemon } from "../../../src/io/system/mod.ts";
 import { received } from "./datagrams.ts";
+import { LINUX } from "../../runner/requirement.ts";
+import { testWith } from "../../runner/test_with.ts";
 
-test("a socket gets what it is told, whether it is a file or an abstract name", async () => {
+testWith([LINUX], "a socket gets what it is told, whether it is a file or an abstract name", async () => {
   const directory = mkdtempSync(join(tmpdir(), "keelson-notify-"));
   try {
     for (const socket of [join(directory, "socket"), `@keelson-${process.pid}`]) {
@@ -20,7 +22,7 @@ test("where nobody asks there is nothing to tell", async () => {
   await notifyInitDaemon("", "READY=1");
 });
 
-test("a socket that is not there, or cannot be, is told with the system's number", async () => {
+testWith([LINUX], "a socket that is not there, or cannot be, is told with the system's number", async () => {
   await expect(notifyInitDaemon("/nowhere/socket", "READY=1")).rejects.toThrow(
     "cannot write to /nowhere/socket: errno 2",
   );

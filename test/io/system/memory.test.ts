@@ -2,6 +2,8 @@ import { expect, test } from "bun:test";
 import { memoryUsage } from "node:process";
 import { dropStartupCode } from "../../../src/io/system/mod.ts";
 import { unchangedMappings } from "../../../src/io/system/memory.ts";
+import { LINUX } from "../../runner/requirement.ts";
+import { testWith } from "../../runner/test_with.ts";
 
 const mapping = (range: string, rights: string, file: string, changedKb = 0) =>
   `${range} ${rights} 01838000 fe:00 5415925${" ".repeat(20)}${file}
@@ -28,10 +30,10 @@ test("only what is as it is in the program's file may be dropped", () => {
   expect(unchangedMappings("", "/usr/bin/keelson")).toEqual([]);
 });
 
-test("a program runs on when its code was dropped, and has less resident", async () => {
+testWith([LINUX], "a program runs on when its code was dropped, and has less resident", async () => {
   const before = memoryUsage.rss();
   await dropStartupCode();
-  if (process.platform === "linux") expect(memoryUsage.rss()).toBeLessThan(before);
+  expect(memoryUsage.rss()).toBeLessThan(before);
 });
 
 test("data that became read-only is kept, even if /proc does not show that it was changed", () => {

@@ -2,6 +2,8 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { passwordThreadsMax, SystemPasswords } from "../../../src/io/system/passwords.ts";
+import { LINUX } from "../../runner/requirement.ts";
+import { testWith } from "../../runner/test_with.ts";
 
 const passwords = new SystemPasswords(2);
 
@@ -44,7 +46,8 @@ const COUNT_PATIENT_THREADS = `
   process.exit(0);
 `;
 
-test.if(process.platform === "linux")(
+testWith(
+  [LINUX],
   "threads that hash passwords have normal priority, so that a busy host does not starve logins",
   () => {
     // A process of its own: other tests hash passwords, too.

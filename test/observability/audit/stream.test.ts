@@ -9,6 +9,8 @@ import { StreamOutput } from "../../../src/observability/audit/stream.ts";
 import { parseRotation } from "../../../src/observability/log/mod.ts";
 import { systemClock } from "../../../src/io/system/mod.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
+import { LINUX } from "../../runner/requirement.ts";
+import { testWith } from "../../runner/test_with.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "keelson-audit-"));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -53,7 +55,7 @@ test("a pipe that has no reader, and a directory, are refused by name", async ()
   }
 });
 
-test("a device that is full fails, and says so", async () => {
+testWith([LINUX], "a device that is full fails, and says so", async () => {
   const log = new RecordingLog();
   const trail = await openAuditTrail(settings("/dev/full"), systemClock, log);
   trail.write('"a":1');

@@ -4,6 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { LOG_SAMPLE_MESSAGES_MAX, Sampler } from "../../../src/observability/log/sampler.ts";
 import { openLog } from "../../../src/observability/log/mod.ts";
+import { LINUX } from "../../runner/requirement.ts";
+import { testWith } from "../../runner/test_with.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "keelson-log-"));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -44,7 +46,7 @@ test("an output that cannot be opened is named", () => {
     .toThrow(/open sink .*such\.log/);
 });
 
-test("an output that takes no more costs lines and nothing else", () => {
+testWith([LINUX], "an output that takes no more costs lines and nothing else", () => {
   const log = openLog({ level: "info", format: "json", outputs: ["/dev/full"] });
   expect(() => log.info("lost")).not.toThrow();
   log.close();

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Authority } from "../../harness/certificates.ts";
 
-const MODULE = new URL("../../../src/transport/tls/system_cas.ts", import.meta.url).pathname;
+const MODULE = Bun.fileURLToPath(new URL("../../../src/transport/tls/system_cas.ts", import.meta.url));
 
 let directory: string;
 beforeAll(() => void (directory = mkdtempSync(join(tmpdir(), "keelson-authorities-"))));
