@@ -1,7 +1,7 @@
 /** Connections that arrive before the member serves. They wait, as with etcd, so that their clients prefer other members. */
 
 import { Buffer } from "node:buffer";
-import { type Condition, obstacleText } from "../base/conditions/condition.ts";
+import { type Condition, isConflict, obstacleText } from "../base/conditions/condition.ts";
 import { concatBytes, utf8 } from "../base/bytes.ts";
 import type { ByteStream } from "../io/net.ts";
 import { isFromBrowser } from "./access.ts";
@@ -10,6 +10,8 @@ import { isFromBrowser } from "./access.ts";
 const HTTP_EARLY_CONNECTIONS_MAX = 1024;
 /** The one request that does not wait, because it asks why the member is not ready. */
 const REPORT_REQUEST = /^GET \/readyz\?(?:verbose|format=json)\S* HTTP\/1\.[01]\r\n/;
+/** A held member waits for its operator, so this would never get a response. */
+const READINESS_REQUEST = /^GET \/readyz(?:\?\S*)? HTTP\/1\.[01]\r\n/;
 const PROBE_REQUEST = /^GET \/(livez|readyz|health|metrics)(?:[?/]\S*)? HTTP\/1\.[01]\r\n/;
 const PROBE_SIZE_MAX = 1024;
 
@@ -18,22 +20,21 @@ type Serve = (stream: ByteStream, head: Uint8Array) => void;
 
 export class EarlyConnections {
   /** Undefined while they are not known. */
-  conditions: readonly Condition[] | undefined;
-  /** The page of `/metrics`, if waiting is this member's normal state. Probes then hear that it is alive, and not ready. */
-  metrics: string | undefined;
+  #conditions: readonly Condition[] | undefined;
+  #metrics: string | undefined;
   readonly #held = new Map<ByteStream, { readonly head: Uint8Array; readonly serve: Serve }>();
+
+  /** `metrics` is the page of `/metrics`, if waiting is this member's normal state. Probes then hear that it is alive, and not ready. */
+  report(conditions: readonly Condition[], metrics?: string): void {
+    this.#conditions = conditions;
+    this.#metrics = metrics;
+    // A probe may have arrived before these were known.
+    for (const [stream, { head }] of this.#held) if (this.#tryRespond(stream, head)) this.#held.delete(stream);
+  }
 
   /** Keeps the connection until `release` passes it to `serve`. */
   hold(stream: ByteStream, head: Uint8Array, serve: Serve): void {
-    const { conditions } = this;
-    const request = conditions === undefined ? null : match(this.metrics ? PROBE_REQUEST : REPORT_REQUEST, head);
-    if (request?.[1] === "livez") return respond(stream, "200 OK", "ok\n");
-    if (request?.[1] === "metrics") return respond(stream, "200 OK", this.metrics!);
-    if (request !== null) {
-      const isJson = /[?&]format=json[& ]/.test(request[0]);
-      const text = isJson ? JSON.stringify({ conditions }) : `[-]startup failed: ${obstacleText(conditions!)}`;
-      return respond(stream, "503 Service Unavailable", `${text}\n`, isJson ? "application/json" : undefined);
-    }
+    if (this.#tryRespond(stream, head)) return;
     if (this.#held.size >= HTTP_EARLY_CONNECTIONS_MAX) return stream.destroy();
     const held = { head: new Uint8Array(head), serve };
     this.#held.set(stream, held);
@@ -45,6 +46,22 @@ export class EarlyConnections {
       onDrain() {},
       onClose: () => this.#held.delete(stream),
     });
+  }
+
+  #tryRespond(stream: ByteStream, head: Uint8Array): boolean {
+    const conditions = this.#conditions;
+    if (conditions === undefined) return false;
+    const served = this.#metrics ? PROBE_REQUEST : conditions.some(isConflict) ? READINESS_REQUEST : REPORT_REQUEST;
+    const request = match(served, head);
+    if (request === null) return false;
+    if (request[1] === "livez") respond(stream, "200 OK", "ok\n");
+    else if (request[1] === "metrics") respond(stream, "200 OK", this.#metrics!);
+    else {
+      const isJson = /[?&]format=json[& ]/.test(request[0]);
+      const text = isJson ? JSON.stringify({ conditions }) : `[-]startup failed: ${obstacleText(conditions)}`;
+      respond(stream, "503 Service Unavailable", `${text}\n`, isJson ? "application/json" : undefined);
+    }
+    return true;
   }
 
   release(): void {
@@ -74,5 +91,6 @@ function respond(stream: ByteStream, status: string, text: string, type = "text/
     `Content-Length: ${body.length}\r\nConnection: close\r\n\r\n`;
   stream.listen({ onData: () => stream.destroy(), onEnd: () => stream.destroy(), onDrain() {}, onClose() {} });
   stream.write(concatBytes([utf8(head), body]));
+  stream.resume();
   stream.end();
 }

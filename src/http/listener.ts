@@ -172,10 +172,9 @@ export class Listener implements StreamAcceptor {
     this.#early.release();
   }
 
-  /** Until `accept`, serves `/readyz?verbose` with what the member waits for; see also `EarlyConnections.metrics`. */
+  /** Until `accept`, serves `/readyz?verbose` with what the member waits for; see also `EarlyConnections.report`. */
   reportWaiting(conditions: readonly Condition[], metrics?: string): void {
-    this.#early.metrics = metrics;
-    this.#early.conditions = conditions;
+    this.#early.report(conditions, metrics);
   }
 
   /** Accepts no new connections. Those handed over continue. */

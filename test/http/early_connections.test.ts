@@ -38,3 +38,19 @@ test("a request for the reason is answered wherever the network splits it", asyn
   for (const report of reports) expect(report).toEndWith("startup failed: waiting for a leader, or catching up\n");
   await server.stop(0);
 });
+
+test.each(
+  [
+    ["/readyz?verbose", "STARTING", undefined],
+    ["/readyz", "STARTING", "metrics"],
+    ["/readyz", "OTHER_DATA_KEPT", undefined],
+  ] as const,
+)("%s that arrives before the condition %s is known gets its response then", async (path, code, metrics) => {
+  const server = await ClientServer.open({ network: systemNetwork, urls: [tcpUrl(0)], httpUrls: [] });
+  const probe = new RawConnection(Number(server.addresses[0].address.split(":")[1]));
+  probe.send(`GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
+  await delay(100);
+  server.reportWaiting([conditionOf("OPENING"), conditionOf(code)], metrics);
+  expect(await probe.closed()).toStartWith("HTTP/1.1 503");
+  await server.stop(0);
+});
