@@ -67,6 +67,7 @@ export const ApiError = {
   RANGE_STREAM_FILTER: new RpcError(Code.UNIMPLEMENTED, "RangeStream does not support revision filters"),
   /** Ours: clients continue at another member. */
   IN_QUARANTINE: ownError("MEMBER_IN_QUARANTINE", { metadata: { applied: "no" } }),
+  DISK_STALLED: ownError("MEMBER_DISK_STALLED"),
   BEHIND: ownError("MEMBER_OUT_OF_SPACE"),
 } as const;
 export type ApiError = RpcError;

@@ -9,12 +9,12 @@ import { Code, type Method, RpcError } from "../transport/rpc/call/mod.ts";
 import { connectErrorResponse, connectRoutes } from "./connect/mod.ts";
 import { AccessControl, type AccessOptions, foreignOriginText, type RequestOrigin } from "./access.ts";
 import { cleanPath, redirect, textError } from "./responses.ts";
+import type { Availability } from "./availability.ts";
 import type { Central } from "./central.ts";
 import { type ConsoleOptions, consoleRoutes } from "./console/mod.ts";
 import { createGateway } from "./gateway/mod.ts";
 import { createKeysHandler, isKeysTarget, KEYS_PATH, type KeysOptions } from "./keys/mod.ts";
 import { respondOnce } from "./seen_requests.ts";
-import { StreamResponse } from "./stream/mod.ts";
 
 /** Path and query of an HTTP request; a longer one is rejected with 414. */
 const HTTP_PATH_SIZE_MAX = 16 * 1024;
@@ -47,11 +47,7 @@ export interface HttpAppOptions extends AccessOptions {
   readonly console?: ConsoleOptions;
   /** Further pages, and others in the place of /health and /metrics, by path. Default: none. */
   readonly pages?: Readonly<Record<string, Page>>;
-  /**
-   * The member cannot serve, and not just for an election. Clients of Connect, gRPC-Web and /kv are then asked to reconnect:
-   * a browser cannot leave a connection by itself, so a load balancer could never move it. Default: always false.
-   */
-  readonly isUnavailable?: () => boolean;
+  readonly availability: Availability;
   /** Aborted with an RpcError when the server stops; open streams end with that error. */
   readonly stopSignal: AbortSignal;
 }
@@ -108,6 +104,7 @@ export function createHttpApp(options: HttpAppOptions): HttpApp {
       return;
     }
     const { path, method } = context.req;
+    const kind = path === KEYS_PATH ? "keys" : rpcPaths.has(path) ? "rpc" : "etcd";
     if (method === "OPTIONS") {
       context.res = new Response(null, { status: 200, headers: { "content-length": "0" } });
     } else {
@@ -115,13 +112,9 @@ export function createHttpApp(options: HttpAppOptions): HttpApp {
       const clean = path === KEYS_PATH ? dirty : cleanPath(dirty);
       if (rawPath.length > HTTP_PATH_SIZE_MAX) context.res = textError(414, "414 URI Too Long");
       else if (clean !== dirty) context.res = redirect(method, clean + rawPath.slice(dirty.length));
-      else await next();
+      else await (kind === "etcd" ? next() : options.availability.guard(context, next));
     }
-    const kind = path === KEYS_PATH ? "keys" : rpcPaths.has(path) ? "rpc" : "etcd";
     access.addHeaders(context.res.headers, context.req.raw.headers, kind);
-    if (kind !== "etcd" && options.isUnavailable?.() && !isServed(context.res)) {
-      context.res.headers.set("connection", "close");
-    }
   });
 
   app.all(KEYS_PATH, (context) => keys(context.req.raw, context.env));
@@ -151,15 +144,6 @@ export function createHttpApp(options: HttpAppOptions): HttpApp {
     admits: (caller, origin) => access.allowsHost(caller) && access.allowsOrigin(origin, caller),
     fetch: async (request, info) => await app.fetch(request, info),
   };
-}
-
-/** Serializable reads need no quorum, and must not cost a handshake each. */
-function isServed(response: Response): boolean {
-  // These have status 200 even if they fail.
-  if (response instanceof StreamResponse || response.headers.get("content-type")?.startsWith("application/grpc-web")) {
-    return false;
-  }
-  return response.status < 500;
 }
 
 /** The decoded path, with etcd's old name of the gateway replaced. */

@@ -72,6 +72,8 @@ interface Connection {
   requestCount: number;
   /** What the request that is being served counts in the budget. A stream counts its own memory. */
   requestCost: number;
+  /** It closes once its requests have been served. */
+  isRetired?: true;
 }
 
 export class Http1Server {
@@ -219,6 +221,15 @@ export class Http1Server {
     if (this.#connections.size === 0) this.#whenEmpty?.();
   };
 
+  /** Closes the chosen connections, each after the requests that are in progress on it. */
+  retire(isChosen: (share: BudgetShare) => boolean): void {
+    for (const [socket, connection] of this.#connections) {
+      if (!isChosen(socket.budget)) continue;
+      connection.isRetired = true;
+      if (connection.waitsSinceMs !== undefined) socket.destroySoon();
+    }
+  }
+
   /** Serves what is in progress for at most `deadlineMs`, then drops it. */
   async stop(deadlineMs: number): Promise<void> {
     this.#isStopping = true;
@@ -280,7 +291,7 @@ export class Http1Server {
     }
     connection.waitsSinceMs = performance.now();
     // All of its requests have been served.
-    if (this.#isStopping || socket.budget.isSurplus) socket.destroySoon();
+    if (this.#isStopping || connection.isRetired || socket.budget.isSurplus) socket.destroySoon();
   }
 
   #serveWaiting(socket: Http1Socket): void {
@@ -323,7 +334,7 @@ export class Http1Server {
     socket.writer = duplex;
     if (outgoing !== undefined) return void outgoing.end();
     this.#served(socket);
-    if (isLast || this.#isStopping || socket.budget.isSurplus) return socket.destroySoon();
+    if (isLast || this.#isStopping || connection.isRetired || socket.budget.isSurplus) return socket.destroySoon();
     connection.duplex = this.#attach(socket);
     socket.resumeInput();
   }

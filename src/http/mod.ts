@@ -22,6 +22,7 @@
  * - Connections beyond the descriptor limit are closed; etcd lets them wait.
  */
 
+export type { Outage } from "./availability.ts";
 export { ConnectionLimit } from "./connection_limit.ts";
 export { methodNotAllowed, textError, textResponse } from "./responses.ts";
 export { type Page } from "./app.ts";

@@ -27,9 +27,7 @@ export interface FrontPlan {
 }
 
 /** What a front has of its own. */
-export type FrontParts =
-  & Pick<ClientServerOptions, "descriptors" | "log" | "isServing" | "isUnavailable">
-  & Pick<ConsoleOptions, "files">;
+export type FrontParts = Pick<ClientServerOptions, "descriptors" | "log" | "isServing"> & Pick<ConsoleOptions, "files">;
 
 export function divide(options: ClientServerOptions): { plan: FrontPlan; methods: Method[] } {
   const { maxRequestSize, txnOperationsMax, hasGateway, keys, cors, hostWhitelist, ownHosts, http2, console } = options;

@@ -8,6 +8,7 @@ import { Code, RpcError } from "../transport/rpc/call/mod.ts";
 import { GrpcRouter } from "../transport/rpc/grpc/mod.ts";
 import { Http2Server, type Http2ServerOptions } from "../transport/rpc/http2/mod.ts";
 import { createHttpApp, type HttpApp, type HttpAppOptions } from "./app.ts";
+import { Availability, type Outage } from "./availability.ts";
 import { serveExchange } from "./exchange.ts";
 import { Http1Server } from "./http1.ts";
 import type { Listener, ListenerSecurity, ListenUrl } from "./listener.ts";
@@ -30,7 +31,7 @@ export interface ClientUrls {
   readonly onConnectionRefused?: () => void;
 }
 
-export interface ClientServerOptions extends Omit<HttpAppOptions, "stopSignal"> {
+export interface ClientServerOptions extends Omit<HttpAppOptions, "stopSignal" | "availability"> {
   readonly http2?: Omit<Http2ServerOptions, "application" | "clock" | "budget">;
   /**
    * While it is false, native gRPC is not served: an error would fail its clients' writes, which they do not repeat. So calls
@@ -62,6 +63,7 @@ export class ClientServer {
   readonly budget: Budget;
   readonly #listeners: readonly Listener[];
   readonly #stop = new AbortController();
+  readonly #availability = new Availability(this.#stop.signal);
   #http1: Http1Server | undefined;
   #http2: Http2Server | undefined;
 
@@ -103,7 +105,7 @@ export class ClientServer {
     const { budget } = this;
     logRefusedBytes(budget, options.log);
     const { isServing = () => true, adopt = (stream) => stream } = options;
-    const app: HttpApp = createHttpApp({ ...options, stopSignal: this.#stop.signal });
+    const app: HttpApp = createHttpApp({ ...options, stopSignal: this.#stop.signal, availability: this.#availability });
     const router = new GrpcRouter(options.methods, {
       clock: options.clock,
       receiveMessageSizeMax: options.maxRequestSize,
@@ -141,6 +143,16 @@ export class ClientServer {
   /** Clients of native gRPC that are connected go elsewhere, once what is in progress is done. */
   sendAway(): void {
     this.#http2?.sendAway();
+  }
+
+  /** See `Availability`. Undefined: the member serves again. */
+  setOutage(outage: Outage | undefined): void {
+    // Connections first, so that a client does not open its next watch on the same one.
+    if (outage !== undefined) {
+      this.#http1?.retire(this.#availability.isMovable);
+      this.#http2?.retire(this.#availability.isMovable);
+    }
+    this.#availability.setOutage(outage);
   }
 
   /** Takes no more connections, ends open streams, and gives calls in progress `deadlineMs` to complete. */

@@ -180,6 +180,11 @@ export class Member implements MemberDatabase {
     return this.#parts.leading.leadership.isLost;
   }
 
+  /** For how long there has been no leader; 0: there is one. */
+  get leaderlessMs(): number {
+    return this.#parts.leading.leadership.leaderlessTicks * this.#parts.core.options.tickMs;
+  }
+
   /** This member is in quarantine, or its database file is damaged and has not been rewritten yet. */
   get hasKnownDamage(): boolean {
     return this.#parts.integrity.hasKnownDamage();

@@ -50,6 +50,7 @@ import { clusterOrigin } from "./initial_cluster.ts";
 import { startClusterCheck, startPromotion } from "./join/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
 import { debugOptions, operationsOptions, type OperationsParts } from "./operations.ts";
+import { watchOutages } from "./outage.ts";
 import { PeerPort } from "./peer_port.ts";
 import { warnIfMoved } from "./moved_member.ts";
 import { awaitQuorum, processConditions, publicConditions, recoverCommand } from "./conditions.ts";
@@ -183,6 +184,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
     isReady = true;
     if (pilot === undefined) void warnIfMoved(config, member, { clock: systemClock, log, network: systemNetwork });
     serve(served, handlers);
+    watchOutages(tasks, member, config.electionTimeoutMs, (outage) => served.front.setOutage(outage));
     log.info("now serving peer/client/metrics", { "local-member-id": idText(member.id), ...urlFields(config) });
     // Also after a restart: a member that was to have a vote may have been interrupted before it had one.
     if (config.join?.isVoter && member.isLearner) await startPromotion(config.join, { tasks, log, member });
@@ -395,7 +397,6 @@ function serve({ config, log, member, front }: Running, { methods, operations, d
     central: new OwnCentral({ ...operations, debug, methods, clock: systemClock }),
     log,
     isServing: () => !member.isInQuarantine,
-    isUnavailable: () => member.isLeaderLost || member.isInQuarantine || member.capacity.isFallingBehind,
     methods,
     descriptors: serviceDescriptors,
     clock: systemClock,

@@ -76,14 +76,13 @@ export async function startDoors(
 }
 
 function relayed(options: ClientServerOptions, budget: Budget, ringSize: number): ClientServerOptions {
-  const { clock, descriptors, log, isServing, isUnavailable, console } = options;
+  const { clock, descriptors, log, isServing, console } = options;
   const { plan, methods } = divide(options);
   const relay = relayTo(methods, { clock, budget, ringSize });
   const front = frontOptions(structuredClone(plan), relay, {
     descriptors,
     log,
     isServing,
-    isUnavailable,
     files: () => console!.files(),
   });
   const adopt: ClientServerOptions["adopt"] = (stream, share) =>

@@ -20,7 +20,8 @@ const RANGE = pathOf(KV.method.range), JSON_KEY = '{"key":"YQ=="}', FRAMED_KEY =
 const WATCH: Probe = ["GET", "/kv/a?watch"];
 const WEB: Probe = ["POST", RANGE, "application/grpc-web+proto", FRAMED_KEY];
 const MOVED: Probe[] = [WATCH, WEB, ["POST", RANGE, "application/json", JSON_KEY]];
-const KEPT: Probe[] = [["GET", "/kv/a?serializable"], ["GET", "/console/"], ["GET", "/health"], [
+const WEB_SERIALIZABLE: Probe = ["POST", `${RANGE}?serializable`, WEB[2], "\0\0\0\0\x05\n\x01a\x38\x01"];
+const KEPT: Probe[] = [WEB_SERIALIZABLE, ["GET", "/kv/a?serializable"], ["GET", "/console/"], ["GET", "/health"], [
   "POST",
   "/v3/kv/range",
   "application/json",

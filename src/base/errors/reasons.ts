@@ -57,6 +57,13 @@ export const REASONS = {
     cause: "This member's disk or memory is too full for the leader's writes, so its data is out of date.",
     remedy: "Use another member. Enlarge this one's volume or raise its memory limit; `status` says which.",
   },
+  MEMBER_DISK_STALLED: {
+    status: "UNAVAILABLE",
+    applied: "no",
+    text: "keelson: this member's disk is stalled; use another member",
+    cause: "A write to this member's WAL has lasted three election timeouts, so its watches would stay silent.",
+    remedy: "Connect again, as clients do automatically. Check the member's disk.",
+  },
   MEMBER_IN_QUARANTINE: {
     status: "UNAVAILABLE",
     applied: "maybe",

@@ -38,6 +38,8 @@ export interface HandlerInfo {
   readonly httpVersion: string;
   /** The connection's share of the server's memory for clients. */
   readonly budget: MemoryBudget;
+  /** The route sets it if a unary method fails, since a response of gRPC-Web has status 200 even then. */
+  failureCode?: number;
 }
 
 /** The parts of a Request that count here. */

@@ -18,6 +18,7 @@ import {
   type LocalMessage,
   RpcError,
   startUnary,
+  statusOf,
   type UnaryMethod,
 } from "../../transport/rpc/call/mod.ts";
 import { decodeRangeRequest } from "../../transport/wire/mod.ts";
@@ -56,7 +57,10 @@ export async function serveUnary(
   async function call(bytes: Uint8Array): Promise<LocalMessage> {
     const started = startUnary(method, bytes, options);
     if (method.mayBlock) request.reservation.end();
-    const response = await awaitResponse(started, http.signal, clock);
+    const response = await awaitResponse(started, http.signal, clock).catch((reason) => {
+      info.failureCode = statusOf(reason).code;
+      throw reason;
+    });
     request.reservation.end();
     if (response instanceof Uint8Array || isSentWhole(request, response.size)) await room.holdWhole(response);
     else await room.holdPieces(response);

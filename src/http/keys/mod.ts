@@ -27,5 +27,5 @@
 
 export { endText } from "./events.ts";
 export { createKeysHandler, type KeysOptions } from "./handler.ts";
-export { problemOf } from "./responses.ts";
+export { problemOf, problemResponse } from "./responses.ts";
 export { isKeysTarget, KEYS_PATH } from "./target.ts";

@@ -61,7 +61,7 @@ type Encode = (message: Uint8Array) => readonly Uint8Array[];
 /** A response whose body bypasses fetch. Nothing starts before a transport has taken it, so it may also be dropped. */
 export class StreamResponse extends Response {
   readonly #format: StreamFormat;
-  readonly #options: StreamOptions;
+  #options: StreamOptions;
   readonly #start: Start;
 
   constructor(format: StreamFormat, options: StreamOptions, start: Start) {
@@ -69,6 +69,11 @@ export class StreamResponse extends Response {
     this.#format = format;
     this.#options = options;
     this.#start = start;
+  }
+
+  /** If this is a watch, `signal` takes the place of its `stopSignal`. */
+  endWatchAt(signal: AbortSignal): void {
+    if (WATCH_PATHS.has(this.#options.path)) this.#options = { ...this.#options, stopSignal: signal };
   }
 
   sendTo(outlet: Outlet): void {

@@ -14,6 +14,11 @@ export class LeaderLoss {
     this.#ticksMax = ELECTIONS_MAX * electionTicks;
   }
 
+  /** Ticks since there last was a leader. */
+  get ticks(): number {
+    return this.#ticks;
+  }
+
   get isLost(): boolean {
     return this.#ticks >= this.#ticksMax;
   }

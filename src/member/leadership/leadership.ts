@@ -126,6 +126,10 @@ export class Leadership {
     this.#loss.listen(listener);
   }
 
+  get leaderlessTicks(): number {
+    return this.#loss.ticks;
+  }
+
   get isLost(): boolean {
     return this.#loss.isLost;
   }

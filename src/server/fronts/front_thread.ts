@@ -42,12 +42,14 @@ async function obey(order: Order): Promise<void> {
     case "waiting":
       return server!.reportWaiting(order.conditions, order.metrics);
     case "start": {
-      const isServing = () => setup.isRefusing[0] === 0, isUnavailable = () => setup.isUnavailable[0] === 1;
-      const parts = { descriptors: serviceDescriptors, log, files: consoleFiles, isServing, isUnavailable };
+      const isServing = () => setup.isRefusing[0] === 0;
+      const parts = { descriptors: serviceDescriptors, log, files: consoleFiles, isServing };
       return server!.start(frontOptions(order.plan, relay, parts));
     }
     case "look at files":
       return void security?.lookAtFiles();
+    case "outage":
+      return server!.setOutage(order.outage);
     case "send away":
       return server!.sendAway();
     case "stop":

@@ -3,7 +3,7 @@ import { type Condition } from "../../base/conditions/condition.ts";
 import { assert } from "../../base/assert.ts";
 import { Budget } from "../../transport/admission/mod.ts";
 import { newTally } from "../../base/tally.ts";
-import { type ClientAddress, type ClientServerOptions, divide, logRefusedBytes } from "../../http/mod.ts";
+import { type ClientAddress, type ClientServerOptions, divide, logRefusedBytes, type Outage } from "../../http/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import { systemClock, systemEntropy, systemWaker, threadUrl } from "../../io/system/mod.ts";
 import { CoreRelay, type LinkEnd, linkEnds } from "../../transport/rpc/relay/mod.ts";
@@ -16,8 +16,6 @@ import { urlsAfterFirst } from "./ports.ts";
 
 /** How often the core thread looks whether a member that has sent its clients away serves again. */
 const SERVING_LOOK_MS = 10;
-/** How often it tells the fronts whether the member is unavailable. */
-const AVAILABILITY_POLL_MS = 250;
 
 export interface FrontsOptions extends FrontUrls {
   readonly count: number;
@@ -36,19 +34,12 @@ export class Fronts {
   readonly #options: FrontsOptions;
   readonly #fronts: readonly Front[];
   readonly #isRefusing = sharedCell();
-  readonly #isUnavailable = sharedCell();
   #isServing = () => true;
 
   private constructor(options: FrontsOptions) {
     const { count, budget, security } = options;
     const tally = newTally(new Int32Array(systemEntropy.fill(new Uint8Array(4)).buffer)[0]);
-    const setup = {
-      tally,
-      budget,
-      security: security?.options,
-      isRefusing: this.#isRefusing,
-      isUnavailable: this.#isUnavailable,
-    };
+    const setup = { tally, budget, security: security?.options, isRefusing: this.#isRefusing };
     this.#options = options;
     this.budget = new Budget(budget.bytesMax, budget.limits, tally);
     this.#fronts = Array.from({ length: count }, (_, number) => new Front(number, setup, this.#onReport));
@@ -70,12 +61,11 @@ export class Fronts {
   }
 
   start(options: ClientServerOptions): void {
-    const { clock, isServing = () => true, isUnavailable } = options;
+    const { clock, isServing = () => true } = options;
     const { plan, methods } = divide(options);
     logRefusedBytes(this.budget, options.log);
     this.#isServing = isServing;
     this.#tellServing();
-    setInterval(() => Atomics.store(this.#isUnavailable, 0, isUnavailable?.() ? 1 : 0), AVAILABILITY_POLL_MS).unref();
     for (const front of this.#fronts) {
       front.relay = new CoreRelay({ end: front.end, waker: systemWaker, clock, methods, budget: this.budget });
       front.tell({ kind: "start", plan });
@@ -84,6 +74,10 @@ export class Fronts {
 
   reportWaiting(conditions: readonly Condition[], metrics?: string): void {
     for (const front of this.#fronts) front.tell({ kind: "waiting", conditions, metrics });
+  }
+
+  setOutage(outage: Outage | undefined): void {
+    for (const front of this.#fronts) front.tell({ kind: "outage", outage });
   }
 
   sendAway(): void {

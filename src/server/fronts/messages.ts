@@ -1,7 +1,7 @@
 /** What the core thread and a front tell each other beside the rings. */
 import { type Condition } from "../../base/conditions/condition.ts";
 import type { Tally } from "../../base/tally.ts";
-import type { ClientAddress, ClientUrls, FrontPlan } from "../../http/mod.ts";
+import type { ClientAddress, ClientUrls, FrontPlan, Outage } from "../../http/mod.ts";
 import type { LogFields, LogLevel } from "../../io/log.ts";
 import type { LinkEnd } from "../../transport/rpc/relay/mod.ts";
 import type { RefusedHandshake, SecurityOptions } from "../../transport/tls/mod.ts";
@@ -16,8 +16,6 @@ export interface FrontSetup {
   /** One cell each: 1 while the member serves no clients; the reports of this front that the core thread has not read. */
   readonly isRefusing: Int32Array;
   readonly unreadCount: Int32Array;
-  /** One cell: 1 while `ClientServerOptions.isUnavailable`. */
-  readonly isUnavailable: Int32Array;
 }
 
 /** Whether others may listen on a front's ports: none, only the fronts that come after it, or any process. */
@@ -30,6 +28,7 @@ export type Order =
   | { readonly kind: "waiting"; readonly conditions: readonly Condition[]; readonly metrics: string | undefined }
   | { readonly kind: "start"; readonly plan: FrontPlan }
   | { readonly kind: "look at files" }
+  | { readonly kind: "outage"; readonly outage: Outage | undefined }
   | { readonly kind: "send away" }
   | { readonly kind: "stop"; readonly deadlineMs: number };
 

@@ -313,6 +313,10 @@ export class Http2Connection implements ByteStreamListener {
     this.#endOpenEnded();
   }
 
+  retireIf(isChosen: (share: BudgetShare) => boolean): void {
+    if (isChosen(this.#budget)) this.#streams.retire();
+  }
+
   /** The client has learned that it should go elsewhere, or had enough time to. */
   #finishDrain(): void {
     if (this.#state !== DRAINING) return;

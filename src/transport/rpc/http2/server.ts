@@ -93,6 +93,11 @@ export class Http2Server implements ConnectionOwner {
     for (const connection of [...this.#connections]) connection.drain();
   }
 
+  /** As `StreamTable.retire`, for the chosen connections. */
+  retire(isChosen: (share: BudgetShare) => boolean): void {
+    for (const connection of [...this.#connections]) connection.retireIf(isChosen);
+  }
+
   /** Drops everything at once. */
   destroy(): void {
     this.#isDraining = true;

@@ -135,9 +135,9 @@ export class Http2Stream extends SendQueue {
     return this.#table.size === 1;
   }
 
-  /** Sends GOAWAY and lets open streams finish. Does nothing if that would end a gRPC stream, as on a proxy's connection. */
+  /** As `StreamTable.retire`. */
   drainConnection(): void {
-    if (!this.#table.values().some(({ endsAtDrain }) => endsAtDrain)) this.#table.connection.drain();
+    this.#table.retire();
   }
 
   // Sending.
@@ -416,6 +416,11 @@ export class StreamTable {
     this.scheduler = scheduler;
     this.remoteAddress = socket.remoteAddress;
     this.security = socket.security;
+  }
+
+  /** Sends GOAWAY and lets open streams finish. Does nothing if that would end a gRPC stream, as on a proxy's connection. */
+  retire(): void {
+    if (!this.values().some(({ endsAtDrain }) => endsAtDrain)) this.connection.drain();
   }
 
   get size(): number {

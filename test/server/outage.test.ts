@@ -1,0 +1,30 @@
+import { expect, test } from "bun:test";
+import { ApiError } from "../../src/api/mod.ts";
+import { type WatchedMember, watchOutages } from "../../src/server/outage.ts";
+import { SimulatedClock } from "../harness/simulated_clock.ts";
+
+const SERVING: WatchedMember = {
+  isInQuarantine: false,
+  diskStalledMs: 0,
+  leaderlessMs: 0,
+  capacity: { isFallingBehind: false },
+  members: { length: 3 },
+};
+
+test.each<[string, Partial<WatchedMember>, ApiError | undefined]>([
+  ["an election with a split vote is no outage", { leaderlessMs: 2000 }, undefined],
+  ["a slow sync is no outage", { diskStalledMs: 3000 }, undefined],
+  ["the stalled disk of a single member is no outage", { diskStalledMs: 60_000, members: { length: 1 } }, undefined],
+  ["a lost leader is one outage", { leaderlessMs: 2100 }, ApiError.NO_LEADER],
+  ["a stalled disk is one outage", { diskStalledMs: 3100 }, ApiError.DISK_STALLED],
+  ["quarantine is one outage", { isInQuarantine: true }, ApiError.IN_QUARANTINE],
+  ["falling behind is one outage", { capacity: { isFallingBehind: true } }, ApiError.BEHIND],
+])("%s", async (_, trouble, error) => {
+  const clock = new SimulatedClock(), member = { ...SERVING }, changes: (string | undefined)[] = [];
+  watchOutages(clock, member, 1000, (outage) => changes.push(outage?.message));
+  for (const state of [SERVING, trouble, SERVING]) {
+    Object.assign(member, state);
+    await clock.advance(1000);
+  }
+  expect(changes).toStrictEqual(error === undefined ? [] : [error.message, undefined]);
+});
