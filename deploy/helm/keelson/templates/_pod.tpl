@@ -107,11 +107,13 @@ spec:
         periodSeconds: 10
         timeoutSeconds: 5
         failureThreshold: 6
+      # A member that hangs or is cut off leaves the Service after 2 to 3 s, before a lease of 10 s can expire. Probes wait
+      # during an election, which is shorter than two of them.
       readinessProbe:
         httpGet: { path: /readyz, port: metrics }
-        periodSeconds: 2
-        timeoutSeconds: 5
-        failureThreshold: 3
+        periodSeconds: 1
+        timeoutSeconds: 1
+        failureThreshold: 2
       resources: {{ toJson .Values.resources }}
       securityContext:
         allowPrivilegeEscalation: false
