@@ -58,10 +58,10 @@ export const NGINX: ReverseProxy = {
   },
 };
 
-/** Writes a configuration whose `http` block has the given contents. */
-export function nginxArguments(directory: string, http: string): string[] {
+/** Writes a configuration whose `http` block has the given contents. `main` comes before everything else. */
+export function nginxArguments(directory: string, http: string, main = ""): string[] {
   const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`);
-  const text = `daemon off; master_process off; pid nginx.pid; error_log stderr; events {}
+  const text = `${main} daemon off; master_process off; pid nginx.pid; error_log stderr; events {}
 http { access_log off; ${temporary.join(" ")} ${http} }`;
   return ["-e", "stderr", "-p", directory, "-c", written(directory, "nginx.conf", text)];
 }

@@ -14,6 +14,13 @@ export { type CaseDescription, findCases, withEvidence } from "./case.ts";
 export type { Assignment } from "./case_process.ts";
 export { CACHE_ROOT, PROJECT_DIRECTORY } from "./cache.ts";
 export { builtExecutable } from "./executable.ts";
-export { fromConda, fromDebian, fromNpm, type InstalledProgram, librariesFromNpm } from "./packages.ts";
+export {
+  filesFromDebian,
+  fromConda,
+  fromDebian,
+  fromNpm,
+  type InstalledProgram,
+  librariesFromNpm,
+} from "./packages.ts";
 export { MissingRequirement, onPath, type Requirement, ROOT_USER, runSetup, SetupFailure } from "./requirement.ts";
 export { COMMON_OPTIONS, runSuite } from "./suite.ts";

@@ -46,6 +46,13 @@ export function fromDebian(name: string, program: string = name): InstalledProgr
   });
 }
 
+/** The folder into which a Debian package is unpacked, with the packages that it needs and the machine lacks. */
+export function filesFromDebian(name: string): string {
+  const root = join(DIRECTORY, `debian-${name}`);
+  installOnce(root, name, () => unpackDebian(name, root));
+  return root;
+}
+
 /** The script `program` of an npm package such as "azurite@3.37.0". No install script runs. */
 export function fromNpm(spec: string, program: string): InstalledProgram {
   return installedBy(() => findIn(librariesFromNpm(spec), ["node_modules/.bin"], program));

@@ -1,0 +1,88 @@
+/**
+ * `npm run test:balancers`: services and pages behind one URL, while a member is killed, frozen or partitioned. It fails if a
+ * client loses a lock, a registration or a change, or does not become current. It prints the times, and does not judge them.
+ *
+ *   --only TEXT  the rounds whose name contains this, such as "leader-frozen"
+ *
+ * Needs root, Node.js and Chromium. It runs in a network namespace of its own, so it can use fixed ports.
+ */
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import process from "node:process";
+import { readOptions } from "../../harness/options.ts";
+import { HAPROXY, NGINX } from "../../interop/reverse_proxies.ts";
+import { ip } from "../../robustness/pods/pod.ts";
+import type { PodContext } from "../../robustness/pods/pod_network.ts";
+import { builtExecutable, ROOT_USER } from "../../runner/mod.ts";
+import { Balancers, streamModule } from "./balancers.ts";
+import { Cluster, FAULTS, gaugeOf } from "./cluster.ts";
+import { Fleet } from "./fleet.ts";
+import { KINDS, Round } from "./round.ts";
+
+const flags = readOptions({ only: { type: "string", default: "" }, inside: { type: "boolean" } });
+const rounds = FAULTS.flatMap((fault) =>
+  ["follower", "leader"].map((role) => ({ fault, role, name: `${role}-${fault}` }))
+)
+  .filter(({ name }) => name.includes(flags.only));
+if (rounds.length === 0) throw new Error(`no round is named like ${flags.only}`);
+
+if (!flags.inside) {
+  // Nothing can be installed from inside the namespace.
+  for (const requirement of [ROOT_USER, HAPROXY.program, NGINX.program]) await requirement.provide();
+  streamModule();
+  builtExecutable();
+  const env = { ...process.env, no_proxy: "*", NO_PROXY: "*" };
+  const child = Bun.spawn(["unshare", "--net", ...process.argv, "--inside"], { env, stdout: "inherit" });
+  process.on("SIGTERM", () => child.kill());
+  process.exit(await child.exited);
+}
+
+const directory = mkdtempSync(join(tmpdir(), "keelson-balancers-")), cleanups: (() => unknown)[] = [];
+const context: PodContext = { directory, id: 1, onEnd: (cleanup) => void cleanups.unshift(cleanup) };
+const printRow = (...cells: string[]): void => console.log(`| ${cells.join(" | ")} |`);
+const seconds = (ms: number): string => ms === Infinity ? "waits" : (ms / 1000).toFixed(1);
+
+/** Returns what went wrong. */
+async function run(): Promise<string[]> {
+  const cluster = new Cluster(context), balancers = new Balancers(directory, cluster.members), fleet = new Fleet();
+  context.onEnd(() => balancers.stop());
+  await ip(["link", "set", "lo", "up"]);
+  await cluster.start();
+  await balancers.start();
+  await fleet.start(context);
+  console.log("Seconds until the balancer notices, and from then until the last client of each kind is current:\n");
+  printRow("member", "balancer", "notices", ...KINDS);
+  printRow(...Array(3 + KINDS.length).fill("---"));
+  const problems: string[] = [];
+  for (const { fault, role, name } of rounds) {
+    const leading = await Promise.all(cluster.members.map((member) => gaugeOf(member, "etcd_server_is_leader")));
+    const round = new Round(
+      { cluster, balancers, fleet },
+      cluster.members[leading.indexOf(Number(role === "leader"))],
+      name,
+    );
+    for (const { balancer, noticedMs, currentMs } of await round.run(fault)) {
+      printRow(`${role} ${fault}`, balancer, balancer === "nginx" ? "" : seconds(noticedMs), ...currentMs.map(seconds));
+    }
+    problems.push(...round.problems);
+    // The next round begins without connections, and without a member that nginx still avoids.
+    await balancers.stop();
+    await balancers.start();
+  }
+  return problems;
+}
+
+const interrupted = new Promise<string[]>((resolve) => {
+  for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => resolve([signal]));
+});
+const problems = await Promise.race([run(), interrupted]).catch((error) => [error.stack]);
+for (const cleanup of cleanups) await cleanup();
+if (problems.length > 0) {
+  console.error(`\nFAILED\n${problems.join("\n")}\nThe logs are in ${directory}`);
+  process.exit(1);
+}
+rmSync(directory, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 });
+console.log("\nok     no lock, registration or change was lost");
+process.exit(0);

@@ -1,0 +1,127 @@
+/** One fault of one member, with clients of every kind behind every balancer. */
+
+import type { Client } from "../../../src/client/mod.ts";
+import { delay, until } from "../../harness/until.ts";
+import type { Pod } from "../../robustness/pods/pod.ts";
+import type { Kind, Order } from "./agent.ts";
+import { type Balancer, BALANCERS, type Balancers, PORT_COUNT, urlOf } from "./balancers.ts";
+import { type Cluster, type Fault, gaugeOf } from "./cluster.ts";
+import { type Fleet, isPage } from "./fleet.ts";
+
+export const KINDS: readonly Kind[] = ["gRPC", "Connect", "observe", "EventSource"];
+/** Longer than the default TTL, and the election that restarts it. */
+const FAULT_MS = 15_000;
+const WRITE_INTERVAL_MS = 200;
+const WATCHERS = "etcd_debugging_mvcc_watcher_total";
+
+export interface Site {
+  readonly cluster: Cluster;
+  readonly balancers: Balancers;
+  readonly fleet: Fleet;
+}
+
+export interface Row {
+  readonly balancer: Balancer;
+  /** From the fault. */
+  readonly noticedMs: number;
+  /** For each of `KINDS`, from then until its last client has a write that followed the fault. Infinity: not during the fault. */
+  readonly currentMs: readonly number[];
+}
+
+export class Round {
+  readonly problems: string[] = [];
+  readonly #site: Site;
+  readonly #victim: Pod;
+  readonly #name: string;
+  readonly #prefix: string;
+  readonly #root: Client;
+  readonly #clients: (Order & { readonly balancer: Balancer })[] = [];
+
+  constructor(site: Site, victim: Pod, name: string) {
+    this.#site = site;
+    this.#victim = victim;
+    this.#name = name;
+    this.#prefix = `config/${name}/`;
+    this.#root = site.cluster.rootAt(site.cluster.members.find((member) => member !== victim)!);
+  }
+
+  async run(fault: Fault): Promise<Row[]> {
+    const { cluster, balancers, fleet } = this.#site;
+    await until(async () => await gaugeOf(this.#victim, WATCHERS) === 0, "earlier watchers have ended");
+    for (const balancer of BALANCERS) for (const kind of KINDS) await this.#addUntilOnVictim(balancer, kind);
+    const held = await this.#heldKeys();
+
+    await cluster.inflict(fault, this.#victim);
+    const faultMs = Date.now();
+    const [, ...noticedMs] = await Promise.all([
+      this.#write(),
+      ...BALANCERS.map((name) =>
+        until(() => balancers.hasNoticed(name, this.#victim) && Date.now(), `${name} notices`)
+      ),
+    ]);
+    await this.#checkCurrent(this.#clients.filter(({ kind }) => fault !== "frozen" || !isPage(kind)));
+    const rows = BALANCERS.map((balancer, i) => ({
+      balancer,
+      noticedMs: noticedMs[i] - faultMs,
+      currentMs: KINDS.map((kind) => Math.max(0, this.#currentMs(balancer, kind) - noticedMs[i])),
+    }));
+    for (const key of held.difference(await this.#heldKeys())) this.problems.push(`${key} has expired`);
+
+    await cluster.heal();
+    await this.#checkCurrent(this.#clients);
+    await Promise.all([this.#root.close(), ...this.#clients.map((client) => fleet.remove(client))]);
+    for (const { id } of this.#clients) {
+      this.problems.push(...fleet.reports[id].problems.map((text) => `${id} ${text}`));
+    }
+    return rows;
+  }
+
+  /** The balancer chooses the member. Clients that get another one stay, and must not be harmed either. */
+  async #addUntilOnVictim(balancer: Balancer, kind: Kind): Promise<void> {
+    const counts = () => Promise.all(this.#site.cluster.members.map((member) => gaugeOf(member, WATCHERS)));
+    const total = async () => (await counts()).reduce((sum, count) => sum + count);
+    const countBefore = await gaugeOf(this.#victim, WATCHERS);
+    for (let attempt = 0; await gaugeOf(this.#victim, WATCHERS) === countBefore; attempt++) {
+      const index = this.#clients.length, url = urlOf(balancer, kind, index);
+      if (index === PORT_COUNT) throw new Error(`${balancer} sends no ${kind} client to ${this.#victim}`);
+      // Clients that make three connections each would all watch at the same member of a round robin.
+      if (attempt >= 3 && attempt % 2 === 1) {
+        const options = { keepalive: false, tls: { rejectUnauthorized: false } };
+        await fetch(`${url.replace(/\w+\.localhost/, "localhost")}/kv/config/`, options);
+      }
+      const client = { id: `${this.#name}-${balancer}-${kind}-${index}`, balancer, kind, url, prefix: this.#prefix };
+      // A registration and a lock have a watcher too.
+      const expected = await total() + (isPage(kind) ? 1 : 3);
+      this.#clients.push(client);
+      await this.#site.fleet.add(client);
+      await until(async () => await total() >= expected, `${client.id} watches`, { pollMs: 100 });
+    }
+  }
+
+  /** Writes may fail during an election, but the last one must not. */
+  async #write(): Promise<void> {
+    for (let i = 0; i < FAULT_MS / WRITE_INTERVAL_MS; i++) {
+      this.#root.put(this.#prefix + i, "").catch(() => {});
+      await delay(WRITE_INTERVAL_MS);
+    }
+    await this.#root.put(`${this.#prefix}last`, "");
+  }
+
+  async #heldKeys(): Promise<Set<string>> {
+    const entries = await this.#root.list(`held/${this.#name}-`);
+    return new Set(entries.map(({ key, createRevision }) => `${key}@${createRevision}`));
+  }
+
+  async #checkCurrent(clients: readonly Order[]): Promise<void> {
+    const entries = await this.#root.list(this.#prefix), { reports } = this.#site.fleet;
+    const behind = () =>
+      clients.map(({ id }) => id).filter((id) => entries.some(({ key }) => !reports[id].arrivals[key]));
+    await until(() => behind().length === 0, () => `every key reaches ${behind().join(", ")}`, { timeoutMs: FAULT_MS })
+      .catch((error) => this.problems.push(error.message));
+  }
+
+  #currentMs(balancer: Balancer, kind: Kind): number {
+    const clients = this.#clients.filter((client) => client.balancer === balancer && client.kind === kind);
+    return Math.max(...clients.map(({ id }) => Math.min(...Object.values(this.#site.fleet.reports[id].arrivals))));
+  }
+}
