@@ -57,7 +57,6 @@ export interface QueuedOptions extends CallOptions {
 const WRITES: readonly string[] = [KV.put.path, KV.txn.path, Lease.revoke.path];
 
 export class Caller {
-  readonly #transports: readonly Transport[];
   readonly #options: CallerOptions;
   readonly #endpoints: Endpoints;
   readonly #login: Login;
@@ -66,7 +65,6 @@ export class Caller {
 
   /** At least one transport. */
   constructor(transports: readonly Transport[], options: CallerOptions) {
-    this.#transports = transports;
     this.#options = options;
     this.#endpoints = new Endpoints(transports, options.connectTimeoutMs);
     this.#login = new Login(this.#endpoints, options);
@@ -91,15 +89,16 @@ export class Caller {
     let doubt: EtcdError | undefined;
     try {
       const response = await this.#attempt(method, options, (transport, headers, patienceMs) => {
-        const waitMs = mayLeave(method) ? patienceMs : undefined;
-        if (!isWrite || signal?.aborted) return callUnary(transport, method.path, bytes, headers, signal, waitMs);
+        if (!isWrite || signal?.aborted) return callUnary(transport, method.path, bytes, headers, signal, patienceMs);
         // A transport reports a request that is repeatable as unsent without proof.
-        return callUnary(transport, method.path, bytes, headers, signal, waitMs, false).catch((error: EtcdError) => {
-          const isUnknown = signal?.aborted || isOutcomeUnknown(error);
-          if (isUnknown || mayHideFirstAttempt(transport, error)) doubt = error;
-          if (isUnknown) onUnknownOutcome?.();
-          throw error;
-        });
+        return callUnary(transport, method.path, bytes, headers, signal, patienceMs, false).catch(
+          (error: EtcdError) => {
+            const isUnknown = signal?.aborted || isOutcomeUnknown(error);
+            if (isUnknown || mayHideFirstAttempt(transport, error)) doubt = error;
+            if (isUnknown) onUnknownOutcome?.();
+            throw error;
+          },
+        );
       });
       return decode(method, response);
     } catch (error) {
@@ -117,9 +116,10 @@ export class Caller {
     const bytes = this.#encode(method, request);
     let queue!: MessageQueue;
     try {
-      await this.#attempt(method, options, (transport, headers) => {
+      await this.#attempt(method, options, (transport, headers, patienceMs) => {
         queue?.close();
         queue = new MessageQueue(transport, method.path, bytes, headers, options.signal);
+        queue.patienceMs = patienceMs;
         return queue.ready();
       });
       for (let message = await queue.next(); message !== undefined; message = await queue.next()) {
@@ -143,7 +143,7 @@ export class Caller {
   #attempt<Result>(
     method: Method<unknown, unknown>,
     options: QueuedOptions,
-    make: (transport: Transport, headers: Headers, patienceMs: number) => Promise<Result>,
+    make: (transport: Transport, headers: Headers, patienceMs: number | undefined) => Promise<Result>,
   ): Promise<Result> {
     const { isRepeatable } = method;
     let token = "", refusals = 0;
@@ -158,7 +158,7 @@ export class Caller {
         if (options.isMaintenance === true) headers = [...headers, ["keelson-maintenance", "true"]];
         // The server refuses what comes with the same key once more.
         if (transport.mayRepeat && !isRepeatable) headers = [...headers, ["idempotency-key", hex(randomId())]];
-        return make(transport, headers, patienceMs);
+        return make(transport, headers, isRepeatable ? patienceMs : undefined);
       },
       repeatsAt: (error) => {
         // In a rolling restart, the member that has forgotten the token is up, and the next one may be down. A member that
@@ -168,7 +168,7 @@ export class Caller {
         }
         return isRepeatable && isMomentary(error) ? "next" : undefined;
       },
-      isRepeatable: mayLeave(method),
+      isRepeatable,
       signal: options.signal,
       waitsForReady: options.waitsForReady,
       sinceMs: options.sinceMs,
@@ -223,8 +223,7 @@ export class Caller {
 
   /** A caller for the last requests of one that is closed. Each endpoint has one attempt. */
   reopen(): Caller {
-    const all = this.#transports, start = all.findIndex(({ endpoint }) => endpoint === this.transport.endpoint);
-    const last = new Caller([...all.slice(start), ...all.slice(0, start)], { ...this.#options, connectTimeoutMs: 0 });
+    const last = new Caller(this.#endpoints.transports, { ...this.#options, connectTimeoutMs: 0 });
     last.#login.adopt(this.#login);
     return last;
   }
@@ -269,11 +268,6 @@ function isCancellation({ code }: EtcdError): boolean {
 function mayHideFirstAttempt({ mayRepeat, tellsUnsent }: Transport, { status, reason, isUnsent }: EtcdError): boolean {
   const isOfAll = status === "INVALID_ARGUMENT" || (status === "PERMISSION_DENIED" && reason !== "FORBIDDEN");
   return mayRepeat && !tellsUnsent && !isUnsent && !isOfAll;
-}
-
-/** Whether a call leaves a silent member early. One that has only paused executes it later, when a transaction may do harm. */
-function mayLeave({ isRepeatable, path }: Method<unknown, unknown>): boolean {
-  return isRepeatable && path !== KV.txn.path;
 }
 
 function decode<Response>(method: Method<unknown, Response>, response: Uint8Array): Response {

@@ -6,6 +6,7 @@
 import { bytesFromBase64, concatBytes, utf8Text } from "../base/bytes.ts";
 import { EtcdError, STATUS_NAMES, type StatusName } from "./error.ts";
 import { failureText, fetchFailure, isOldBun, TELLS_REASONS } from "./failure.ts";
+import { type FetchPool, openPool } from "./fetch_pool.ts";
 import { ENDLESS_STREAMS, STREAMS } from "./messages/gen/paths/mod.ts";
 import {
   appliedAfter,
@@ -32,7 +33,12 @@ export class ConnectTransport implements Transport {
   readonly tellsUnsent: boolean;
   readonly trustMs: number | undefined;
   readonly mayRepeat = true;
-  readonly #fetch: Fetch;
+  readonly isSpread = true;
+  readonly isInPage: boolean = !TELLS_REASONS;
+  readonly #ownFetch: Fetch | undefined;
+  /** The first transport of an endpoint uses the runtime's pool, so that short-lived clients share their connections. */
+  #needsPool = false;
+  #pool: FetchPool | undefined;
   readonly #mayTunnel: boolean;
   readonly #open = new Map<AbortController, CallListener>();
   #hasResponded = false;
@@ -47,12 +53,24 @@ export class ConnectTransport implements Transport {
           'several; Unix sockets need "keelson/grpc"',
       );
     }
-    // Browsers refuse to call it as a method of something else.
-    this.#fetch = (url, init) => (ownFetch ?? fetch)(url, init);
+    this.#ownFetch = ownFetch;
     this.#mayTunnel = !TELLS_REASONS && ownFetch === undefined && "location" in globalThis;
     this.tellsUnsent = ownFetch === undefined && TELLS_REASONS && !isOldBun();
     // A page would pay for the probe with a round trip over the internet, and has never been told of a refused connection.
     this.trustMs = TELLS_REASONS && !this.tellsUnsent ? RESENDING_TRUST_MS : undefined;
+  }
+
+  another(): Transport {
+    const other = new ConnectTransport(this.endpoint, this.#ownFetch);
+    other.#hasResponded = this.#hasResponded;
+    // A pool of ours would lack the TLS settings of the program's own `fetch`.
+    other.#needsPool = this.#ownFetch === undefined;
+    return other;
+  }
+
+  #fetch(url: string, init: RequestInit): Promise<Response> {
+    if (this.#needsPool) this.#pool ??= openPool();
+    return (this.#ownFetch ?? fetch)(url, { ...init, ...this.#pool?.options });
   }
 
   open(path: string, headers: Headers, listener: CallListener): TransportCall {
@@ -67,7 +85,7 @@ export class ConnectTransport implements Transport {
         const body = isStream ? enveloped(request) : request;
         const response = await this.#post(path, headers, body, isRepeatable, abort.signal);
         if (isStream) await readStream(response, listener, gate, abort.signal);
-        else listener.onMessage(new Uint8Array(await response.arrayBuffer()));
+        else listener.onMessage(await readWhole(response, listener));
       } catch (reason) {
         error = reason instanceof EtcdError
           ? reason
@@ -125,6 +143,8 @@ export class ConnectTransport implements Transport {
       abort.abort();
       listener.onEnd(new EtcdError("UNAVAILABLE", "the client was closed"));
     }
+    this.#pool?.close();
+    this.#pool = undefined;
   }
 }
 
@@ -175,6 +195,14 @@ class Gate {
   }
 }
 
+async function readWhole(response: Response, listener: CallListener): Promise<Uint8Array> {
+  // React Native's responses have no stream.
+  const reader = response.body?.getReader?.(), pieces: Uint8Array[] = [];
+  if (reader === undefined) return new Uint8Array(await response.arrayBuffer());
+  for (let next; !(next = await reader.read()).done; listener.onProgress?.()) pieces.push(next.value);
+  return concatBytes(pieces);
+}
+
 /** Throws the EtcdError with which the stream ends, if it does not end well. */
 async function readStream(
   response: Response,
@@ -210,6 +238,7 @@ async function readStream(
       size -= wanted;
       wanted = PREFIX_SIZE;
     }
+    if (size > 0) listener.onProgress?.();
   }
 }
 

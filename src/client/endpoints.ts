@@ -1,7 +1,11 @@
-/** The endpoints of a cluster: calls go to one of them until it fails, or is silent while another one serves. */
+/**
+ * The endpoints of a cluster, with one connection each. Calls go to one connection until it fails, or does not serve while another
+ * one does. That may be a new one to the same endpoint, since a load balancer has several members behind it.
+ */
 
 import { CLIENT_ATTEMPTS_MAX, CLIENT_CONNECT_MS, CLIENT_RETRY_MS } from "../base/limits.ts";
-import { ABANDONED, Endpoint, SUSPICION_MS } from "./endpoint.ts";
+import { compare, GRACE_MS } from "./comparison.ts";
+import { ABANDONED, Connection, SUSPICION_MS } from "./connection.ts";
 import { abortError, EtcdError, isFromLearner, isWrongProtocol } from "./error.ts";
 import { failuresText, firstServing, isHopeless } from "./reach.ts";
 import type { Headers, Transport } from "./transport.ts";
@@ -12,6 +16,9 @@ const SEARCH_PATIENCE_MS = 1500;
 
 /** Calls share a search or a login, but each has its own time. So that gives up after this long, and they begin another. */
 const SHARED_WAIT_MS = 1000;
+
+/** Milliseconds between the probes for idle streams. */
+const IDLE_MS = 2500, PAGE_IDLE_MS = 5000;
 
 export interface Attempts<Result> {
   /** Logs in where that is due. It comes before the choice of an endpoint, since it may find that one has failed. */
@@ -30,25 +37,35 @@ export interface Attempts<Result> {
 }
 
 export class Endpoints {
-  readonly #endpoints: readonly Endpoint[];
+  readonly #endpoints: Connection[];
+  /** Also those that are on trial, and retired ones that complete their calls. */
+  readonly #connections = new Set<Connection>();
   /** Milliseconds for which servers that cannot be reached are tried again. */
   readonly connectTimeoutMs: number;
   /** The endpoint that the next call asks. */
-  #current: Endpoint;
+  #current: Connection;
   /** The search for an endpoint that serves, which concurrent calls share. */
   #reaching: Promise<void> | undefined;
   readonly #closing = new AbortController();
 
   /** At least one transport. */
   constructor(transports: readonly Transport[], connectTimeoutMs: number = CLIENT_CONNECT_MS) {
-    const check = transports.length > 1 ? (suspect: Endpoint) => this.#check(suspect) : undefined;
-    this.#endpoints = transports.map((transport) => new Endpoint(transport, check));
+    const [{ isInPage, another }] = transports, hasOthers = transports.length > 1;
+    // A page cannot leave a silent connection for another to the same URL, so thousands of idle pages would probe in vain.
+    const idleMs = !isInPage ? IDLE_MS : hasOthers ? PAGE_IDLE_MS : Infinity;
+    const supervisor = { idleMs, connections: this.#connections, check: (suspect: Connection) => this.#check(suspect) };
+    this.#endpoints = transports.map((each) => new Connection(each, hasOthers || another ? supervisor : undefined));
     this.#current = this.#endpoints[0];
     this.connectTimeoutMs = connectTimeoutMs;
   }
 
   get transport(): Transport {
     return this.#current;
+  }
+
+  /** One for each endpoint, the most promising first. */
+  get transports(): Transport[] {
+    return this.#inTurn(this.#current).map(({ transport }) => transport);
   }
 
   /** Aborted when the client is closed. */
@@ -64,10 +81,10 @@ export class Endpoints {
     return isPointless || performance.now() - sinceMs >= this.connectTimeoutMs;
   }
 
-  /** All endpoints in turn, beginning `offset` places after `from`. Those that are known to be silent come last. */
-  #inTurn(from: Endpoint, offset = 0): Endpoint[] {
+  /** All endpoints in turn, beginning `offset` places after `from`. Those that are silent or have failed come last. */
+  #inTurn(from: Connection, offset = 0): Connection[] {
     const all = this.#endpoints, start = all.indexOf(from) + offset;
-    return [...all.slice(start), ...all.slice(0, start)].sort((a, b) => Number(a.isSilent) - Number(b.isSilent));
+    return [...all.slice(start), ...all.slice(0, start)].sort((a, b) => a.rank - b.rank);
   }
 
   /**
@@ -80,14 +97,26 @@ export class Endpoints {
     timeoutMs: number = Math.min(SHARED_WAIT_MS, this.connectTimeoutMs),
   ): Promise<void> | undefined {
     const current = this.#current;
-    if (this.#endpoints.length === 1 && (isRepeatable || current.trustMs === undefined)) return undefined;
     if (current.isConnected !== false && (isRepeatable || current.isTrusted)) return undefined;
+    if (this.#endpoints.length === 1 && (isRepeatable || current.trustMs === undefined)) {
+      // No connection would be better than a new one. A page would pay for a probe with a round trip over the internet.
+      const isNew = current.isUnused || current.isConnected === false;
+      return isNew || current.transport.isInPage ? undefined : this.#confirm(current, signal);
+    }
+    if (this.#endpoints.length === 1) void current.check();
     this.#reaching ??= firstServing(this.#inTurn(current), timeoutMs, this.closed).then(
-      (first) => void (this.#current = first),
+      (first) => this.#use(first),
       (error) => Promise.reject(this.closed.aborted ? abortError(this.closed) : error),
     ).finally(() => this.#reaching = undefined);
     const reaching = unlessAborted(this.#reaching, signal);
     return isRepeatable ? this.#orConnected(reaching) : reaching;
+  }
+
+  /** Holds a write back until a quiet connection has responded or been replaced, since it cannot move once it is sent. */
+  async #confirm(quiet: Connection, signal: AbortSignal | undefined): Promise<void> {
+    const over = new AbortController();
+    const outcomes = [quiet.check(), quiet.probe().catch(() => {}), pause(2 * GRACE_MS, signal, over.signal)];
+    await Promise.race(outcomes).finally(() => over.abort());
   }
 
   /** While a leader cannot commit, no probe returns. A call such as Status needs no quorum, and can be repeated elsewhere. */
@@ -101,18 +130,42 @@ export class Endpoints {
     await Promise.race([reaching, pause(SEARCH_PATIENCE_MS, over.signal).then(settle)]).finally(() => over.abort());
   }
 
-  /** A call has waited long. Only a comparison tells a failed member from a slow request, or from a slow network. */
-  async #check(suspect: Endpoint): Promise<void> {
-    const first = await firstServing(this.#inTurn(suspect), 0, this.closed, suspect).catch(() => suspect);
-    if (first === suspect) return;
-    if (this.#current === suspect) this.#current = first;
+  async #check(suspect: Connection): Promise<void> {
+    const all = this.#inTurn(this.#current), others = all.filter((other) => other !== suspect);
+    const winner = await compare(suspect, others, (count) => all[count % all.length].another(), this.closed);
+    if (winner === undefined || this.closed.aborted) return;
+    if (winner === suspect) {
+      // The pool may hold further connections to the silent member.
+      if (suspect.abandonStrays()) this.#replace(suspect);
+      return;
+    }
+    if (!all.includes(winner)) {
+      this.#replace(this.#endpoints.find(({ endpoint }) => endpoint === winner.endpoint)!, winner);
+    }
+    if (this.#current === suspect) this.#use(winner);
     suspect.abandon();
+    this.#replace(suspect)?.noteFailure();
+  }
+
+  /** It may have been retired while it was probed. */
+  #use(connection: Connection): void {
+    if (this.#endpoints.includes(connection)) this.#current = connection;
+  }
+
+  /** Retires `old`, and returns its successor. Undefined: it was retired before, or its transport cannot make another. */
+  #replace(old: Connection, successor?: Connection): Connection | undefined {
+    const index = this.#endpoints.indexOf(old);
+    if (index < 0 || (successor ??= old.another()) === undefined) return undefined;
+    this.#endpoints[index] = successor;
+    if (this.#current === old) this.#current = successor;
+    old.retire();
+    return successor;
   }
 
   /** Leaves `from` for the next endpoint, unless another call has done so already. */
   moveOn(from: Transport): void {
     if (this.#current !== from) return;
-    this.#current.distrust();
+    this.#current.noteFailure();
     this.#current = this.#inTurn(this.#current, 1)[0];
   }
 
@@ -165,7 +218,7 @@ export class Endpoints {
   /** Ends everything that is under way. */
   close(): void {
     this.#closing.abort(new EtcdError("CANCELED", "the client was closed"));
-    for (const endpoint of this.#endpoints) endpoint.close();
+    for (const connection of [...this.#endpoints, ...this.#connections]) connection.close();
   }
 }
 

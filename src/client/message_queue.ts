@@ -7,6 +7,8 @@ const CLIENT_QUEUE_LENGTH_MAX = 64;
 
 /** A call with many responses, to be waited for one by one. While many wait to be taken, the server holds back. */
 export class MessageQueue implements CallListener {
+  /** It ends with the first response, after which the call cannot be repeated. */
+  patienceMs: number | undefined;
   readonly #call: TransportCall;
   readonly #signal: AbortSignal | undefined;
   readonly #onAbort = () => {
@@ -35,6 +37,7 @@ export class MessageQueue implements CallListener {
   }
 
   onMessage(message: Uint8Array): void {
+    this.patienceMs = undefined;
     this.#messages.push(message);
     if (this.#messages.length >= CLIENT_QUEUE_LENGTH_MAX && !this.#isPaused) {
       this.#isPaused = true;

@@ -32,7 +32,7 @@
  *   once for each expired token, and for most watches if a load balancer spreads a client's requests over several proxies.
  * - After `close`, Node's `fetch` keeps an unfinished TLS handshake with a silent member, and so the process, for 10 s more.
  *
- * `Client` checks arguments and calls `Caller`, which retries over `Endpoints`. Each `Endpoint` keeps the health of its
+ * `Client` checks arguments and calls `Caller`, which retries over `Endpoints`. Each `Connection` keeps the health of its
  * `Transport`.
  */
 
@@ -73,7 +73,7 @@ export {
   type LeasePolicy,
   SKIP_LEASED,
 } from "./conditional_write.ts";
-export { probe } from "./endpoint.ts";
+export { probe } from "./connection.ts";
 export { Entry, type EntryContents } from "./entry.ts";
 export {
   abortError,

@@ -1,44 +1,38 @@
 /** Choosing among several endpoints: the first one that serves wins, so a silent one costs no timeout (as in RFC 8305). */
 
-import type { Endpoint } from "./endpoint.ts";
+import type { Connection } from "./connection.ts";
 import { EtcdError, isWrongProtocol } from "./error.ts";
 import type { Transport } from "./transport.ts";
 import { pause } from "./waiting.ts";
 
 /** Milliseconds of head start that each endpoint has on the next one, unless it fails sooner. */
-const HEAD_START_MS = 150;
-/** A rival of the endpoint in use waits this many times its own latency. In an overloaded cluster it is first only by chance. */
-const MARGIN = 3;
+export const HEAD_START_MS = 150;
 /** Milliseconds before an endpoint that has failed is tried again. */
 const RECONNECT_MS = 100;
 
 /**
- * Resolves to the first of `endpoints` that serves, or else to one that at least responds. Failed ones are tried again for
- * `timeoutMs`, and while another is undecided; the rejection is then an EtcdError that names the failure of each. Probes that lose are completed, so their
- * connections are there for a later failover. An `incumbent` loses only by a clear margin.
+ * Resolves to the first of `endpoints` that serves. One that refuses is chosen only when every other has refused or failed too.
+ * Failed ones are tried again for `timeoutMs`, and while another is undecided; the rejection is then an EtcdError that names the
+ * failure of each. Probes that lose are completed, so their connections are there for a later failover.
  */
 export async function firstServing(
-  endpoints: readonly Endpoint[],
+  endpoints: readonly Connection[],
   timeoutMs: number,
   closed: AbortSignal,
-  incumbent?: Endpoint,
-): Promise<Endpoint> {
+): Promise<Connection> {
   const untilMs = performance.now() + timeoutMs;
   const over = new AbortController();
   const signal = AbortSignal.any([closed, over.signal]);
-  const failing = new Set<Endpoint>();
-  const probe = async (endpoint: Endpoint, onFailure: () => void): Promise<Endpoint> => {
+  const failing = new Set<Connection>();
+  const probe = async (endpoint: Connection, onFailure: () => void): Promise<Connection> => {
     for (;;) {
       signal.throwIfAborted();
       try {
-        const askedMs = performance.now();
-        if (await Promise.race([endpoint.probe(), whileReading(endpoint, signal)])) {
-          if (incumbent && endpoint !== incumbent) await pause(MARGIN * (performance.now() - askedMs), signal);
-          return endpoint;
-        }
+        if (await Promise.race([endpoint.probe(), whileReading(endpoint, signal)])) return endpoint;
         onFailure();
+        failing.add(endpoint);
         await pause(endpoints.length * HEAD_START_MS, signal);
-        return endpoint;
+        if (failing.size === endpoints.length) return endpoint;
       } catch (error) {
         onFailure();
         const isOver = failing.add(endpoint).size === endpoints.length && performance.now() >= untilMs;
@@ -67,7 +61,7 @@ export async function firstServing(
 }
 
 /** On a slow link the response to a probe waits behind a large one. Bulk data that arrives meanwhile is a sign of life. */
-async function whileReading(endpoint: Endpoint, signal: AbortSignal): Promise<boolean> {
+async function whileReading(endpoint: Connection, signal: AbortSignal): Promise<boolean> {
   const { isConnected, readCount } = endpoint;
   await pause(0.75 * HEAD_START_MS, signal);
   return isConnected && endpoint.readCount! > readCount! ? true : new Promise(() => {});

@@ -38,6 +38,12 @@ export interface CallListener {
   readonly isRepeatable?: boolean;
   /** Milliseconds for which the call waits for a silent member while another one serves. Default: 15 s. */
   readonly patienceMs?: number;
+  /** For a stream with heartbeats: the milliseconds without a byte after which one is overdue. */
+  readonly silenceMsMax?: number;
+  /** The last message was only a heartbeat. */
+  readonly isIdle?: boolean;
+  /** A part of a message has arrived. */
+  onProgress?(): void;
   /** Asked before memory is taken for a message of `size` bytes. An error ends the call. Only over gRPC. */
   admit?(size: number): EtcdError | undefined;
   /** The message belongs to the listener. */
@@ -55,6 +61,8 @@ export interface TransportCall {
   /** Stops and restarts the delivery of messages; the server holds back meanwhile. */
   pause(): void;
   resume(): void;
+  /** Whether it still waits for its connection, so that no server can have seen it. */
+  isUnsent?(): boolean;
 }
 
 /** For an idempotency key, or a stream. */
@@ -83,6 +91,12 @@ export interface Transport {
   /** Grows while bulk data arrives. */
   readonly readCount?: number;
   connect?(): Promise<void>;
+  /** Its calls may reach different members, as through a pool of connections, or a proxy that balances requests. */
+  readonly isSpread?: boolean;
+  /** A browser chooses its connections. */
+  readonly isInPage?: boolean;
+  /** A transport to the same endpoint that shares no connection with this one, as far as the runtime allows. */
+  another?(): Transport | undefined;
   open(path: string, headers: Headers, listener: CallListener): TransportCall;
   close(): void;
 }

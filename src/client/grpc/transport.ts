@@ -45,6 +45,8 @@ export class GrpcTransport implements Transport {
   #connectionCount = 0;
   /** A connection has been established. */
   #hasResponded = false;
+  #isSpread = false;
+  readonly #explains: boolean;
 
   /** Throws an EtcdError for what is no endpoint. Only if it `explains` do errors name the endpoint and a remedy. */
   constructor(endpoint: string, options: GrpcOptions = {}, explains: boolean = false) {
@@ -52,7 +54,22 @@ export class GrpcTransport implements Transport {
     this.endpoint = endpoint;
     this.#target = targetOf(endpoint, options.tls);
     this.#options = options;
+    this.#explains = explains;
   }
+
+  /** @internal */
+  another(): Transport {
+    const other = new GrpcTransport(this.endpoint, this.#options, this.#explains);
+    other.#hasResponded = this.#hasResponded;
+    return other;
+  }
+
+  /** @internal */
+  get isSpread(): boolean {
+    return this.#isSpread;
+  }
+
+  readonly #onProxied = () => void (this.#isSpread = true);
 
   get isConnected(): boolean {
     return this.#connection?.isUsable === true;
@@ -78,7 +95,9 @@ export class GrpcTransport implements Transport {
     const response = new ResponseReader(listener, this.#options.responseSizeMax ?? 0x7fff_ffff, this.#describe);
     const stream = this.#connected().open(path, headers, response, listener.isRepeatable);
     response.onRefused = () => stream.cancel();
+    response.onProxied = this.#onProxied;
     return {
+      isUnsent: () => stream.id === 0,
       send: (message) => stream.write(enveloped(message), false),
       end: () => stream.write(new Uint8Array(0), true),
       cancel: () => {
@@ -129,6 +148,7 @@ class ResponseReader implements StreamListener {
   /** The listener hears no more, not even of the rest of the current frame. */
   isOver = false;
   onRefused: () => void = () => {};
+  onProxied: (() => void) | undefined;
 
   constructor(listener: CallListener, sizeMax: number, describe: (error: Error) => string) {
     this.#describe = describe;
@@ -137,6 +157,8 @@ class ResponseReader implements StreamListener {
   }
 
   onHeaders(headers: ReadonlyMap<string, string>, isLast: boolean): void {
+    // nginx and Envoy name themselves, and members do not.
+    if (headers.has("server")) this.onProxied?.();
     if (isLast) this.#trailers = headers;
     else this.#headers = headers;
   }
@@ -153,6 +175,7 @@ class ResponseReader implements StreamListener {
       if (this.#size === PREFIX_SIZE) this.#readPrefix();
       if (this.#size === this.#wanted && !this.isOver) this.#deliver();
     }
+    if (this.#size > 0 && !this.isOver) this.#listener.onProgress?.();
   }
 
   /** Takes no more memory than twice what has come: a prefix alone proves nothing. */

@@ -17,7 +17,7 @@ import {
   type ResponseHeader,
 } from "../messages/mod.ts";
 import { ASCEND, DESCEND, prefixRange, SORT_BY_CREATE, toBytes } from "../range.ts";
-import { type Condition, createRevision } from "../txn.ts";
+import { type Condition, createRevision, modRevision } from "../txn.ts";
 import { anyOf, listen, pause, throwIfAborted, unlessAborted, unlisten } from "../waiting.ts";
 import { checking, EVENT_DELETE, readAll, waitForDelete, watchResponses } from "../watch.ts";
 
@@ -37,6 +37,8 @@ export class Candidacy {
   readonly #name: string;
   /** Of its key. 0: there is none, or the server's response was lost. */
   #createRevision = 0n;
+  /** Of its key, as last seen after a change of the value. */
+  #modRevision = 0n;
   #letNextIn = () => {};
   /** Undefined while there may be a key that is wanted. */
   #leaving: Promise<void> | undefined = Promise.resolve();
@@ -75,7 +77,7 @@ export class Candidacy {
     const ends = anyOf(signal, this.lease.lost);
     this.#letNextIn = await this.lease.stepInLine(this.#name, ends);
     this.#leaving = undefined;
-    this.#createRevision = 0n;
+    this.#createRevision = this.#modRevision = 0n;
     try {
       const won = await attempt(ends);
       if (won) void this.#guard();
@@ -184,13 +186,21 @@ export class Candidacy {
     return kvs[0]?.create_revision === this.#createRevision ? header : undefined;
   }
 
-  /** Changes the value, for those who observe. */
+  /** Changes the value, for those who observe. The mod revision keeps an attempt that arrives late from undoing a later change. */
   async proclaim(value: Uint8Array, options?: CallOptions): Promise<void> {
-    const { succeeded } = await this.#caller.call(OWN_TXN, {
-      compare: [this.condition],
-      success: [{ request_put: { key: this.key, value, lease: this.lease.id } }],
-    }, options);
-    if (!succeeded) throw new EtcdError("ABORTED", "election: not leader");
+    const { key } = this;
+    for (;;) {
+      const { succeeded, header, responses } = await this.#caller.call(OWN_TXN, {
+        compare: [this.condition, modRevision(key).is(Number(this.#modRevision || this.#createRevision))],
+        success: [{ request_put: { key, value, lease: this.lease.id } }],
+        failure: [{ request_range: { key } }],
+      }, options);
+      if (succeeded) return void (this.#modRevision = header!.revision);
+      const [own] = responses[0].response_range!.kvs;
+      if (own?.create_revision !== this.#createRevision) throw new EtcdError("ABORTED", "election: not leader");
+      this.#modRevision = own.mod_revision;
+      if (equalBytes(own.value, value)) return;
+    }
   }
 
   /** Lets the next one in. It outlasts an outage, and `signal` too: a key that stays on a renewed lease blocks all others. */
