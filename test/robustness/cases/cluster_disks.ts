@@ -1,15 +1,17 @@
 /** A frozen file system blocks every thread that writes to it, so this also shows that the main thread never does. */
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
-import { until } from "../../harness/until.ts";
+import { until, within } from "../../harness/until.ts";
 import { onPath, ROOT_USER } from "../../runner/mod.ts";
 import { Cluster, CLUSTER_SIZE, statusOf, withClient } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
 import { compareHashes } from "../cluster/steady_load.ts";
-import type { Case } from "../context.ts";
+import { type Case, check } from "../context.ts";
 import { SmallDisk } from "../small_disk.ts";
 
 const VICTIM = 2, OTHERS = [0, 1];
 const DISK_SIZE = 400 << 20;
+/** An envelope that creates a watcher of the key "a". */
+const WATCH_REQUEST = "\0\0\0\0\x05\n\x03\n\x01a";
 
 export const clusterDisks: Case = {
   name: "cluster_disks",
@@ -35,12 +37,19 @@ export const clusterDisks: Case = {
       { retriesErrors: true },
     );
 
+    const watch = await fetch(`${victim.url}/keelson.v1.Watch/Watch`, {
+      method: "POST",
+      headers: { "content-type": "application/connect+proto", hasleader: "true" },
+      body: WATCH_REQUEST,
+    });
     const tookMs = await disk.frozen(async () => {
       const beganMs = performance.now();
       await cluster.works(OTHERS);
       const tookMs = performance.now() - beganMs;
       await victim.logs("the disk is stalled");
       await until(() => statusOf(victim), "the member on the frozen disk responds");
+      const end = await within(60_000, watch.text());
+      check(end.includes("disk is stalled"), `a Connect watch ended with ${end}`);
       return tookMs;
     });
     await cluster.works();
