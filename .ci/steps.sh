@@ -46,6 +46,7 @@ interop() { npm run --silent test:interop -- --seed "$CI_SEED" --jobs 2 "$@"; }
 robustness() { npm run --silent test:robustness -- --seed "$CI_SEED" "$@"; }
 drill() { npm run --silent test:drill -- --jobs 2 "$@"; }
 sim() { npm run --silent sim -- "$@"; }
+with_fronts() { ETCD_FRONT_THREADS=2 "$@"; }
 on_deno() { interop --subject "$PWD/node_modules/.bin/deno run -A $PWD/src/main.ts" "$@"; }
 
 # For a step that only computes: it gets the CPU time that the others leave. Where the kernel groups processes by session
