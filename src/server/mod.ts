@@ -7,7 +7,7 @@
  *
  * Read: command, container, data_directory, serve, server (initial_cluster, join/, autopilot/, peer_port, security, access, authentication/,
  * descriptors,
- * fronts/, backup/, conditions, operations), signals, ready, banner, version.
+ * front_count, fronts/, backup/, conditions, operations), signals, ready, banner, version.
  */
 
 export { usersFileMetrics } from "./authentication/mod.ts";
@@ -15,6 +15,7 @@ export { autopilotMetrics } from "./autopilot/mod.ts";
 export { run } from "./command.ts";
 export { consoleFiles } from "./console_page.ts";
 export { connectionsFor } from "./descriptors.ts";
+export { autoFrontMetric } from "./front_count.ts";
 export { frontMetrics } from "./fronts/mod.ts";
 export { processVars } from "./process_vars.ts";
 export { tellReady } from "./ready.ts";

@@ -25,6 +25,7 @@ import { type AuthenticationSetup, usersFileMetrics } from "./authentication/mod
 import { autopilotMetrics, type Pilot } from "./autopilot/mod.ts";
 import type { BackupSupervisor } from "./backup/mod.ts";
 import { publicConditions } from "./conditions.ts";
+import { autoFrontMetric } from "./front_count.ts";
 import type { Fronts } from "./fronts/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
 import { processVars } from "./process_vars.ts";
@@ -71,6 +72,7 @@ export function operationsOptions(parts: OperationsParts): OperationsOptions {
           ? autopilotMetrics(member.conditions, pilot.events.findLast((one) => !one.isRefusal)?.timeMs ?? 0)
           : [],
         ...usersFileMetrics(authentication.isFileFailing),
+        autoFrontMetric(),
         ...fronts?.metrics() ?? [],
       ],
     );

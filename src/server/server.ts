@@ -45,6 +45,7 @@ import {
 } from "../config/mod.ts";
 import { consoleFiles, consoleSetting } from "./console_page.ts";
 import { connectionsFor } from "./descriptors.ts";
+import { autoFrontCount } from "./front_count.ts";
 import { Fronts } from "./fronts/mod.ts";
 import { clusterOrigin } from "./initial_cluster.ts";
 import { startClusterCheck, startPromotion } from "./join/mod.ts";
@@ -241,7 +242,9 @@ function openFront(
   log: ProcessLogger,
   onHandshakeRefused: ((refused: RefusedHandshake) => void) | undefined,
 ): Promise<ClientPort> {
-  const { frontThreads: count, socketReusePort: sharesPorts } = config;
+  const { frontThreads, socketReusePort: sharesPorts } = config;
+  const count = frontThreads === "auto" ? autoFrontCount() : frontThreads;
+  if (frontThreads === "auto") log.info("chose the number of front threads", { count });
   const settings = withinDescriptors(config.budget, connectionsFor(descriptorLimit(), count), log);
   const where = { urls: config.listenClientUrls, httpUrls: config.listenClientHttpUrls, security };
   if (count > 0) return Fronts.open({ ...where, count, sharesPorts, budget: settings, log, onHandshakeRefused });

@@ -101,6 +101,8 @@ monitoring:
 # Set limits.memory by docs/sizing.md: a member's value cache grows to a quarter of it, or else of the node's memory.
 resources:
   requests: { cpu: 250m, memory: 512Mi }
+# Threads for client connections (docs/sizing.md). auto follows resources.limits, or else the node's cores and memory.
+frontThreads: 0
 
 # required: at most one member per node. preferred: members share a node if they must, as on a one-node test cluster.
 antiAffinity: required

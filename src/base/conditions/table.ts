@@ -383,6 +383,11 @@ export const DOCTOR_ROWS = {
     "has a value cache of {cacheBytes}, more than half of its memory limit",
     "lower --value-cache-bytes, or raise the memory limit",
   ],
+  FRONT_THREADS_UNUSED: [
+    "warning",
+    "serves {connectionCount} connections on its main thread, and has the cores and memory for {threadCount} front threads",
+    "set --front-threads=auto, so that it serves more clients and accepts them sooner after a failover",
+  ],
   QUOTA_TOO_SMALL_FOR_ETCD: [
     "warning",
     "has a database file of {fileBytes}, which may exceed its quota of {quotaBytes}; etcd would raise NOSPACE on it",

@@ -10,7 +10,7 @@ import {
   namespaceMetrics,
   ProcessMetrics,
 } from "../../observability/mod.ts";
-import { autopilotMetrics, frontMetrics, usersFileMetrics } from "../../server/mod.ts";
+import { autoFrontMetric, autopilotMetrics, frontMetrics, usersFileMetrics } from "../../server/mod.ts";
 import { backupMetrics } from "../../server/backup/mod.ts";
 import type { Metric } from "../../observability/prometheus/mod.ts";
 import { anything } from "./anything.ts";
@@ -67,6 +67,7 @@ function everyMetric(): Metric[] {
     ...conditionMetrics([conditionOf("STARTING")]),
     ...usersFileMetrics(false),
     ...auditMetrics(anything()),
+    autoFrontMetric(),
     ...frontMetrics([{ relay: undefined, statistics: undefined }]),
   ];
 }

@@ -11,7 +11,13 @@ import { findingLines, isJson, styleOf, type Survey, survey } from "../overview/
 import { complete } from "./overview.ts";
 import { damageConditions, dataDirectory, descriptorCondition, diskConditions, portCondition } from "./machine.ts";
 import { measure, withOlderConditions } from "./measure.ts";
-import { etcdQuotaConditions, memoryConditions, rewriteConditions, takeoverConditions } from "./sizing.ts";
+import {
+  etcdQuotaConditions,
+  frontConditions,
+  memoryConditions,
+  rewriteConditions,
+  takeoverConditions,
+} from "./sizing.ts";
 
 const DEFAULT_PORTS = [2379, 2380];
 
@@ -64,7 +70,9 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
   return [
     ...about("cluster", [isServing && !hasConflict && verdict]),
     ...findingsOf(whole),
-    ...members.flatMap(({ name }, i) => about(name, [...memoryConditions(pages[i]), ...etcdQuotaConditions(pages[i])])),
+    ...members.flatMap(({ name }, i) =>
+      about(name, [...memoryConditions(pages[i]), ...etcdQuotaConditions(pages[i]), ...frontConditions(pages[i])])
+    ),
   ];
 }
 

@@ -1,4 +1,4 @@
-/** What a member's data needs: memory by the formula of docs/sizing.md, and free disk space for a rewrite. */
+/** What a member needs: memory by the formula of docs/sizing.md, front threads, and free disk space for a rewrite. */
 
 import { statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -12,6 +12,8 @@ import { metricOf } from "./measure.ts";
 
 /** Less data says too little about the memory that a full quota would take. */
 const PROJECTED_DATA_SIZE_MIN = 50e6;
+/** One thread accepts fewer TLS connections than this within about a second. */
+const FRONT_CONNECTIONS_MIN = 500;
 
 /** Bytes, from a member's metrics. */
 interface MemoryUse {
@@ -48,6 +50,15 @@ export function memoryConditions(page: string): Condition[] {
 function scaledMemory({ unevictable, cacheMax, data }: MemoryUse, scale: number): number {
   const cached = Math.min(cacheMax, Math.max(0, data - unevictable) * scale);
   return neededMemory(unevictable * scale + cached);
+}
+
+/** None for a member that has front threads, or whose machine or number of clients is too small for them to help. */
+export function frontConditions(page: string): Condition[] {
+  const threadCount = metricOf(page, "keelson_front_threads_auto");
+  const connectionCount = metricOf(page, "keelson_client_connections");
+  const hasFronts = /^keelson_front_connections\{/m.test(page);
+  const wouldHelp = !hasFronts && threadCount > 0 && connectionCount >= FRONT_CONNECTIONS_MIN;
+  return wouldHelp ? [condition("FRONT_THREADS_UNUSED", { connectionCount, threadCount })] : [];
 }
 
 /** etcd's quota counts the file, which may exceed ours once the data takes three quarters of it. None for etcd. */

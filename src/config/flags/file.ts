@@ -207,7 +207,8 @@ function setFromFile(flag: Flag, key: string, value: YamlValue, settings: Settin
 
 /** The value as a flag would have it, except that an integer as a duration counts nanoseconds. */
 function textOf(flag: Flag, key: string, value: YamlValue): string {
-  const { kind, unit } = flag;
+  const { kind, unit, choices } = flag;
+  if (value.text !== undefined && choices?.includes(value.text)) return value.text;
   const withUnit = (kind === "duration" || unit !== undefined) && /\d.*[a-z]$/i.test(value.text ?? "")
     ? value.text
     : undefined;

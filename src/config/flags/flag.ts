@@ -51,6 +51,7 @@ export interface Flag {
   readonly etcdDefault?: string;
   readonly group: string;
   readonly help: string;
+  /** With the kind "uint": words that are accepted besides numbers. */
   readonly choices?: readonly string[];
   /** What an integer counts. It may then also be written with a unit, such as 2s or 8GB. */
   readonly unit?: Unit;
@@ -116,7 +117,8 @@ const FORMS: Partial<Record<FlagKind, string>> = {
 };
 
 export function formOf({ kind, unit, choices }: Flag): string | undefined {
-  return unit === undefined ? FORMS[kind] ?? choices?.join(" or ") : UNIT_FORMS[unit];
+  if (unit !== undefined) return UNIT_FORMS[unit];
+  return [choices ?? [], FORMS[kind] ?? []].flat().join(" or ") || undefined;
 }
 
 function readKind(flag: Flag, text: string): FlagValue {
@@ -126,7 +128,7 @@ function readKind(flag: Flag, text: string): FlagValue {
     case "bool":
       return readBool(text);
     case "uint":
-      return readUnsigned(text, 64);
+      return flag.choices?.includes(text) ? text : readUnsigned(text, 64);
     case "uint32":
       return readUint32(text);
     case "int":

@@ -128,13 +128,14 @@ const MEMBER = group("Member", [
     "Set SO_REUSEPORT on listeners, so that other processes can share the ports.",
   ),
   etcd("socket-reuse-address", "bool", "false", "No effect: SO_REUSEADDR is always set."),
-  own("front-threads", "uint", "0", "Threads for client sockets, TLS and HTTP (0: the main thread handles them).", {
+  own("front-threads", "uint", "0", "Threads for client sockets, TLS and HTTP (auto: by CPU and memory limits).", {
+    choices: ["auto"],
     schema: v.pipe(
-      v.number(),
-      v.maxValue(64, "must be at most 64"),
+      v.union([v.literal("auto"), v.number()]),
+      v.check((count) => count === "auto" || count <= 64, "must be at most 64"),
       v.check(
-        (count) => count <= 1 || process.platform === "linux",
-        "must be 0 or 1 here: only Linux balances the connections of one port across threads",
+        (count) => count === "auto" || count <= 1 || process.platform === "linux",
+        "must be 0, 1 or auto here: only Linux balances the connections of one port across threads",
       ),
     ),
   }),

@@ -9,8 +9,8 @@
  *
  * Read: messages, fronts (the core thread's side), front_thread, ports, metrics.
  *
- * The core thread still does half to two thirds of the work, which limits the gain however many fronts there are. Another
- * front helps once `rate(keelson_front_cpu_seconds_total[1m])` exceeds 0.7 for each, if two cores stay free.
+ * The core thread keeps a tenth to two thirds of the work, which limits the gain however many fronts there are. Another
+ * front helps once `rate(keelson_front_cpu_seconds_total[1m])` exceeds 0.7 for each, if a core is free.
  */
 export { Fronts } from "./fronts.ts";
 export { frontMetrics } from "./metrics.ts";

@@ -1,5 +1,10 @@
 import { expect, test } from "bun:test";
-import { etcdQuotaConditions, memoryConditions, rewriteCondition } from "../../../src/cli/health/sizing.ts";
+import {
+  etcdQuotaConditions,
+  frontConditions,
+  memoryConditions,
+  rewriteCondition,
+} from "../../../src/cli/health/sizing.ts";
 
 function page(limit: string, cache: string, data: string): string {
   return `keelson_memory_limit_bytes ${limit}\nkeelson_unevictable_bytes 1e+08\nkeelson_value_cache_limit_bytes ${cache}\n` +
@@ -43,4 +48,16 @@ test("it names the quota that etcd would need once the data takes more than thre
   expect(etcdQuotaConditions("etcd_server_quota_backend_bytes 1\netcd_mvcc_db_total_size_in_bytes 2\n")).toEqual(
     [],
   );
+});
+
+test("front threads are advised only to a member with many connections that could have them and has none", () => {
+  const pageOf = (threads: number, connections: number) =>
+    `keelson_front_threads_auto ${threads}\nkeelson_client_connections ${connections}\n`;
+  expect(frontConditions(pageOf(3, 500))).toMatchObject([
+    { code: "FRONT_THREADS_UNUSED", text: expect.stringMatching(/500 connections.* 3 front threads/) },
+  ]);
+  expect(frontConditions(pageOf(3, 499))).toEqual([]);
+  expect(frontConditions(pageOf(0, 5000))).toEqual([]);
+  expect(frontConditions(`${pageOf(3, 5000)}keelson_front_connections{front="0"} 5000\n`)).toEqual([]);
+  expect(frontConditions("keelson_client_connections 5000\n")).toEqual([]);
 });

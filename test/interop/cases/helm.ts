@@ -52,6 +52,7 @@ const EVERY_OPTION = {
   commonLabels: { team: "a" },
   publishCa: true,
   httpKeys: true,
+  frontThreads: "auto",
   guestRole: "guest",
   affinity: { nodeAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 1, preference: {} }] } },
   topologySpreadConstraints: [{ topologyKey: "rack", maxSkew: 1, whenUnsatisfiable: "DoNotSchedule" }],
@@ -75,6 +76,7 @@ async function expectValuesToApply(release: Release): Promise<void> {
   }
   const { metadata, spec } = (await statefulSetOf(release, EVERY_OPTION)).spec.template;
   ok(JSON.stringify(spec).includes('"--auth-guest-role=guest"'), "the guest role");
+  ok(JSON.stringify(spec).includes('"--front-threads=auto"'), "front threads");
   strictEqual(metadata.labels.team, "a");
   deepStrictEqual(Object.keys(spec.affinity!), ["nodeAffinity", "podAntiAffinity"]);
   deepStrictEqual(spec.topologySpreadConstraints, EVERY_OPTION.topologySpreadConstraints);
@@ -189,6 +191,7 @@ export const helmChart: Case = {
       stable = { ...EVERY_OPTION, existingSecret: "s" };
     deepStrictEqual(await release.render(stable, packed), await release.render(stable));
     await release.expectRefusal({ size: 2 }, /size/);
+    await release.expectRefusal({ frontThreads: "many" }, /frontThreads/);
     await release.expectRefusal({ replicaCount: 3 }, /replicaCount/);
     await release.expectRefusal({ replicas: 1 }, /must not be less than size/);
     await release.expectRefusal({ backup: { restoreIfEmpty: true } }, /need backup.url/);

@@ -2,6 +2,7 @@
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { autoFrontCount } from "../../../src/server/front_count.ts";
 import { within } from "../../harness/until.ts";
 import { bytes, Client } from "../../processes/client.ts";
 import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
@@ -20,6 +21,7 @@ export const fronts: Case = {
   nightly: "front threads are tested in the nightly tier",
   async run(context) {
     const served = await shareEverything(context);
+    await chooseCount(context);
     await endWithFault(context);
     return `two fronts served ${served.join(" and ")} connections under one limit; a second member was refused their ` +
       "port; each of three kinds of faults ended the process";
@@ -58,6 +60,16 @@ async function shareEverything(context: Context): Promise<number[]> {
   const { code } = await within(END_MS_MAX, second.end);
   check(code === 1 && /address already in use/.test(second.lastLogLine()), `a second member: ${second.lastLogLine()}`);
   return served;
+}
+
+/** The member has the limits of this process. */
+async function chooseCount(context: Context): Promise<void> {
+  const port = context.takePort(), expected = autoFrontCount();
+  await context.server({ port, wrapper: ["env", "ETCD_FRONT_THREADS=auto"] }).start();
+  const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
+  const count = metrics.match(/^keelson_front_connections/gm)?.length ?? 0;
+  check(count === expected, `auto started ${count} front threads, not ${expected}`);
+  check(metrics.includes(`\nkeelson_front_threads_auto ${expected}\n`), "the metric differs from what auto chose");
 }
 
 /** A copy of the sources gets a fault where a front takes a connection, since the sources have no switch for one. */

@@ -59,6 +59,9 @@ spec:
         {{- with .Values.guestRole }}
         - {{ printf "--auth-guest-role=%s" . | quote }}
         {{- end }}
+        {{- with .Values.frontThreads }}
+        - --front-threads={{ . }}
+        {{- end }}
         {{- if .Values.httpKeys }}
         - --http-keys
         {{- end }}

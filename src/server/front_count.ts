@@ -1,0 +1,31 @@
+/** What `--front-threads auto` chooses. "Large machines" in docs/performance.md has the measurements behind it. */
+
+import process from "node:process";
+import { cpuLimit, memoryLimit } from "../io/system/mod.ts";
+import { gauge, type Metric } from "../observability/prometheus/mod.ts";
+
+/** One front thread would make handshakes no faster than the main thread does. */
+const AUTO_COUNT_MIN = 2;
+/** A new connection takes eight times as long on its front as on the main thread, which is the limit beyond this. */
+const AUTO_COUNT_MAX = 8;
+/** The part of the memory limit that allows one thread. Each takes about 40 MB, which the member's reserve leaves out. */
+const MEMORY_PER_THREAD = 500e6;
+
+let autoCount: number | undefined;
+
+/** For this process. The limits are read once, since threads start only with the member. */
+export function autoFrontCount(): number {
+  return autoCount ??= frontCountFor(cpuLimit(), memoryLimit(), process.platform);
+}
+
+/** `doctor` reads it, because it may run on another machine or in another cgroup. */
+export function autoFrontMetric(): Metric {
+  return gauge("keelson_front_threads_auto", "Front threads that --front-threads=auto chooses here.", autoFrontCount());
+}
+
+/** The number of front threads for a process that may use so many cores and bytes. The main thread keeps a whole core. */
+export function frontCountFor(coreCount: number, memorySize: number, platform: NodeJS.Platform): number {
+  const count = Math.floor(Math.min(coreCount - 1, memorySize / MEMORY_PER_THREAD, AUTO_COUNT_MAX));
+  // Only Linux balances the connections of one port across threads.
+  return platform === "linux" && count >= AUTO_COUNT_MIN ? count : 0;
+}
