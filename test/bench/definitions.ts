@@ -33,6 +33,8 @@ export interface Scale {
   readonly services: number;
   readonly leases: number;
   readonly callsPerKind: number;
+  /** Seconds of each warm-up and measurement in the rows threads-*. */
+  readonly threadSeconds: number;
   /** Connections of the rows browsers-*. */
   readonly browsers: number;
   /** Those of the rows pages-*. */
@@ -60,6 +62,7 @@ export const FULL: Scale = {
   services: 3000,
   leases: 50_000,
   callsPerKind: 600,
+  threadSeconds: 3.5,
   browsers: 15_000,
   pages: 10_000,
   takeoverMegabytes: 2000,
@@ -85,6 +88,7 @@ export const SMOKE: Scale = {
   services: 150,
   leases: 2000,
   callsPerKind: 30,
+  threadSeconds: 0.5,
   browsers: 300,
   pages: 300,
   takeoverMegabytes: 100,
@@ -176,6 +180,7 @@ export interface ClusterGroup {
   readonly memberFlags?: readonly string[];
   readonly peerDelayMs?: number;
   /** As in Group. */
+  readonly isOursAlone?: true;
   readonly needs?: readonly Program[];
   rounds(scale: Scale): number;
   runOnCluster(

@@ -1,11 +1,10 @@
 /** Drives the Go program test/interop/fleet against a cluster with mTLS, and measures the members' CPU time around its steps. */
-import { readdirSync, readFileSync } from "node:fs";
 import { delay } from "../harness/until.ts";
 import type { Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
 import { executeOrThrow } from "../processes/execute.ts";
 import type { Cluster } from "./cluster.ts";
-import { cpuMicroseconds, type Figures } from "./measure.ts";
+import { cpuMicroseconds, type Figures, threadMicroseconds } from "./measure.ts";
 
 const FLEET_TIMEOUT_MS = 15 * 60_000;
 
@@ -52,18 +51,6 @@ export async function measureSteps(cluster: Cluster, args: string[], first?: Ser
     else steps[step] = figures.count === undefined ? figures : { cpu: (cpu() - before) / figures.count };
   }, first);
   return steps;
-}
-
-/** Of the threads that still run, but far more exact than clock ticks. */
-function threadMicroseconds(pid: number): number {
-  const of = (thread: string) => {
-    try {
-      return Number(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8").split(" ", 1)[0]) / 1000;
-    } catch {
-      return 0;
-    }
-  };
-  return readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + of(thread), 0);
 }
 
 export type Fault = "follower" | "leader" | "rolling";

@@ -3,7 +3,7 @@
  * etcd has no such thread, so these rows have Keelson alone, with and without fronts.
  *
  * With values of 256 bytes and 512 calls in flight, or 1,000 watchers, on two shared AMD EPYC cores. The ceiling is the
- * ratio of the two times, and is the source of the range in docs/sizing.md.
+ * ratio of the two times. These few, busy connections gain least; thread_rows.ts has many.
  *
  *     request        light-*    fronts-*   share of the process   ceiling
  *     get            2.5 µs     1.8 µs     52%                    1.4

@@ -1,6 +1,6 @@
 /** What is read of a server process and of the load generators' output. */
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { delay } from "../harness/until.ts";
 import type { Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
@@ -20,8 +20,21 @@ export function cpuMicroseconds(pid: number): number {
 }
 
 /** The same of the first thread alone, for a program that does its work there: what it takes bounds how many requests it serves. */
-function mainThreadMicroseconds(pid: number): number {
+export function mainThreadMicroseconds(pid: number): number {
   return Number(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, "utf8").split(" ", 1)[0]) / 1000;
+}
+
+/** Of the threads that still run, and whose names begin with `prefix`. It is far more exact than clock ticks. */
+export function threadMicroseconds(pid: number, prefix = ""): number {
+  const of = (thread: string) => {
+    const read = (file: string) => readFileSync(`/proc/${pid}/task/${thread}/${file}`, "utf8");
+    try {
+      return read("comm").startsWith(prefix) ? Number(read("schedstat").split(" ", 1)[0]) / 1000 : 0;
+    } catch {
+      return 0;
+    }
+  };
+  return readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + of(thread), 0);
 }
 
 /** How fast a counter grows during some work. */

@@ -1,6 +1,9 @@
 /**
  * A crowd of pages arrives within two seconds. Each reads a prefix of 30 KB and then watches it, while a gRPC client puts and adds
  * watchers. The run fails if any of them is refused. etcd serves a range and a watch through its gateway, in one run for all rows.
+ *
+ * EventSource is one request on HTTP/1.1. `observe` is a Range with gzip and then a watch, over Connect on one HTTP/2 connection.
+ * CPU time is that of all the server's threads, from the first connection until the last page has its state.
  */
 import { mkdtempSync } from "node:fs";
 import { dirname, join } from "node:path";

@@ -14,6 +14,7 @@ import { PAGE_GROUPS, PAGE_ROWS } from "./page_rows.ts";
 import { RELEASE_GROUPS, RELEASE_ROWS } from "./release_rows.ts";
 import { SMALL_VALUE_GROUPS, SMALL_VALUE_ROWS } from "./small_value_rows.ts";
 import { TAKEOVER_GROUPS, TAKEOVER_ROWS } from "./takeover_rows.ts";
+import { THREAD_GROUPS, THREAD_ROWS } from "./thread_rows.ts";
 import { TLS_GROUPS, TLS_ROWS } from "./tls_rows.ts";
 
 export const ROWS: Row[] = [
@@ -30,6 +31,7 @@ export const ROWS: Row[] = [
   ...TAKEOVER_ROWS,
   ...CLUSTER_ROWS,
   ...FLEET_ROWS,
+  ...THREAD_ROWS,
   ...KUBERNETES_ROWS,
   ...KUBERNETES_CLUSTER_ROWS,
 ];
@@ -47,6 +49,7 @@ export const GROUPS: (Group | ClusterGroup)[] = [
   ...TAKEOVER_GROUPS,
   ...CLUSTER_GROUPS,
   ...FLEET_GROUPS,
+  ...THREAD_GROUPS,
   ...KUBERNETES_GROUPS,
   ...KUBERNETES_CLUSTER_GROUPS,
 ];

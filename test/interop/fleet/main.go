@@ -32,6 +32,7 @@ var (
 	ttl          = flag.Int64("ttl", 15, "seconds of a lease")
 	kinds        = flag.String("kinds", "", "kinds of calls")
 	warmUp       = flag.Int("warm-up", 0, "calls of each kind before the measured ones")
+	duration     = flag.Duration("duration", time.Second, "of each warm-up and measurement of saturate")
 
 	ctx       = context.Background()
 	endpoints []string
@@ -49,7 +50,9 @@ func main() {
 	tlsConfig = &tls.Config{RootCAs: x509.NewCertPool()}
 	tlsConfig.Certificates = []tls.Certificate{must(tls.LoadX509KeyPair(file("client.crt"), file("client.key")))}
 	tlsConfig.RootCAs.AppendCertsFromPEM(must(os.ReadFile(file("ca.crt"))))
-	map[string]func(){"auth": enableAuth, "services": services, "leases": leases, "lock": lock, "calls": calls, "mix": mix}[flag.Arg(0)]()
+	map[string]func(){
+		"auth": enableAuth, "services": services, "leases": leases, "lock": lock, "calls": calls, "mix": mix, "saturate": saturate,
+	}[flag.Arg(0)]()
 }
 
 func enableAuth() {

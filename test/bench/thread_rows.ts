@@ -1,0 +1,87 @@
+/**
+ * The leader's CPU time by thread, and the ceilings that follow for larger machines. docs/performance.md has the formula.
+ * All clients call the leader of three members, with mTLS and authentication.
+ */
+import { frontCountFor } from "../../src/server/front_count.ts";
+import type { Cluster } from "./cluster.ts";
+import { type ClusterGroup, cpu, mainThread, type Row, type Scale, throughput } from "./definitions.ts";
+import { enableAuth, FLEET_FLAGS, runFleet } from "./fleet.ts";
+import { type Figures, mainThreadMicroseconds, memory, threadMicroseconds } from "./measure.ts";
+
+/** As test/interop/fleet/saturate.go names them. */
+const WORKS = ["put", "get", "event", "handshake"];
+const CLIENT_COUNT = 200;
+const CORE_COUNTS = [2, 4, 8];
+const FRONT_COUNT = 2;
+
+const frontsFor = (cores: number): number => frontCountFor(cores, Infinity, "linux");
+const rowName = (work: string, frontCount: number): string => `threads-${work}${frontCount > 0 ? "-fronts" : ""}`;
+const coreCountsOf = (frontCount: number): number[] =>
+  CORE_COUNTS.filter((cores) => frontCount === 0 || frontsFor(cores) > 0);
+
+export const THREAD_ROWS: Row[] = WORKS.flatMap((work) =>
+  [0, FRONT_COUNT].map((frontCount) => ({
+    name: rowName(work, frontCount),
+    title: frontCount === 0 ? `${work} at the leader, by thread` : "the same with front threads",
+    figures: {
+      cpu: cpu(),
+      main: mainThread,
+      ...frontCount > 0 && { fronts: { ...mainThread, title: "its front threads together" } },
+      rss: { title: "resident memory", unit: "MB", digits: 0 },
+      ...Object.fromEntries(
+        coreCountsOf(frontCount).map((
+          cores,
+        ) => [`ceiling${cores}`, { ...throughput(), title: `derived for ${cores} cores` }]),
+      ),
+    },
+  }))
+);
+
+export const THREAD_GROUPS: ClusterGroup[] = [
+  group(0),
+  { ...group(FRONT_COUNT), isOursAlone: true, memberFlags: [...FLEET_FLAGS, `--front-threads=${FRONT_COUNT}`] },
+];
+
+function group(frontCount: number): ClusterGroup {
+  return {
+    rows: WORKS.map((work) => rowName(work, frontCount)),
+    isSecure: true,
+    memberFlags: FLEET_FLAGS,
+    needs: ["fleet"],
+    rounds: ({ rounds }) => rounds,
+    runOnCluster: (cluster, scale) => measure(cluster, scale, frontCount),
+  };
+}
+
+async function measure(cluster: Cluster, scale: Scale, frontCount: number): Promise<Record<string, Figures>> {
+  await enableAuth(cluster);
+  const leader = await cluster.leader(), { pid } = leader;
+  const read = (): Figures => ({
+    cpu: threadMicroseconds(pid),
+    // Go moves its work among threads, so none of etcd's is a limit.
+    ...leader.kind !== "etcd" && { main: mainThreadMicroseconds(pid) },
+    ...frontCount > 0 && { fronts: threadMicroseconds(pid, "front ") },
+  });
+  const rows: Record<string, Figures> = {};
+  let before: Figures = {};
+  const args = ["-count", String(CLIENT_COUNT), "-duration", `${scale.threadSeconds}s`, "saturate"];
+  await runFleet(cluster, args, (step, { count }) => {
+    if (step === "begin") return void (before = read());
+    const times = Object.fromEntries(Object.entries(read()).map(([name, now]) => [name, (now - before[name]) / count]));
+    if (times.fronts === 0) throw new Error("no thread has the name of a front thread");
+    const ceilings = coreCountsOf(frontCount).map((cores) => [`ceiling${cores}`, ceiling(times, cores)]);
+    rows[rowName(step, frontCount)] = {
+      ...times,
+      ...Object.fromEntries(ceilings),
+      count,
+      rss: memory(pid).rssMegabytes,
+    };
+  }, leader);
+  if (await cluster.leader() !== leader) throw new Error("the leader changed during the measurement");
+  return rows;
+}
+
+/** Operations a second at which the cores, the main thread or the front threads are fully used. */
+function ceiling({ cpu, main = 0, fronts = 0 }: Figures, cores: number): number {
+  return 1e6 / Math.max(cpu / cores, main, fronts && fronts / frontsFor(cores));
+}
