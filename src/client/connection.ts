@@ -97,6 +97,10 @@ export class Connection implements Transport {
     return this.transport.isConnected;
   }
 
+  get isInPage(): boolean | undefined {
+    return this.transport.isInPage;
+  }
+
   get readCount(): number | undefined {
     return this.transport.readCount;
   }
@@ -257,8 +261,9 @@ export class Connection implements Transport {
         error.status === "NOT_FOUND" ? ask(ETCDSERVERPB_CLUSTER_MEMBER_LIST, ETCD_PROBE) : Promise.reject(error)
       );
     } catch (error) {
-      const { code, status } = error as EtcdError;
+      const { code, status, reason } = error as EtcdError;
       if (code !== status && !ACCESS_REFUSALS.includes(status)) return false;
+      if (status === "UNAVAILABLE" && reason !== status) return false;
       // Any other refusal is a response: a proxy may not pass the probe on.
       if (deadline.aborted || status === "UNAVAILABLE") {
         // The handshake was a response too.

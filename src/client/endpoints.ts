@@ -20,6 +20,9 @@ const SHARED_WAIT_MS = 1000;
 /** Milliseconds between the probes for idle streams. */
 const IDLE_MS = 2500, PAGE_IDLE_MS = 5000;
 
+/** Until a load balancer notices, it may pass several attempts to the same silent member. So the first ones wait only briefly. */
+const HASTY_ATTEMPTS = 4, HASTY_PATIENCE_MS_MAX = 3000;
+
 export interface Attempts<Result> {
   /** Logs in where that is due. It comes before the choice of an endpoint, since it may find that one has failed. */
   headers?(timeoutMs: number): Promise<Headers>;
@@ -101,7 +104,7 @@ export class Endpoints {
     if (this.#endpoints.length === 1 && (isRepeatable || current.trustMs === undefined)) {
       // No connection would be better than a new one. A page would pay for a probe with a round trip over the internet.
       const isNew = current.isUnused || current.isConnected === false;
-      return isNew || current.transport.isInPage ? undefined : this.#confirm(current, signal);
+      return isNew || current.isInPage ? undefined : this.#confirm(current, signal);
     }
     if (this.#endpoints.length === 1) void current.check();
     this.#reaching ??= firstServing(this.#inTurn(current), timeoutMs, this.closed).then(
@@ -175,7 +178,7 @@ export class Endpoints {
     const { length } = this.#endpoints, { closed } = this;
     const leftMs = () => waitsForReady ? Infinity : sinceMs + this.connectTimeoutMs - performance.now();
     const failures = new Map<Transport, string>(), hopeless = new Set<Transport>();
-    for (let count = 1, unreached = 0, patienceMs = SUSPICION_MS;; count++) {
+    for (let count = 1, unreached = 0, abandoned = 0, patienceMs = SUSPICION_MS;; count++) {
       if (closed.aborted) throw abortError(closed);
       let headers: Headers;
       try {
@@ -202,7 +205,10 @@ export class Endpoints {
         if (target === "next" || error.status === "UNAVAILABLE") this.moveOn(transport);
         if (target === undefined) throw error;
         if (isHopeless(error)) hopeless.add(transport);
-        if (error.cause === ABANDONED) patienceMs = 2 * (performance.now() - sentMs);
+        if (error.cause === ABANDONED) {
+          const limitMs = ++abandoned < HASTY_ATTEMPTS ? HASTY_PATIENCE_MS_MAX : Infinity;
+          patienceMs = Math.min(limitMs, 2 * (performance.now() - sentMs));
+        }
         // An outage is limited by time, and the responses of servers by their number. Neither uses up the other's limit.
         if (error.cause !== ABANDONED && (error.code === "UNAVAILABLE" || error.isUnsent)) {
           failures.set(transport, error.message);

@@ -25,15 +25,23 @@
  * - A write that `fetch` resends by itself is refused only by the process that got it first: not by another member, or after a
  *   restart.
  * - A replaced store is recognized by another cluster ID or a lower revision, so not once it has passed the old revision.
- * - A silent connection is noticed within 20 s over Connect and 26 s over gRPC, and a revoked permission after a minute. nginx's
- *   `grpc_pass` responds to pings by itself, and so hides a silent member. With a single URL, there is no other
- *   member to compare with.
+ * - A browser, a program's own `fetch` or dispatcher, and a Bun without `FetchSession` choose their connections themselves. Over
+ *   HTTP/2 they leave a silent member behind a load balancer only when that closes the connection.
+ * - Only its heartbeats prove that a stream of Connect is alive. Pages, and clients of members up to 0.4.0, miss them after 20 s.
+ * - Behind nginx's `grpc_pass`, an idle watch stays with a silent member until nginx ends it, since probes reach the others.
+ * - A revoked permission is noticed after a minute.
  * - Over Connect, a new watch reopens the shared stream at a member without `Watch/Change`. Through the gRPC proxy that happens
  *   once for each expired token, and for most watches if a load balancer spreads a client's requests over several proxies.
  * - After `close`, Node's `fetch` keeps an unfinished TLS handshake with a silent member, and so the process, for 10 s more.
  *
- * `Client` checks arguments and calls `Caller`, which retries over `Endpoints`. Each `Connection` keeps the health of its
- * `Transport`.
+ * Failover
+ * `Client` checks arguments and calls `Caller`, which retries over `Endpoints`. Each endpoint has one `Connection`, which keeps
+ * the health of its `Transport`.
+ * 1. A connection is suspected when a response is overdue, when its member says that it cannot serve, or when a stream is idle.
+ * 2. `compare` probes it, then the other endpoints, and after the time of an election also new connections.
+ * 3. If another one serves and the suspect does not, repeatable calls move. The suspect is closed after its last write.
+ * 4. With `fetch`, a `Connection` is a pool (`fetch_pool`), and a probe may reach another member than the call. So a repeatable
+ *    call that stays silent while probes succeed is repeated in a new pool, with growing patience.
  */
 
 import { endpointList } from "./arguments.ts";

@@ -2096,6 +2096,8 @@ message WatchRequest {
   repeated etcdserverpb.WatchCreateRequest creates = 1;
   // 16 random bytes, if the stream is to be changed. Keep them secret: they let a caller cancel its watchers.
   bytes stream_id = 2;
+  // Asks for a heartbeat every 2 seconds, so that a failed member is noticed sooner. The additional ones have revision 0.
+  optional bool frequent_heartbeats = 3;
 }
 
 // At most 64 KiB.
@@ -2121,6 +2123,8 @@ message WatchResponse {
     // The first response, if the stream can be changed by its \`stream_id\`: the member that holds it, or 0 for a proxy.
     uint64 member_id = 3;
   }
+  // Set beside \`member_id\` if the server sends the frequent heartbeats that were requested.
+  optional bool frequent_heartbeats = 4;
 }
 
 // Nothing else was sent for a while.

@@ -8,10 +8,17 @@ export class CuttingProxy {
   /** While frozen: what waits to be passed on. */
   #held: (() => void)[] | undefined;
   onFreeze: () => void = () => {};
+  /** For new connections. */
+  targetPort: number;
+  acceptedCount = 0;
+  closedCount = 0;
 
   private constructor(targetPort: number) {
+    this.targetPort = targetPort;
     this.#server = createServer((client) => {
-      const server = connect(targetPort, "127.0.0.1");
+      this.acceptedCount++;
+      client.on("close", () => this.closedCount++);
+      const server = connect(this.targetPort, "127.0.0.1");
       for (const [from, to] of [[client, server], [server, client]]) {
         this.#sockets.add(from);
         from.on("data", (bytes) => this.#held === undefined ? to.write(bytes) : this.#held.push(() => to.write(bytes)));

@@ -23,7 +23,7 @@ function typeOf(field: DescField): string {
     return `repeated ${field.listKind === "scalar" ? scalar(field.scalar) : field.listKind}`;
   }
   const type = field.fieldKind === "scalar" ? scalar(field.scalar) : field.fieldKind;
-  return field.oneof !== undefined && type !== "message" ? `optional ${type}` : type;
+  return (field.oneof !== undefined || field.proto.proto3Optional) && type !== "message" ? `optional ${type}` : type;
 }
 
 function compare(schema: Schema<unknown>, descriptor: DescMessage, seen: Set<string>): void {

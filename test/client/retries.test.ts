@@ -15,6 +15,9 @@ class ScriptedEndpoint implements Transport {
   readonly tellsUnsent: boolean;
   readonly calls: { readonly method: string; readonly token: string | undefined }[] = [];
   probeResponse: Answer = DONE;
+  probeDelayMs = 0;
+  isClosed = false;
+  another?: () => Transport;
   readonly #answer: (method: string, token: string | undefined) => Answer;
 
   constructor(answer: (method: string, token: string | undefined) => Answer, tellsUnsent = true) {
@@ -37,7 +40,8 @@ class ScriptedEndpoint implements Transport {
       send: () => {},
       end: () => {
         if (!isProbe) this.calls.push({ method, token });
-        queueMicrotask(answer);
+        if (isProbe && this.probeDelayMs > 0) setTimeout(answer, this.probeDelayMs);
+        else queueMicrotask(answer);
       },
       cancel: () => void (isGivenUp = true),
       pause: () => {},
@@ -45,7 +49,9 @@ class ScriptedEndpoint implements Transport {
     };
   }
 
-  close(): void {}
+  close(): void {
+    this.isClosed = true;
+  }
 }
 
 const DONE = new Uint8Array(0);
@@ -160,6 +166,34 @@ test("if no endpoint has a leader, a write gets their own refusal", async () => 
   for (const endpoint of endpoints) endpoint.probeResponse = noLeader;
   await expect(new Caller(endpoints, {}).call(KV.put, {})).rejects.toBe(noLeader);
 });
+
+test.concurrent("a write prefers a distant member to one without a leader", async () => {
+  const near = failing(Infinity, noLeader), distant = failing(0, noLeader);
+  near.probeResponse = noLeader;
+  distant.probeDelayMs = 700;
+  await new Caller([near, distant], {}).call(KV.put, {});
+  expect([near.calls.length, distant.calls.length]).toEqual([0, 1]);
+});
+
+test.concurrent.each([["keeps its connection through an election", 1200, 0], [
+  "leaves a partitioned member",
+  60_000,
+  1,
+]])(
+  "with one URL, the client %s",
+  async (_, outageMs, newCount) => {
+    const member: ScriptedEndpoint = new ScriptedEndpoint(() => member.probeResponse);
+    let openedCount = 0;
+    member.probeResponse = noLeader;
+    member.another = () => (openedCount++, failing(0, noLeader));
+    const timer = setTimeout(() => member.probeResponse = DONE, outageMs), caller = new Caller([member], {});
+    await Promise.all([caller.persist(() => caller.call(KV.range, {}), undefined), delay(2800)]);
+    expect([openedCount, member.isClosed]).toEqual([newCount, newCount > 0]);
+    clearTimeout(timer);
+    caller.close();
+  },
+  20_000,
+);
 
 /** An endpoint with access control that knows one token at a time. */
 class Guarded extends ScriptedEndpoint {

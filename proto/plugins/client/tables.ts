@@ -37,7 +37,8 @@ function fieldText(field: DescField): string {
     ? `message(${field.number}, () => ${nameOf(field.message)})`
     : `${field.scalar === undefined ? "enumeration" : ScalarType[field.scalar].toLowerCase()}(${field.number})`;
   if (field.fieldKind === "list") return `repeated(${one})`;
-  return field.oneof !== undefined && field.message === undefined ? `optional(${one})` : one;
+  const hasPresence = field.oneof !== undefined || field.proto.proto3Optional;
+  return hasPresence && field.message === undefined ? `optional(${one})` : one;
 }
 
 /** The TypeScript type of a field of a recursive message, which the compiler cannot infer. */

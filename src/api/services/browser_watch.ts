@@ -3,7 +3,13 @@ import { Watch as EtcdWatch } from "../../gen/etcdserverpb/watch_pb.ts";
 import { Watch } from "../../gen/keelson/v1/watch_pb.ts";
 import { TXN_STEP_OPERATIONS } from "../../state/apply/mod.ts";
 import { ownError } from "../../transport/rpc/call/mod.ts";
-import { countWatchCreates, decodeWatchRequest, watchCreatesIn, watchStreamIdIn } from "../../transport/wire/mod.ts";
+import {
+  countWatchCreates,
+  decodeWatchRequest,
+  watchCreatesIn,
+  type WatchStreamOptions,
+  watchStreamOptionsIn,
+} from "../../transport/wire/mod.ts";
 import type { AuditedKey } from "../declaration.ts";
 import { implement } from "../implement.ts";
 import { encoded } from "../implementation.ts";
@@ -29,9 +35,10 @@ export const browserWatchService = implement(Watch, setUp, {
     servesGuests: true,
     effect: "read",
     audit: ({ creates }) => ({ keys: watchedKeys(creates) }),
-    handle({ creates, createCount, streamId }, { local, heartbeats, changes, call, caller }) {
+    handle({ creates, createCount, streamId, frequentHeartbeats }, { local, heartbeats, changes, call, caller }) {
       if (createCount === 0) throw ownError("INVALID_REQUEST", { detail: "a watch needs at least one create request" });
       const watch = new BrowserWatch(call, heartbeats, creates, createCount);
+      watch.hasFrequentHeartbeats = frequentHeartbeats;
       const changing = streamId.length === 0 ? undefined : changes.add(streamId, watch, caller);
       watch.start(local.stream(EtcdWatch.method.watch, changing ?? caller), changing && changes.memberId);
     },
@@ -52,15 +59,14 @@ export const browserWatchService = implement(Watch, setUp, {
 });
 
 /** A million empty creates fit into one request, so each is decoded only when its turn comes. */
-interface LazyWatchRequest {
+interface LazyWatchRequest extends WatchStreamOptions {
   /** Each is encoded as a request of etcd's Watch. */
   readonly creates: Generator<Uint8Array, void>;
   readonly createCount: number;
-  readonly streamId: Uint8Array;
 }
 
 function decodeLazily(bytes: Uint8Array): LazyWatchRequest {
-  return { creates: watchCreatesIn(bytes), createCount: countWatchCreates(bytes), streamId: watchStreamIdIn(bytes) };
+  return { creates: watchCreatesIn(bytes), createCount: countWatchCreates(bytes), ...watchStreamOptionsIn(bytes) };
 }
 
 function* watchedKeys(creates: Generator<Uint8Array, void>): Generator<AuditedKey> {

@@ -33,6 +33,8 @@ const BROWSER_WATCH_HEARTBEAT_MS = 14_000;
  * since the system calls for heartbeats are most of what idle streams cost.
  */
 const BROWSER_WATCH_PROGRESS_MS = 13_000;
+/** Silence after which a stream with frequent heartbeats gets one: at every second tick. */
+const FREQUENT_HEARTBEAT_MS = 1500;
 /** Interval at which the heartbeat and progress deadlines are checked. */
 const BROWSER_WATCH_TICK_MS = 1000;
 /** Watchers that one request for several of them creates in a turn. */
@@ -40,7 +42,7 @@ const BROWSER_WATCH_CREATES_PER_TURN = 64;
 /** Streams that get their heartbeat in one step. Those of one event are all due at the same tick. */
 const HEARTBEATS_PER_STEP = 32;
 
-true satisfies Handles<typeof WatchResponseField, "response" | "heartbeat" | "memberId">;
+true satisfies Handles<typeof WatchResponseField, "response" | "heartbeat" | "memberId" | "frequentHeartbeats">;
 true satisfies Handles<typeof HeartbeatField, "revision">;
 
 const RESPONSE_TAG = wireTag(WatchResponseField.response, WIRE_BYTES);
@@ -55,6 +57,7 @@ const PROGRESS_REQUEST = toBinary(
 );
 
 /** One buffer for all small responses: a call copies a message before the next one is written. */
+const BARE_HEARTBEAT = Uint8Array.of(WatchResponseField.heartbeat << 3 | 2, 0);
 const scratch = new WireWriter(4096), heartbeat = new WireWriter(32);
 const reader = new WireReader(EMPTY_BYTES);
 
@@ -99,6 +102,7 @@ export class Heartbeats {
 
 /** The call as the handler of etcd's Watch sees it: its requests are the creates, and its responses are wrapped on their way. */
 export class BrowserWatch extends ForwardedStreamCall implements ChangeableStream {
+  hasFrequentHeartbeats = false;
   readonly #heartbeats: Heartbeats;
   /** Undefined once all were given to the handler. */
   #requests: Iterator<Uint8Array, void> | undefined;
@@ -108,6 +112,8 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
   #pendingCount: number;
   #openCount = 0;
   #lastSentMs = 0;
+  /** Frequent heartbeats have their own time, or they would put off the one that reports progress. */
+  #lastBareMs = 0;
   /** A progress request was sent for this silence. */
   #asksProgress = false;
   #isPaused = false;
@@ -132,7 +138,11 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
     if (memberId !== undefined) {
       this.#isChangeable = true;
       const message = { case: "memberId", value: memberId } as const;
-      this.#noteSent(this.target.send(toBinary(WatchResponseSchema, create(WatchResponseSchema, { message }))));
+      const first = create(WatchResponseSchema, {
+        message,
+        frequentHeartbeats: this.hasFrequentHeartbeats || undefined,
+      });
+      this.#noteSent(this.target.send(toBinary(WatchResponseSchema, first)));
     }
     this.#sendRequests();
   }
@@ -151,7 +161,8 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
   breakSilence(): boolean {
     const silentMs = this.#heartbeats.nowMs - this.#lastSentMs;
     // A client that has bytes to read sees no silence.
-    if (silentMs < BROWSER_WATCH_PROGRESS_MS || this.#isBlocked) return false;
+    if (this.#isBlocked) return false;
+    if (silentMs < BROWSER_WATCH_PROGRESS_MS) return this.hasFrequentHeartbeats && this.#sendBareHeartbeat();
     if (!this.#asksProgress && this.#pendingCount === 0 && !this.#isPaused) {
       this.#asksProgress = true;
       this.#request(PROGRESS_REQUEST);
@@ -159,6 +170,14 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
     // On a busy member a visit of all streams takes seconds, so one that is overdue cannot wait for the next.
     const isOverdue = this.#heartbeats.nowMs - this.#lastSentMs >= BROWSER_WATCH_HEARTBEAT_MS;
     if (isOverdue && !this.isClosed && !this.deferIfCrowded()) this.#heartbeat(0);
+    return true;
+  }
+
+  #sendBareHeartbeat(): boolean {
+    const { nowMs } = this.#heartbeats;
+    if (nowMs - Math.max(this.#lastSentMs, this.#lastBareMs) < FREQUENT_HEARTBEAT_MS) return false;
+    this.#lastBareMs = nowMs;
+    if (!this.isClosed && !this.deferIfCrowded()) this.#isBlocked = !this.target.send(BARE_HEARTBEAT);
     return true;
   }
 

@@ -16,6 +16,8 @@ import { WatchRoutes } from "./watch_routes.ts";
 
 /** Milliseconds of silence after which a stream of Connect counts as lost. (The server breaks it every 15 s.) */
 const CLIENT_SILENCE_MS = 20_000;
+/** Milliseconds after which a frequent heartbeat, due every 2 s, is overdue. */
+const HEARTBEAT_OVERDUE_MS = 3000;
 /** Milliseconds that a server gets to notice a canceled stream, and to stop counting its watchers. */
 const RELEASE_MS = 200;
 
@@ -138,6 +140,10 @@ class EtcdWatchStream implements WatchStream, CallListener {
  * at a time. If the server cannot change the stream, it is reopened, and each watcher continues from where it is.
  */
 class ConnectWatchStream implements WatchStream, CallListener {
+  isIdle = false;
+  silenceMsMax: number | undefined;
+  /** A probe may reach another member than the stream, so only heartbeats prove it alive. Pages are too many for frequent ones. */
+  readonly #heartbeats: { readonly frequent_heartbeats?: true };
   readonly #open: () => TransportCall;
   readonly #listener: WatchStreamListener;
   readonly #watchers = new Set<Watcher>();
@@ -158,6 +164,7 @@ class ConnectWatchStream implements WatchStream, CallListener {
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(transport: Transport, headers: Headers, listener: WatchStreamListener) {
+    this.#heartbeats = transport.isInPage ? {} : { frequent_heartbeats: true };
     this.#open = () => transport.open(KeelsonWatch.watch.path, headers, this);
     this.#listener = listener;
     this.#reopenAfter(0);
@@ -235,6 +242,7 @@ class ConnectWatchStream implements WatchStream, CallListener {
     this.#timer = setTimeout(() => {
       this.#routes = this.#newRoutes();
       this.#cancels = [];
+      this.silenceMsMax = undefined;
       // With equal IDs, the server encodes an event once for all its clients.
       this.#lastId = 0n;
       for (const watcher of this.#watchers) this.#waiting.add(watcher);
@@ -242,7 +250,9 @@ class ConnectWatchStream implements WatchStream, CallListener {
       this.#heardMs = performance.now();
       this.#expectLife();
       this.#call = this.#open();
-      this.#call.send(KeelsonWatch.watch.request.encode({ creates: this.#ask(Infinity), stream_id }));
+      this.#call.send(
+        KeelsonWatch.watch.request.encode({ creates: this.#ask(Infinity), stream_id, ...this.#heartbeats }),
+      );
       this.#call.end();
     }, delayMs);
   }
@@ -253,11 +263,17 @@ class ConnectWatchStream implements WatchStream, CallListener {
     else this.onEnd(new EtcdError("UNAVAILABLE", "the server stopped sending heartbeats"));
   }
 
+  onProgress(): void {
+    this.#heardMs = performance.now();
+  }
+
   onMessage(message: Uint8Array): void {
     const address = this.#address!;
     this.#heardMs = performance.now();
     try {
-      const { response, heartbeat, member_id } = KeelsonWatch.watch.response.decode(message);
+      const { response, heartbeat, member_id, frequent_heartbeats } = KeelsonWatch.watch.response.decode(message);
+      this.isIdle = heartbeat !== undefined;
+      if (frequent_heartbeats) this.silenceMsMax = HEARTBEAT_OVERDUE_MS;
       // It comes before any watcher is accepted, so it proves no more than the connection.
       if (member_id !== undefined) return void (address.member_id = member_id);
       const mayRetry = response?.canceled && address.sequence === 0n && !this.#isRetrying;

@@ -14,12 +14,14 @@ export enum HeartbeatTag {
 export enum WatchRequestField {
   creates = 1,
   streamId = 2,
+  frequentHeartbeats = 3,
 }
 
 /** The tags (field number and wire type) of keelson.v1.WatchRequest. */
 export enum WatchRequestTag {
   creates = 10,
   streamId = 18,
+  frequentHeartbeats = 24,
 }
 
 /** The field numbers of keelson.v1.WatchResponse. */
@@ -27,6 +29,7 @@ export enum WatchResponseField {
   response = 1,
   heartbeat = 2,
   memberId = 3,
+  frequentHeartbeats = 4,
 }
 
 /** The tags (field number and wire type) of keelson.v1.WatchResponse. */
@@ -34,4 +37,5 @@ export enum WatchResponseTag {
   response = 10,
   heartbeat = 18,
   memberId = 24,
+  frequentHeartbeats = 32,
 }

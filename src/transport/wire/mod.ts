@@ -38,7 +38,8 @@ export {
   decodeWatchRequest,
   watchCreatesIn,
   type WatchRequest,
-  watchStreamIdIn,
+  type WatchStreamOptions,
+  watchStreamOptionsIn,
 } from "./watch_request.ts";
 export * from "./raft_request.ts";
 export * from "./v2_request.ts";

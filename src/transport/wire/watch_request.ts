@@ -19,7 +19,7 @@ import { WatchRequestTag as BrowserRequestTag } from "../../gen/fields/keelson.v
 
 true satisfies Handles<typeof WatchRequestTag, "createRequest" | "cancelRequest" | "progressRequest">;
 true satisfies Handles<WatchProgressRequest, never>;
-true satisfies Handles<typeof BrowserRequestTag, "creates" | "streamId">;
+true satisfies Handles<typeof BrowserRequestTag, "creates" | "streamId" | "frequentHeartbeats">;
 
 /** "none": nothing was asked that is known here. */
 export type WatchRequest =
@@ -73,13 +73,20 @@ export function countWatchCreates(request: Uint8Array): number {
   return count;
 }
 
-/** The `stream_id` of a keelson.v1.WatchRequest, as a view. */
-export function watchStreamIdIn(request: Uint8Array): Uint8Array {
+export interface WatchStreamOptions {
+  /** A view of the request. */
+  streamId: Uint8Array;
+  frequentHeartbeats: boolean;
+}
+
+/** The fields of a keelson.v1.WatchRequest other than its creates. */
+export function watchStreamOptionsIn(request: Uint8Array): WatchStreamOptions {
   const reader = new WireReader(request);
-  let id: Uint8Array = EMPTY_BYTES;
+  const options: WatchStreamOptions = { streamId: EMPTY_BYTES, frequentHeartbeats: false };
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-    if (tag === BrowserRequestTag.streamId) id = reader.view();
+    if (tag === BrowserRequestTag.streamId) options.streamId = reader.view();
+    else if (tag === BrowserRequestTag.frequentHeartbeats) options.frequentHeartbeats = reader.bool();
     else reader.skip(tag);
   }
-  return id;
+  return options;
 }

@@ -102,6 +102,22 @@ test("silence is broken within 15 seconds by a heartbeat that says how far all w
   await member.stop();
 });
 
+test("frequent heartbeats are confirmed, come every 2 seconds, and still report progress", async () => {
+  const member = await TestMember.start();
+  const request = { creates: [{ key: key("a") }], streamId: new Uint8Array(16), frequentHeartbeats: true };
+  const stream = member.stream(WATCH, request), beats = [];
+  expect((await stream.next())?.frequentHeartbeats).toBe(true);
+  expect(await lines(stream, 1)).toEqual(["0: created"]);
+  while (beats.length < 7) {
+    const next = stream.receive();
+    await member.clock.advance(2000);
+    beats.push(line(await next));
+  }
+  expect(beats).toEqual([...Array(6).fill("heartbeat 0"), "heartbeat 1"]);
+  stream.call.cancel(new RpcError(Code.CANCELED, "context canceled"));
+  await member.stop();
+});
+
 test("no revision is promised for a watcher that waits for a later one", async () => {
   const member = await TestMember.start();
   const stream = member.stream(WATCH, { creates: [{ key: key("a"), startRevision: 100n }] });

@@ -992,6 +992,7 @@ export type NamespaceDeleteRequest = Of<typeof NamespaceDeleteRequest>;
 export const KeelsonWatchRequest = /* @__PURE__ */ schema("WatchRequest", () => ({
   creates: repeated(message(1, () => WatchCreateRequest)),
   stream_id: bytes(2),
+  frequent_heartbeats: optional(bool(3)),
 }));
 export type KeelsonWatchRequest = Of<typeof KeelsonWatchRequest>;
 
@@ -999,6 +1000,7 @@ export const KeelsonWatchResponse = /* @__PURE__ */ schema("WatchResponse", () =
   response: message(1, () => WatchResponse),
   heartbeat: message(2, () => Heartbeat),
   member_id: optional(uint64(3)),
+  frequent_heartbeats: optional(bool(4)),
 }));
 export type KeelsonWatchResponse = Of<typeof KeelsonWatchResponse>;
 

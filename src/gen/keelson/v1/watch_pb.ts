@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file keelson/v1/watch.proto.
  */
 export const file_keelson_v1_watch: GenFile = /*@__PURE__*/
-  fileDesc("ChZrZWVsc29uL3YxL3dhdGNoLnByb3RvEgprZWVsc29uLnYxIlQKDFdhdGNoUmVxdWVzdBIxCgdjcmVhdGVzGAEgAygLMiAuZXRjZHNlcnZlcnBiLldhdGNoQ3JlYXRlUmVxdWVzdBIRCglzdHJlYW1faWQYAiABKAwikAEKEldhdGNoQ2hhbmdlUmVxdWVzdBIxCgdjcmVhdGVzGAEgAygLMiAuZXRjZHNlcnZlcnBiLldhdGNoQ3JlYXRlUmVxdWVzdBIRCglzdHJlYW1faWQYAiABKAwSEQoJbWVtYmVyX2lkGAMgASgEEhAKCHNlcXVlbmNlGAQgASgEEg8KB2NhbmNlbHMYBSADKAMiFQoTV2F0Y2hDaGFuZ2VSZXNwb25zZSKMAQoNV2F0Y2hSZXNwb25zZRIvCghyZXNwb25zZRgBIAEoCzIbLmV0Y2RzZXJ2ZXJwYi5XYXRjaFJlc3BvbnNlSAASKgoJaGVhcnRiZWF0GAIgASgLMhUua2VlbHNvbi52MS5IZWFydGJlYXRIABITCgltZW1iZXJfaWQYAyABKARIAEIJCgdtZXNzYWdlIh0KCUhlYXJ0YmVhdBIQCghyZXZpc2lvbhgBIAEoAzKSAQoFV2F0Y2gSPgoFV2F0Y2gSGC5rZWVsc29uLnYxLldhdGNoUmVxdWVzdBoZLmtlZWxzb24udjEuV2F0Y2hSZXNwb25zZTABEkkKBkNoYW5nZRIeLmtlZWxzb24udjEuV2F0Y2hDaGFuZ2VSZXF1ZXN0Gh8ua2VlbHNvbi52MS5XYXRjaENoYW5nZVJlc3BvbnNlYgZwcm90bzM", [file_etcdserverpb_watch]);
+  fileDesc("ChZrZWVsc29uL3YxL3dhdGNoLnByb3RvEgprZWVsc29uLnYxIo4BCgxXYXRjaFJlcXVlc3QSMQoHY3JlYXRlcxgBIAMoCzIgLmV0Y2RzZXJ2ZXJwYi5XYXRjaENyZWF0ZVJlcXVlc3QSEQoJc3RyZWFtX2lkGAIgASgMEiAKE2ZyZXF1ZW50X2hlYXJ0YmVhdHMYAyABKAhIAIgBAUIWChRfZnJlcXVlbnRfaGVhcnRiZWF0cyKQAQoSV2F0Y2hDaGFuZ2VSZXF1ZXN0EjEKB2NyZWF0ZXMYASADKAsyIC5ldGNkc2VydmVycGIuV2F0Y2hDcmVhdGVSZXF1ZXN0EhEKCXN0cmVhbV9pZBgCIAEoDBIRCgltZW1iZXJfaWQYAyABKAQSEAoIc2VxdWVuY2UYBCABKAQSDwoHY2FuY2VscxgFIAMoAyIVChNXYXRjaENoYW5nZVJlc3BvbnNlIsYBCg1XYXRjaFJlc3BvbnNlEi8KCHJlc3BvbnNlGAEgASgLMhsuZXRjZHNlcnZlcnBiLldhdGNoUmVzcG9uc2VIABIqCgloZWFydGJlYXQYAiABKAsyFS5rZWVsc29uLnYxLkhlYXJ0YmVhdEgAEhMKCW1lbWJlcl9pZBgDIAEoBEgAEiAKE2ZyZXF1ZW50X2hlYXJ0YmVhdHMYBCABKAhIAYgBAUIJCgdtZXNzYWdlQhYKFF9mcmVxdWVudF9oZWFydGJlYXRzIh0KCUhlYXJ0YmVhdBIQCghyZXZpc2lvbhgBIAEoAzKSAQoFV2F0Y2gSPgoFV2F0Y2gSGC5rZWVsc29uLnYxLldhdGNoUmVxdWVzdBoZLmtlZWxzb24udjEuV2F0Y2hSZXNwb25zZTABEkkKBkNoYW5nZRIeLmtlZWxzb24udjEuV2F0Y2hDaGFuZ2VSZXF1ZXN0Gh8ua2VlbHNvbi52MS5XYXRjaENoYW5nZVJlc3BvbnNlYgZwcm90bzM", [file_etcdserverpb_watch]);
 
 /**
  * @generated from message keelson.v1.WatchRequest
@@ -33,6 +33,13 @@ export type WatchRequest = Message<"keelson.v1.WatchRequest"> & {
    * @generated from field: bytes stream_id = 2;
    */
   streamId: Uint8Array;
+
+  /**
+   * Asks for a heartbeat every 2 seconds, so that a failed member is noticed sooner. The additional ones have revision 0.
+   *
+   * @generated from field: optional bool frequent_heartbeats = 3;
+   */
+  frequentHeartbeats?: boolean | undefined;
 };
 
 /**
@@ -132,6 +139,13 @@ export type WatchResponse = Message<"keelson.v1.WatchResponse"> & {
     value: bigint;
     case: "memberId";
   } | { case: undefined; value?: undefined };
+
+  /**
+   * Set beside `member_id` if the server sends the frequent heartbeats that were requested.
+   *
+   * @generated from field: optional bool frequent_heartbeats = 4;
+   */
+  frequentHeartbeats?: boolean | undefined;
 };
 
 /**
