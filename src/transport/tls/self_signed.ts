@@ -1,6 +1,8 @@
 /** Makes the certificates of `--auto-tls` and `--peer-auto-tls`. */
 
-import type { Extension } from "@peculiar/x509";
+import { KeyObject } from "node:crypto";
+import * as x509 from "./certificate_writer.ts";
+import { Tag } from "./der.ts";
 
 export interface MadeCertificate {
   /** PEM. */
@@ -8,16 +10,15 @@ export interface MadeCertificate {
   readonly key: string;
 }
 
-const ALGORITHM = { name: "ECDSA", namedCurve: "P-521", hash: "SHA-512" };
-const SERVER_AUTHENTICATION = "1.3.6.1.5.5.7.3.1";
 const YEAR_MS = 365 * 24 * 3600 * 1000;
 
-/** Loaded on demand: a process that makes no certificate does not pay for it at its start. */
-export async function loadCertificateLibrary(): Promise<typeof import("@peculiar/x509")> {
-  await import("reflect-metadata");
-  const x509 = await import("@peculiar/x509");
-  x509.cryptoProvider.set(crypto);
-  return x509;
+/** A new random ECDSA key. `key` is the private one, in PEM. */
+export async function generateKeys(
+  namedCurve: "P-256" | "P-521",
+): Promise<{ publicKey: KeyObject; privateKey: KeyObject; key: string }> {
+  const pair = await crypto.subtle.generateKey({ name: "ECDSA", namedCurve }, true, ["sign", "verify"]);
+  const publicKey = KeyObject.from(pair.publicKey), privateKey = KeyObject.from(pair.privateKey);
+  return { publicKey, privateKey, key: privateKey.export({ type: "pkcs8", format: "pem" }) as string };
 }
 
 /** A self-signed certificate, as etcd makes it: for these names and addresses, from now on. */
@@ -26,30 +27,20 @@ export async function makeCertificate(
   years: number,
   nowMs: number,
 ): Promise<MadeCertificate> {
-  const x509 = await loadCertificateLibrary();
-  const { isIP } = await import("node:net");
-  const keys = await crypto.subtle.generateKey(ALGORITHM, true, ["sign", "verify"]) as CryptoKeyPair;
-  const { KeyUsageFlags } = x509;
-  const extensions: Extension[] = [
-    new x509.KeyUsagesExtension(
-      KeyUsageFlags.keyEncipherment | KeyUsageFlags.digitalSignature | KeyUsageFlags.cRLSign,
-      true,
-    ),
-    new x509.ExtendedKeyUsageExtension([SERVER_AUTHENTICATION]),
-    new x509.BasicConstraintsExtension(true, undefined, true),
-  ];
-  if (hosts.length > 0) {
-    const names = hosts.map((value) => ({ type: isIP(value) === 0 ? "dns" as const : "ip" as const, value }));
-    extensions.push(new x509.SubjectAlternativeNameExtension(names));
-  }
-  const certificate = await x509.X509CertificateGenerator.createSelfSigned({
-    name: "O=etcd",
+  const { publicKey, privateKey, key } = await generateKeys("P-521");
+  const name = x509.distinguishedName("O", Tag.PRINTABLE_STRING, "etcd");
+  const fields = {
+    subject: name,
+    issuer: name,
     notBefore: new Date(nowMs),
     notAfter: new Date(nowMs + years * YEAR_MS),
-    signingAlgorithm: ALGORITHM,
-    keys,
-    extensions,
-  });
-  const key = x509.PemConverter.encode(await crypto.subtle.exportKey("pkcs8", keys.privateKey), "PRIVATE KEY");
-  return { certificate: `${certificate.toString("pem")}\n`, key: `${key}\n` };
+    publicKey,
+    extensions: [
+      x509.keyUsage("keyEncipherment", "digitalSignature", "crlSign"),
+      x509.extendedKeyUsage(["server"]),
+      x509.basicConstraints("ca"),
+      ...x509.alternativeNames(hosts),
+    ],
+  };
+  return { certificate: x509.signCertificate(fields, privateKey, "sha512"), key };
 }
