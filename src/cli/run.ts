@@ -1,6 +1,7 @@
 import type { Environment } from "../config/mod.ts";
+import { deferJit } from "../io/system/jit/mod.ts";
 import { recoverBytes } from "./raw_arguments.ts";
-import { findKeyTool } from "./tool_root.ts";
+import { findKeyTool, hasMemberFlags } from "./tool_root.ts";
 
 /**
  * Runs the command and returns the exit code of the process. The server, and what works on files, is loaded only where it
@@ -25,7 +26,11 @@ async function dispatch(argv: readonly string[], environment: Environment): Prom
   if (!name.startsWith("etcd") && /^(?:\/.*\/)?etcd(?:ctl|utl)?$/.test(args[0] ?? "")) {
     return await dispatch(args, environment);
   }
-  const tool = findKeyTool(name, args) ?? (await import("./tools.ts")).findTool(name, args);
+  const tool = hasMemberFlags(name, args)
+    ? undefined
+    : findKeyTool(name, args) ?? (await import("./tools.ts")).findTool(name, args);
   if (tool !== undefined) return await (await import("./run_tool.ts")).runTool(tool, args, environment);
+  // The server resumes it.
+  deferJit();
   return await (await import("../server/mod.ts")).run(argv, environment);
 }

@@ -18,3 +18,26 @@ export function findKeyTool(program: string, [name]: readonly string[]): Command
   const root = toolRoot(program === "etcdctl" ? program : "keelson");
   return { ...root, summary: "Command-line client for a cluster", subcommands: KEY_COMMANDS };
 }
+
+/** Whether the arguments are none, or begin with a flag of a member. Its start then need not load the table of commands. */
+export function hasMemberFlags(program: string, args: readonly string[]): boolean {
+  if (program === "etcdctl" || program === "etcdutl") return false;
+  const [first = "-"] = args;
+  const rest = afterSecretFile(args);
+  if (rest !== undefined) return hasMemberFlags(program, rest);
+  return first.startsWith("-") && !/^--?h(elp)?$/.test(first) && args.join(" ") !== "-v" && !isClientFlag(first);
+}
+
+/** Members and clients both take that flag, so what follows it decides. Undefined if it does not come first. */
+export function afterSecretFile([first = "", ...rest]: readonly string[]): readonly string[] | undefined {
+  return /^--?secret-file(?:=|$)/.test(first) ? rest.slice(first.includes("=") ? 0 : 1) : undefined;
+}
+
+/** Flags that a member has, too: in the first place they are its. */
+const SHARED_FLAGS: ReadonlySet<string> = new Set(["max-request-bytes", "discovery-srv", "discovery-srv-name"]);
+
+/** As in `keelson --endpoints … put` and `keelson -w json get`. */
+function isClientFlag(argument: string): boolean {
+  const [name] = argument.replace(/^--?/, "").split("=");
+  return !SHARED_FLAGS.has(name) && CLIENT_FLAGS.some((flag) => flag.name === name || flag.shorthand === name);
+}

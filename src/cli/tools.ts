@@ -27,7 +27,7 @@ import { PROTO } from "./proto/mod.ts";
 import { RECOVER, RESOLVE } from "./recover/mod.ts";
 import { ROLLBACK_COMMANDS } from "./rollback/mod.ts";
 import { TRUST_COMMANDS } from "./trust/mod.ts";
-import { toolRoot } from "./tool_root.ts";
+import { afterSecretFile, hasMemberFlags, toolRoot } from "./tool_root.ts";
 import { findProxy, PROXY_COMMANDS } from "./proxy/mod.ts";
 import {
   DATA_DIRECTORY_FLAG,
@@ -211,18 +211,9 @@ export function findTool(program: string, args: readonly string[]): Command | un
     return KEELSON.subcommands!.some((command) => command.name === first) ? KEELSON : undefined;
   }
   if (first === "-v" && second === undefined) return SHORT_VERSION;
-  // Members and clients both take it, so what follows decides.
-  if (/^--?secret-file(?:=|$)/.test(first)) return findTool(program, args.slice(first.includes("=") ? 1 : 2));
+  const rest = afterSecretFile(args);
+  if (rest !== undefined) return findTool(program, rest);
   if (first === CONFIG.name) return undefined;
   if (first === "help") return second === "flags" ? undefined : KEELSON;
-  return !first.startsWith("-") || /^--?h(elp)?$/.test(first) || isClientFlag(first) ? KEELSON : undefined;
-}
-
-/** Flags that a member has, too: in the first place they are its. */
-const SHARED_FLAGS: ReadonlySet<string> = new Set(["max-request-bytes", "discovery-srv", "discovery-srv-name"]);
-
-/** As in `keelson --endpoints … put` and `keelson -w json get`. */
-function isClientFlag(argument: string): boolean {
-  const [name] = argument.replace(/^--?/, "").split("=");
-  return !SHARED_FLAGS.has(name) && CLIENT_FLAGS.some((flag) => flag.name === name || flag.shorthand === name);
+  return hasMemberFlags(program, args) ? undefined : KEELSON;
 }

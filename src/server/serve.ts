@@ -2,10 +2,11 @@
 
 import { writeSync } from "node:fs";
 import process from "node:process";
-import { isatty } from "node:tty";
+import { isTerminal } from "../terminal/mod.ts";
 import { startRejoining } from "./autopilot/mod.ts";
 import { bannerText } from "./banner.ts";
 import { dropStartupCode, lockMemory, requireExecutableMemory } from "../io/system/mod.ts";
+import { resumeJit } from "../io/system/jit/mod.ts";
 import { MemberRemovedError } from "../member/mod.ts";
 import type { Config, LiveConfig } from "../config/mod.ts";
 import { identifyDataDirectory } from "./data_directory.ts";
@@ -37,12 +38,15 @@ export async function serve(config: Config, log: ProcessLogger, live: LiveConfig
     log.fatal("failed to start", { error });
     return 1;
   }
+  resumeJit();
   // The program that is told of the start may stop the member at once.
   const end = runUntilEnd(server, log);
   // The hang-up of a terminal still ends what was started on it.
-  if (!isatty(0) && !isatty(2)) process.on("SIGHUP", () => void live.reload());
+  if (!isTerminal(0) && !isTerminal(2)) process.on("SIGHUP", () => void live.reload());
   await tellReady(log);
   if (!config.memoryMlock) await dropStartupCode();
-  if (isatty(2) && config.logFormat !== "json") writeSync(2, bannerText(config, process.env.NO_COLOR === undefined));
+  if (isTerminal(2) && config.logFormat !== "json") {
+    writeSync(2, bannerText(config, process.env.NO_COLOR === undefined));
+  }
   return await end;
 }

@@ -57,8 +57,9 @@ export const RULES: Readonly<Record<string, Rule>> = {
     isAtEdge: true,
   },
   "io/system": { imports: ["base", "io"], packages: "any", isAtEdge: true },
+  "io/system/jit": { imports: [], isAtEdge: true },
 
-  "transport/tls": { imports: ["base", "io"], packages: ["@peculiar/x509", "reflect-metadata"], isAtEdge: true },
+  "transport/tls": { imports: ["base", "io"], isAtEdge: true },
   "transport/tokens": { imports: ["base", "io", "io/outbound"], packages: ["jose"], isAtEdge: true },
 
   "cluster/raft": { imports: ["base"] },
@@ -71,7 +72,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   "state/keyspace": { imports: ["base", "state/mvcc", "state/lease", "state/auth", "state/watch"] },
   "state/apply": { imports: ["base", "transport/admission", "gen", "transport/wire", ...CORE], packages: PROTOBUF },
 
-  storage: { imports: ["base", "io", "gen", "transport/wire", "cluster/raft"], packages: PROTOBUF },
+  storage: { imports: ["base", "io", "gen", "transport/wire", "cluster/raft"], packages: [...PROTOBUF, "node:buffer"] },
   "cluster/peer": {
     imports: ["base", "io", "gen", "transport/wire", "cluster/raft", "cluster/membership"],
     packages: PROTOBUF,
@@ -224,6 +225,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
         "base",
         "io",
         "io/system",
+        "io/system/jit",
         ...RPC,
         "transport/tls",
         "transport/tokens",
@@ -259,6 +261,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
         "base",
         "io",
         "io/system",
+        "io/system/jit",
         "io/stores",
         "io/outbound",
         ...RPC,
@@ -420,7 +423,7 @@ function judge(
 ): string | undefined {
   if (specifier.startsWith("node:")) {
     if (rule.isAtEdge === "browser") return `${module} also runs in browsers`;
-    return rule.isAtEdge ? undefined : `${module} must not touch the machine`;
+    return rule.isAtEdge || rule.packages?.includes(specifier) ? undefined : `${module} must not touch the machine`;
   }
   if (!specifier.startsWith(".")) {
     const packages = rule.packages ?? [];

@@ -1,0 +1,27 @@
+/**
+ * Most code of a start runs only once, and compiling it to machine code would take a quarter of the start's CPU time. Only
+ * Bun has this setting, and it applies to the calling thread. This module is separate so that it loads before the others.
+ */
+
+import process from "node:process";
+
+/** Code must run this many times as long as usual before it is compiled. */
+const DEFERRED_SCALE = 20;
+/** A start that takes more CPU time is loading much data, for which compiled code pays off. */
+const DEFERRED_CPU_MS_MAX = 300;
+const CHECK_INTERVAL_MS = 100;
+
+let timer: ReturnType<typeof setInterval> | undefined;
+
+export function deferJit(): void {
+  globalThis.Bun?.unsafe.setJITPolicy?.(DEFERRED_SCALE);
+  timer ??= setInterval(() => {
+    if (process.cpuUsage().user / 1000 > DEFERRED_CPU_MS_MAX) resumeJit();
+  }, CHECK_INTERVAL_MS).unref();
+}
+
+export function resumeJit(): void {
+  clearInterval(timer);
+  timer = undefined;
+  globalThis.Bun?.unsafe.setJITPolicy?.(1);
+}
