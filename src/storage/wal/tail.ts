@@ -21,6 +21,7 @@
  * write that brings it. Where the power failed in such a write, this reader refuses what etcd repairs.)
  */
 
+import { Buffer } from "node:buffer";
 import { updateCrc32c } from "../../base/crc32c.ts";
 import { WAL_WRITE_SIZE_MAX } from "./limits.ts";
 import type { File } from "../../io/disk.ts";
@@ -256,17 +257,10 @@ function firstNonZero(bytes: Uint8Array, start: number, end: number): number {
 }
 
 function lastNonZero(bytes: Uint8Array): number {
-  // By words, eight at a time: a whole preallocated segment is looked at on every start.
-  const words = new Int32Array(bytes.buffer, 0, bytes.length >>> 2);
-  for (let i = bytes.length - 1; i >= words.length * 4; i--) if (bytes[i] !== 0) return i;
-  let word = words.length - 1;
-  for (; word >= 7; word -= 8) {
-    const high = words[word] | words[word - 1] | words[word - 2] | words[word - 3];
-    if ((high | words[word - 4] | words[word - 5] | words[word - 6] | words[word - 7]) !== 0) break;
-  }
-  while (word >= 0 && words[word] === 0) word--;
-  if (word < 0) return -1;
-  let last = word * 4 + 3;
+  // Every start checks a whole preallocated segment, and a native comparison is several times as fast as a loop. If the
+  // first byte is zero and each equals the next, all are zero.
+  if (bytes[0] === 0 && Buffer.compare(bytes.subarray(0, -1), bytes.subarray(1)) === 0) return -1;
+  let last = bytes.length - 1;
   while (bytes[last] === 0) last--;
   return last;
 }
