@@ -1,10 +1,10 @@
 /** A streamed response on HTTP/1.1. node:http has read its request, but its bytes go straight to the socket. */
 
-import { STATUS_CODES } from "node:http";
 import { bytesFromLatin1, utf8 } from "../base/bytes.ts";
 import { HTTP1_STREAM_COST } from "./limits.ts";
 import type { Http1Socket } from "./socket.ts";
 import type { Outlet, OutletListener } from "./stream/mod.ts";
+import { statusText } from "./status_text.ts";
 
 const LINE_END = utf8("\r\n"), LAST_CHUNK = utf8("0\r\n\r\n");
 
@@ -36,7 +36,7 @@ export class ChunkedOutlet implements Outlet {
   }
 
   respond(status: number, headers: Headers): void {
-    let head = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? "unknown"}\r\n`;
+    let head = `HTTP/1.1 ${status} ${statusText(status) ?? "unknown"}\r\n`;
     for (const [name, value] of headers) if (name !== "connection") head += `${name}: ${value}\r\n`;
     head += `Date: ${new Date().toUTCString()}\r\nConnection: ${this.#isLast ? "close" : "keep-alive"}\r\n`;
     this.#isChunked &&= !headers.has("content-length");

@@ -5,15 +5,9 @@
  */
 
 import type { Buffer } from "node:buffer";
-import {
-  createServer,
-  type IncomingMessage,
-  type OutgoingHttpHeaders,
-  type Server,
-  type ServerResponse,
-} from "node:http";
+import type { IncomingMessage, OutgoingHttpHeaders, Server, ServerResponse } from "node:http";
+import process from "node:process";
 import type { Duplex } from "node:stream";
-import { getRequestListener } from "@hono/node-server";
 import { RESPONSE_ALREADY_SENT } from "@hono/node-server/utils/response";
 import { type Budget, type BudgetShare, Scheduler, STALL_MS, STALL_PROGRESS_MIN } from "../transport/admission/mod.ts";
 import { HTTP_HEADER_SIZE_MAX } from "../transport/rpc/http2/mod.ts";
@@ -44,6 +38,7 @@ const STREAM_SWEEP_COUNT = 15;
 /** The largest body that is copied so that it leaves in one write with its head. */
 const JOINED_BODY_SIZE_MAX = 16 * 1024;
 
+type Adapter = (incoming: AdaptedMessage, outgoing: ServerResponse) => Promise<void>;
 type AdaptedMessage = IncomingMessage & { readonly info: RequestInfo };
 
 /** Time limits; base/limits has the defaults. */
@@ -77,7 +72,9 @@ interface Connection {
 }
 
 export class Http1Server {
-  readonly #server: Server;
+  /** Both are made when first needed: loading their modules would be a tenth of the CPU time of a start. */
+  #server: Server | undefined;
+  #adapter: Adapter | undefined;
   readonly #app: HttpApp;
   readonly #budget: Budget;
   readonly #connections = new Map<Http1Socket, Connection>();
@@ -99,9 +96,18 @@ export class Http1Server {
     this.#scheduler = Scheduler.of(clock);
     this.#headerTimeoutMs = patience.headerTimeoutMs ?? HTTP_HEADER_TIMEOUT_MS;
     this.#writeStallMs = patience.writeStallMs ?? HTTP_WRITE_STALL_MS;
-    const adapter = getRequestListener(async (request, env) => {
+    this.#sweep = setInterval(
+      () => this.#sweepConnections(),
+      Math.min(SWEEP_MS, this.#headerTimeoutMs, this.#writeStallMs),
+    );
+    this.#sweep.unref();
+  }
+
+  async #loadAdapter(): Promise<Adapter> {
+    const { getRequestListener } = await import("@hono/node-server");
+    return this.#adapter ??= getRequestListener(async (request, env) => {
       const incoming = env.incoming as IncomingMessage as AdaptedMessage;
-      const fetched = await app.fetch(request, incoming.info);
+      const fetched = await this.#app.fetch(request, incoming.info);
       const response = fetched instanceof ReadyResponse ? fetched.withBody() : fetched;
       const outgoing = env.outgoing as ServerResponse;
       if (response instanceof StreamResponse) this.#stream(response, incoming, outgoing);
@@ -114,6 +120,9 @@ export class Http1Server {
       }
       return RESPONSE_ALREADY_SENT;
     }, { overrideGlobalObjects: false, autoCleanupIncoming: false });
+  }
+
+  #createServer(): Server {
     const listener = (incoming: IncomingMessage, outgoing: ServerResponse): unknown => {
       if (incoming.rawHeaders.length > 2 * HTTP_FIELDS_MAX) return refuseHead(outgoing, TOO_MANY_FIELDS);
       const target = readTarget(incoming);
@@ -121,9 +130,11 @@ export class Http1Server {
       if (!hasKnownFraming(incoming)) return refuseHead(outgoing, "501 Not Implemented: unsupported transfer encoding");
       if (target.rawPath === "*") return incoming.method === "OPTIONS" ? outgoing.end() : refuseHead(outgoing);
       const adapted = Object.assign(incoming, { info: infoOf(incoming, target), url: applicationUrl(target.rawPath) });
-      return adapter(adapted satisfies AdaptedMessage, outgoing);
+      if (this.#adapter !== undefined) return this.#adapter(adapted, outgoing);
+      const duplex = duplexOf(incoming);
+      return this.#loadAdapter().then((adapter) => duplex.destroyed ? undefined : adapter(adapted, outgoing));
     };
-    const server = createServer({
+    const server = process.getBuiltinModule("node:http").createServer({
       maxHeaderSize: HTTP_HEADER_SIZE_MAX,
       keepAliveTimeout: 0,
       requestTimeout: 0,
@@ -160,12 +171,7 @@ export class Http1Server {
       this.#serveInTurn(duplex.socket, incoming, (connection) => this.#upgrade(connection, incoming, head));
     });
     server.on("clientError", (error: Error & { code?: string }, socket: Duplex) => refuse(socket, error.code));
-    this.#server = server;
-    this.#sweep = setInterval(
-      () => this.#sweepConnections(),
-      Math.min(SWEEP_MS, this.#headerTimeoutMs, this.#writeStallMs),
-    );
-    this.#sweep.unref();
+    return server;
   }
 
   /** Takes over a connection from which `head` was already read, and its share of the budget. */
@@ -199,7 +205,7 @@ export class Http1Server {
   #attach(socket: Http1Socket): SocketDuplex {
     const duplex = new SocketDuplex(socket);
     duplex.on("error", ignore); // "close" follows
-    this.#server.emit("connection", duplex);
+    (this.#server ??= this.#createServer()).emit("connection", duplex);
     parseBeyondDeclinedUpgrades(duplex);
     return duplex;
   }

@@ -1,6 +1,5 @@
 /** What a client is told when the transport has no room for its connection or request, which the application then never sees. */
 
-import { STATUS_CODES } from "node:http";
 import { bytesFromLatin1, concatBytes, EMPTY_BYTES, latin1, utf8 } from "../base/bytes.ts";
 import type { ByteStream } from "../io/net.ts";
 import { CLIENT_WAIT_MS } from "../transport/admission/mod.ts";
@@ -9,12 +8,13 @@ import type { AccessControl, RouteKind } from "./access.ts";
 import { connectErrorJson, envelopedError } from "./connect/mod.ts";
 import { isGatewayTarget, statusJson, webSocketRefusal } from "./gateway/mod.ts";
 import { endText, isKeysTarget, problemOf } from "./keys/mod.ts";
+import { statusText } from "./status_text.ts";
 
 const TOO_MANY_CONNECTIONS = tryLater("TOO_MANY_CONNECTIONS");
 export const TOO_MANY_REQUESTS: RpcError = tryLater("TOO_MANY_HTTP_REQUESTS");
 
 /** In the place of the status that the error has elsewhere: a proxy may then try another member. */
-const UNAVAILABLE = { title: STATUS_CODES[503], status: 503 };
+const UNAVAILABLE = { title: "Service Unavailable", status: 503 };
 
 interface RefusedRequest {
   readonly method: string;
@@ -75,7 +75,7 @@ export function lastResponse(error: RpcError, request: RefusedRequest, access: A
     if (bytes !== undefined) return bytes;
   }
   const { status, headers, body } = refusalOf(error, request, access);
-  let head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\n`;
+  let head = `HTTP/1.1 ${status} ${statusText(status)}\r\nConnection: close\r\n`;
   for (const [name, value] of headers) head += `${name}: ${value}\r\n`;
   return concatBytes([bytesFromLatin1(`${head}\r\n`), body]);
 }

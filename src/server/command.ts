@@ -14,13 +14,13 @@ import {
   FLAGS,
   helpText,
   LiveConfig,
+  loadFileReader,
   makeConfig,
   type Note,
   parseArguments,
   placeMember,
   RAFT_TIMEOUT_MS_MIN,
   readEnvironment,
-  readFileSettings,
   reportIgnoredEnvironment,
   Settings,
   withoutSecrets,
@@ -64,7 +64,7 @@ export async function run(argv: readonly string[], environment: Environment): Pr
       print(1, versionText());
       return 0;
     }
-    read = readSettings(settings, environment);
+    read = await readSettings(settings, environment);
     if (!isRequest) {
       defaultToDataVolume(read.settings, environment);
       const warn = (reason: string) => openEarlyLog("warn", read.settings).warn("autopilot is waiting", { reason });
@@ -90,10 +90,10 @@ export async function run(argv: readonly string[], environment: Environment): Pr
   for (const note of notes) log[note.level](note.message, note.fields);
   log.info("Running: ", { args: withoutSecrets(argv) });
   warnOfSettings(start, log);
-  const readAgain = () => {
+  const readAgain = async () => {
     const settings = new Settings();
     parseArguments(args, settings);
-    return configure(readSettings(settings, environment), environment);
+    return await configure(await readSettings(settings, environment), environment);
   };
   const code = await serve(config, log, new LiveConfig({ start, log, readAgain }));
   await log.close();
@@ -113,7 +113,7 @@ interface ReadSettings {
 }
 
 /** Reads what flags leave open from the environment, or everything from a file. */
-function readSettings(flagSettings: Settings, environment: Environment): ReadSettings {
+async function readSettings(flagSettings: Settings, environment: Environment): Promise<ReadSettings> {
   const raw = ["ETCD_CONFIG_FILE", "ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE"].find((name) =>
     hasRawBytes(environment[name] ?? "")
   );
@@ -121,7 +121,7 @@ function readSettings(flagSettings: Settings, environment: Environment): ReadSet
   const path = flagSettings.string("config-file") || environment.ETCD_CONFIG_FILE || "";
   if (path === "") return { settings: flagSettings, notes: readEnvironment(environment, flagSettings) };
   const settings = new Settings();
-  const notes = readConfigFile(path, settings);
+  const notes = await readConfigFile(path, settings);
   // Ignored like the other flags, it would leave the member without TLS and authentication.
   if ((flagSettings.isSet("secret-file") || environment.KEELSON_SECRET_FILE) && settings.string("secret-file") === "") {
     throw new ConfigError(`--config-file overrides --secret-file and its variable: set secret-file in ${path}`);
@@ -152,7 +152,8 @@ function decodeFile(bytes: Buffer): string {
   return encoding === undefined ? rawText(bytes) : new TextDecoder(encoding as "utf-16", { fatal: true }).decode(bytes);
 }
 
-function readConfigFile(path: string, settings: Settings): Note[] {
+async function readConfigFile(path: string, settings: Settings): Promise<Note[]> {
+  const { readFileSettings } = await loadFileReader();
   let text: string;
   try {
     text = decodeFile(readFileSync(path));

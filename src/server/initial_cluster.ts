@@ -22,7 +22,6 @@ import {
   nameProblem,
   readInitialMembers,
 } from "../config/mod.ts";
-import { clusterFromRecords, joinRegistry, registryClient } from "../config/discovery/mod.ts";
 import { joinCluster } from "./join/mod.ts";
 
 export interface ClusterParts {
@@ -74,6 +73,7 @@ async function membersOf(config: Config, parts: ClusterParts): Promise<InitialMe
 async function listingOf(config: Config, parts: ClusterParts): Promise<string> {
   const { discovery, initialCluster, name, initialAdvertisePeerUrls: peerUrls } = config;
   if (discovery === undefined) return initialCluster;
+  const { clusterFromRecords, joinRegistry, registryClient } = await import("../config/discovery/mod.ts");
   if (discovery.kind === "records") return await clusterFromRecords({ ...parts, ...discovery, name, peerUrls });
   const { registry } = discovery;
   if (config.initialClusterState === "existing") {

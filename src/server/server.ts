@@ -77,7 +77,7 @@ const STOP_MS = 1400;
 export async function startServer(config: Config, log: ProcessLogger, live: LiveConfig): Promise<RunningServer> {
   const { promise: failure, resolve: onFailure } = Promise.withResolvers<Error>();
   const tasks = new TaskGroup(systemClock);
-  const authentication = new AuthenticationSetup({ tasks, log, config, environment: process.env });
+  const authentication = await AuthenticationSetup.open({ tasks, log, config, environment: process.env });
   const audit = config.audit && await openAuditTrail(config.audit, systemClock, log);
   const onHandshakeRefused = audit && new HandshakeAudit(audit, systemClock).onRefused;
   const security = await openSecurity(config, log, onHandshakeRefused);

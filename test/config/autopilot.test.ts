@@ -1,12 +1,6 @@
 import { expect, test } from "bun:test";
-import {
-  type Config,
-  makeConfig,
-  parseArguments,
-  readEnvironment,
-  readFileSettings,
-  Settings,
-} from "../../src/config/mod.ts";
+import { type Config, makeConfig, parseArguments, readEnvironment, Settings } from "../../src/config/mod.ts";
+import { readFileSettings } from "../../src/config/flags/file.ts";
 import { type Machine, placeMember, UnplacedError } from "../../src/config/placement.ts";
 
 const DNS: Readonly<Record<string, readonly string[]>> = {

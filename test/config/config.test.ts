@@ -1,7 +1,8 @@
 import { expect, test } from "bun:test";
 import { checkBackupFiles } from "../../src/config/backup_settings.ts";
 import { type Config, makeConfig } from "../../src/config/config.ts";
-import { FLAGS, parseArguments, readFileSettings, Settings } from "../../src/config/flags/mod.ts";
+import { FLAGS, parseArguments, Settings } from "../../src/config/flags/mod.ts";
+import { readFileSettings } from "../../src/config/flags/file.ts";
 
 function configOf(args: string[], defaultHost?: string): Config {
   const settings = new Settings();

@@ -1,7 +1,8 @@
 import { expect, test } from "bun:test";
 import { makeConfig } from "../../src/config/config.ts";
 import { configText } from "../../src/config/config_text.ts";
-import { parseArguments, readFileSettings, Settings } from "../../src/config/flags/mod.ts";
+import { parseArguments, Settings } from "../../src/config/flags/mod.ts";
+import { readFileSettings } from "../../src/config/flags/file.ts";
 import { type Configured, LiveConfig } from "../../src/config/live_config.ts";
 import type { ProcessLogger } from "../../src/observability/log/mod.ts";
 

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { chooseValueCacheSize, makeConfig } from "../../src/config/mod.ts";
-import { parseArguments, readEnvironment, readFileSettings, Settings } from "../../src/config/flags/mod.ts";
+import { parseArguments, readEnvironment, Settings } from "../../src/config/flags/mod.ts";
+import { readFileSettings } from "../../src/config/flags/file.ts";
 import type { Logger } from "../../src/io/log.ts";
 
 const LIMIT = 4 * 2 ** 30;

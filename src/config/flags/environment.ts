@@ -2,7 +2,7 @@
 
 import { namesNear } from "../../terminal/command_line/mod.ts";
 import type { Flag } from "./flag.ts";
-import { isNearMiss, nearMissError, SECURITY_FLAGS } from "./near_miss.ts";
+import { beginsNear, isNearMiss, nearMissError, SECURITY_FLAGS } from "./near_miss.ts";
 import type { Note } from "./note.ts";
 import { replaceRetiredFlags, RETIRED_FLAGS } from "./retired.ts";
 import type { Settings } from "./settings.ts";
@@ -144,6 +144,8 @@ function checkUnknown(environment: Environment, settings: Settings): Note[] {
   const notes: Note[] = [];
   for (const [name, text] of Object.entries(environment)) {
     if (!text || known.includes(name) || OF_THE_PLATFORM.test(name)) continue;
+    // Kubernetes sets several variables for each Service, and comparing each with every setting would slow the start.
+    if (!beginsNear(name, PREFIX) && !beginsNear(name, OWN_PREFIX)) continue;
     const spellings = [
       name,
       name.startsWith(PREFIX) ? name.replace(PREFIX, OWN_PREFIX) : name.replace(OWN_PREFIX, PREFIX),

@@ -18,7 +18,7 @@ export {
   variableName,
   variableNames,
 } from "./environment.ts";
-export { fileKey, readFileSettings } from "./file.ts";
+export { fileKey } from "./file_keys.ts";
 export { defaultValue, type Flag, type FlagValue, readOrigins } from "./flag.ts";
 export { type FlagConfig, readFlagConfig } from "./flag_config.ts";
 export { helpText } from "./help.ts";
@@ -27,3 +27,6 @@ export { parseArguments, withoutSecrets } from "./parse.ts";
 export { Settings } from "./settings.ts";
 export { findFlag, FLAGS, RAFT_TIMEOUT_MS_MIN } from "./table.ts";
 export { gateStage } from "./values.ts";
+
+/** Imported on demand, since only a member with a configuration file needs the YAML parser. */
+export const loadFileReader = (): Promise<typeof import("./file.ts")> => import("./file.ts");

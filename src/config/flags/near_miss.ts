@@ -15,8 +15,18 @@ export const SECURITY_FLAGS: readonly string[] = FLAGS
 
 /** Without regard to case and separators. */
 export function isNearMiss(written: string, name: string): boolean {
-  const [a, b] = [written, name].map((text) => text.toLowerCase().replace(/[^a-z\d]/g, ""));
+  const a = lettersOf(written), b = lettersOf(name);
   return a === b || (b.replace(/^etcd|^keelson/, "").length >= TYPO_LENGTH_MIN && isTypo(a, b));
+}
+
+/** A quick test of whether `written` can be a near miss of any name that begins with `prefix`. */
+export function beginsNear(written: string, prefix: string): boolean {
+  const a = lettersOf(written), b = lettersOf(prefix);
+  return [-1, 0, 1].some((extra) => isTypo(a.slice(0, b.length + extra), b));
+}
+
+function lettersOf(text: string): string {
+  return text.toLowerCase().replace(/[^a-z\d]/g, "");
 }
 
 export function nearMissError(written: string, meant: string): Error {

@@ -1,9 +1,8 @@
-/** Mounts each service on Connect's router, and on Hono under its own path. */
+/** Mounts each method on Hono under its own path, and unary ones on Connect's router. */
 
 import type { DescMethod, DescMethodUnary, DescService } from "@bufbuild/protobuf";
 import { createConnectRouter } from "@connectrpc/connect";
 import { compressionGzip } from "@connectrpc/connect-node";
-import type { UniversalHandler } from "@connectrpc/connect/protocol";
 import { Hono } from "hono";
 import { type Method, pathOf } from "../../transport/rpc/call/mod.ts";
 import { Inflater } from "./inflater.ts";
@@ -23,9 +22,6 @@ export interface HandlerOptions extends Pick<RouteOptions, "clock" | "maxRequest
   readonly txnOperationsMax?: number;
 }
 
-/** The router types an implementation by the kind of its method, which a plain DescService leaves open. */
-type WithUnaryMethods = DescService & { readonly method: Record<string, DescMethodUnary> };
-
 type RpcHandler = (request: HandlerRequest, info: HandlerInfo) => Promise<Response>;
 
 /**
@@ -40,22 +36,17 @@ export function connectRoutes(
   const unmounted = new Map(options.methods.map((method) => [method.path, method]));
   const routes = new Hono<{ Bindings: HandlerInfo }>();
   for (const service of options.services) {
-    const router = createConnectRouter({
-      grpc: false,
-      acceptCompression: [compressionGzip],
-      compressMinBytes: COMPRESSED_SIZE_MIN,
-    });
-    const unaryMethods = service.methods.filter(({ methodKind }) => methodKind === "unary");
-    const implementation = Object.fromEntries(unaryMethods.map(({ localName }) => [localName, unaryImplementation]));
-    router.service(service as WithUnaryMethods, implementation);
-
     const serviceRoutes = routes.basePath(`/${service.typeName}`);
-    for (const handler of router.handlers) {
-      const method = unmounted.get(pathOf(handler.method));
+    for (const descriptor of service.methods) {
+      const method = unmounted.get(pathOf(descriptor));
       if (method === undefined) continue;
       unmounted.delete(method.path);
-      const handle = rpcHandler(handler.method, routeOf(method, handler, routeOptions), routeOptions);
-      serviceRoutes.all(`/${handler.method.name}`, ({ req, env }) => guard(req.raw, env, handle));
+      // Made at its first call, since most methods are never called over Connect.
+      let handle: RpcHandler | undefined;
+      serviceRoutes.all(`/${descriptor.name}`, ({ req, env }) => {
+        handle ??= rpcHandler(descriptor, routeOf(method, descriptor, routeOptions), routeOptions);
+        return guard(req.raw, env, handle);
+      });
     }
   }
   if (unmounted.size > 0) throw new Error(`no descriptor for ${[...unmounted.keys()].join(", ")}`);
@@ -64,9 +55,17 @@ export function connectRoutes(
 
 type Route = (request: RpcRequest) => Promise<Response>;
 
-function routeOf(method: Method, handler: UniversalHandler, options: RouteOptions): Route {
-  if (method.kind === "unary") return (request) => serveUnary(method, handler, request, options.clock);
-  const route = new StreamRoute(method, handler.method, options);
+function routeOf(method: Method, descriptor: DescMethod, options: RouteOptions): Route {
+  if (method.kind === "unary") {
+    const router = createConnectRouter({
+      grpc: false,
+      acceptCompression: [compressionGzip],
+      compressMinBytes: COMPRESSED_SIZE_MIN,
+    });
+    const [handler] = router.rpc(descriptor as DescMethodUnary, unaryImplementation).handlers;
+    return (request) => serveUnary(method, handler, request, options.clock);
+  }
+  const route = new StreamRoute(method, descriptor, options);
   return (request) => route.respond(request);
 }
 

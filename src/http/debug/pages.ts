@@ -1,6 +1,5 @@
 import type { Logger } from "../../io/log.ts";
 import { methodNotAllowed, notFound, textError, textResponse } from "../responses.ts";
-import { recordHeap, recordProcessor } from "./recording.ts";
 
 /** The longest recording of a CPU profile, in seconds. */
 const PROFILE_SECONDS_MAX = 300;
@@ -58,6 +57,7 @@ async function profileResponse(name: string, request: Request, log: Logger): Pro
   isRecording = true;
   log.info("recording a profile", { profile: name, ...(name === "profile" && { seconds }) });
   try {
+    const { recordHeap, recordProcessor } = await import("./recording.ts");
     const profile = name === "heap" ? await recordHeap() : await recordProcessor(seconds * 1000, request.signal);
     return new Response(profile, {
       headers: {

@@ -1,6 +1,5 @@
 /** The headers of every response, and errors as problem details (RFC 9457). */
 
-import { STATUS_CODES } from "node:http";
 import { utf8 } from "../../base/bytes.ts";
 import { ApiError } from "../../api/mod.ts";
 import {
@@ -12,6 +11,7 @@ import {
   statusOf,
 } from "../../transport/rpc/call/mod.ts";
 import { httpStatusOf } from "../gateway/mod.ts";
+import { statusText } from "../status_text.ts";
 
 /** A value is not executed, embedded by another site, kept by a shared cache, or served again without a permission check. */
 export const SAFE_HEADERS = {
@@ -59,7 +59,7 @@ export function emptyResponse(status: 204 | 304, etag?: string): Response {
 export function problemOf(error: RpcError, isWrite = false): Problem {
   const { reason, applied } = factsOf(error), status = STATUSES[reason] ?? httpStatusOf(error.code);
   return {
-    title: STATUS_CODES[status] ?? "",
+    title: statusText(status) ?? "",
     status,
     detail: error.message,
     reason,

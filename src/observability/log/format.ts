@@ -2,6 +2,7 @@
 
 import type { LogFields, LogLevel } from "../../io/log.ts";
 import { encodeFields, encodeValue } from "./encode.ts";
+import { utcOffsetMinutes } from "./time_zone.ts";
 
 export interface LogRecord {
   readonly level: LogLevel;
@@ -77,7 +78,7 @@ function withoutControls(text: string): string {
 /** "2026-11-22T18:34:57.675978Z", or with "+0100" in the place of "Z": local time, as etcd writes it. */
 export function timestamp(wallMs: number): string {
   const date = new Date(wallMs);
-  const offsetMinutes = -date.getTimezoneOffset();
+  const offsetMinutes = utcOffsetMinutes(date);
   const local = new Date(date.getTime() + offsetMinutes * 60_000).toISOString();
   const microseconds = Math.floor((wallMs - Math.floor(wallMs)) * 1000);
   return local.slice(0, -1) + String(microseconds).padStart(3, "0") + zone(offsetMinutes);

@@ -3,7 +3,7 @@ import type { TaskGroup } from "../../io/tasks.ts";
 import type { Logger } from "../../io/log.ts";
 import { type Declarations, type Member, Provisioner, type ProvisioningReport } from "../../member/mod.ts";
 import { hasRootPassword, readRootPassword, requiresAuthentication } from "./root_credential.ts";
-import { UsersFile } from "./users_file.ts";
+import type { UsersFile } from "./users_file.ts";
 
 /** A changed file is applied once two polls in a row have read the same, so that a half-written one is not. */
 const POLL_MS = 1000;
@@ -27,9 +27,17 @@ export class AuthenticationSetup {
   #lastError = "";
   #isPartlyApplied = false;
 
-  constructor(parts: AuthenticationParts) {
+  private constructor(parts: AuthenticationParts, file: UsersFile | undefined) {
     this.#parts = parts;
-    this.#file = parts.config.authUsersFile === "" ? undefined : new UsersFile(parts.config.authUsersFile);
+    this.#file = file;
+  }
+
+  /** Loads the YAML parser only if there is a users file. */
+  static async open(parts: AuthenticationParts): Promise<AuthenticationSetup> {
+    const path = parts.config.authUsersFile;
+    if (path === "") return new AuthenticationSetup(parts, undefined);
+    const { UsersFile } = await import("./users_file.ts");
+    return new AuthenticationSetup(parts, new UsersFile(path));
   }
 
   /**

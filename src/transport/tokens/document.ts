@@ -1,4 +1,3 @@
-import { HttpClient } from "../../io/outbound/mod.ts";
 import { PROVIDER_DOCUMENT_SIZE_MAX, PROVIDER_TIMEOUT_MS } from "./limits.ts";
 
 /**
@@ -7,6 +6,7 @@ import { PROVIDER_DOCUMENT_SIZE_MAX, PROVIDER_TIMEOUT_MS } from "./limits.ts";
  * server must be the one that the operator, or the provider's own document, has named.
  */
 export async function getDocument(url: string, ca: string, timeoutMs = PROVIDER_TIMEOUT_MS): Promise<string> {
+  const { HttpClient } = await import("../../io/outbound/mod.ts");
   const client = new HttpClient(ca, process.env);
   try {
     const headers = { accept: "application/json", "user-agent": "keelson" };

@@ -1,12 +1,6 @@
 import { expect, test } from "bun:test";
-import {
-  findFlag,
-  FLAGS,
-  readEnvironment,
-  readFileSettings,
-  reportIgnoredEnvironment,
-  Settings,
-} from "../../../src/config/flags/mod.ts";
+import { findFlag, FLAGS, readEnvironment, reportIgnoredEnvironment, Settings } from "../../../src/config/flags/mod.ts";
+import { readFileSettings } from "../../../src/config/flags/file.ts";
 
 test("a variable sets what no flag has set", () => {
   const settings = new Settings();

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { FLAGS, readFileSettings, Settings } from "../../../src/config/flags/mod.ts";
+import { FLAGS, Settings } from "../../../src/config/flags/mod.ts";
+import { readFileSettings } from "../../../src/config/flags/file.ts";
 import { makeConfig } from "../../../src/config/mod.ts";
 
 function read(text: string) {

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { parseArguments, readEnvironment, readFileSettings, Settings } from "../../../src/config/flags/mod.ts";
+import { parseArguments, readEnvironment, Settings } from "../../../src/config/flags/mod.ts";
+import { readFileSettings } from "../../../src/config/flags/file.ts";
 import { makeConfig } from "../../../src/config/mod.ts";
 
 function start(args: string[], environment: Record<string, string> = {}) {

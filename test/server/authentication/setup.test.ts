@@ -44,16 +44,20 @@ function declare(text: string = USERS, password: string = "hers"): { authUsersFi
   return { authUsersFile: join(directory, "users.yaml") };
 }
 
-function begin(server: { member: Member; clock: SimulatedClock }, settings: object, environment: Environment = {}) {
+async function begin(
+  server: { member: Member; clock: SimulatedClock },
+  settings: object,
+  environment: Environment = {},
+) {
   const log = new RecordingLog();
   const config = { secretFile: "", isAdoptingSecret: false, authUsersFile: "", ...settings };
   const tasks = new TaskGroup(server.clock);
-  const setup = new AuthenticationSetup({ tasks, log, environment, config });
+  const setup = await AuthenticationSetup.open({ tasks, log, environment, config });
   return { log, setup, tasks, started: setup.start(server.member) };
 }
 
 async function run(server: TestMember, settings: object, environment: Environment = {}): Promise<RecordingLog> {
-  const { log, started } = begin(server, settings, environment);
+  const { log, started } = await begin(server, settings, environment);
   await server.clock.run(started);
   return log;
 }
@@ -74,7 +78,7 @@ test("after a power failure at any step, the next start completes the setup", as
   for (let revision = 1, isComplete = false; !isComplete; revision++) {
     const first = await startMember();
     const { auth } = first.member.keyspace;
-    const { tasks, started } = begin(first, settings, environment);
+    const { tasks, started } = await begin(first, settings, environment);
     started.catch(() => {});
     while (auth.revision < revision && !auth.isEnabled) await first.clock.turn();
     isComplete = auth.isEnabled;
@@ -92,7 +96,7 @@ test("three members that set up at once each wait until it is enabled", async ()
   await cluster.ready();
   const settings = { ...SECRET, ...declare() };
   await cluster.wait(Promise.all(cluster.machines.map(async ({ running: member }) => {
-    const { tasks, started } = begin({ member, clock: cluster.clock }, settings);
+    const { tasks, started } = await begin({ member, clock: cluster.clock }, settings);
     await started;
     tasks.stop();
     const { auth } = member.keyspace;
@@ -158,7 +162,7 @@ test("the file is followed: only differences are written, nothing is deleted, an
 test("status warns of a file that cannot be applied, whole or in part, until it is corrected", async () => {
   const server = await startMember();
   const config = { secretFile: "secret", isAdoptingSecret: false, ...declare() };
-  const setup = new AuthenticationSetup({
+  const setup = await AuthenticationSetup.open({
     tasks: new TaskGroup(server.clock),
     log: new RecordingLog(),
     environment: {},

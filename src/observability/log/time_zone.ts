@@ -1,0 +1,20 @@
+import { readFileSync } from "node:fs";
+import process from "node:process";
+
+let isSystemInUtc: boolean | undefined;
+
+/** Local time minus UTC. Most servers are in UTC, and are spared the 10 ms in which the runtime loads its time zones. */
+export function utcOffsetMinutes(date: Date): number {
+  return process.env.TZ === undefined && (isSystemInUtc ??= readIsUtc()) ? 0 : -date.getTimezoneOffset();
+}
+
+/** False where that is not certain. */
+function readIsUtc(): boolean {
+  if (process.platform !== "linux") return false;
+  try {
+    // The file ends with the rule for the present and the future (RFC 8536, section 3.3).
+    return readFileSync("/etc/localtime", "latin1").endsWith("\nUTC0\n");
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === "ENOENT";
+  }
+}
