@@ -1,12 +1,6 @@
 import { expect, test } from "bun:test";
-import {
-  configText,
-  makeConfig,
-  parseArguments,
-  readEnvironment,
-  readFileSettings,
-  Settings,
-} from "../../src/config/mod.ts";
+import { configText, makeConfig, parseArguments, readEnvironment, Settings } from "../../src/config/mod.ts";
+import { readFileSettings } from "../../src/config/flags/file.ts";
 import { frontCountFor } from "../../src/server/front_count.ts";
 
 test.each([

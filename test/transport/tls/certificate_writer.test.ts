@@ -34,7 +34,9 @@ test("a derived CA and its certificates have the bytes that an ASN.1 library wri
       new x509.KeyUsagesExtension(Usage.digitalSignature, true),
       new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth, x509.ExtendedKeyUsage.clientAuth]),
       await x509.AuthorityKeyIdentifierExtension.create(root.publicKey),
-      new x509.SubjectAlternativeNameExtension(hosts.map((value, i) => ({ type: i === 0 ? "dns" : "ip", value }))),
+      new x509.SubjectAlternativeNameExtension(
+        hosts.map((value, i) => ({ type: i === 0 ? "dns" : "ip", value } as const)),
+      ),
     ]));
     const native = new X509Certificate(made.certificate);
     expect(native.verify(new X509Certificate(ca.certificate()).publicKey)).toBe(true);
