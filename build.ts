@@ -4,7 +4,7 @@ import { mkdir, readFile, stat } from "node:fs/promises";
 import { buildExecutable, readCommit } from "./src/build/executable.ts";
 import { hashSources, recordBuild } from "./src/build/source_stamp.ts";
 
-const OUTPUT = "dist/keelson";
+const OUTPUT = process.platform === "win32" ? "dist/keelson.exe" : "dist/keelson";
 
 await mkdir("dist", { recursive: true });
 const commit = await readCommit();

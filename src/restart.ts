@@ -82,12 +82,7 @@ function isProgram(): boolean {
   if (process.versions["bun"] === undefined) return false;
   // The sources, or the npm package's bundle of them.
   const isMain = (path: string) => Bun.main === Bun.fileURLToPath(new URL(path, import.meta.url));
-  return isExecutable() || isMain("main.ts") || isMain("../dist/server/main.cjs");
-}
-
-/** Made by `bun build --compile`. */
-function isExecutable(): boolean {
-  return Bun.main.startsWith("/$bunfs/");
+  return Bun.isStandaloneExecutable || isMain("main.ts") || isMain("../dist/server/main.cjs");
 }
 
 /** Commands that are over in a moment do not gain by it: those of the tools, and what only prints. */
@@ -115,7 +110,7 @@ function readOrEmpty(path: string): string {
 /** Returns only where the system cannot do it: the server then runs as it is, a little slower at first. */
 function restart(options: Readonly<Record<string, string>>): void {
   const environment = { ...options, ...process.env, [MARK]: "1" } as NodeJS.ProcessEnv;
-  const program = isExecutable() ? [] : [...process.execArgv, Bun.main];
+  const program = Bun.isStandaloneExecutable ? [] : [...process.execArgv, Bun.main];
   // U+FFFD may stand for bytes that are not UTF-8. Passing it on would hide that from cli/raw_arguments.ts.
   const settings = Object.entries(process.env).filter(([name]) => /^(?:ETCD|KEELSON)_/.test(name)).flat();
   if ([...process.argv.slice(2), ...settings].some((text) => text?.includes("\ufffd"))) return;

@@ -31,7 +31,7 @@ export async function buildExecutable(
   runtime: Buffer,
   output: string,
   commit: string | undefined,
-  target: string = `bun-${process.platform}-${process.arch}`,
+  target: string = `bun-${process.platform.replace("win32", "windows")}-${process.arch}`,
 ): Promise<ConsoleSizes> {
   const sealed = `${output}.runtime`;
   sealRuntime(runtime);
@@ -47,6 +47,7 @@ export async function buildExecutable(
     "src/main.ts",
     // A thread of its own starts from a file of its own.
     "src/io/system/password_worker.ts",
+    "src/io/system/macos/flush_worker.ts",
     "src/server/fronts/front_thread.ts",
     console,
     // A thread's file is looked for below this folder (io/system/threads), wherever the console's is.

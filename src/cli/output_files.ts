@@ -1,6 +1,7 @@
 /** Writes several small files that belong together. */
 
 import { renameSync, rmSync, writeFileSync } from "node:fs";
+import { toNamespacedPath } from "node:path";
 
 export interface OutputFile {
   readonly path: string;
@@ -10,9 +11,12 @@ export interface OutputFile {
 
 /** All are written before any is renamed, so a full disk does not leave new files beside old ones. */
 export function replaceAll(files: readonly OutputFile[]): void {
-  const temporary = (path: string): string => `${path}.${process.pid}.new`;
+  // Under Wine, Bun cannot write to a relative path.
+  const temporary = (path: string): string => toNamespacedPath(`${path}.${process.pid}.new`);
   try {
-    for (const { path, text, mode } of files) writeFileSync(temporary(path), text, { mode, flag: "wx", flush: true });
+    for (const { path, text, mode } of files) {
+      writeFileSync(temporary(path), text, { mode, flag: "wx", flush: true });
+    }
     for (const { path } of files) renameSync(temporary(path), path);
   } finally {
     for (const { path } of files) rmSync(temporary(path), { force: true });

@@ -21,7 +21,7 @@ export async function run(argv: readonly string[], environment: Environment): Pr
 
 async function dispatch(argv: readonly string[], environment: Environment): Promise<number> {
   const [program, ...args] = argv;
-  const name = program.replace(/^.*[/\\]/, "");
+  const name = program.replace(/^.*[/\\]/, "").replace(/^(.*)\.exe$/i, (_, stem) => stem.toLowerCase());
   // etcd's image has no entry point, so its users name the program first: `docker run IMAGE etcd --name m1`.
   if (!name.startsWith("etcd") && /^(?:\/.*\/)?etcd(?:ctl|utl)?$/.test(args[0] ?? "")) {
     return await dispatch(args, environment);

@@ -35,7 +35,7 @@ export function readBackup(settings: Settings): BackupSettings | undefined {
 export function readBackupUrl(settings: Settings, flag: "backup-to" | "restore-from"): string {
   const written = settings.string(flag);
   // Any other relative path may be a bucket without its scheme.
-  const address = isAbsolute(written) || /^\.\.?\//.test(written) ? pathToFileURL(written).href : written;
+  const address = isAbsolute(written) || /^\.\.?[/\\]/.test(written) ? pathToFileURL(written).href : written;
   const problem = address === "" ? undefined : backupUrlProblem(address);
   if (problem !== undefined) throw new Error(`--${flag}: ${problem.replace("\n", ". ")}`);
   return address;
@@ -46,7 +46,7 @@ export function backupUrlProblem(address: string): string | undefined {
   if (URL_PATTERN.test(address)) return undefined;
   const advice = /^azblob:.*\?/.test(address)
     ? "It takes no query: set AZURE_STORAGE_ACCOUNT and AZURE_STORAGE_SAS_TOKEN instead."
-    : address === "" || /^[a-z0-9]+:/i.test(address)
+    : address === "" || /^[a-z0-9]{2,}:/i.test(address)
     ? "Use s3://bucket/folder, azblob://container/folder, or file:///backups with an absolute path."
     : `Did you mean ${pathToFileURL(resolve(address)).href}?`;
   // A password or a SAS token must not reach the log.

@@ -1,4 +1,5 @@
 import type { Disk, File } from "./disk.ts";
+import { parentOf } from "./path.ts";
 
 /**
  * Creates or replaces a file so that a crash leaves the old content or the new one, and perhaps `temporaryPath`, which must
@@ -19,7 +20,7 @@ export async function writeAtomically(
       await file.close();
     }
     await disk.rename(temporaryPath, path);
-    await disk.syncDirectory(path.slice(0, path.lastIndexOf("/")) || "/");
+    await disk.syncDirectory(parentOf(path));
   } catch (error) {
     await disk.remove(temporaryPath).catch(() => {});
     throw error;

@@ -24,7 +24,8 @@ export function runInForeground(program, args, options = {}) {
   // Before the child starts: a signal sent as soon as it runs would otherwise end this process alone.
   process.on("SIGTERM", () => child.kill("SIGTERM"));
   // A terminal signals the child itself, and a second signal would end a server without a clean shutdown.
-  const hasTerminal = [0, 1, 2].some(isatty);
+  // On Windows these signals come only from a console.
+  const hasTerminal = process.platform === "win32" || [0, 1, 2].some(isatty);
   for (const signal of /** @type {const} */ (["SIGINT", "SIGHUP"])) {
     process.on(signal, () => hasTerminal || child.kill(signal));
   }

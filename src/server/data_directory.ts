@@ -1,6 +1,7 @@
 /** Recognises the contents of the data directory before a member starts on it. */
 
 import { readdir } from "node:fs/promises";
+import { toNamespacedPath } from "node:path";
 import type { Logger } from "../io/log.ts";
 import { ConfigError } from "../config/mod.ts";
 import { danglingLinkOn } from "../io/system/mod.ts";
@@ -18,7 +19,7 @@ export async function identifyDataDirectory(
   if (dangling !== undefined) throw new ConfigError(dangling);
   let names: string[];
   try {
-    names = await readdir(path);
+    names = await readdir(toNamespacedPath(path));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return "empty";
     throw new ConfigError(`failed to list data directory ${path}: ${(error as Error).message}`);

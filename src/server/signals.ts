@@ -4,6 +4,7 @@ import { constants } from "node:os";
 import process from "node:process";
 import { MemberRemovedError } from "../member/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
+import { raiseSignal } from "../terminal/mod.ts";
 
 /** A server that responds to its clients. */
 export interface RunningServer {
@@ -38,7 +39,7 @@ export async function runUntilEnd(server: RunningServer, log: ProcessLogger): Pr
   log.info("received signal; shutting down", { signal: SIGNAL_NAMES[end] });
   await server.stop();
   if (process.pid === 1) return 0;
-  process.kill(process.pid, end);
+  raiseSignal(end);
   return 128 + constants.signals[end];
 }
 

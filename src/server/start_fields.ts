@@ -23,7 +23,7 @@ export function startFields({ settings, config }: Configured, isInitialized: boo
     "keelson-version": KEELSON_VERSION,
     "git-sha": gitSha(),
     runtime: runtimeName(),
-    "go-os": platform(),
+    "go-os": platform().replace("win32", "windows"),
     "go-arch": goArchitecture(arch()),
     "max-cpu-available": availableParallelism(),
     "member-initialized": isInitialized,

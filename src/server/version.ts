@@ -16,7 +16,7 @@ export function versionText(): string {
     `Git SHA: ${gitSha()}\n` +
     `Keelson Version: ${KEELSON_VERSION}\n` +
     `Runtime: ${runtimeName()}\n` +
-    `OS/Arch: ${platform()}/${goArchitecture(arch())}\n`;
+    `OS/Arch: ${platform().replace("win32", "windows")}/${goArchitecture(arch())}\n`;
 }
 
 export function gitSha(): string {

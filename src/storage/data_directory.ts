@@ -27,7 +27,8 @@ import type { Logger } from "../io/log.ts";
 import { Database, TEMPORARY_NAME } from "./database.ts";
 import { DataDirectoryError } from "./error.ts";
 import { type IndexFile, indexFilesOf } from "./index_file.ts";
-import { cleanPath, parentOf, syncParent } from "./path.ts";
+import { cleanPath, parentOf } from "../io/path.ts";
+import { syncParent } from "./path.ts";
 import { SnapshotDirectory } from "./snapshot_directory.ts";
 import { Wal } from "./wal/mod.ts";
 

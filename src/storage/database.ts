@@ -18,7 +18,7 @@ import type { Disk, File } from "../io/disk.ts";
 import { BoltDatabase, BoltError, type BoltSnapshot, BoltWriter, type BucketSource, Seal } from "./bolt/mod.ts";
 import { DataDirectoryError } from "./error.ts";
 import { closeRemoved, isDiskFull, NO_RESERVE, requireRestSpace, trim, WriteBack } from "./free_space.ts";
-import { parentOf } from "./path.ts";
+import { parentOf } from "../io/path.ts";
 
 /** etcd removes files with this prefix when it starts. */
 export const TEMPORARY_PREFIX = "tmp";

@@ -3,9 +3,8 @@
 import { utf8 } from "../base/bytes.ts";
 import { CommandError, type CommandLog, type Console, ExitCode } from "./command_line/mod.ts";
 import { isTerminal } from "./is_terminal.ts";
+import { SIGNALS } from "./raise_signal.ts";
 
-/** Numbers of the signals that end a command (frozen: POSIX). Loading node:os for them would delay every command. */
-const SIGNALS = { SIGHUP: 1, SIGINT: 2, SIGPIPE: 13, SIGTERM: 15 } as const;
 type Signal = keyof typeof SIGNALS;
 
 /** Milliseconds before a full pipe is tried again. */

@@ -10,3 +10,4 @@
 export { print, processConsole, written } from "./console.ts";
 export { faultText, stackOf } from "./fault_text.ts";
 export { isTerminal } from "./is_terminal.ts";
+export { raiseSignal } from "./raise_signal.ts";

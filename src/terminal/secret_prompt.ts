@@ -3,6 +3,7 @@
 import process from "node:process";
 import { hasRawBytes, rawBytes, rawText } from "../base/text/raw_text.ts";
 import { CommandError, ExitCode } from "./command_line/mod.ts";
+import { raiseSignal } from "./raise_signal.ts";
 
 /**
  * A line that is being typed with the terminal's own editing switched off. Terminals then send bytes as keys are pressed, and
@@ -61,14 +62,14 @@ export function askSecret(prompt: string, write: (text: string) => void): Promis
       const state = line.type(typeof bytes === "string" ? bytes : rawText(bytes));
       if (state === "typing") return;
       end();
-      if (state === "interrupted") return void process.kill(process.pid, "SIGINT");
+      if (state === "interrupted") return raiseSignal("SIGINT");
       if (line.rest !== "") stdin.unshift(rawBytes(line.rest));
       complete();
     };
     // A terminal would stay as it is now, and show nothing that is typed into it.
     const onSignal = (signal: "SIGTERM" | "SIGHUP") => {
       end();
-      process.kill(process.pid, signal);
+      raiseSignal(signal);
     };
     if (isTerminal) {
       for (const signal of ["SIGTERM", "SIGHUP"] as const) process.on(signal, onSignal);

@@ -88,11 +88,15 @@ export class ForeignSystem implements Requirement {
   }
 }
 
+export function debianMirror(): string {
+  return /^'(\S+\/debian)\/dists\//m.exec(runSetup(["apt-get", "update", "--print-uris"]))![1];
+}
+
 /** From the machine's own mirror, with package lists of its own. */
 function unpack(packages: readonly string[], root: string): void {
   const apt = join(root, "apt");
   mkdirSync(join(apt, "lists/partial"), { recursive: true });
-  const mirror = /^'(\S+\/debian)\/dists\//m.exec(runSetup(["apt-get", "update", "--print-uris"]))![1];
+  const mirror = debianMirror();
   const keyring = "/usr/share/keyrings/debian-archive-keyring.gpg";
   writeFileSync(join(apt, "sources.list"), `deb [arch=amd64,arm64 signed-by=${keyring}] ${mirror} ${SUITE} main\n`);
   const options = [

@@ -3,6 +3,7 @@ import { match, strictEqual } from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, realpathSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { until } from "../harness/until.ts";
 import { execute, executeOrThrow } from "../processes/execute.ts";
 import type { Context } from "./context.ts";
@@ -25,7 +26,7 @@ export async function doMainJob(context: Context, [program, ...words]: readonly 
   writeFileSync(path("secret"), await tool("secret", "new"), { mode: 0o600 });
 
   const { flags, client, peer } = memberFlags(context, { clientScheme: "https", peerScheme: "https" });
-  const secret = `--secret-file=${path("secret")}`, backup = `file://${path("backup")}`;
+  const secret = `--secret-file=${path("secret")}`, backup = pathToFileURL(path("backup")).href;
   const metrics = `http://127.0.0.1:${context.takePort()}`;
   const connection = [secret, `--endpoints=${client}`, "--dial-timeout=60s", "--command-timeout=60s"];
   const ask = (...args: string[]): Promise<string> => tool(...args, ...connection);
@@ -42,7 +43,8 @@ export async function doMainJob(context: Context, [program, ...words]: readonly 
 
   const first = await start("data", `--backup-to=${backup}`, "--backup-interval=1s");
   await ask("user", "add", "ann:password");
-  await ask("put", "large", value);
+  // Too long for a command line of Windows.
+  await executeOrThrow(program, [...words, "put", "large", ...connection], { ...options, input: value });
   await until(
     async () => {
       return /to 2\b/.test((await execute(program, [...words, "backup", "list", `--from=${backup}`], options)).stdout);
@@ -54,9 +56,10 @@ export async function doMainJob(context: Context, [program, ...words]: readonly 
   await ask("snapshot", "save", "snapshot.db");
   match(await ask("status"), /Healthy/);
   const { stdout, stderr } = await execute(program, [...words, "doctor", "--data-dir=data", ...connection], options);
-  match(stdout + stderr, /open files.*the limit is \d+/);
+  const hasFileLimit = process.platform !== "win32";
+  match(stdout + stderr, hasFileLimit ? /open files.*the limit is \d+/ : /open files/);
   const page = await (await fetch(`${metrics}/metrics`)).text();
-  match(page, /^process_max_fds \d+$/m);
+  if (hasFileLimit) match(page, /^process_max_fds \d+$/m);
   strictEqual(/^\w+ NaN$/m.exec(page)?.[0], undefined);
   const ca = await tool("cert", "ca", secret);
   match(await (await fetch(`${client}/debug/vars`, { tls: { ca } })).text(), /"Sys": ?[1-9]/);

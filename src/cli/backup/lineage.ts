@@ -4,7 +4,7 @@
  */
 
 import { chown, mkdir, readFile, stat, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import process from "node:process";
 import type { Incarnation, TermRange } from "../../cluster/membership/mod.ts";
 import { systemDisk } from "../../io/system/mod.ts";
@@ -37,7 +37,7 @@ export async function recordRestoredFrom(dataDirectory: string, cluster: string)
     await mkdir(dirname(path), { recursive: true, mode: 0o700 });
     // The archiver runs as the owner of the data directory, and works in the same folder.
     if (process.getuid?.() === 0) await chown(dirname(path), uid, gid);
-    await writeFile(path, `${cluster}\n`, { flag: "wx" });
+    await writeFile(resolve(path), `${cluster}\n`, { flag: "wx" });
   } catch {
     // See above.
   }

@@ -25,7 +25,7 @@ const REMOTE_FILE_SYSTEMS: Readonly<Record<number, string>> = { 0x6969: "NFS", 0
 
 /** Writes a small file into `directory` for up to DISK_PROBE_MS_MAX, and removes it. */
 export function diskConditions(directory: string): Condition[] {
-  const path = join(directory, `.keelson-doctor-${randomBytes(4).toString("hex")}`);
+  const path = resolve(directory, `.keelson-doctor-${randomBytes(4).toString("hex")}`);
   const times: number[] = [];
   const beganMs = performance.now();
   try {

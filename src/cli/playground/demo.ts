@@ -84,9 +84,8 @@ class Demo {
     for await (const piece of this.#console.input()) {
       for (const key of new TextDecoder().decode(piece)) {
         const member = this.#members[Number(key) - 1];
-        if (key === "q") return;
         // With its own editing off a terminal makes no signal of Ctrl-C.
-        if (key === "\x03") process.kill(process.pid, "SIGINT");
+        if (key === "q" || key === "\x03") return;
         if (member?.isRunning) void member.stop("SIGKILL");
         // The screen shows whether it comes up.
         else member?.start().catch(() => {});

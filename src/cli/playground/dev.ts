@@ -2,7 +2,7 @@
 
 import { rmSync } from "node:fs";
 import { connect } from "../../client/grpc/mod.ts";
-import { typedCommand } from "../../io/system/mod.ts";
+import { privateListenUrl, typedCommand } from "../../io/system/mod.ts";
 import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { putDemoData } from "./demo_data.ts";
 import { firstPort, interruption, ownMembers, startAll, temporaryDirectory } from "./members.ts";
@@ -13,7 +13,7 @@ export async function runDev({ flags, console }: Invocation): Promise<number> {
   const origins = ["localhost", ...flags.strings("cors")];
   const [member] = ownMembers(
     directory,
-    [{ name: "dev", clientUrl: `http://${address}`, peerUrl: `unix://${directory}/peer.sock` }],
+    [{ name: "dev", clientUrl: `http://${address}`, peerUrl: privateListenUrl(directory) }],
     ["--quota-auto-compaction", "--http-keys", "--cors", origins.join(",")],
   );
   const interrupted = interruption(console);

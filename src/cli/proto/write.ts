@@ -1,5 +1,5 @@
 import { existsSync, lstatSync, mkdirSync, readFileSync, statSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { PROTO_FILES } from "../../gen/proto_files.ts";
 import { badArguments, CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { type OutputFile, replaceAll } from "../output_files.ts";
@@ -13,7 +13,7 @@ export function writeProtoFiles({ flags, console, arguments: [directory] }: Invo
       const paths = different.map(({ path }) => `\n  ${path}`).join("");
       throw new Error(`these files have other contents; pass --force to replace them, or another directory:${paths}`);
     }
-    for (const { path } of missing) mkdirSync(dirname(path), { recursive: true });
+    for (const { path } of missing) mkdirSync(resolve(dirname(path)), { recursive: true });
     replaceAll([...missing, ...different]);
     const count = missing.length + different.length;
     const rest = count < files.length ? `; ${files.length - count} already up to date` : "";

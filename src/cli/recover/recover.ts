@@ -3,7 +3,7 @@ import { type Archive, completeLog, type End, hasForked, readRecordings } from "
 import { utf8Text } from "../../base/bytes.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { DiskError } from "../../io/disk.ts";
-import { canonicalPath, systemDisk, systemNetwork } from "../../io/system/mod.ts";
+import { CAN_RENAME_BUSY_DIRECTORY, canonicalPath, systemDisk, systemNetwork } from "../../io/system/mod.ts";
 import { IncarnationFile, type OfflineState } from "../../member/mod.ts";
 import { type ClusterMember, hasServed, idText, nameOf, quorumOf, votersOf } from "../../cluster/membership/mod.ts";
 import { DataDirectoryError } from "../../storage/data_directory.ts";
@@ -70,11 +70,21 @@ export async function recover(invocation: Invocation): Promise<number> {
 async function finish(run: Run, stopped: StoppedMember, invocation: Invocation): Promise<number> {
   const { places } = run, { console } = invocation;
   if (places.layout.isWalInside) await removeHiddenSegments(places.walDirectory);
-  if (!stopped.state.members.some(({ id }) => id === stopped.memberId)) await exchangeData(places);
+  if (!stopped.state.members.some(({ id }) => id === stopped.memberId)) {
+    await releaseForRename(stopped);
+    await exchangeData(places);
+  }
   await conclude(run);
   console.out(`Finished the recovery that was interrupted, with the flags of that run. ${nextStepsText(run)}`);
   const { history } = await recordOf(places.dataDirectory, stopped);
   return await warnOfOmitted(await archiveOf(invocation), history, console) ? ExitCode.ERROR : ExitCode.SUCCESS;
+}
+
+/** Where open files prevent the rename, no lock is needed: a member that starts meanwhile prevents it too. */
+async function releaseForRename({ state, directory }: StoppedMember): Promise<void> {
+  if (CAN_RENAME_BUSY_DIRECTORY) return;
+  await state.close();
+  await directory.close();
 }
 
 async function conclude(run: Run): Promise<void> {
@@ -163,6 +173,7 @@ async function recoverFrom(
   };
   if (earlier?.places.layout.isDataInside === !places.layout.isDataInside) await removeRun(earlier);
   await writeRun(run);
+  await releaseForRename(stopped);
   await exchange(places);
   await conclude(run);
   console.out(

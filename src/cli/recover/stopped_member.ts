@@ -14,6 +14,7 @@ import { findSnapshot, Wal, type WalMetadata } from "../../storage/wal/mod.ts";
 import type { FileProgress } from "../file_progress.ts";
 
 export interface StoppedMember extends StoppedLog, WalMetadata {
+  readonly directory: DataDirectory;
   /** The last entry of its log. */
   readonly last: { readonly index: number; readonly term: number };
   /** One of the last revisions, and when it came to be; undefined where the member was an etcd. */
@@ -72,7 +73,7 @@ export async function readStopped(
   const commit = Math.max(hardState.commit, state.index);
   const stored = (await FailoverFile.open(systemDisk, directory.path)).storedRanges(metadata);
   const ranges = extendRanges(endRangesAt(stored, state), entries);
-  return { ...metadata, state, entries, last, log: { ranges, commit }, timed };
+  return { ...metadata, directory, state, entries, last, log: { ranges, commit }, timed };
 }
 
 async function readState(

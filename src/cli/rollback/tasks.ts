@@ -1,6 +1,7 @@
 /** The ways to a plan: from a source, or from the file of an earlier plan. */
 
 import { randomUUID } from "node:crypto";
+import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { bytesFromLatin1, latin1 } from "../../base/bytes.ts";
 import {
@@ -24,7 +25,7 @@ import { deletionsOf } from "./deletions.ts";
 import { PlanFile, type PlanHead } from "./plan_file.ts";
 
 /** For plan files. The first survives a reboot; the last is all that a container with a read-only file system has. */
-const DIRECTORIES = ["/var/tmp", "/tmp", ".", "/dev/shm"];
+const DIRECTORIES = process.platform === "win32" ? [tmpdir(), "."] : ["/var/tmp", "/tmp", ".", "/dev/shm"];
 
 export interface Task {
   plan(files: PlanFiles, listeners: ReplanOptions, onTitle: (title: string) => void): Promise<Plan>;

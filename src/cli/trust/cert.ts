@@ -1,4 +1,4 @@
-import { lstatSync, mkdirSync, readFileSync } from "node:fs";
+import { existsSync, lstatSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { readSecretFile } from "../../connection/mod.ts";
 import { badArguments, CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
@@ -38,7 +38,7 @@ export async function issueCertificate(invocation: Invocation): Promise<number> 
   const certificate = { path: `${stem}.crt`, text: made.certificate, mode: 0o644 };
   const key = { path: `${stem}.key`, text: made.key, mode: 0o600 };
   try {
-    mkdirSync(directory, { recursive: true, mode: 0o700 });
+    if (!existsSync(directory)) mkdirSync(directory, { recursive: true, mode: 0o700 });
     // Several users' certificates share a directory and its ca.crt.
     const files = hasSameCas(ca) ? [key, certificate] : [key, certificate, ca];
     const existing = files.filter(({ path }) => lstatSync(path, { throwIfNoEntry: false }) !== undefined);

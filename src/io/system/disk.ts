@@ -20,12 +20,15 @@ import { constants } from "node:os";
 import { dirname } from "node:path";
 import type { Advice, Disk, DiskSpace, File, FileStat, OpenOptions } from "../disk.ts";
 import { DiskError } from "../disk.ts";
+import { installPathSyntax, WINDOWS_PATHS } from "../path.ts";
 import { installCrc32cInstruction } from "./crc32c.ts";
 import { readDirect } from "./direct_read.ts";
+import { diskError, errnoError, run } from "./disk_error.ts";
 import { lockFile } from "./file_lock.ts";
 import { freeGradually } from "./gradual_free.ts";
 import { EINTR, EINVAL, ENOSYS, EOPNOTSUPP, type Libc, loadLibc, UNSUPPORTED } from "./libc.ts";
 import { readThreads } from "./read_threads.ts";
+import { windowsDisk } from "./windows/disk.ts";
 
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
@@ -35,6 +38,9 @@ const ZERO_BLOCK_SIZE = 1 << 20;
 const { O_RDONLY, O_RDWR, O_WRONLY, O_CREAT, O_EXCL } = fs.constants;
 /** On macOS O_DSYNC leaves the data in the drive's cache, so there `writeDurable` takes the two hops. */
 const O_DSYNC = process.platform === "linux" ? fs.constants.O_DSYNC : undefined;
+const IS_WINDOWS = process.platform === "win32";
+/** FlushFileBuffers needs write access, which POSIX does not grant for a directory. */
+const DIRECTORY_SYNC_ACCESS = IS_WINDOWS ? O_WRONLY : O_RDONLY;
 
 /** Errors of file systems without that command, such as network ones. Then fdatasync is all there is. */
 const WITHOUT_FLUSH: readonly number[] = [EINVAL, EOPNOTSUPP, constants.errno.ENOTSUP, constants.errno.ENOTTY];
@@ -46,32 +52,12 @@ const EXT_TYPE = 0xef53;
 /** ext4 keeps up to so many free blocks for its own metadata. Not even root can write them. */
 const EXT_OWN_BLOCKS_MAX = 4096;
 
-type SystemError = Error & { code?: string };
-
 let hostRoot: boolean | undefined;
 
 /** Whether this process may write the blocks that are reserved for root. The root of a user namespace may not. */
 function isHostRoot(): boolean {
   return hostRoot ??= process.geteuid?.() === 0 &&
     (!fs.existsSync("/proc/self/uid_map") || /^\s*0\s+0\s/m.test(fs.readFileSync("/proc/self/uid_map", "utf8")));
-}
-
-function diskError(error: unknown, operation: string, path: string): DiskError {
-  const { code, message } = error as SystemError;
-  // "ENOSPC: no space left on device, write"; Deno passes on "No space left on device (os error 28)" for some.
-  const detail = message.replace(/^[A-Z0-9_]+: /, "").replace(/( \(os error \d+\)|,.*)$/, "");
-  return new DiskError(code ?? "EIO", operation, path, detail.charAt(0).toLowerCase() + detail.slice(1));
-}
-
-/** Runs a callback-style operation of node:fs; failures become DiskError. */
-function run<T>(
-  operation: string,
-  path: string,
-  start: (done: (error: unknown, value: T) => void) => void,
-): Promise<T> {
-  return new Promise((resolve, reject) => {
-    start((error, value) => error ? reject(diskError(error, operation, path)) : resolve(value));
-  });
 }
 
 function openDescriptor(path: string, flags: number): Promise<number> {
@@ -82,8 +68,8 @@ function openDescriptor(path: string, flags: number): Promise<number> {
 async function syncDescriptor(fd: number, path: string, isDirectory: boolean, libc: Libc | undefined): Promise<void> {
   const [name, sync] = isDirectory ? ["fsync", fs.fsync] as const : ["fdatasync", fs.fdatasync] as const;
   await run<void>(name, path, (done) => sync(fd, (error) => done(error, undefined)));
-  // On macOS, and here on the loop (bun:ffi has no other way): the data is already on its way, and the drive takes milliseconds.
-  const errno = libc?.flushDrive?.(fd) ?? 0;
+  if (libc?.flushDrive === undefined) return;
+  const errno = await libc.flushDrive(fd).catch((error) => Promise.reject(diskError(error, name, path)));
   if (errno !== 0 && !WITHOUT_FLUSH.includes(errno)) throw errnoError(errno, name, path);
 }
 
@@ -225,12 +211,21 @@ class SystemFile implements File {
   allocate(size: number): Promise<void> {
     return this.#inOrder(async () => {
       this.#isDirty = true;
-      // Called here, not on the pool (bun:ffi has no other way): 64 MB take a fraction of a millisecond on ext4.
-      const errno = this.#libc === undefined ? ENOSYS : this.#libc.fallocate(this.#fd, size);
+      const errno = await this.#allocate(size);
       if (errno === 0) return;
       if (errno !== EINTR && !UNSUPPORTED.includes(errno)) throw errnoError(errno, "fallocate", this.path);
       await this.#fillWithZeros(size);
     });
+  }
+
+  /** Returns an errno. libc is called here, not on the pool: 64 MB take a fraction of a millisecond on ext4. */
+  async #allocate(size: number): Promise<number> {
+    if (this.#libc?.reserve === undefined) return this.#libc?.fallocate(this.#fd, size) ?? ENOSYS;
+    const missingSize = size - await this.#size();
+    if (missingSize <= 0) return 0;
+    const errno = this.#libc.reserve(this.#fd, missingSize);
+    if (errno === 0) await this.#truncate(size);
+    return errno;
   }
 
   /** Where the file system cannot allocate. Only beyond the present end: what is there stays. */
@@ -244,12 +239,12 @@ class SystemFile implements File {
   truncate(size: number): Promise<void> {
     return this.#inOrder(() => {
       this.#isDirty = true;
-      return run<void>(
-        "truncate",
-        this.path,
-        (done) => fs.ftruncate(this.#fd, size, (error) => done(error, undefined)),
-      );
+      return this.#truncate(size);
     });
+  }
+
+  #truncate(size: number): Promise<void> {
+    return run("truncate", this.path, (done) => fs.ftruncate(this.#fd, size, (error) => done(error, undefined)));
   }
 
   size(): Promise<number> {
@@ -264,12 +259,7 @@ class SystemFile implements File {
   tryLock(): Promise<boolean> {
     return this.#inOrder(async () => {
       if (this.#libc === undefined) {
-        throw new DiskError(
-          "ENOTSUP",
-          "lock",
-          this.path,
-          "servers need file locks, which are known on Linux and macOS",
-        );
+        throw new DiskError("ENOTSUP", "lock", this.path, "this runtime has no file locks on this system");
       }
       const outcome = lockFile(this.#libc, this.#fd), durableFd = this.#durableFd;
       if (typeof outcome === "number") throw errnoError(outcome, "lock", this.path);
@@ -300,29 +290,6 @@ class SystemFile implements File {
     await lastUse?.();
     await closeDescriptor(this.#fd, this.path);
   }
-}
-
-/** The errors that libc is likely to return here. */
-const ERRORS = {
-  EPERM: "operation not permitted",
-  ENOENT: "no such file or directory",
-  EIO: "i/o error",
-  EBADF: "bad file descriptor",
-  EACCES: "permission denied",
-  EBUSY: "device or resource busy",
-  EINVAL: "invalid argument",
-  EFBIG: "file too large",
-  ENOSPC: "no space left on device",
-  EROFS: "read-only file system",
-  ENOLCK: "no locks available",
-  EDQUOT: "disk quota exceeded",
-};
-
-function errnoError(errno: number, operation: string, path: string): DiskError {
-  const codes = constants.errno as Readonly<Record<string, number>>;
-  const [code, detail] = Object.entries(ERRORS).find(([code]) => codes[code] === errno) ??
-    [`E${errno}`, `error ${errno}`];
-  return new DiskError(code, operation, path, detail);
 }
 
 class SystemDisk implements Disk {
@@ -379,8 +346,12 @@ class SystemDisk implements Disk {
     await run("make directory", path, (done) => fs.mkdir(path, options, done));
   }
 
-  rename(from: string, to: string): Promise<void> {
-    return run("rename", from, (done) => fs.rename(from, to, (error) => done(error, undefined)));
+  async rename(from: string, to: string): Promise<void> {
+    try {
+      await run<void>("rename", from, (done) => fs.rename(from, to, (error) => done(error, undefined)));
+    } catch (error) {
+      if ((error as DiskError).code !== "EPERM" || !(await this.#loadLibc())?.replaceOpen?.(from, to)) throw error;
+    }
   }
 
   link(from: string, to: string): Promise<void> {
@@ -401,7 +372,7 @@ class SystemDisk implements Disk {
   }
 
   async syncDirectory(path: string): Promise<void> {
-    const fd = await openDescriptor(path, O_RDONLY);
+    const fd = await openDescriptor(path, DIRECTORY_SYNC_ACCESS);
     try {
       await syncDescriptor(fd, path, true, await this.#loadLibc());
     } finally {
@@ -411,7 +382,13 @@ class SystemDisk implements Disk {
 }
 
 /** Checksums are computed for files, so every thread that opens one gets the fast implementation, and no other pays for it. */
-export const systemDisk: Disk = new SystemDisk(() => installCrc32cInstruction().then(loadLibc));
+const plainDisk: Disk = new SystemDisk(() => installCrc32cInstruction().then(loadLibc));
+
+if (IS_WINDOWS) installPathSyntax(WINDOWS_PATHS);
+export const systemDisk: Disk = IS_WINDOWS ? windowsDisk(plainDisk) : plainDisk;
+
+/** Windows renames no directory with an open file below it. Wine does, so its tests cannot show a violation. */
+export const CAN_RENAME_BUSY_DIRECTORY: boolean = !IS_WINDOWS;
 
 /** The disk as it is on a system with another libc, or with none that is known. */
 export function diskWith(libc: Libc | undefined): Disk {

@@ -1,18 +1,22 @@
 /**
  * The few system calls that neither runtime's node:fs offers, through libc. Descriptors from node:fs are the system's own in
- * both. Linux has all of them; macOS, where people develop, what a member cannot do without; Windows none.
+ * both. Linux has all of them; macOS and Windows, where people develop, what a member cannot do without.
  */
 import { constants } from "node:os";
 import { utf8 } from "../../base/bytes.ts";
 import type { Advice } from "../disk.ts";
 import { type CachedRead, openCachedRead } from "./cached_read.ts";
 import { addressReader, type Library, openLibrary, type Signature } from "./library.ts";
+import { DriveFlusher, MAC_LIBRARY, MAC_SYMBOLS, preallocate } from "./macos/calls.ts";
+import { openWindowsCalls, type WindowsCalls } from "./windows/calls.ts";
 
 /** Errors are returned as the system's numbers (errno), 0 for success. ENOSYS: this system cannot do it. */
 export interface Libc {
   /** Reserves `[0, size)` and extends the file to it. */
   fallocate(fd: number, size: number): number;
-  /** flock with LOCK_EX | LOCK_NB, or with LOCK_UN. */
+  /** Where there is no `fallocate`: makes extending the file by `size` bytes take real blocks. */
+  reserve?(fd: number, size: number): number;
+  /** flock with LOCK_EX | LOCK_NB, or with LOCK_UN, which only `lockDescription` can make necessary. */
   flock(fd: number, action: "lock" | "unlock"): number;
   /**
    * A write lock of the open file description from `start` on (fcntl F_OFD_SETLK): what etcd takes on its WAL on Linux.
@@ -42,13 +46,14 @@ export interface Libc {
    */
   dropPages?(address: number, size: number): number;
   /** Empties the cache of the drive, where fdatasync leaves that to others (macOS). */
-  flushDrive?(fd: number): number;
+  flushDrive?(fd: number): Promise<number>;
+  readonly replaceOpen?: WindowsCalls["replaceOpen"];
 }
 
 /** This system's numbers. */
 export const { EACCES, EAGAIN, EINVAL, EINTR, ENOSYS, EOPNOTSUPP, EPERM } = constants.errno;
 /** What kernels, file systems and seccomp filters return for an optional call that they do not offer. */
-export const UNSUPPORTED: readonly number[] = [ENOSYS, EOPNOTSUPP, EINVAL, EPERM];
+export const UNSUPPORTED: readonly number[] = [ENOSYS, EOPNOTSUPP, constants.errno.ENOTSUP, EINVAL, EPERM];
 
 /** LOCK_EX | LOCK_NB, and LOCK_UN, on Linux and macOS */
 const FLOCK_OPERATIONS = { lock: 2 | 4, unlock: 8 };
@@ -87,9 +92,6 @@ const DROP = 4;
 /** POSIX_FADV_WILLNEED and POSIX_FADV_DONTNEED */
 const ADVICE = { cache: 3, drop: 4 };
 
-/** F_FULLFSYNC on macOS */
-const FULL_SYNC = 51;
-
 /** glibc and musl; the names are tried in this order. */
 const LINUX_LIBRARIES = ["libc.so.6", "libc.so", "libc.musl-x86_64.so.1", "libc.musl-aarch64.so.1"];
 const LINUX_SYMBOLS = {
@@ -108,17 +110,19 @@ const LINUX_SYMBOLS = {
   __errno_location: [[], "ptr"],
 } satisfies Record<string, Signature>;
 
-const MAC_LIBRARIES = ["/usr/lib/libSystem.B.dylib"];
-const MAC_SYMBOLS = {
-  flock: [["i32", "i32"], "i32"],
-  // Never with a third argument: on arm64 the system looks for it on the stack, where neither runtime puts it.
-  fcntl: [["i32", "i32"], "i32"],
-  __error: [[], "ptr"],
-} satisfies Record<string, Signature>;
+/** What only Linux has. */
+const MISSING_ELSEWHERE: Omit<Libc, "flock"> = {
+  lockDescription: () => EINVAL,
+  fallocate: () => ENOSYS,
+  sendToUnixSocket: () => ENOSYS,
+  trySendToUnixSocket: () => ENOSYS,
+  exchangeNames: () => ENOSYS,
+  lockMemory: () => ENOSYS,
+};
 
 let loading: Promise<Libc | undefined> | undefined;
 
-/** Returns undefined if there is no such library, as on Windows. The caller then does without. */
+/** Returns undefined if there is no such library. The caller then does without. */
 export function loadLibc(): Promise<Libc | undefined> {
   loading ??= openLibc(process.platform);
   return loading;
@@ -131,7 +135,8 @@ async function openLibc(platform: string): Promise<Libc | undefined> {
       readCached: await openCachedRead(path),
     }));
   }
-  if (platform === "darwin") return await openFirst(MAC_LIBRARIES, MAC_SYMBOLS, macLibc);
+  if (platform === "darwin") return await openMacLibc(MAC_LIBRARY);
+  if (platform === "win32") return await openWindowsCalls().then(windowsLibc, () => undefined);
   return undefined;
 }
 
@@ -202,17 +207,20 @@ function linuxLibc(
   };
 }
 
-/** Space for files is written with zeros there, and no systemd listens. */
-export function macLibc(symbols: Library<keyof typeof MAC_SYMBOLS>, readNumber: (address: unknown) => number): Libc {
-  const outcome = (result: unknown) => result === -1 ? readNumber(symbols.__error()) : 0;
-  return {
-    flock: (fd, action) => outcome(symbols.flock(fd, FLOCK_OPERATIONS[action])),
-    flushDrive: (fd) => outcome(symbols.fcntl(fd, FULL_SYNC)),
-    lockDescription: () => EINVAL,
-    fallocate: () => ENOSYS,
-    sendToUnixSocket: () => ENOSYS,
-    trySendToUnixSocket: () => ENOSYS,
-    exchangeNames: () => ENOSYS,
-    lockMemory: () => ENOSYS,
-  };
+export function openMacLibc(path: string): Promise<Libc | undefined> {
+  return openFirst([path], MAC_SYMBOLS, (symbols, readNumber) => {
+    const outcome = (result: unknown) => result === -1 ? readNumber(symbols.__error()) : 0;
+    const flusher = new DriveFlusher(path);
+    return {
+      ...MISSING_ELSEWHERE,
+      flock: (fd, action) => outcome(symbols.flock(fd, FLOCK_OPERATIONS[action])),
+      reserve: (fd, size) => outcome(preallocate(symbols, fd, size)),
+      flushDrive: (fd) => flusher.flush(fd),
+    };
+  });
+}
+
+/** Windows allocates blocks whenever a file is extended. They are beyond its valid data length, and so read as zeros. */
+function windowsLibc({ lock, replaceOpen }: WindowsCalls): Libc {
+  return { ...MISSING_ELSEWHERE, flock: lock, reserve: () => 0, replaceOpen };
 }

@@ -11,11 +11,12 @@
  *    from inside a call to its stream.
  * 5. Whatever is thrown and not caught, in a listener, a timer or a promise, ends the process (`endOnFault`).
  *
- * Read: library, cached_read, libc, crc32c, crc32c_code, init_daemon, journal, read_threads, file_lock, disk, net/, clock, entropy, crypto, threads, password_worker, passwords, faults, zstd.
+ * Read: library, cached_read, macos/, windows/, libc, crc32c, crc32c_code, init_daemon, journal, read_threads, file_lock,
+ * disk, net/, clock, entropy, crypto, threads, password_worker, passwords, faults, zstd.
  */
 export { systemClock } from "./clock.ts";
 export { systemCrypto } from "./crypto.ts";
-export { EXCHANGE_SUFFIX, exchangeNames, systemDisk } from "./disk.ts";
+export { CAN_RENAME_BUSY_DIRECTORY, EXCHANGE_SUFFIX, exchangeNames, systemDisk } from "./disk.ts";
 export { systemEntropy } from "./entropy.ts";
 export { endOnFault } from "./faults.ts";
 export { notifyInitDaemon } from "./init_daemon.ts";
@@ -30,6 +31,7 @@ export {
   danglingLinkOn,
   isWritableDirectory,
   pathWithin,
+  privateListenUrl,
 } from "./paths.ts";
 export { passwordThreadsMax, SystemPasswords } from "./passwords.ts";
 export { StreamWriter } from "./stream_writer.ts";

@@ -3,20 +3,18 @@
 import process from "node:process";
 
 /** Made by `bun build --compile`, rather than run from its sources. */
-function isExecutable(): boolean {
-  return process.versions["bun"] !== undefined && Bun.main.startsWith("/$bunfs/");
-}
+export const IS_EXECUTABLE: boolean = globalThis.Bun?.isStandaloneExecutable === true;
 
 /** Program and arguments to which those of a command can be added. */
 export function ownCommand(): string[] {
   const { execPath, execArgv, argv, versions } = process;
-  if (isExecutable()) return [execPath];
+  if (IS_EXECUTABLE) return [execPath];
   return versions["deno"] === undefined ? [execPath, ...execArgv, argv[1]] : [execPath, "run", "-A", argv[1]];
 }
 
 /** The same for people, as they have typed it. */
 export function typedCommand(): string {
   // The npm package's launcher names itself in argv0.
-  if (isExecutable() || process.argv0.endsWith("keelson")) return process.argv0;
+  if (IS_EXECUTABLE || process.argv0.endsWith("keelson")) return process.argv0;
   return process.versions["deno"] === undefined ? "npm start --" : "deno task start";
 }

@@ -1,7 +1,7 @@
 /** What the offline tools need to know and do about directories that operators have prepared. */
 
 import * as fs from "node:fs/promises";
-import { basename, dirname, join, relative, resolve } from "node:path";
+import { basename, dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
 
 /** The absolute path without symbolic links. The part of it that does not exist yet is kept as written. */
 export async function canonicalPath(path: string): Promise<string> {
@@ -22,14 +22,21 @@ export async function danglingLinkOn(path: string): Promise<string | undefined> 
   for (let at = resolve(path); !await fs.stat(at).then(() => true, () => false); at = dirname(at)) {
     const target = await fs.readlink(at).catch(() => undefined);
     if (target !== undefined) return `${at} is a link to ${target}, which does not exist; is its volume mounted?`;
+    if (dirname(at) === at) break;
   }
   return undefined;
 }
 
 /** `path` relative to `directory`, empty if they are equal; undefined if it is outside. Both are canonical. */
 export function pathWithin(directory: string, path: string): string | undefined {
-  const name = relative(directory, path);
-  return name === ".." || name.startsWith("../") ? undefined : name;
+  const name = relative(directory, path).replaceAll(sep, "/");
+  // It is absolute if it is on another drive.
+  return name === ".." || name.startsWith("../") || isAbsolute(name) ? undefined : name;
+}
+
+/** For a listener that nothing connects to, and that must take no fixed port. A `unix:` URL cannot hold a drive letter. */
+export function privateListenUrl(directory: string): string {
+  return process.platform === "win32" ? "http://127.0.0.1:0" : `unix://${directory}/peer.sock`;
 }
 
 /** Whether this user may create and rename entries of the directory. */

@@ -25,7 +25,7 @@ export class StreamWriter {
     const stat = attempt(() => fstatSync(descriptor));
     this.#descriptor = descriptor;
     this.#isSocket = stat?.isSocket() === true;
-    if (stat === undefined || stat.isFile()) return;
+    if (stat === undefined || stat.isFile() || process.platform !== "linux") return;
     const flags = constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY;
     this.#own = this.#isSocket ? undefined : attempt(() => openSync(`/proc/self/fd/${descriptor}`, flags));
     if (this.#own === undefined) void loadLibc().then((libc) => this.#libc = libc);

@@ -1,5 +1,6 @@
 import { setImmediate } from "node:timers";
 import type { Waker } from "../threads.ts";
+import { IS_EXECUTABLE } from "./own_command.ts";
 
 export const systemWaker: Waker = {
   wait(cell, value, onWake) {
@@ -15,6 +16,5 @@ export const systemWaker: Waker = {
  * each of them into the executable as an entry point of its own.
  */
 export function threadUrl(path: string): URL {
-  const isExecutable = import.meta.url.includes("/$bunfs/");
-  return new URL(isExecutable ? `./${path}.js` : `../../${path}.ts`, import.meta.url);
+  return new URL(IS_EXECUTABLE ? `./${path}.js` : `../../${path}.ts`, import.meta.url);
 }

@@ -1,6 +1,6 @@
 /** The audit log's file: rotated as the process's own log is, and without anything here waiting for the disk. */
 
-import { constants, writeSync } from "node:fs";
+import { constants, existsSync, writeSync } from "node:fs";
 import { type FileHandle, mkdir, open, rename, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Clock } from "../../io/clock.ts";
@@ -119,6 +119,7 @@ export class AuditFile implements AuditOutput {
 }
 
 async function openAppending(path: string): Promise<FileHandle> {
-  await mkdir(dirname(path), { recursive: true });
+  // On Windows, Bun's mkdir fails for ".".
+  if (!existsSync(dirname(path))) await mkdir(dirname(path), { recursive: true });
   return await open(path, O_WRONLY | O_CREAT | O_APPEND, FILE_MODE);
 }

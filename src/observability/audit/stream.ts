@@ -35,8 +35,8 @@ export class StreamOutput implements AuditOutput {
 
   static standardOutput(clock: Clock): StreamOutput {
     const found = fstatSync(STDOUT);
-    // A file is written through the descriptor that others have too: they share its end.
-    if (found.isFile()) return new StreamOutput(STDOUT, clock);
+    // A file is written through the descriptor that others have too: they share its end. Windows has no other way.
+    if (found.isFile() || process.platform === "win32") return new StreamOutput(STDOUT, clock);
     // A socket (systemd's journal) cannot be opened again. The runtime makes it non-blocking when it is looked at.
     if (found.isSocket()) return new StreamOutput(process.stdout.fd, clock);
     return StreamOutput.open("/dev/stdout", clock);

@@ -62,6 +62,7 @@ export class LocalMember {
       ),
       // Ctrl-C is for this process, which then stops its members.
       detached: true,
+      windowsHide: true,
     });
     this.#child = child;
     this.#failure = "";

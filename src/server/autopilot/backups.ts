@@ -13,7 +13,8 @@ import {
 } from "../../cluster/autopilot/mod.ts";
 import type { AutopilotSettings, Config } from "../../config/mod.ts";
 import { ownCommand, systemClock as clock, systemDisk as disk } from "../../io/system/mod.ts";
-import { cleanPath, syncParent } from "../../storage/path.ts";
+import { cleanPath } from "../../io/path.ts";
+import { syncParent } from "../../storage/path.ts";
 import { parseTimelines } from "./formats.ts";
 
 /** How long a look at the backup may take. */

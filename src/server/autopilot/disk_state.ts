@@ -13,7 +13,8 @@ import { type Disk, DiskError } from "../../io/disk.ts";
 import type { Entropy } from "../../io/entropy.ts";
 import type { Logger } from "../../io/log.ts";
 import { idText } from "../../cluster/membership/mod.ts";
-import { cleanPath, LOST_AND_FOUND, syncParent } from "../../storage/path.ts";
+import { cleanPath } from "../../io/path.ts";
+import { LOST_AND_FOUND, syncParent } from "../../storage/path.ts";
 import { LogFollower, Wal } from "../../storage/wal/mod.ts";
 import { type DiskRecord, parseRecord } from "./formats.ts";
 

@@ -97,7 +97,12 @@ export class BackupSupervisor {
       [...args, "backup", "run", "--for-parent", "--data-dir", dataDirectory, ...wal, ...settings.args],
       // What it says on standard error is about its own end. Ctrl-C is for the member, which then ends it.
       // The runtime does not start in a working directory that has been deleted.
-      { stdio: ["pipe", "pipe", "inherit"], detached: true, cwd: existsSync(process.cwd()) ? process.cwd() : "/" },
+      {
+        stdio: ["pipe", "pipe", "inherit"],
+        detached: true,
+        windowsHide: true,
+        cwd: existsSync(process.cwd()) ? process.cwd() : "/",
+      },
     );
     this.#child = child;
     // Written to while it ends.

@@ -1,31 +1,67 @@
-/** The Linux executables of a release that this machine cannot start by itself. */
-import { realpathSync } from "node:fs";
+/** The executables of a release that this machine cannot start by itself. */
+import { match, strictEqual } from "node:assert/strict";
+import { mkdirSync, realpathSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildExecutable } from "../../../src/build/executable.ts";
 import { fetchRuntime, TARGETS } from "../../../src/build/release/runtimes.ts";
+import { Process } from "../../processes/process.ts";
 import { onPath, PROJECT_DIRECTORY, type Requirement, runSetup } from "../../runner/mod.ts";
 import type { Case } from "../context.ts";
 import { ForeignSystem } from "../foreign_system.ts";
+import { commandOf } from "../forms.ts";
 import { doMainJob } from "../main_job.ts";
+import { expectAcknowledged, surviveKills } from "../platform/kills.ts";
+import { npmUnderWine, windowsPath, WINE } from "../platform/wine.ts";
 
 export const platformArm64: Case = platform("linux-arm64", new ForeignSystem("arm64", "glibc"));
 export const platformMusl: Case = platform("linux-x64-musl", new ForeignSystem("amd64", "musl"));
 export const platformArm64Musl: Case = platform("linux-arm64-musl", new ForeignSystem("arm64", "musl"));
 
+export const platformWindows: Case = {
+  name: "platform_windows_x64",
+  about: "`npm run test:platform` passes under Wine, and etcd and Keelson on Linux open the data that it leaves",
+  release: "builds an executable, and needs Wine",
+  timeoutMs: 1_800_000,
+  needs: [onPath("unshare"), WINE, download("bun-windows-x64")],
+  async run(context) {
+    const directory = realpathSync(context.directory), executable = join(directory, "keelson.exe");
+    // What `npm ci` would install on Windows.
+    const runtime = await fetchRuntime("bun-windows-x64"), bin = join(directory, "@oven/bun-windows-x64/bin");
+    mkdirSync(bin, { recursive: true });
+    writeFileSync(join(bin, "bun.exe"), runtime);
+    await buildExecutable(runtime, executable, undefined, "bun-windows-x64");
+
+    const flags = [`--port=${context.settings.port}`, "--keep", windowsPath(directory)];
+    const npm = context.adopt(new Process(join(directory, "npm.log"))).launch(
+      [...npmUnderWine(directory), "run", "test:platform", "--", windowsPath(executable), ...flags],
+      { inherited: { PATH: process.env.PATH, NODE_PATH: windowsPath(directory), WINEPATH: windowsPath(bin) } },
+    );
+    strictEqual((await npm.end).code, 0, npm.log());
+    match(npm.log(), /^ok +npm/m);
+    for (const kind of ["subject", "etcd"] as const) {
+      await expectAcknowledged(context, commandOf(context, kind), directory);
+    }
+  },
+};
+
+function download(runtime: string): Requirement {
+  const script = `await (await import("./src/build/release/runtimes.ts")).fetchRuntime("${runtime}")`;
+  return { provide: () => void runSetup([process.execPath, "-e", script], PROJECT_DIRECTORY) };
+}
+
 function platform(name: string, system: ForeignSystem): Case {
   const { runtime } = TARGETS.find((target) => target.name === name)!;
-  const script = `await (await import("./src/build/release/runtimes.ts")).fetchRuntime("${runtime}")`;
-  const download: Requirement = { provide: () => void runSetup([process.execPath, "-e", script], PROJECT_DIRECTORY) };
   return {
     name: `platform_${name.replaceAll("-", "_")}`,
     about: `the executable for ${name} does its main job, as the member and as the tools`,
     release: "builds an executable, and needs the libraries of its system",
     timeoutMs: 1_800_000,
-    needs: [onPath("unshare"), onPath("apt-get"), system, download],
+    needs: [onPath("unshare"), onPath("apt-get"), system, download(runtime)],
     async run(context) {
       const directory = realpathSync(context.directory), executable = join(directory, "keelson");
       await buildExecutable(await fetchRuntime(runtime), executable, undefined, `bun-${name}`);
       await doMainJob(context, system.command(directory, executable));
+      await surviveKills(context, system.command(directory, executable), directory);
     },
   };
 }

@@ -50,6 +50,12 @@ function dial(to: DialTarget, signal: AbortSignal): Promise<ByteStream> {
     const socket: Bun.SocketHandler<SocketOwner> = {
       ...HANDLER,
       open(socket) {
+        // Under Wine, Bun reports a refused connection as open.
+        if (process.platform === "win32" && "port" in to && socket.remotePort === undefined) {
+          socket.data = NO_OWNER;
+          socket.terminate();
+          return reject(Object.assign(new Error("connection refused"), { code: "ECONNREFUSED" }));
+        }
         const stream = new BunStream(socket, { onStream: resolve, onStreamClosed() {} });
         socket.data = stream;
         if (signal.aborted) stream.destroy();

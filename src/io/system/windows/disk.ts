@@ -1,0 +1,148 @@
+/**
+ * Keeps the contract of `Disk` on Windows, where an open file may hold on to its name.
+ *
+ * NTFS can remove and replace an open file as POSIX does. FAT, SMB and Wine cannot, but they can rename it. So a file is renamed
+ * before it is removed, and where `rename` is refused, it takes three steps, while the old file is locked:
+ *
+ * 1. The old file gets the suffix REPLACED. After a crash here, the next use of its name gives that name back to it.
+ * 2. The new file gets the name. After a crash here, the next listing or change of that name removes the old file.
+ * 3. The old file is removed.
+ *
+ * Only this adapter repairs the first case: before another system or etcd opens such a directory, start the member once.
+ */
+import { lstat, rmdir } from "node:fs/promises";
+import { resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Disk, DiskError, type FileStat } from "../../disk.ts";
+import { forwardedDisk } from "../../disk_forward.ts";
+import { cleanPath, parentOf } from "../../path.ts";
+
+const REPLACED = ".keelson-replaced";
+const REMOVED = ".keelson-removed.tmp";
+/** How long a user of a name waits for another one that is between steps 1 and 2. */
+const WAIT_MS = 10, WAIT_COUNT_MAX = 3000;
+
+/**
+ * A directory can be flushed only with write access, which users lack for `C:\` although they may create folders there. That
+ * loses nothing: flushing a directory also flushes those above it ([MS-FSA], "Server Requests Flushing Cached Data"). The other
+ * codes come from file systems that flush no directories.
+ */
+const WITHOUT_DIRECTORY_SYNC = ["EPERM", "EISDIR", "EINVAL", "ENOTSUP"];
+
+export function windowsDisk(disk: Disk): Disk {
+  return {
+    ...forwardedDisk(disk),
+    async open(path, options) {
+      // Not `create` at once: that would put an empty file in the place of one that is being replaced.
+      const found = options?.exclusive
+        ? undefined
+        : await disk.open(path, { ...options, create: false }).catch(ignoring("ENOENT"));
+      return found ?? await settle(disk, path).then(() => disk.open(path, options));
+    },
+    // Under Wine, Bun finds no relative path in readdir, rm and writeFile.
+    removeDirectory: (path) => disk.removeDirectory(resolve(path)),
+    async list(path) {
+      for (const name of await disk.list(resolve(path))) {
+        if (name.endsWith(REPLACED)) await settle(disk, `${path}/${name.slice(0, -REPLACED.length)}`);
+        // Either a crash has left it, or it is still open and goes by itself.
+        if (name.endsWith(REMOVED)) await disk.remove(`${path}/${name}`).catch(ignoring("EPERM", "EBUSY"));
+      }
+      return (await disk.list(resolve(path))).filter((name) => !name.endsWith(REPLACED) && !name.endsWith(REMOVED));
+    },
+    stat: (path) => stat(disk, path),
+    async makeDirectory(path) {
+      // The runtime fails for "." and for the root of a drive.
+      if (!(await disk.stat(path))?.isDirectory) await disk.makeDirectory(path);
+    },
+    async rename(from, to) {
+      for (const path of [from, to]) await settle(disk, path);
+      try {
+        await disk.rename(from, to);
+      } catch (error) {
+        if ((error as DiskError).code !== "EPERM") throw error;
+        if (await isFile(disk, from) && await isFile(disk, to)) return await replaceInSteps(disk, from, to);
+        // POSIX lets a directory replace an empty one.
+        if (await isFile(disk, from) || !await removeIfEmpty(to)) throw error;
+        await disk.rename(from, to);
+      }
+    },
+    link: (from, to) => settle(disk, from).then(() => disk.link(from, to)),
+    remove: (path) => settle(disk, path).then(() => remove(disk, path)),
+    syncDirectory: (path) => disk.syncDirectory(path).catch(ignoring(...WITHOUT_DIRECTORY_SYNC)),
+  };
+}
+
+async function stat(disk: Disk, path: string): Promise<FileStat | undefined> {
+  const found = await disk.stat(path) ?? await settle(disk, path).then(() => disk.stat(path));
+  // Callers walk up to the first directory that exists.
+  if (found === undefined && parentOf(cleanPath(path)) === cleanPath(path)) {
+    throw new DiskError("ENODEV", "stat", path, "no such drive or share");
+  }
+  // Access lists decide here. The runtime's permission bits are invented, and would cause warnings.
+  return found && { ...found, mode: found.isDirectory ? 0o700 : 0o600 };
+}
+
+async function replaceInSteps(disk: Disk, from: string, to: string): Promise<void> {
+  const old = await disk.open(to, { write: true });
+  try {
+    // If this fails, the caller holds the lock, which serves as well.
+    await old.tryLock();
+    await disk.rename(to, to + REPLACED);
+    try {
+      await disk.rename(from, to);
+    } catch (error) {
+      await disk.rename(to + REPLACED, to);
+      throw error;
+    }
+  } finally {
+    await old.close();
+  }
+  // The rename has happened, so it must not be reported as failed. `settle` tries again.
+  await removeReplaced(disk, to).catch(() => {});
+}
+
+/** Waits for a replacement of `path` that is in progress, or cleans up after one that was interrupted. */
+async function settle(disk: Disk, path: string): Promise<void> {
+  for (let count = 0; count < WAIT_COUNT_MAX; count++) {
+    if (await disk.stat(path + REPLACED) === undefined) return;
+    const old = await disk.open(path + REPLACED, { write: true }).catch(ignoring("ENOENT"));
+    if (old === undefined) return;
+    try {
+      const isAbandoned = await old.tryLock();
+      if (await disk.stat(path) !== undefined) return isAbandoned ? await removeReplaced(disk, path) : undefined;
+      if (isAbandoned) return await disk.rename(path + REPLACED, path);
+    } finally {
+      await old.close();
+    }
+    await sleep(WAIT_MS);
+  }
+  throw new DiskError("EBUSY", "open", path, "another process is replacing it");
+}
+
+async function removeReplaced(disk: Disk, path: string): Promise<void> {
+  await disk.syncDirectory(parentOf(path)).catch(ignoring(...WITHOUT_DIRECTORY_SYNC));
+  await remove(disk, path + REPLACED);
+}
+
+async function remove(disk: Disk, path: string): Promise<void> {
+  if (!await isFile(disk, path)) return await disk.remove(path);
+  const hidden = `${path}.${crypto.randomUUID().slice(0, 8)}${REMOVED}`;
+  await disk.rename(path, hidden).catch(ignoring("ENOENT"));
+  // A listing may have been faster.
+  await disk.remove(hidden).catch(ignoring("EPERM"));
+}
+
+/** Not a link to a directory, which `rmdir` would remove on Windows whatever is behind it. */
+function removeIfEmpty(path: string): Promise<boolean> {
+  return lstat(path).then((found) => found.isDirectory() && rmdir(path).then(() => true)).catch(() => false);
+}
+
+async function isFile(disk: Disk, path: string): Promise<boolean> {
+  return (await disk.stat(path))?.isDirectory === false;
+}
+
+function ignoring(...codes: readonly string[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!(error instanceof DiskError && codes.includes(error.code))) throw error;
+  };
+}
