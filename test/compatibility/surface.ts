@@ -22,7 +22,13 @@ const OPERATIONAL_ROUTES = [
 /** Switch on the optional routes. */
 export const SURFACE_FLAGS = ["--enable-pprof", "--http-keys"];
 
-const CLIENT_ENTRIES = { "keelson": "mod", "keelson/grpc": "grpc/mod", "keelson/messages": "messages/mod" };
+const CLIENT_ENTRIES = {
+  "keelson": "client/mod",
+  "keelson/grpc": "client/grpc/mod",
+  "keelson/messages": "client/messages/mod",
+  "keelson/descriptors": "gen/descriptors",
+  "keelson/testing": "package/testing/mod",
+};
 
 export interface Release {
   readonly checkout: string;
@@ -146,7 +152,9 @@ function metricLines(checkout: string): string[] {
 async function clientLines(checkout: string): Promise<string[]> {
   const lines: string[] = [];
   for (const [entry, module] of Object.entries(CLIENT_ENTRIES)) {
-    const path = join(checkout, "src/client", `${module}.ts`);
+    const path = join(checkout, "src", `${module}.ts`);
+    // An older release lacks some entries.
+    if (!existsSync(path)) continue;
     for (const [name, value] of Object.entries<{ prototype?: object }>(await import(path))) {
       // An entry is plain data, so its fields are on the instance.
       const fields = name === "Entry"
