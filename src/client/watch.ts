@@ -55,7 +55,7 @@ export type WatchEvent =
 export const HOW_TO_WATCH = { fragment: true, progress_notify: true } as const;
 
 export interface WatchOptions extends CallOptions {
-  /** The first revision to deliver. Default: the next one. */
+  /** The first revision to deliver. Default: the next one. Watches share a connection, so give a long replay its own client. */
   readonly fromRevision?: number;
   /** Delivers the previous entry with each event. */
   readonly hasPrevious?: boolean;
