@@ -1,12 +1,16 @@
 /**
- * `npm run build` also makes dist/client, the npm package of the client (src/client): ES modules with their types. A program that
- * imports a part of it gets only that part, and nothing of the server. An argument names another folder.
+ * `npm run build` also makes dist/client, the npm package of the client (src/client). An argument names another folder.
+ *
+ * It has ES modules, of which a page gets only the parts that it imports, and in `cjs` the same as CommonJS. A program must never
+ * load both, or `instanceof EtcdError` and `SKIP` would fail between its parts. So the runtime selects the build, whether the
+ * program uses `import` or `require`: see `conditionsOf`.
  */
 
 import { copyFile, mkdir, readFile, rm, writeFile } from "node:fs/promises";
-import { join, relative, resolve } from "node:path";
+import { dirname, join, relative, resolve } from "node:path";
 import process from "node:process";
 import { gzipSync } from "node:zlib";
+import { bundleCommonJs, makeCommonJsFolder } from "./common_js.ts";
 import { buildTypes } from "./types.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
@@ -15,6 +19,7 @@ const SOURCES = join(ROOT, "src/client");
 /** Modules of the client, by what stands behind the package's name where they are imported. */
 const ENTRIES: Readonly<Record<string, string>> = { ".": "mod", "./grpc": "grpc/mod", "./messages": "messages/mod" };
 const FILES = Object.values(ENTRIES).map((module) => join(SOURCES, `${module}.ts`));
+const DESCRIPTORS = "descriptors/descriptors";
 const PROTOBUF = "@bufbuild/protobuf";
 
 async function buildModules(): Promise<void> {
@@ -26,28 +31,71 @@ async function buildModules(): Promise<void> {
     external: ["node:*"],
     splitting: true,
   });
-  // The bundler numbers the classes that a chunk exports, and runtimes print their names: "EtcdError2".
-  for (const { path } of outputs) {
-    const text = await readFile(path, "utf8");
-    const named = '$&\n  static { Object.defineProperty(this, "name", { value: "$1" }); }';
-    await writeFile(path, text.replace(/^class ([A-Za-z]+)\d+ (?:extends \w+ )?\{/gm, named));
+  for (const { path } of outputs) await writeFile(path, withClassNames(await readFile(path, "utf8")));
+}
+
+/** The bundler numbers some classes, and runtimes print their names: "EtcdError2". */
+function withClassNames(bundle: string): string {
+  const named = '$&\n  static { Object.defineProperty(this, "name", { value: "$1" }); }';
+  return bundle.replace(/^class ([A-Za-z]+)\d+ (?:extends \w+ )?\{/gm, named);
+}
+
+/** How `module` names a file at the root of its build. */
+function pathFrom(module: string, file: string): string {
+  return `./${relative(dirname(module), file)}`;
+}
+
+/** CommonJS cannot be split into chunks, so the entries share their classes through one bundle. */
+async function buildCommonJs(folder: string): Promise<void> {
+  await writeFile(join(folder, "globals.js"), await bundleCommonJs(join(import.meta.dirname, "jsdom_globals.ts")));
+  const entry = join(SOURCES, "entries.js");
+  const bundle = await bundleCommonJs(entry, {
+    files: {
+      [entry]: FILES.map((file, index) => `export * as entry${index} from ${JSON.stringify(file)};`).join("\n"),
+    },
+    banner: 'const { fetch } = require("./globals.js");',
+  });
+  await writeFile(join(folder, "bundle.js"), withClassNames(bundle));
+  for (const [index, module] of Object.values(ENTRIES).entries()) {
+    // Node.js finds the names for `import` in plain assignments, and `jest.spyOn` can replace them.
+    const lines = [
+      `const entry = require("${pathFrom(module, "bundle.js")}").entry${index};`,
+      'Object.defineProperty(exports, "__esModule", { value: true });',
+      ...Object.keys(await import(FILES[index])).map((name) => `exports.${name} = entry.${name};`),
+    ];
+    await Bun.write(join(folder, `${module}.js`), `${lines.join("\n")}\n`);
+  }
+}
+
+/** Both builds share one set of declarations. It is CommonJS, since ES modules can refer to that, but not the reverse. */
+async function buildSharedTypes(commonJs: string): Promise<void> {
+  await buildTypes("client", Object.values(ENTRIES), [commonJs]);
+  for (const module of Object.values(ENTRIES)) {
+    await writeFile(join(OUTPUT, `${module}.d.ts`), `export * from "${pathFrom(module, `cjs/${module}.js`)}";\n`);
   }
 }
 
 /** `keelson/descriptors` is built separately, so that no other module can import its dependency. */
-async function buildDescriptors(): Promise<void> {
-  const outdir = join(OUTPUT, "descriptors");
-  await Bun.build({
-    entrypoints: [join(ROOT, "src/gen/descriptors.ts")],
-    outdir,
-    target: "browser",
-    external: [PROTOBUF],
-  });
-  await buildTypes("gen", ["descriptors"], outdir);
+async function buildDescriptors(commonJs: string): Promise<void> {
+  const entry = join(ROOT, "src/gen/descriptors.ts"), outdir = join(OUTPUT, "descriptors"), external = [PROTOBUF];
+  await Bun.build({ entrypoints: [entry], outdir, target: "browser", external });
+  const bundle = await bundleCommonJs(entry, { external, banner: 'require("../globals.js");' });
+  await Bun.write(join(commonJs, `${DESCRIPTORS}.js`), bundle);
+  await buildTypes("gen", ["descriptors"], [outdir, join(commonJs, "descriptors")]);
+}
+
+/** Bundlers ("module"), Bun and Deno can `require` an ES module, and Node.js can `import` CommonJS. package.json has the same. */
+function conditionsOf(module: string): object {
+  const esm = `./${module}.js`, cjs = `./cjs/${module}.js`;
+  // The descriptors are plain data, and follow their dependency, which has a build for each of `import` and `require`.
+  const byRuntime = module === DESCRIPTORS ? {} : { bun: esm, deno: esm, module: esm, node: cjs };
+  const types = { require: `./cjs/${module}.d.ts`, default: `./${module}.d.ts` };
+  return { types, ...byRuntime, require: cjs, default: esm };
 }
 
 async function manifest(): Promise<object> {
   const { name, version, license } = JSON.parse(await readFile(join(ROOT, "package.json"), "utf8"));
+  const entries = Object.entries({ ...ENTRIES, "./descriptors": DESCRIPTORS });
   return {
     name,
     version,
@@ -59,12 +107,12 @@ async function manifest(): Promise<object> {
     // Any version: npm would otherwise refuse to install the client into a project that uses version 1 for something else.
     peerDependencies: { [PROTOBUF]: "*" },
     peerDependenciesMeta: { [PROTOBUF]: { optional: true } },
-    exports: Object.fromEntries(
-      Object.entries({ ...ENTRIES, "./descriptors": "descriptors/descriptors" }).map(([name, module]) => [
-        name,
-        { types: `./${module}.d.ts`, default: `./${module}.js` },
-      ]),
-    ),
+    exports: Object.fromEntries(entries.map(([name, module]) => [name, conditionsOf(module)])),
+    // With `module: commonjs`, TypeScript 5 ignores `exports`.
+    types: "./cjs/mod.d.ts",
+    typesVersions: {
+      "*": Object.fromEntries(entries.slice(1).map(([name, module]) => [name.slice(2), [`./cjs/${module}.d.ts`]])),
+    },
   };
 }
 
@@ -80,8 +128,10 @@ async function sizeOfPage(): Promise<number> {
 await rm(OUTPUT, { recursive: true, force: true });
 await mkdir(OUTPUT, { recursive: true });
 await buildModules();
-await buildDescriptors();
-await buildTypes("client", Object.values(ENTRIES), OUTPUT);
+const commonJs = await makeCommonJsFolder(OUTPUT);
+await buildCommonJs(commonJs);
+await buildDescriptors(commonJs);
+await buildSharedTypes(commonJs);
 await writeFile(join(OUTPUT, "package.json"), JSON.stringify(await manifest(), undefined, 2));
 await copyFile(join(ROOT, "LICENSE"), join(OUTPUT, "LICENSE"));
 await copyFile(join(ROOT, "docs/client.md"), join(OUTPUT, "README.md"));

@@ -4,6 +4,7 @@ import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
 import type { BunPlugin } from "bun";
 import { ROOT, SERVER_BUNDLE } from "../package/runtime.js";
+import { bundleCommonJs, makeCommonJsFolder } from "./common_js.ts";
 import { readCommit } from "./executable.ts";
 import { buildTypes } from "./types.ts";
 
@@ -71,10 +72,18 @@ async function buildServer(): Promise<void> {
 }
 
 async function buildTesting(): Promise<void> {
-  const { outputs } = await Bun.build({ entrypoints: [join(SOURCES, "package/testing/mod.ts")], target: "node" });
+  const entry = join(SOURCES, "package/testing/mod.ts");
+  const { outputs } = await Bun.build({ entrypoints: [entry], target: "node" });
   await mkdir(TESTING, { recursive: true });
   await writeFile(join(TESTING, "mod.js"), await outputs[0].text());
-  await buildTypes("package/testing", ["mod"], TESTING);
+  const commonJs = await makeCommonJsFolder(TESTING);
+  const bundle = await bundleCommonJs(entry, {
+    // It finds the package's folder from the URL of the ES module. Under Jest, the global URL class may be jsdom's.
+    banner: 'const { URL, pathToFileURL } = require("node:url"), moduleUrl = pathToFileURL(`${__dirname}/../mod.js`);',
+    define: { "import.meta.url": "moduleUrl" },
+  });
+  await writeFile(join(commonJs, "mod.js"), bundle);
+  await buildTypes("package/testing", ["mod"], [TESTING, commonJs]);
 }
 
 for (const folder of [dirname(BUNDLE), TESTING]) await rm(folder, { recursive: true, force: true });

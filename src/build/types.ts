@@ -12,25 +12,32 @@ const PEER_PATHS = {
   "@bufbuild/protobuf/*": [join(PROTOBUF, "*/index.d.ts")],
 };
 
-/** Writes the declarations of `entries`, modules of src/`folder`, and of all modules that they refer to. */
-export async function buildTypes(folder: string, entries: readonly string[], output: string): Promise<void> {
+/** Writes the declarations of `entries`, modules of src/`folder`, and of all modules that they refer to, to each output. */
+export async function buildTypes(
+  folder: string,
+  entries: readonly string[],
+  outputs: readonly string[],
+): Promise<void> {
   const files = await declarationFiles(entries.map((module) => join(folder, module)));
   const made = await mkdtemp(join(tmpdir(), "keelson-types-"));
   try {
     const modules = new Set(entries);
     // A module from another folder of src must still be inside the package.
-    const placeOf = (module: string) => join(output, module.replace(/^\.\.\//, "shared/"));
+    const placeOf = (module: string) => module.replace(/^\.\.\//, "shared/");
     for (const module of modules) {
-      const text = files.get(join(folder, module))!;
+      // Vue's `ref` maps a type to its public members. With private ones, `ref(client).value` would not be a `Client`.
+      const text = files.get(join(folder, module))!.replace(/^ +(?:#private|(?:\/\*\*.*\n +)?private \w+);\n/gm, "");
       const types = text.replace(/(?<=(?:from |import\()")(\.[^"]+)\.ts(?=")/g, (_, path: string) => {
         const other = normalize(join(dirname(module), path));
         modules.add(other);
         return `./${relative(dirname(placeOf(module)), placeOf(other))}.js`;
       });
-      const target = `${placeOf(module)}.d.ts`;
-      await mkdir(dirname(target), { recursive: true });
-      // `using` needs types that most programs do not ask for.
-      await writeFile(target, `/// <reference lib="esnext.disposable" />\n${types}`);
+      for (const output of outputs) {
+        const target = join(output, `${placeOf(module)}.d.ts`);
+        await mkdir(dirname(target), { recursive: true });
+        // `using` needs types that most programs do not ask for.
+        await writeFile(target, `/// <reference lib="esnext.disposable" />\n${types}`);
+      }
     }
     // A project that uses them has neither our settings nor the types of Bun.
     await compile(made, {
@@ -42,7 +49,7 @@ export async function buildTypes(folder: string, entries: readonly string[], out
         types: [],
         paths: PEER_PATHS,
       },
-      files: entries.map((module) => join(output, `${module}.d.ts`)),
+      files: entries.map((module) => join(outputs[0], `${module}.d.ts`)),
     });
   } finally {
     await rm(made, { recursive: true });

@@ -58,10 +58,15 @@ export function fromNpm(spec: string, program: string): InstalledProgram {
   return installedBy(() => findIn(librariesFromNpm(spec), ["node_modules/.bin"], program));
 }
 
-/** The folder from which a library such as "react-dom@19.2.0" and its peer dependencies can be imported. */
-export function librariesFromNpm(spec: string): string {
+/** The folder from which a library such as "react-dom@19.2.0" and its peer dependencies, and any `others`, can be imported. */
+export function librariesFromNpm(spec: string, ...others: string[]): string {
   const prefix = join(DIRECTORY, `npm-${spec.replace(/[^\w.]+/g, "-")}`);
-  installOnce(prefix, spec, () => runSetup(["npm", "install", "--prefix", prefix, "--ignore-scripts", spec]));
+  const specs = [spec, ...others];
+  installOnce(
+    prefix,
+    specs.join(" "),
+    () => runSetup(["npm", "install", "--prefix", prefix, "--ignore-scripts", ...specs]),
+  );
   return prefix;
 }
 
