@@ -6,7 +6,7 @@
 import { hex } from "../base/bytes.ts";
 import { CLIENT_RETRY_MS } from "../base/limits.ts";
 import { WireError } from "../base/varint.ts";
-import { Endpoints } from "./endpoints.ts";
+import { Endpoints } from "./failover/mod.ts";
 import {
   abortError,
   cancellation,

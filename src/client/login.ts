@@ -1,7 +1,7 @@
 /** The token by which servers know who calls. A new one is asked for when a server refuses the old one. */
 
 import { wrongType } from "./arguments.ts";
-import type { Endpoints } from "./endpoints.ts";
+import type { Endpoints } from "./failover/mod.ts";
 import { EtcdError, isMomentary } from "./error.ts";
 import { ETCDSERVERPB_AUTH_AUTHENTICATE } from "./messages/gen/paths/mod.ts";
 import { AuthenticateRequest, AuthenticateResponse } from "./messages/mod.ts";

@@ -81,7 +81,7 @@ export {
   type LeasePolicy,
   SKIP_LEASED,
 } from "./conditional_write.ts";
-export { probe } from "./connection.ts";
+export { probe } from "./failover/mod.ts";
 export { Entry, type EntryContents } from "./entry.ts";
 export {
   abortError,

@@ -1,8 +1,7 @@
 /** Watchers that share one stream. When it is lost they continue over the next, wherever a server responds. */
 
 import { CLIENT_RETRY_MS } from "../../base/limits.ts";
-import { ABANDONED, SUSPICION_MS } from "../connection.ts";
-import type { Endpoints } from "../endpoints.ts";
+import { ABANDONED, type Endpoints, SUSPICION_MS } from "../failover/mod.ts";
 import { EtcdError, isFromLearner, isInterruption, isMomentary, isWrongProtocol } from "../error.ts";
 import { isTokenError, type Login } from "../login.ts";
 import { type Headers, REQUIRES_LEADER, type Transport } from "../transport.ts";

@@ -1,6 +1,6 @@
 /** All watchers share a stream. One that a running stream cannot take gets a new one, so that it restarts no other. */
 
-import type { Endpoints } from "../endpoints.ts";
+import type { Endpoints } from "../failover/mod.ts";
 import { abortError } from "../error.ts";
 import type { Login } from "../login.ts";
 import type { Init, WatchCreateRequest } from "../messages/mod.ts";

@@ -3,9 +3,9 @@
  * finds out serves all others.
  */
 
-import { utf8 } from "../base/bytes.ts";
-import { EtcdError, type StatusName } from "./error.ts";
-import { ETCDSERVERPB_CLUSTER_MEMBER_LIST, GRPC_HEALTH_V1_HEALTH_CHECK } from "./messages/gen/paths/mod.ts";
+import { utf8 } from "../../base/bytes.ts";
+import { EtcdError, type StatusName } from "../error.ts";
+import { ETCDSERVERPB_CLUSTER_MEMBER_LIST, GRPC_HEALTH_V1_HEALTH_CHECK } from "../messages/gen/paths/mod.ts";
 import {
   type CallListener,
   callUnary,
@@ -13,7 +13,7 @@ import {
   REQUIRES_LEADER,
   type Transport,
   type TransportCall,
-} from "./transport.ts";
+} from "../transport.ts";
 
 /** Milliseconds without a response after which a connection is suspected, and the patience of a first repeatable attempt. */
 export const SUSPICION_MS = 400;

@@ -3,13 +3,13 @@
  * one does. That may be a new one to the same endpoint, since a load balancer has several members behind it.
  */
 
-import { CLIENT_ATTEMPTS_MAX, CLIENT_CONNECT_MS, CLIENT_RETRY_MS } from "../base/limits.ts";
+import { CLIENT_ATTEMPTS_MAX, CLIENT_CONNECT_MS, CLIENT_RETRY_MS } from "../../base/limits.ts";
 import { compare, GRACE_MS } from "./comparison.ts";
 import { ABANDONED, Connection, SUSPICION_MS } from "./connection.ts";
-import { abortError, EtcdError, isFromLearner, isWrongProtocol } from "./error.ts";
+import { abortError, EtcdError, isFromLearner, isWrongProtocol } from "../error.ts";
 import { failuresText, firstServing, isHopeless } from "./reach.ts";
-import type { Headers, Transport } from "./transport.ts";
-import { pause, unlessAborted } from "./waiting.ts";
+import type { Headers, Transport } from "../transport.ts";
+import { pause, unlessAborted } from "../waiting.ts";
 
 /** After this long, a repeatable call takes an endpoint that has only completed its handshake. */
 const SEARCH_PATIENCE_MS = 1500;

@@ -2,7 +2,7 @@
 
 import type { Connection } from "./connection.ts";
 import { HEAD_START_MS } from "./reach.ts";
-import { pause, unlessAborted } from "./waiting.ts";
+import { pause, unlessAborted } from "../waiting.ts";
 
 /** The suspect gets this many times the latency of a rival. In an overloaded cluster that one is first only by chance. */
 const MARGIN = 3;

@@ -1,9 +1,9 @@
 /** Choosing among several endpoints: the first one that serves wins, so a silent one costs no timeout (as in RFC 8305). */
 
 import type { Connection } from "./connection.ts";
-import { EtcdError, isWrongProtocol } from "./error.ts";
-import type { Transport } from "./transport.ts";
-import { pause } from "./waiting.ts";
+import { EtcdError, isWrongProtocol } from "../error.ts";
+import type { Transport } from "../transport.ts";
+import { pause } from "../waiting.ts";
 
 /** Milliseconds of head start that each endpoint has on the next one, unless it fails sooner. */
 export const HEAD_START_MS = 150;
