@@ -1,7 +1,6 @@
 /**
  * bcrypt on threads of their own: neither the event loop nor the runtime's thread pool, which writes the log, waits for a
- * password. The library does it in WebAssembly, as fast as compiled code. The threads have normal priority: at a lower one,
- * other programs on the host would starve logins.
+ * password. The threads have normal priority: at a lower one, other programs on the host would starve logins.
  */
 import { Worker } from "node:worker_threads";
 import { PASSWORD_SIZE_MAX, type PasswordHasher } from "../passwords.ts";

@@ -66,3 +66,13 @@ test.each([
 ])("%d cores and %d MiB allow %d threads", (cores, mebibytes, threads) => {
   expect(passwordThreadsMax(cores, mebibytes * 1024 * 1024)).toBe(threads);
 });
+
+test("every byte of a binary password counts, and a hash with invalid padding matches nothing", async () => {
+  const hasher = new SystemPasswords(1);
+  for (const size of [2, 71, 72]) {
+    const password = new Uint8Array(size).fill(0xff, 1), hash = await hasher.hash(password, 4);
+    expect(await hasher.verify(password, hash)).toBe(true);
+    expect(await hasher.verify(password.with(-1, 0xfe), hash)).toBe(false);
+    expect(await hasher.verify(password, `${hash.slice(0, -1)}9`)).toBe(false);
+  }
+});
