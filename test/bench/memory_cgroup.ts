@@ -45,7 +45,7 @@ export class MemoryCgroup implements Disposable {
 
   /** Like `wrap`, as words to put before a command. */
   get entering(): string[] {
-    return ["sh", "-c", 'echo $$ >"$0" && exec "$@"', join(this.#path, "cgroup.procs")];
+    return entering(this.#path);
   }
 
   /** Where the hierarchy is mounted. A process reads its limit there. */
@@ -69,10 +69,20 @@ export class MemoryCgroup implements Disposable {
 }
 
 function placeOf(name: string): { path: string; version: typeof V1 } {
+  const { path, isV1 } = childCgroup("memory", name);
+  return { path, version: isV1 ? V1 : V2 };
+}
+
+export function childCgroup(controller: string, name: string): { path: string; isV1: boolean } {
   const own = readFileSync("/proc/self/cgroup", "utf8");
-  const parentV1 = /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(.*)$/m.exec(own)?.[1];
-  const version = parentV1 === undefined ? V2 : V1;
-  return { path: join(version.root, parentV1 ?? /^0::(.*)$/m.exec(own)?.[1] ?? "", name), version };
+  const parentV1 = new RegExp(`^\\d+:(?:[^:]*,)?${controller}(?:,[^:]*)?:(.*)$`, "m").exec(own)?.[1];
+  const parent = parentV1 === undefined ? /^0::(.*)$/m.exec(own)?.[1] ?? "" : join(controller, parentV1);
+  return { path: join(V2.root, parent, name), isV1: parentV1 !== undefined };
+}
+
+/** Words to put before a command, so that it runs in the cgroup at `path`. */
+export function entering(path: string): string[] {
+  return ["sh", "-c", 'echo $$ >"$0" && exec "$@"', join(path, "cgroup.procs")];
 }
 
 export const MEMORY_CGROUP: Requirement = {

@@ -13,6 +13,7 @@ import { NAMESPACE_GROUPS, NAMESPACE_ROWS } from "./namespace_rows.ts";
 import { PAGE_GROUPS, PAGE_ROWS } from "./page_rows.ts";
 import { RELEASE_GROUPS, RELEASE_ROWS } from "./release_rows.ts";
 import { SMALL_VALUE_GROUPS, SMALL_VALUE_ROWS } from "./small_value_rows.ts";
+import { START_GROUPS, START_ROWS } from "./start_rows.ts";
 import { TAKEOVER_GROUPS, TAKEOVER_ROWS } from "./takeover_rows.ts";
 import { THREAD_GROUPS, THREAD_ROWS } from "./thread_rows.ts";
 import { TLS_GROUPS, TLS_ROWS } from "./tls_rows.ts";
@@ -20,6 +21,7 @@ import { TLS_GROUPS, TLS_ROWS } from "./tls_rows.ts";
 export const ROWS: Row[] = [
   ...MEMBER_ROWS,
   ...RELEASE_ROWS,
+  ...START_ROWS,
   ...HTTP_KEYS_ROWS,
   ...BROWSER_ROWS,
   ...PAGE_ROWS,
@@ -38,6 +40,7 @@ export const ROWS: Row[] = [
 export const GROUPS: (Group | ClusterGroup)[] = [
   ...MEMBER_GROUPS,
   ...RELEASE_GROUPS,
+  ...START_GROUPS,
   ...HTTP_KEYS_GROUPS,
   ...BROWSER_GROUPS,
   ...PAGE_GROUPS,
