@@ -159,6 +159,10 @@ const DEPLOYMENTS: Minimums = {
 
 const PROGRAMS: Readonly<Record<string, number>> = {
   "compared with the store": 50,
+  "failover: calls that ended": 200,
+  "failover: locks that had to survive": 10,
+  "failover: observers behind the balancer": 40,
+  "failover: observers with all URLs": 15,
   "observers that became current again": 15,
   "watch event: reset": 30,
   "writes that were told maybe, and were applied": 50,

@@ -21,12 +21,13 @@ export async function loadWorld(choice: ChangedWorld): Promise<(options: SeedOpt
 
 async function load(choice: ChangedWorld): Promise<RunSeed> {
   const { changes = [] } = choice;
+  const change = (text: string, file: string): string => withChanges(text, file, changes);
   if (choice.kind === "deployments") {
     const { loadDeployments } = await import("./deployment/mod.ts");
-    const { runDeployment } = loadDeployments((text, file) => withChanges(text, file, changes));
+    const { runDeployment } = loadDeployments(change);
     return (options) => runDeployment(options, choice.features);
   }
-  if (choice.kind === "programs") return (await import("./programs/mod.ts")).loadPrograms().runPrograms;
+  if (choice.kind === "programs") return (await import("./programs/mod.ts")).loadPrograms(change).runPrograms;
   const { withSmallLimits } = await import("./small_limits.ts");
   return (await withSmallLimits(changes, () => import("./seed.ts"))).runSeed;
 }

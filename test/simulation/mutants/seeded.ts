@@ -174,6 +174,20 @@ const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
   ["continue-a-diverged-wal", ["backup"], "backup/archiver/resume", 'if (verdict === "different")', "if (false)"],
 ];
 
+const IN_PROGRAMS: readonly [name: string, ...Replacement][] = [
+  ["leave-a-single-url-unsupervised", "endpoints", "hasOthers || another ?", "hasOthers ?"],
+  ["trust-probes-for-a-silent-watch", "watchers/watch_stream", "if (frequent_heartbeats)", "if (false)"],
+  ["prefer-a-member-that-refuses", "reach", "if (failing.size === endpoints.length) return", "return"],
+  [
+    "keep-a-lock-at-a-silent-member",
+    "client/caller",
+    "isRepeatable ? patienceMs",
+    "isRepeatable && method.path !== KV.txn.path ? patienceMs",
+  ],
+  ["keep-a-login-at-a-silent-member", "client/login", "undefined, patienceMs)", "undefined, undefined, true)"],
+  ["connect-again-too-late", "comparison", "Math.max(GRACE_MS,", "Math.max(4 * GRACE_MS,"],
+];
+
 export function seededBugs(): SeededBug[] {
   const files = globSync("src/**/*.ts", { cwd: ROOT });
   const changeOf = (name: string, [module, before, after]: Replacement): Change => {
@@ -188,7 +202,10 @@ export function seededBugs(): SeededBug[] {
   const inDeployments = [...IN_DEPLOYMENTS, ...verdictRows()].map(([name, features, ...replacement]): SeededBug => (
     { name, world: { kind: "deployments", features }, changes: [changeOf(name, replacement)] }
   ));
-  return [...inMembers, ...inDeployments];
+  const inPrograms = IN_PROGRAMS.map(([name, ...replacement]): SeededBug => (
+    { name, world: { kind: "programs" }, changes: [changeOf(name, replacement)] }
+  ));
+  return [...inMembers, ...inDeployments, ...inPrograms];
 }
 
 function verdictRows(): DeploymentBug[] {

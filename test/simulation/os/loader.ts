@@ -21,7 +21,7 @@ const REPLACED: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/io/stores/": ["S3Objects", "systemCompression"],
   "src/observability/log/": ["openLog"],
-  "src/client/grpc/": ["openSocket"],
+  "src/client/": ["openSocket", "openPool"],
 };
 
 /** Call it once in a real process, before anything else imports the sources that `change` changes. */

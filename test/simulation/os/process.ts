@@ -90,6 +90,11 @@ export class Process {
     computer.processes.add(this);
   }
 
+  /** Its place in the network. */
+  get node(): string {
+    return this.#host.name;
+  }
+
   /** Bytes of memory that it needs now. */
   get memorySize(): number {
     if (this.store === undefined) return RUNTIME_SIZE;

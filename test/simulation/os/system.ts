@@ -61,6 +61,12 @@ export function openLog(): ProcessLogger {
   return log;
 }
 
+/** The client's own pool for `fetch`, as a signal that is aborted when the pool is closed. */
+export function openPool(): { readonly options: { readonly pool: AbortSignal }; close(): void } {
+  const closing = new AbortController();
+  return { options: { pool: closing.signal }, close: () => closing.abort() };
+}
+
 /** The client's socket. */
 export function openSocket({ host, port }: Pick<Target, "host" | "port">, listener: SocketListener): Socket {
   const unsent: Uint8Array[] = [], { sockets } = current!;

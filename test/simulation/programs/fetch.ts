@@ -2,13 +2,29 @@
 
 import { concatBytes, latin1, utf8 } from "../../../src/base/bytes.ts";
 import type { Socket } from "../../../src/client/grpc/socket.ts";
+import type { Timer } from "../../../src/io/clock.ts";
 import { current } from "../os/current.ts";
 import { openSocket } from "../os/system.ts";
 
 /** The default of Node.js, and of operating systems' keepalive probes in browsers. */
 const CONNECT_MS = 10_000, SILENCE_MS = 45_000;
 
+interface Pooling {
+  /** How long an idle connection is kept. */
+  readonly idleMs: number;
+  /** Which one the next request takes: 0 for the one that has been idle longest, -1 for the one that was used last. */
+  readonly position: 0 | -1;
+}
+
+/** Runtimes differ in both. A program can neither choose a pooled connection nor close an idle one. */
+export const POOLINGS: readonly Pooling[] = [
+  { idleMs: 4000, position: 0 },
+  { idleMs: 90_000, position: 0 },
+  { idleMs: 90_000, position: -1 },
+];
+
 interface Connection {
+  expiry?: Timer;
   readonly socket: Socket;
   onData?(bytes: Uint8Array): void;
   onClose(error: Error): void;
@@ -17,21 +33,32 @@ interface Connection {
 export class SimulatedFetch {
   /** Requests that hold a connection. Idle connections are the runtime's, and keep no process alive. */
   openCount = 0;
-  readonly #idle = new Map<string, Set<Connection>>();
+  /** By host in the runtime's pool, and by pool for those of `openPool`, each of which serves one host. */
+  readonly #idle = new Map<string | AbortSignal, Set<Connection>>();
   /** As browsers and Bun 1.3 do, it sends a request again if a reused connection is lost before the response. */
   readonly #resends: boolean;
+  readonly #pooling: Pooling;
 
-  constructor(resends: boolean) {
+  constructor(resends: boolean, pooling: Pooling) {
+    this.#pooling = pooling;
     this.#resends = resends;
   }
 
-  readonly fetch = (url: string, init: RequestInit): Promise<Response> => {
+  #idleIn(pool: string | AbortSignal): Set<Connection> {
+    if (this.#idle.has(pool)) return this.#idle.get(pool)!;
+    const idle = new Set<Connection>();
+    this.#idle.set(pool, idle);
+    if (typeof pool !== "string") pool.onabort = () => idle.forEach(({ socket }) => socket.destroy());
+    return idle;
+  }
+
+  readonly fetch = (url: string, init: RequestInit & { pool?: AbortSignal }): Promise<Response> => {
     const { host, hostname, port, pathname } = new URL(url), body = init.body as Uint8Array, signal = init.signal!;
     const fields = [...init.headers as string[][], ["host", host], ["content-length", body.length]];
     const head = `POST ${pathname} HTTP/1.1\r\n${fields.map(([name, value]) => `${name}: ${value}\r\n`).join("")}\r\n`;
-    const idle = this.#idle.get(host) ?? new Set(), [reused] = idle, { time } = current!;
-    this.#idle.set(host, idle);
-    idle.delete(reused);
+    const idle = this.#idleIn(init.pool ?? host), reused = [...idle].at(this.#pooling.position), { time } = current!;
+    if (reused) idle.delete(reused);
+    reused?.expiry?.cancel();
     return new Promise((resolve, reject) => {
       const reader = new ResponseReader(resolve);
       const leave = () => {
@@ -52,6 +79,7 @@ export class SimulatedFetch {
       const hear = () => (timer.cancel(), void (timer = limit(SILENCE_MS)));
       let timer = limit(reused ? SILENCE_MS : CONNECT_MS);
       const connection: Connection = reused ?? {
+        onClose: fail,
         socket: openSocket({ host: hostname, port: Number(port) }, {
           onOpen: hear,
           onData: (bytes) => connection.onData?.(bytes),
@@ -63,8 +91,12 @@ export class SimulatedFetch {
         hear();
         if (!reader.take(bytes)) return;
         leave();
-        if (reader.isLast) connection.socket.destroy();
-        else idle.add(connection);
+        if (reader.isLast) return connection.socket.destroy();
+        idle.add(connection);
+        connection.expiry = time.after(
+          this.#pooling.idleMs,
+          () => (idle.delete(connection), connection.socket.destroy()),
+        );
       };
       this.openCount++;
       signal.addEventListener("abort", abort);

@@ -6,8 +6,9 @@ import type { Client } from "../../../src/client/mod.ts";
 import type { SeedOptions, SeedResult } from "../seed_result.ts";
 import { Random } from "../world/random.ts";
 import { act, begin, DATA } from "./actions.ts";
+import { runOutage } from "./outage.ts";
 import { LOGIN, Program } from "./program.ts";
-import { Stage } from "./stage.ts";
+import { ROOT_LOGIN, Stage } from "./stage.ts";
 
 /** Enough for a client to give up a silent connection, and to catch up. */
 const RECOVERY_MS = 50_000;
@@ -47,7 +48,7 @@ class Life {
   constructor(stage: Stage, random: Random) {
     this.#stage = stage;
     this.#random = random;
-    this.#operator = connect(stage.endpoints, { user: "root", password: "root", connectTimeoutMs: 60_000 });
+    this.#operator = connect(stage.endpoints, { ...ROOT_LOGIN, connectTimeoutMs: 60_000 });
     stage.onFault = () => {
       for (const program of this.#programs) {
         for (const name of AT_FAULTS) program.process.time.run(0, () => begin(program, name));
@@ -65,8 +66,10 @@ class Life {
     const store = await this.#read();
     const left = this.#revoked.filter((key) => store.has(key));
     if (left.length > 0) stage.fail("close", `close() has left ${left}`);
-    for (let count = random.within(1, 2); count > 0; count--) {
-      await stage.disturb(random, ["c2", "c3", "c4"]);
+    const hasOutage = stage.computers.length > 1 && random.chance(0.6);
+    if (hasOutage) await runOutage(stage, random.branch("outage"));
+    for (let count = random.within(1, 2) - Number(hasOutage); count > 0; count--) {
+      await stage.disturb(random);
       await stage.sleep(random.exponential(3000));
     }
     this.#isResting = true;
@@ -84,6 +87,7 @@ class Life {
       await using one = connect(endpoint, { connectTimeoutMs: 60_000 });
       await one.get("key");
     }
+    await this.#stage.until(() => this.#stage.balancer.downSinceMs.size === 0);
     if (!this.#stage.hasUsers) return;
     await operator.call(Auth.roleAdd, { name: "root" });
     for (const name of ["root", LOGIN.user]) {
@@ -95,7 +99,7 @@ class Life {
 
   /** Runs a program for about `meanMs`, and then the next. */
   #launch(random: Random, meanMs: number): void {
-    const program = new Program(this.#stage, random.branch("program"), `p${++this.#programCount}`);
+    const program = new Program(this.#stage, random.branch("program"), `p${++this.#programCount}`, random.chance(0.4));
     const { process } = program;
     this.#programs.add(program);
     process.time.run(0, () => void act(program, () => program.isClosing || this.#isResting));
@@ -158,11 +162,12 @@ class Life {
 
   async #judgeWrites(): Promise<void> {
     const stage = this.#stage, writes = stage.writes.map((write) => ({ ...write })), store = await this.#read();
-    for (const { key, applied, told, mayBeResent, hasSpannedRestart } of writes) {
+    for (const { key, applied, told, mayBeResent, isBalanced, hasSpannedRestart } of writes) {
       const count = store.get(key)?.version ?? 0;
       stage.coverage.count(`writes that were told ${applied}, and ${count > 0 ? "were" : "were not"} applied`);
-      // docs/client.md#failover: a member that has restarted does not recognize a repetition.
-      if (mayBeResent && hasSpannedRestart && applied !== "no" && count === 2) continue;
+      // docs/client.md#failover: another member, or one that has restarted, does not recognize a repetition.
+      const mayBeUnrecognized = hasSpannedRestart || (isBalanced && stage.computers.length > 1);
+      if (mayBeResent && mayBeUnrecognized && applied !== "no" && count === 2) continue;
       if (!{ yes: [1], no: [0], maybe: [0, 1] }[applied].includes(count)) {
         stage.fail("truth", `${key} was written ${count} times, and its program was told: ${told ?? "nothing"}`);
       }

@@ -6,7 +6,7 @@ import { openTransports } from "../../../src/client/grpc/mod.ts";
 import { type CallOptions, Client, EtcdError, type Transport } from "../../../src/client/mod.ts";
 import { Process } from "../os/mod.ts";
 import type { Random } from "../world/random.ts";
-import { SimulatedFetch } from "./fetch.ts";
+import { POOLINGS, SimulatedFetch } from "./fetch.ts";
 import type { Rule, Stage } from "./stage.ts";
 
 export const LOGIN = { user: "app", password: "app" };
@@ -17,12 +17,16 @@ const LATENESS_MS = 2500;
 
 export class Program {
   readonly name: string;
+  /** With its transport and its route. */
+  readonly description: string;
   readonly stage: Stage;
   readonly random: Random;
   readonly process: Process;
   readonly etcd: Client;
   /** Its `fetch` sends a request again when the connection is lost. */
   readonly resends: boolean;
+  /** Its only URL is that of the balancer. */
+  readonly isBalanced: boolean;
   /** The watchers that a member has created, by their marks. */
   readonly begun = new Set<string>();
   /** The leases, locks and registrations that it holds, each with a key. */
@@ -38,21 +42,23 @@ export class Program {
   #count = 0;
   #streamCount = 0;
 
-  constructor(stage: Stage, random: Random, name: string) {
+  constructor(stage: Stage, random: Random, name: string, isBalanced: boolean) {
     const kind = random.pick(["gRPC", "gRPC", "Connect", "Connect with a fetch that resends"]);
     this.name = name;
+    this.description = `${name} over ${kind} ${isBalanced ? "behind the balancer" : "with all URLs"}`;
+    this.isBalanced = isBalanced;
     this.stage = stage;
     this.random = random;
     this.process = new Process(stage.laptop, []);
     this.#connectTimeoutMs = random.pick([5000, 5000, 60_000]);
     this.resends = kind === "Connect with a fetch that resends";
-    this.#fetch = kind === "gRPC" ? undefined : new SimulatedFetch(this.resends);
-    const first = random.below(3), { endpoints } = stage, isBalanced = random.chance(0.5);
-    // Behind a load balancer, a change of a stream reaches any member.
+    this.#fetch = kind === "gRPC" ? undefined : new SimulatedFetch(this.resends, random.pick(POOLINGS));
+    const first = random.below(3), { endpoints } = stage, spreads = !isBalanced && random.chance(0.5);
+    // Behind a load balancer in HTTP mode, a change of a stream reaches any member.
     const fetch: Fetch = (url, init) =>
-      this.#fetch!.fetch(isBalanced && url.endsWith(CHANGE) ? random.pick(endpoints) + CHANGE : url, init);
+      this.#fetch!.fetch(spreads && url.endsWith(CHANGE) ? random.pick(endpoints) + CHANGE : url, init);
     this.process.fetch = this.#fetch && fetch;
-    const list = endpoints.map((_, i) => endpoints[(first + i) % endpoints.length]);
+    const list = isBalanced ? [stage.balancer.url] : endpoints.map((_, i) => endpoints[(first + i) % endpoints.length]);
     const transports = kind === "gRPC"
       ? openTransports(list, {}, true)
       : list.map((url) => new ConnectTransport(url, kind === "Connect" ? undefined : fetch));
@@ -61,7 +67,11 @@ export class Program {
       ...stage.hasUsers ? LOGIN : {},
     });
     stage.coverage.count(`programs over ${kind}`);
-    this.tell(`starts over ${kind} with ${list}, connectTimeoutMs ${this.#connectTimeoutMs}`);
+    this.tell(
+      `starts at ${
+        stage.cloud.network.addressOf(this.process.node)
+      } over ${kind} with ${list}, connectTimeoutMs ${this.#connectTimeoutMs}`,
+    );
   }
 
   /** Without a fault, a watcher that has begun is never created again, and over Connect all take one connection. */
@@ -94,6 +104,17 @@ export class Program {
 
   fail(rule: Rule, text: string): void {
     this.stage.fail(rule, `${this.name}: ${text}`);
+  }
+
+  /** For the stage's `lab`: runs `work` in this program's process, and continues in its own. */
+  run<Result>(work: () => Promise<Result>): Promise<Result> {
+    return new Promise((resolve) =>
+      this.process.time.run(0, () =>
+        work().then(
+          (result) => this.stage.lab.time.run(0, () => resolve(result)),
+          (error) => this.fail("crash", error.stack),
+        ))
+    );
   }
 
   /** Not by `setTimeout`, so that only the client's timers are counted. */

@@ -5,8 +5,13 @@ import { Cloud, Computer, Process, resultOf, startCommand } from "../os/mod.ts";
 import { Coverage } from "../world/coverage.ts";
 import type { Random } from "../world/random.ts";
 import { Story } from "../world/story.ts";
+import { Balancer } from "./balancer.ts";
 
-export type Rule = "independence" | "close" | "truth" | "deadline" | "state" | "crash";
+export type Rule = "independence" | "close" | "truth" | "deadline" | "state" | "failover" | "crash";
+
+export const ROOT_LOGIN = { user: "root", password: "root" };
+/** How a member fails in an outage, with weights. A partitioned member has lost its peers, but not its clients. */
+export const FAILURES = { "killed": 1, "without power": 1, "frozen": 2, "partitioned": 3 };
 
 /** A write of a key that nothing else writes. `applied` is what its program was told. */
 export interface Write {
@@ -16,6 +21,7 @@ export interface Write {
   told?: string;
   /** Its program's `fetch` resends. */
   readonly mayBeResent: boolean;
+  readonly isBalanced: boolean;
   /** It was waiting from before a member ended until that started again. */
   hasSpannedRestart?: boolean;
 }
@@ -29,6 +35,7 @@ export class Stage {
   /** Programs run on it, and so does `lab`: the operator, the faults and the last checks. */
   readonly laptop: Computer;
   readonly lab: Process;
+  readonly balancer: Balancer;
   readonly hasUsers: boolean;
   readonly writes: Write[] = [];
   /** The acknowledged changes of the keys that observers follow, in order. */
@@ -53,11 +60,12 @@ export class Stage {
       onExit() {},
     });
     this.story = new Story(tellsStory, () => this.nowMs);
-    this.computers = Array.from({ length: random.pick([1, 3]) }, (_, i) => new Computer(this.cloud, `db-${i}`));
+    this.computers = Array.from({ length: random.pick([1, 3, 3]) }, (_, i) => new Computer(this.cloud, `db-${i}`));
     this.laptop = new Computer(this.cloud, "laptop");
     this.lab = new Process(this.laptop, []);
     this.hasUsers = random.chance(0.5);
     for (const computer of this.computers) this.#start(computer);
+    this.balancer = new Balancer(this, random.branch("balancer"));
   }
 
   get nowMs(): number {
@@ -82,6 +90,16 @@ export class Stage {
     return new Promise((resolve) => this.lab.time.after(delayMs, resolve));
   }
 
+  async until(isDone: () => boolean): Promise<void> {
+    while (!isDone()) await this.sleep(20);
+  }
+
+  /** The places in the network from which programs reach the members. */
+  get #clientNodes(): string[] {
+    const programs = [...this.laptop.processes].filter((process) => process !== this.lab);
+    return [...programs, this.balancer.computer].map(({ node }) => node);
+  }
+
   #start(computer: Computer): void {
     const { name } = computer;
     const flags = Object.entries({
@@ -93,10 +111,56 @@ export class Stage {
     this.#members[this.computers.indexOf(computer)] = startCommand(computer, flags, { isServer: true });
   }
 
-  /** One fault, which has ended when this resolves. `nodes` are the programs' places in the network. */
-  async disturb(random: Random, nodes: readonly string[]): Promise<void> {
+  /** Adds latency in each direction between these members and their clients, until the network is healed. */
+  moveAway(computers: readonly Computer[], distanceMs: number): void {
+    const { network } = this.cloud;
+    this.isCalm = false;
+    for (const { node } of computers) {
+      for (const link of this.#clientNodes.flatMap((other) => [network.link(node, other), network.link(other, node)])) {
+        link.delayMinMs += 0.9 * distanceMs;
+        link.delayMaxMs += distanceMs;
+      }
+    }
+  }
+
+  /** Makes one member fail. Returns what brings it back, and heals the network. */
+  takeOut(computer: Computer, failure: keyof typeof FAILURES): () => void {
+    const { network } = this.cloud, member = this.#members[this.computers.indexOf(computer)];
+    let isOver = false;
+    // A pause cannot be cut short, so it is extended.
+    const freeze = (): void => {
+      member.time.pauseUntil(this.nowMs + 1000);
+      void this.sleep(900).then(() => isOver || freeze());
+    };
+    this.#announce(`outage, ${failure}`, `${computer.name} at ${computer.address}`);
+    if (failure === "killed") member.signal("SIGKILL");
+    else if (failure === "without power") computer.losePower();
+    else if (failure === "frozen") freeze();
+    else {
+      for (const { node } of this.computers.filter((other) => other !== computer)) {
+        network.link(node, computer.node).isCut = network.link(computer.node, node).isCut = true;
+      }
+    }
+    return () => {
+      isOver = true;
+      network.heal();
+      if (member.exit !== undefined) this.#start(computer);
+      this.story.tell(() => "the outage has ended");
+    };
+  }
+
+  #announce(fault: string, details: string): void {
+    this.isCalm = false;
+    this.coverage.count(`event: ${fault}`);
+    this.story.tell(() => `EVENT ${fault} (${details})`);
+    this.onFault();
+    void this.sleep(400).then(this.onFault);
+  }
+
+  /** One fault, which has ended when this resolves. */
+  async disturb(random: Random): Promise<void> {
     const { network } = this.cloud, index = random.below(this.computers.length);
-    const computer = this.computers[index], member = this.#members[index];
+    const computer = this.computers[index], member = this.#members[index], nodes = this.#clientNodes;
     const durationMs = random.pick([300, 300, 3000, 8000, 8000, 16_000, 30_000]);
     const whileDown = async (computers: readonly Computer[], refuses: boolean) => {
       if (refuses) this.someDownMs = this.nowMs;
@@ -144,11 +208,7 @@ export class Stage {
       "programs get no responses": () => whileLinks(this.computers, { isCut: true }, 0),
       "packet loss": () => whileLinks(this.computers, { lossRate: 0.2, delayMaxMs: 60 }),
     }));
-    this.isCalm = false;
-    this.coverage.count(`event: ${name}`);
-    this.story.tell(() => `EVENT ${name} (${computer.name} at ${computer.address}, ${durationMs} ms)`);
-    this.onFault();
-    void this.sleep(400).then(this.onFault);
+    this.#announce(name, `${computer.name} at ${computer.address}, ${durationMs} ms`);
     await run();
     for (const check of this.onFaultEnd) check();
     this.story.tell(() => "the fault has ended");
