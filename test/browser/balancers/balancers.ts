@@ -1,6 +1,8 @@
 /** HAProxy and nginx with the manual's configurations. Only addresses and paths differ. */
 
+import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { blocksOf } from "../../docs/page.ts";
 import { HAPROXY, NGINX, nginxArguments } from "../../interop/reverse_proxies.ts";
@@ -12,7 +14,8 @@ import { APP_URL } from "./cluster.ts";
 import { isPage } from "./fleet.ts";
 
 /** "chart" is HAProxy in the role of a Kubernetes Service: it checks as the chart's readiness probe does, and has no backups. */
-export const BALANCERS = ["HAProxy", "chart", "nginx"] as const;
+const CHECKING = ["HAProxy", "chart"] as const;
+export const BALANCERS = [...CHECKING, "nginx"] as const;
 export type Balancer = typeof BALANCERS[number];
 
 /** Each client gets a port of its own, since `fetch` shares the connections to an origin. */
@@ -50,7 +53,10 @@ export class Balancers {
     const sections = Object.entries({ HAProxy: recipe, chart: withChartProbe(recipe) }).map(([name, text]) =>
       text.replace("listen keelson", `listen ${name}`).replace("bind :2379", `bind ${portsOf(name as Balancer)}`)
     );
-    writeFileSync(join(directory, "haproxy.cfg"), `global\n  maxconn 400\n${sections.join("\n")}\n`);
+    writeFileSync(
+      join(directory, "haproxy.cfg"),
+      `global\n  maxconn 400\n  stats socket ${directory}/admin level admin\n${sections.join("\n")}\n`,
+    );
     this.#haproxy.launch([HAPROXY.program.path, "-db", "-f", "haproxy.cfg"], { directory });
 
     const stream = this.#recipe("docs/protocols.md", "nginx").replace("listen 2379", `listen ${portsOf("nginx")}`);
@@ -63,6 +69,16 @@ export class Balancers {
 
   async stop(): Promise<void> {
     await Promise.all([this.#haproxy.stop("SIGKILL"), this.#nginx.stop("SIGKILL")]);
+  }
+
+  /** HAProxy sends no new connection to a member of weight 0. */
+  async setWeight(members: readonly Pod[], weight: number): Promise<void> {
+    const commands = CHECKING.flatMap((balancer) =>
+      members.map(({ name }) => `set weight ${balancer}/${name} ${weight}`)
+    );
+    const socket = connect(join(this.#directory, "admin")).resume();
+    socket.write(`${commands.join(";")}\n`);
+    await once(socket, "close");
   }
 
   /** nginx makes no checks, so its times count from the fault. */

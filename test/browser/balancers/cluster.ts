@@ -83,6 +83,7 @@ export class Cluster {
       ...["--cluster-peers", this.members.map(({ address }) => address).join(), "--cluster-address", member.address],
       ...["--secret-file=/data/secret", "--cert-file=/data/db.crt", "--key-file=/data/db.key"],
       ...["--http-keys", "--auth-guest-role=guest", "--cors", APP_URL, "--host-whitelist=own,app.localhost"],
+      "--bcrypt-cost=4",
       `--listen-metrics-urls=http://${member.address}:2381`,
     ]);
   }

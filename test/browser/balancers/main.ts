@@ -66,7 +66,8 @@ async function run(): Promise<string[]> {
     for (const { balancer, noticedMs, currentMs } of await round.run(fault)) {
       printRow(`${role} ${fault}`, balancer, balancer === "nginx" ? "" : seconds(noticedMs), ...currentMs.map(seconds));
     }
-    problems.push(...round.problems);
+    for (const problem of round.problems) console.error(problem);
+    if (round.problems.length > 0) problems.push(name);
     // The next round begins without connections, and without a member that nginx still avoids.
     await balancers.stop();
     await balancers.start();

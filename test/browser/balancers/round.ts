@@ -47,8 +47,7 @@ export class Round {
 
   async run(fault: Fault): Promise<Row[]> {
     const { cluster, balancers, fleet } = this.#site;
-    await until(async () => await gaugeOf(this.#victim, WATCHERS) === 0, "earlier watchers have ended");
-    for (const balancer of BALANCERS) for (const kind of KINDS) await this.#addUntilOnVictim(balancer, kind);
+    await this.#placeClients();
     const held = await this.#heldKeys();
 
     await cluster.inflict(fault, this.#victim);
@@ -76,26 +75,43 @@ export class Round {
     return rows;
   }
 
-  /** The balancer chooses the member. Clients that get another one stay, and must not be harmed either. */
-  async #addUntilOnVictim(balancer: Balancer, kind: Kind): Promise<void> {
-    const counts = () => Promise.all(this.#site.cluster.members.map((member) => gaugeOf(member, WATCHERS)));
-    const total = async () => (await counts()).reduce((sum, count) => sum + count);
-    const countBefore = await gaugeOf(this.#victim, WATCHERS);
-    for (let attempt = 0; await gaugeOf(this.#victim, WATCHERS) === countBefore; attempt++) {
-      const index = this.#clients.length, url = urlOf(balancer, kind, index);
-      if (index === PORT_COUNT) throw new Error(`${balancer} sends no ${kind} client to ${this.#victim}`);
-      // Clients that make three connections each would all watch at the same member of a round robin.
-      if (attempt >= 3 && attempt % 2 === 1) {
-        const options = { keepalive: false, tls: { rejectUnauthorized: false } };
-        await fetch(`${url.replace(/\w+\.localhost/, "localhost")}/kv/config/`, options);
+  /** Afterwards a client of each kind watches at the victim through each balancer. Those at other members stay too. */
+  async #placeClients(): Promise<void> {
+    const { cluster, balancers } = this.#site, others = cluster.members.filter((member) => member !== this.#victim);
+    let count = await this.#watchersAtVictim();
+    await balancers.setWeight(others, 0);
+    for (const balancer of BALANCERS) {
+      for (const kind of KINDS) {
+        for (let attempt = 0, before = count; count <= before; attempt++) {
+          const index = this.#clients.length, url = urlOf(balancer, kind, index);
+          if (index === PORT_COUNT) throw new Error(`${balancer} sends no ${kind} client to ${this.#victim}`);
+          // Clients that make three connections each would all watch at the same member of a round robin.
+          if (attempt >= 3 && attempt % 2 === 1) await skipOneMember(url);
+          const client = {
+            id: `${this.#name}-${balancer}-${kind}-${index}`,
+            balancer,
+            kind,
+            url,
+            prefix: this.#prefix,
+          };
+          this.#clients.push(client);
+          await this.#site.fleet.add(client);
+          count = await this.#watchersAtVictim();
+        }
       }
-      const client = { id: `${this.#name}-${balancer}-${kind}-${index}`, balancer, kind, url, prefix: this.#prefix };
-      // A registration and a lock have a watcher too.
-      const expected = await total() + (isPage(kind) ? 1 : 3);
-      this.#clients.push(client);
-      await this.#site.fleet.add(client);
-      await until(async () => await total() >= expected, `${client.id} watches`, { pollMs: 100 });
     }
+    await balancers.setWeight(others, 1);
+  }
+
+  /** Waits until the members have exactly the watchers of this round. A registration and a lock have one too. */
+  #watchersAtVictim(): Promise<number> {
+    const { members } = this.#site.cluster;
+    const expected = this.#clients.reduce((sum, { kind }) => sum + (isPage(kind) ? 1 : 3), 0);
+    const look = async () => {
+      const counts = await Promise.all(members.map((member) => gaugeOf(member, WATCHERS)));
+      return counts.reduce((sum, count) => sum + count) === expected && counts[members.indexOf(this.#victim)];
+    };
+    return until(look, `${expected} watchers`, { pollMs: 200 });
   }
 
   /** Writes may fail during an election, but the last one must not. */
@@ -124,4 +140,9 @@ export class Round {
     const clients = this.#clients.filter((client) => client.balancer === balancer && client.kind === kind);
     return Math.max(...clients.map(({ id }) => Math.min(...Object.values(this.#site.fleet.reports[id].arrivals))));
   }
+}
+
+async function skipOneMember(url: string): Promise<void> {
+  const options = { keepalive: false, tls: { rejectUnauthorized: false } };
+  await fetch(`${url.replace(/\w+\.localhost/, "localhost")}/kv/config/`, options);
 }
