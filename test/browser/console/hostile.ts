@@ -91,7 +91,8 @@ export async function hostile(trial: Trial): Promise<void> {
     await own.locator(".row", { hasText: "app/" }).first().click();
     await own.locator(".row", { hasText: "theme" }).waitFor();
     await etcd.call(Auth.userRevokeRole, { name: "alice", role: "alice" });
-    await own.locator(".row", { hasText: "theme" }).click();
+    // Not by a click: the tree may have refreshed meanwhile, and dropped the row.
+    await own.goto(`${url}/console/#/keys?key=app/theme`);
     await sees(own, "Permission denied.");
     await etcd.call(Auth.userDelete, { name: "alice" });
     await own.getByLabel("Password").waitFor();
