@@ -5,7 +5,7 @@ import process from "node:process";
 import { isTerminal } from "../terminal/mod.ts";
 import { startRejoining } from "./autopilot/mod.ts";
 import { bannerText } from "./banner.ts";
-import { dropStartupCode, lockMemory, requireExecutableMemory } from "../io/system/mod.ts";
+import { dropStartupCode, lockMemory, requireExecutableMemory, systemDisk } from "../io/system/mod.ts";
 import { resumeJit } from "../io/system/jit/mod.ts";
 import { MemberRemovedError } from "../member/mod.ts";
 import type { Config, LiveConfig } from "../config/mod.ts";
@@ -15,6 +15,9 @@ import { tellReady } from "./ready.ts";
 import { startFields } from "./start_fields.ts";
 import { startServer } from "./server.ts";
 import { type RunningServer, runUntilEnd, tellRemoved } from "./signals.ts";
+
+/** Loading a database of this size gains more from compiled code than the compiler costs. */
+const JIT_DATABASE_SIZE_MIN = 1 << 20;
 
 /** Runs a member; returns the exit code of the process. */
 export async function serve(config: Config, log: ProcessLogger, live: LiveConfig): Promise<number> {
@@ -28,6 +31,9 @@ export async function serve(config: Config, log: ProcessLogger, live: LiveConfig
     });
     log.info("starting an etcd server", startFields(live.atStart, found === "member"));
     if (config.memoryMlock) await lockMemory();
+    // The member reports a file that cannot be read.
+    const database = await systemDisk.stat(`${config.dataDir}/member/snap/db`).catch(() => undefined);
+    if (database !== undefined && database.size >= JIT_DATABASE_SIZE_MIN) resumeJit();
     const start = () => startServer(config, log, live);
     server = await (config.autopilot === undefined ? start() : startRejoining(config, log, start));
   } catch (error) {
