@@ -1,5 +1,5 @@
 /** What a developer starts in a terminal and ends with Ctrl-C, and what a project's tests start. */
-import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, readdirSync } from "node:fs";
 import { constants } from "node:os";
@@ -27,7 +27,7 @@ export async function usePlaygrounds(context: Context, program: string): Promise
     await playground.shows(ready);
     await expectConsole(`http://127.0.0.1:${port}`);
     strictEqual(await playground.interrupt(), 0);
-    await rejects(fetch(`http://127.0.0.1:${port}/health`));
+    await portIsFreed(port);
     deepStrictEqual(readdirSync(playground.temporary).filter((entry) => entry.startsWith("keelson")), []);
   }
 }
@@ -48,18 +48,19 @@ export async function useNpm(context: Context): Promise<void> {
   await start.shows(/serving client traffic/);
   await expectConsole(client);
   await start.interrupt();
-  await until(() => fetch(`${client}/health`).then(() => false, () => true), "the member of npm start ends");
+  await portIsFreed(Number(new URL(client).port));
 
   match((await executeOrThrow(node, ["src/package/keelson.js", "version"])).stdout, /Keelson Version/);
-  // As the package has it: two levels below the project.
   const { outputs: [bundle] } = await Bun.build({
     entrypoints: [join(PROJECT_DIRECTORY, "src/package/testing/mod.ts")],
-    outdir: join(PROJECT_DIRECTORY, ".cache/testing"),
     target: "node",
   });
+  // As the package has it: two levels below the project.
+  const module = join(PROJECT_DIRECTORY, ".cache/testing/mod.js");
+  await Bun.write(module, await bundle.text());
   const script = `
     import { existsSync } from "node:fs";
-    import { startServer } from ${JSON.stringify(pathToFileURL(bundle.path))};
+    import { startServer } from ${JSON.stringify(pathToFileURL(module))};
     const server = await startServer({ flags: ["--http-keys"] });
     await fetch(server.url + "/kv/a", { method: "PUT", body: "kept" });
     await server.members[0].kill();
@@ -69,6 +70,12 @@ export async function useNpm(context: Context): Promise<void> {
     console.log(JSON.stringify([value, existsSync(server.directory)]));`;
   const { stdout } = await executeOrThrow(node, ["--input-type=module"], { input: script });
   deepStrictEqual(JSON.parse(stdout), ["kept", false]);
+}
+
+/** By listening: under Wine, Bun does not notice that a connection is refused. */
+async function portIsFreed(port: number): Promise<void> {
+  const listen = () => Bun.listen({ hostname: "127.0.0.1", port, exclusive: true, socket: { data() {} } });
+  (await until(listen, `port ${port} is free`, { retriesErrors: true, pollMs: 200 })).stop();
 }
 
 async function expectConsole(url: string): Promise<void> {

@@ -34,7 +34,7 @@ if (executable === undefined || !names.every((name) => name in PARTS)) {
 
 const settings = { subject: resolve(executable), port: Number(values.port), seed: 0, operations: 0, isLong: false };
 for (const name of names) {
-  const context = new Context(`${process.platform} ${name}`, settings);
+  const context = new Context(`platform ${values.port} ${name}`, settings);
   const failure = await PARTS[name](context, settings.subject).catch((error) => withEvidence(error, context));
   console.log(failure === undefined ? `ok   ${name}` : `FAIL ${name}: ${failure.message}`);
   await context.stopServers();

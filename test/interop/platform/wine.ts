@@ -1,5 +1,5 @@
 /** Wine 10 in a Debian of its own, with Windows' Node.js. Wine 8 mishandles the removal of files. */
-import { mkdirSync, realpathSync, rmSync } from "node:fs";
+import { mkdirSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CACHE_ROOT, installOnce, PROJECT_DIRECTORY } from "../../runner/cache.ts";
 import { librariesFromNpm, onPath, type Requirement, ROOT_USER, runSetup } from "../../runner/mod.ts";
@@ -14,7 +14,6 @@ const ROOT = join(PROGRAMS, `root-${SUITE}-wine`), NODE_FOLDER = join(PROGRAMS, 
 const ENTER = `
 root=$1; shift
 mount -t proc none "$root/proc"
-mount -t tmpfs none "$root/tmp"
 until [ "$1" = -- ]; do mkdir -p "$root$1"; mount --rbind "$1" "$root$1"; shift; done
 unshare --root="$root" --wd="$(pwd -P)" "$@"`;
 
@@ -25,6 +24,7 @@ export const WINE: Requirement = {
       onPath("debootstrap").provide();
       runSetup(["debootstrap", "--variant=minbase", "--include=wine,wine64", SUITE, ROOT, debianMirror()]);
       rmSync(join(ROOT, "var/cache/apt"), { recursive: true });
+      writeFileSync(join(ROOT, "etc/hosts"), "127.0.0.1 localhost\n");
     });
     installOnce(NODE_FOLDER, NODE, () => {
       mkdirSync(NODE_FOLDER);
