@@ -35,7 +35,8 @@ export async function surviveKills(context: Context, command: readonly string[],
       while (killed === undefined) await action().catch((error) => killed ?? Promise.reject(error));
     };
     const writers = Array.from({ length: WRITER_COUNT }, () => repeat(write));
-    await Promise.all([...writers, repeat(() => call("maintenance/defragment", {}))]);
+    // The writer that kills ends first. Under Wine, a request to the dead member may hang until its timeout.
+    await Promise.race([...writers, repeat(() => call("maintenance/defragment", {}))]);
     await killed;
     strictEqual(/.*"level":"(?:error|fatal|panic)".*/.exec(member.log())?.[0], undefined);
   }
