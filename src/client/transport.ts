@@ -88,6 +88,8 @@ export interface Transport {
   readonly trustMs?: number;
   /** Only a transport that makes its own connections has these three. `connect` rejects with an EtcdError. */
   readonly isConnected?: boolean;
+  /** The connections that it has made so far, if it knows. */
+  readonly connectionCount?: number;
   /** Grows while bulk data arrives. */
   readonly readCount?: number;
   connect?(): Promise<void>;

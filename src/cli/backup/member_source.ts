@@ -1,18 +1,19 @@
 /** What the archiver asks of a member, over gRPC. */
 
 import type { BackupSource } from "../../backup/mod.ts";
-import { GrpcTransport } from "../../client/grpc/mod.ts";
 import { Cluster, Maintenance, type Member } from "../../client/messages/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
 import type { Session } from "../../connection/mod.ts";
 import { DIGEST_SIZE, SnapshotFile } from "../snapshot_file.ts";
 
-export function memberSource(session: Session): BackupSource {
+export function memberSource(session: Pick<Session, "caller" | "deadline">): BackupSource {
   const { caller } = session;
-  /** A member cannot restart without the connection ending. */
+  let { transport } = caller, moveCount = 0;
+  /** A member cannot restart without the connection ending. The caller then reconnects, or moves to another transport. */
   const connectionOf = (): string => {
-    const { transport } = caller;
-    return `${transport.endpoint} ${transport instanceof GrpcTransport ? transport.connectionCount : 0}`;
+    if (transport !== caller.transport) moveCount++;
+    transport = caller.transport;
+    return `${moveCount} ${transport.connectionCount}`;
   };
   /** A linearizable read, and the connection on which it succeeded. */
   const confirm = (waitMs: number): Promise<{ connection: string; members: readonly Member[] } | undefined> =>

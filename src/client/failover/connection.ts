@@ -97,6 +97,10 @@ export class Connection implements Transport {
     return this.transport.isConnected;
   }
 
+  get connectionCount(): number | undefined {
+    return this.transport.connectionCount;
+  }
+
   get isInPage(): boolean | undefined {
     return this.transport.isInPage;
   }
