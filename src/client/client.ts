@@ -3,7 +3,7 @@ import { refuseMore, wrongType } from "./arguments.ts";
 import { Caller, type CallerOptions, type CallOptions } from "./caller.ts";
 import { Entry } from "./entry.ts";
 import type { EntryList, ListOptions, ReadOptions, WriteOptions } from "./key_values.ts";
-import { grant, type Lease, revokeAll, wholeSeconds } from "./lease.ts";
+import { grant, grantOnce, type Lease, revokeAll, wholeSeconds } from "./lease.ts";
 import {
   type ClientElection,
   type Election,
@@ -13,7 +13,7 @@ import {
   type HoldOptions,
   tryHold,
 } from "./locks/mod.ts";
-import { type Init, KV, Lease as LeaseService, type Method } from "./messages/mod.ts";
+import { type Init, KV, type Method } from "./messages/mod.ts";
 import { Observed } from "./observed.ts";
 import { BOOLEAN, CALL, CONDITIONAL, COUNT, ON_KEY, ON_KEYS, PARTIAL, SECONDS, UNSUPPORTED_READ } from "./options.ts";
 import { children, type Scan, scan, type ScanOptions } from "./pages.ts";
@@ -122,9 +122,7 @@ export class Client implements Disposable, AsyncDisposable {
     checkPut(OPTIONS.put, options);
     const request = { key: toBytes(key), value: toBytes(value, "value"), lease: 0n },
       lease = leaseChoiceOf(options) ?? 0n;
-    request.lease = typeof lease === "object"
-      ? (await this.#caller.call(LeaseService.grant, lease, options)).ID
-      : lease;
+    request.lease = typeof lease === "object" ? (await grantOnce(this.#caller, lease.TTL, options)).ID : lease;
     return Number((await this.#caller.call(KV.put, request, options)).header!.revision);
   }
 

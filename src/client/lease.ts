@@ -5,6 +5,7 @@ import { abortError, EtcdError, isInterruption, isThrottled } from "./error.ts";
 import { Lines } from "./lines.ts";
 import { KeelsonLease, Lease as LeaseService, type LeaseKeepAliveResponse } from "./messages/mod.ts";
 import { CALL, SECONDS } from "./options.ts";
+import { randomId } from "./transport.ts";
 import { listen, pause, TIMER_MS_MAX, unlisten } from "./waiting.ts";
 
 /** Milliseconds before a renewal that has failed is tried again. */
@@ -204,12 +205,28 @@ export function wholeSeconds(ttl: number): bigint {
   return BigInt(Math.min(Math.ceil(ttl), Number.MAX_SAFE_INTEGER));
 }
 
+/** Grants a lease that is not renewed. The client chooses its ID, so that a repeated request grants no second one. */
+export async function grantOnce(
+  caller: Caller,
+  TTL: bigint,
+  options?: CallOptions,
+): Promise<{ ID: bigint; TTL: bigint }> {
+  const ID = new DataView(randomId().buffer).getBigUint64(0) >> 1n;
+  try {
+    return await caller.call(LeaseService.grant, { ID, TTL }, options);
+  } catch (error) {
+    if ((error as EtcdError).reason !== "LEASE_ALREADY_EXISTS") throw error;
+    const renewed = await renew(caller, ID, options);
+    return renewed.TTL > 0n ? renewed : grantOnce(caller, TTL, options);
+  }
+}
+
 /** `ttl` in seconds. */
 export async function grant(caller: Caller, ttl: number, options?: CallOptions): Promise<Lease> {
   // For 0 the server grants its minimum.
   if (ttl !== 0 && !SECONDS[1](ttl)) throw wrongType("the TTL", SECONDS[0], ttl);
   let askedMs = performance.now();
-  const { ID, TTL } = await caller.call(LeaseService.grant, { TTL: wholeSeconds(ttl) }, options);
+  const { ID, TTL } = await grantOnce(caller, wholeSeconds(ttl), options);
   for (const [id, state] of caller.closed.aborted ? [] : leasesOf(caller)) {
     if (state === "unwanted") revoke(caller, id).catch(() => {});
     else if (state === "lost") leasesOf(caller).delete(id);

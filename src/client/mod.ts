@@ -29,6 +29,8 @@
  *   HTTP/2 they leave a silent member behind a load balancer only when that closes the connection.
  * - Only its heartbeats prove that a stream of Connect is alive. Pages, and clients of members up to 0.4.0, miss them after 20 s.
  * - Behind nginx's `grpc_pass`, an idle watch stays with a silent member until nginx ends it, since probes reach the others.
+ * - With `fetch` and a single URL, a read or login that takes over 2 s while probes are fast is sent again, and less often after
+ *   that, until one such call has completed.
  * - A revoked permission is noticed after a minute.
  * - Over Connect, a new watch reopens the shared stream at a member without `Watch/Change`. Through the gRPC proxy that happens
  *   once for each expired token, and for most watches if a load balancer spreads a client's requests over several proxies.
@@ -41,7 +43,8 @@
  * 2. `compare` probes it, then the other endpoints, and after the time of an election also new connections.
  * 3. If another one serves and the suspect does not, repeatable calls move. The suspect is closed after its last write.
  * 4. With `fetch`, a `Connection` is a pool (`fetch_pool`), and a probe may reach another member than the call. So a repeatable
- *    call that stays silent while probes succeed is repeated in a new pool, with growing patience.
+ *    call to a single URL that stays silent while probes succeed is hedged. A watch, or a lock's write, moves to a new pool.
+ * 5. The waits grow with the latency of probes and of the event loop, so that overload causes few probes and handshakes.
  */
 
 import { endpointList } from "./arguments.ts";

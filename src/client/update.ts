@@ -6,6 +6,7 @@ import type { Caller, CallOptions } from "./caller.ts";
 import { ANY_LEASE, conditionalWrite } from "./conditional_write.ts";
 import { Entry } from "./entry.ts";
 import { EtcdError } from "./error.ts";
+import { grantOnce } from "./lease.ts";
 import { Lines } from "./lines.ts";
 import { KV, Lease } from "./messages/mod.ts";
 import { type Bytes, toBytes } from "./range.ts";
@@ -90,7 +91,7 @@ async function update(
   const leaseId = async (): Promise<bigint | undefined> => {
     if (typeof lease !== "object") return lease;
     if (spare === undefined || performance.now() > spare.staleMs) {
-      const { ID, TTL } = await caller.call(Lease.grant, lease, options);
+      const { ID, TTL } = await grantOnce(caller, lease.TTL, options);
       void dropSpare();
       spare = { ID, staleMs: performance.now() + LEASE_AGE_MAX * 1000 * Number(TTL) };
     }

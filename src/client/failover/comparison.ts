@@ -2,7 +2,7 @@
 
 import type { Connection } from "./connection.ts";
 import { HEAD_START_MS } from "./reach.ts";
-import { pause, unlessAborted } from "../waiting.ts";
+import { pause, pauseAwake, unlessAborted } from "../waiting.ts";
 
 /** The suspect gets this many times the latency of a rival. In an overloaded cluster that one is first only by chance. */
 const MARGIN = 3;
@@ -12,6 +12,8 @@ export const GRACE_MS = 2000;
 const RECONNECT_MS_MIN = 800, RECONNECT_MS_MAX = 3000;
 /** Milliseconds between the probes of a connection that does not serve. */
 const PROBE_AGAIN_MS = 500;
+/** A new connection needs these for its handshakes and a probe. Opening them faster would only load a slow cluster. */
+const CONNECT_ROUND_TRIPS = 4;
 
 /**
  * Resolves to the connection that the calls of `suspect` belong on: itself, one of `others`, or a new one from `connect`. The
@@ -24,7 +26,7 @@ export async function compare(
   closed: AbortSignal,
 ): Promise<Connection | undefined> {
   const over = new AbortController(), { signal } = over;
-  const opened = new Set<Connection>();
+  const opened = new Set<Connection>(), { usualLatencyMs } = suspect;
   /** The last result of each probe. Undefined: no response. */
   const results = new Map<Connection, boolean | undefined>();
   let choose: (winner: Connection | undefined) => void;
@@ -43,7 +45,7 @@ export async function compare(
     // The first probe may have waited for a handshake or an election, which may also have cured the suspect.
     serves(suspect).catch(() => {});
     if (!await serves(rival)) return;
-    await pause(HEAD_START_MS + MARGIN * rival.latencyMs, signal);
+    await pauseAwake(HEAD_START_MS + MARGIN * Math.max(rival.latencyMs, usualLatencyMs), signal);
     // On a slow link the response to a probe waits behind a large one.
     const isReading = results.get(suspect) !== false && suspect.readCount! > readCount!;
     choose(isReading ? suspect : rival);
@@ -60,14 +62,17 @@ export async function compare(
     choose(undefined);
   };
   const askOther = async (other: Connection, index: number) => {
-    await pause((index + 1) * HEAD_START_MS, signal);
+    await pauseAwake((index + 1) * Math.max(HEAD_START_MS, 2 * usualLatencyMs), signal);
     while (!await challenge(other)) await pause(PROBE_AGAIN_MS, signal);
   };
   const askNew = async () => {
-    await pause(Math.max(GRACE_MS, 2 * suspect.latencyMs), signal);
+    const connectMs = CONNECT_ROUND_TRIPS * usualLatencyMs;
+    await pauseAwake(Math.max(GRACE_MS, connectMs, 2 * suspect.latencyMs), signal);
     for (let count = 0, rival; (rival = connect(count)) !== undefined; count++) {
       void tryNew(rival);
-      await pause(Math.min(RECONNECT_MS_MAX, RECONNECT_MS_MIN * 1.2 ** count), signal);
+      const intervalMs = Math.max(connectMs, Math.min(RECONNECT_MS_MAX, RECONNECT_MS_MIN * 1.2 ** count));
+      // One that serves is about to decide the comparison.
+      do await pauseAwake(intervalMs, signal); while ([...opened].some(({ isTrusted }) => isTrusted));
     }
   };
   const tryNew = async (rival: Connection) => {

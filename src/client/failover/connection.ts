@@ -14,6 +14,7 @@ import {
   type Transport,
   type TransportCall,
 } from "../transport.ts";
+import { type HedgedCall, openHedged } from "./hedged_call.ts";
 
 /** Milliseconds without a response after which a connection is suspected, and the patience of a first repeatable attempt. */
 export const SUSPICION_MS = 400;
@@ -25,6 +26,8 @@ const UPLOAD_RATE_MIN = 16;
 const STRAY_MS = 2000;
 /** The methods that respond within seconds. Others, such as a defragmentation, may take any time. */
 const PROMPT = /\.(KV|Lease|Auth|Watch)\/(?!Compact)/;
+/** Milliseconds for which a connection that has been slow is expected to stay so. */
+const SLOWNESS_MS = 10_000;
 /** Milliseconds after its last response for which a connection gets writes without a probe. */
 const TRUST_MS = 5000;
 const PROBE_MS_MAX = 5000;
@@ -37,21 +40,27 @@ const ACCESS_REFUSALS: readonly StatusName[] = ["INVALID_ARGUMENT", "UNAUTHENTIC
 /** The cause of the error with which a call leaves a silent member. */
 export const ABANDONED: Error = new Error("another member serves");
 
+const now = (): number => performance.now();
+
 export interface Supervisor {
   /** Milliseconds after which a stream that has responded before is suspected: an idle watch is silent too. */
   readonly idleMs: number;
+  /** With several URLs, each is most likely one member, where a call that waits while probes succeed is only slow. */
+  readonly hasOthers: boolean;
   /** The connections that may hold a socket. */
   readonly connections: Set<Connection>;
   check(suspect: Connection): Promise<void>;
+  /** For a pool that may hold further connections to a silent member. */
+  replace(pool: Connection): void;
 }
 
 interface OpenCall {
   readonly listener: CallListener;
-  readonly call: TransportCall;
+  readonly call: HedgedCall;
   readonly path: string;
-  /** When it was opened, or got its last byte. */
+  /** When it was opened or hedged, or got its last byte. */
   heardMs: number;
-  /** The same without heartbeats, which a member with a stalled disk still sends. */
+  /** The same without hedges, and without heartbeats, which a member with a stalled disk still sends. */
   sinceMs: number;
   uploadMs: number;
   hasResponded: boolean;
@@ -67,7 +76,6 @@ export class Connection implements Transport {
   /** Undefined: there can be no other connection, so nothing would follow from a suspicion. */
   readonly #supervisor: Supervisor | undefined;
   readonly #calls = new Set<OpenCall>();
-  /** Times are by `performance.now()`. */
   #heardMs = -Infinity;
   /** Since when a response is due, even if its caller has given up: short deadlines must not hide a silent member. */
   #owedMs = Infinity;
@@ -76,7 +84,9 @@ export class Connection implements Transport {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #usedMs = -Infinity;
   /** The last probe that has succeeded. */
-  #served = { atMs: -Infinity, latencyMs: 0 };
+  #served = { atMs: -Infinity, latencyMs: 0, usualMs: 0 };
+  /** The last call that was hedged in vain. */
+  #slow = { atMs: -Infinity, latencyMs: 0 };
   #checking: Promise<void> | undefined;
   #hasFailed = false;
   #isRetired = false;
@@ -111,7 +121,7 @@ export class Connection implements Transport {
 
   /** It has responded lately, and has not failed or been suspected since. */
   get isTrusted(): boolean {
-    return performance.now() - this.#heardMs < (this.trustMs ?? TRUST_MS);
+    return now() - this.#heardMs < (this.trustMs ?? TRUST_MS);
   }
 
   get isUnused(): boolean {
@@ -120,17 +130,22 @@ export class Connection implements Transport {
 
   /** A call waits here, or one has lately, and the next would come here too. */
   get isNeeded(): boolean {
-    return this.#calls.size > 0 || (!this.#isRetired && performance.now() - this.#usedMs < PROBE_MS_MAX);
+    return this.#calls.size > 0 || (!this.#isRetired && now() - this.#usedMs < PROBE_MS_MAX);
   }
 
   /** That of a recent probe, or 0. */
   get latencyMs(): number {
-    return performance.now() - this.#served.atMs < TRUST_MS ? this.#served.latencyMs : 0;
+    return now() - this.#served.atMs < TRUST_MS ? this.#served.latencyMs : 0;
+  }
+
+  /** The lower latency of the last two probes, or 0 if they are old. An election delays one probe, and overload all. */
+  get usualLatencyMs(): number {
+    return now() - this.#served.atMs < SLOWNESS_MS ? this.#served.usualMs : 0;
   }
 
   /** Lower is better. One that owes the response to a probe may be only far away, so it comes before one that has failed. */
   get rank(): number {
-    const isLate = this.#probe !== undefined && performance.now() - this.#probe.sinceMs > SUSPICION_MS / 2;
+    const isLate = this.#probe !== undefined && now() - this.#probe.sinceMs > SUSPICION_MS / 2;
     return 2 * Number(this.#hasFailed) + Number(isLate && !this.isTrusted);
   }
 
@@ -141,7 +156,7 @@ export class Connection implements Transport {
 
   #hear(): number {
     this.#owedMs = Infinity;
-    return this.#heardMs = performance.now();
+    return this.#heardMs = now();
   }
 
   /** A new connection to the same endpoint, if the transport can make one. It connects with its first call. */
@@ -152,7 +167,7 @@ export class Connection implements Transport {
 
   open(path: string, headers: Headers, listener: CallListener): TransportCall {
     if (this.#supervisor === undefined) return this.transport.open(path, headers, listener);
-    const call = this.transport.open(path, headers, {
+    const supervised: CallListener = {
       isRepeatable: listener.isRepeatable,
       admit: listener.admit?.bind(listener),
       onProgress: () => {
@@ -160,7 +175,7 @@ export class Connection implements Transport {
         listener.onProgress?.();
       },
       onMessage: (message) => {
-        open.heardMs = performance.now();
+        open.heardMs = now();
         open.hasResponded = true;
         open.uploadMs = 0;
         listener.onMessage(message);
@@ -170,11 +185,18 @@ export class Connection implements Transport {
         this.#calls.delete(open);
         if (error?.status !== "UNAVAILABLE") this.#hear();
         // A lost connection is replaced anyway. A member that gives a reason keeps it open, and still owes a response.
-        else this.#owedMs = error.reason === error.status ? Infinity : Math.min(this.#owedMs, performance.now());
+        else this.#owedMs = error.reason === error.status ? Infinity : Math.min(this.#owedMs, now());
         listener.onEnd(error);
       },
-    });
-    const nowMs = this.#usedMs = performance.now();
+    };
+    const begin = (each: CallListener) => this.transport.open(path, headers, each);
+    const onWinner = (isCopy: boolean) => {
+      if (isCopy) this.#supervisor!.replace(this);
+      else this.#slow = { atMs: now(), latencyMs: now() - nowMs };
+    };
+    const mayHedge = this.transport.isSpread && listener.isRepeatable;
+    const call = mayHedge ? openHedged(begin, supervised, onWinner) : begin(supervised);
+    const nowMs = this.#usedMs = now();
     const open: OpenCall = { listener, call, path, heardMs: nowMs, sinceMs: nowMs, uploadMs: 0, hasResponded: false };
     this.#calls.add(open);
     if (this.#isRetired) this.#supervisor.connections.add(this);
@@ -198,8 +220,11 @@ export class Connection implements Transport {
   /** One timer for all calls, which keeps no process alive. */
   #watchOver(): void {
     if (this.#timer !== undefined || this.#isClosed) return;
+    const dueMs = now() + SUSPICION_MS / 2;
     this.#timer = setTimeout(() => {
       this.#timer = undefined;
+      // While this process was busy, it has neither sent requests nor read responses. A hidden page's timers are only slow.
+      if (!this.isInPage) this.#excuse(now() - dueMs);
       if (this.#isRetired && this.#calls.size === 0) return this.#disconnect();
       if (this.#checking === undefined && this.#isOverdue()) void this.check();
       if (this.#calls.size > 0 || this.#owedMs < Infinity) this.#watchOver();
@@ -207,12 +232,22 @@ export class Connection implements Transport {
     (this.#timer as { unref?(): void }).unref?.();
   }
 
+  #excuse(lateMs: number): void {
+    const nowMs = now(), later = (ms: number) => Math.min(nowMs, ms + lateMs);
+    if (this.#owedMs < Infinity) this.#owedMs = later(this.#owedMs);
+    this.#checkedMs = later(this.#checkedMs);
+    for (const open of this.#calls) {
+      open.heardMs = later(open.heardMs);
+      open.sinceMs = later(open.sinceMs);
+    }
+  }
+
   /** Has the supervisor compare it with others, unless that is under way. */
   check(): Promise<void> | undefined {
     this.#heardMs = -Infinity;
-    this.#usedMs = performance.now();
+    this.#usedMs = now();
     return this.#checking ??= this.#supervisor?.check(this).finally(() => {
-      this.#checkedMs = performance.now();
+      this.#checkedMs = now();
       this.#owedMs = Infinity;
       this.#checking = undefined;
     });
@@ -220,11 +255,13 @@ export class Connection implements Transport {
 
   /** A member without a leader, or with a stalled disk, may respond to only some calls, so each waiting call counts by itself. */
   #isOverdue(): boolean {
-    const nowMs = performance.now();
-    if (nowMs - this.#owedMs >= SUSPICION_MS) return true;
+    const nowMs = now(), slowMs = 2 * this.usualLatencyMs, dueMs = Math.max(SUSPICION_MS, slowMs);
+    if (nowMs - this.#owedMs >= dueMs) return true;
     for (const { sinceMs, heardMs, hasResponded, listener } of this.#calls) {
       const isDue = !hasResponded || nowMs - heardMs >= (listener.silenceMsMax ?? Infinity);
-      if (nowMs - Math.max(sinceMs, this.#checkedMs) >= (isDue ? SUSPICION_MS : this.#supervisor!.idleMs)) return true;
+      if (nowMs - Math.max(sinceMs, this.#checkedMs) >= (isDue ? dueMs : this.#supervisor!.idleMs + slowMs)) {
+        return true;
+      }
     }
     return false;
   }
@@ -234,19 +271,20 @@ export class Connection implements Transport {
    * if it refuses, as without a leader. Rejects with an EtcdError if it does not respond.
    */
   probe(): Promise<boolean> {
-    this.#probe ??= { sinceMs: performance.now(), isServing: this.#measure() };
+    this.#probe ??= { sinceMs: now(), isServing: this.#measure() };
     return this.#probe.isServing;
   }
 
   async #measure(): Promise<boolean> {
-    const askedMs = performance.now();
+    const askedMs = now();
     let isServing = false;
     try {
       return isServing = await this.#ask();
     } finally {
       this.#probe = undefined;
       this.#hasFailed = !isServing;
-      if (isServing) this.#served = { atMs: this.#hear(), latencyMs: performance.now() - askedMs };
+      const latencyMs = now() - askedMs, usualMs = Math.min(latencyMs, this.#served.latencyMs);
+      if (isServing) this.#served = { atMs: this.#hear(), latencyMs, usualMs };
     }
   }
 
@@ -282,29 +320,47 @@ export class Connection implements Transport {
 
   /** Another connection serves: ends the calls that have waited here for longer than their patience, or were never sent. */
   abandon(): void {
-    this.#endCalls(({ call, sinceMs, listener }) =>
-      call.isUnsent?.() ? -Infinity : sinceMs + (listener.patienceMs ?? PATIENCE_MS)
-    );
-  }
-
-  /** A probe has succeeded: ends the calls that seem to have reached another, silent member. Returns whether there were any. */
-  abandonStrays(): boolean {
-    return this.transport.isSpread === true && this.#endCalls(({ path, heardMs, hasResponded, listener }) => {
-      const { patienceMs = PATIENCE_MS, silenceMsMax = Infinity } = listener;
-      if (!PROMPT.test(path)) return Infinity;
-      return heardMs + 3 * this.latencyMs + (hasResponded ? silenceMsMax : Math.max(STRAY_MS, patienceMs));
-    });
-  }
-
-  #endCalls(deadlineMsOf: (open: OpenCall) => number): boolean {
-    const late = [...this.#calls].filter((open) => performance.now() >= deadlineMsOf(open) + open.uploadMs);
-    for (const open of late) {
-      if (!this.#calls.delete(open)) continue;
-      const error = this.#silence(ABANDONED, open.call.isUnsent?.());
-      open.call.cancel();
-      open.listener.onEnd(error);
+    for (const open of [...this.#calls]) {
+      const { call, sinceMs, uploadMs, listener: { patienceMs = PATIENCE_MS } } = open;
+      if (call.isUnsent?.() || now() >= sinceMs + uploadMs + patienceMs) this.#end(open);
     }
-    return late.length > 0;
+  }
+
+  /**
+   * A probe has succeeded, so a silent call may have reached another, silent member. It is hedged, most likely on the socket of
+   * that probe, or else ended.
+   */
+  repeatStrays(): void {
+    const nowMs = now();
+    for (const open of this.transport.isSpread ? [...this.#calls] : []) {
+      const { call, path, heardMs, uploadMs } = open;
+      const silentMs = nowMs - heardMs - uploadMs;
+      if (!PROMPT.test(path) || silentMs < 3 * this.latencyMs + this.#strayMs(open)) continue;
+      if (call.hedge) {
+        open.heardMs = nowMs;
+        call.hedge();
+      } else {
+        this.#end(open);
+        this.#supervisor!.replace(this);
+      }
+    }
+  }
+
+  #strayMs({ path, heardMs, sinceMs, hasResponded, listener }: OpenCall): number {
+    const { patienceMs = PATIENCE_MS, silenceMsMax } = listener;
+    if (hasResponded) return silenceMsMax ?? Infinity;
+    // A lease hedges its renewals itself.
+    if (this.#supervisor!.hasOthers || path.endsWith("KeepAlive")) return Math.max(PATIENCE_MS, patienceMs);
+    const { atMs, latencyMs } = this.#slow, slowMs = heardMs - atMs < SLOWNESS_MS ? 2 * latencyMs : 0;
+    // Each copy waits longer than the one before.
+    return Math.max(STRAY_MS + (heardMs - sinceMs) / 3, patienceMs, slowMs);
+  }
+
+  #end(open: OpenCall): void {
+    if (!this.#calls.delete(open)) return;
+    const error = this.#silence(ABANDONED, open.call.isUnsent?.());
+    open.call.cancel();
+    open.listener.onEnd(error);
   }
 
   #silence(cause: Error, isUnsent?: boolean): EtcdError {

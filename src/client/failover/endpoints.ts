@@ -56,7 +56,13 @@ export class Endpoints {
     const [{ isInPage, another }] = transports, hasOthers = transports.length > 1;
     // A page cannot leave a silent connection for another to the same URL, so thousands of idle pages would probe in vain.
     const idleMs = !isInPage ? IDLE_MS : hasOthers ? PAGE_IDLE_MS : Infinity;
-    const supervisor = { idleMs, connections: this.#connections, check: (suspect: Connection) => this.#check(suspect) };
+    const supervisor = {
+      idleMs,
+      hasOthers,
+      connections: this.#connections,
+      check: this.#check.bind(this),
+      replace: this.#replace.bind(this),
+    };
     this.#endpoints = transports.map((each) => new Connection(each, hasOthers || another ? supervisor : undefined));
     this.#current = this.#endpoints[0];
     this.connectTimeoutMs = connectTimeoutMs;
@@ -137,11 +143,7 @@ export class Endpoints {
     const all = this.#inTurn(this.#current), others = all.filter((other) => other !== suspect);
     const winner = await compare(suspect, others, (count) => all[count % all.length].another(), this.closed);
     if (winner === undefined || this.closed.aborted) return;
-    if (winner === suspect) {
-      // The pool may hold further connections to the silent member.
-      if (suspect.abandonStrays()) this.#replace(suspect);
-      return;
-    }
+    if (winner === suspect) return suspect.repeatStrays();
     if (!all.includes(winner)) {
       this.#replace(this.#endpoints.find(({ endpoint }) => endpoint === winner.endpoint)!, winner);
     }

@@ -1,0 +1,57 @@
+/**
+ * Where calls reach different members, a slow call looks like one at a silent member. Canceling it would waste the member's work
+ * and the call's place in a queue. So it continues beside one copy, and the first response counts.
+ */
+
+import { isInterruption } from "../error.ts";
+import type { CallListener, TransportCall } from "../transport.ts";
+
+export interface HedgedCall extends TransportCall {
+  /** Sends a copy, in place of an earlier one. Undefined once a response has begun. */
+  hedge?(): void;
+}
+
+/** For a repeatable unary call. `onWinner` is called only if there was a copy. */
+export function openHedged(
+  open: (listener: CallListener) => TransportCall,
+  listener: CallListener,
+  onWinner: (isCopy: boolean) => void,
+): HedgedCall {
+  let request: Uint8Array, copy: TransportCall | undefined;
+  const attempt = (isCopy: boolean): TransportCall => {
+    const win = (): CallListener => {
+      if (call.hedge && copy) {
+        (isCopy ? first : copy).cancel();
+        onWinner(isCopy);
+      }
+      call.hedge = undefined;
+      return listener;
+    };
+    return open({
+      ...listener,
+      onProgress: () => win().onProgress?.(),
+      onMessage: (message) => win().onMessage(message),
+      onEnd(error) {
+        // A busy member may refuse the copy, and still complete the first attempt.
+        const isIgnored = isCopy && call.hedge && error && isInterruption(error);
+        if (!isIgnored) win().onEnd(error);
+      },
+    });
+  };
+  const first = attempt(false);
+  const call: HedgedCall = {
+    ...first,
+    send: (message) => first.send(request = message),
+    cancel() {
+      first.cancel();
+      copy?.cancel();
+    },
+    hedge() {
+      copy?.cancel();
+      copy = attempt(true);
+      copy.send(request);
+      copy.end();
+    },
+  };
+  return call;
+}
