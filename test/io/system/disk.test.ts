@@ -3,6 +3,8 @@ import { mkdtemp, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { systemDisk } from "../../../src/io/system/mod.ts";
+import { LINUX } from "../../runner/requirement.ts";
+import { testWith } from "../../runner/test_with.ts";
 
 let root = "";
 
@@ -31,7 +33,6 @@ EBADF | use ROOT/a/b/file: file is closed
 ENOENT | open ROOT/nothing: no such file or directory
 EEXIST | open ROOT/a/b/file.renamed: file already exists
 ENOENT | list ROOT/nothing: no such file or directory
-ENOSPC | write /dev/full: no space left on device
 ENOTDIR | make directory ROOT/a/b/file.renamed/below: not a directory
 exchanged 0 4
 ENOENT | exchange ROOT/a and ROOT/nothing: no such file or directory
@@ -82,4 +83,11 @@ test("a lock holds out another process", async () => {
   expect(tryOther()).toBe("false");
   await file.close();
   expect(tryOther()).toBe("true");
+});
+
+testWith([LINUX], "a write to a full device fails with the system's code", async () => {
+  const full = await systemDisk.open("/dev/full", { write: true });
+  const error = await full.write(new Uint8Array(1), 0).catch((error) => error);
+  await full.close();
+  expect(error).toMatchObject({ code: "ENOSPC", message: "write /dev/full: no space left on device" });
 });

@@ -64,7 +64,6 @@ async function main(): Promise<void> {
   console.log(await failure(disk.open(`${root}/nothing`)));
   console.log(await failure(disk.open(`${path}.renamed`, { write: true, create: true, exclusive: true })));
   console.log(await failure(disk.list(`${root}/nothing`)));
-  console.log(await failure(disk.open("/dev/full", { write: true }).then((full) => full.write(data, 0))));
   console.log(await failure(disk.makeDirectory(`${path}.renamed/below`)));
 
   for (const name of ["b", "a", "c"]) {

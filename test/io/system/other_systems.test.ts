@@ -5,6 +5,8 @@ import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
 import { diskWith } from "../../../src/io/system/disk.ts";
 import { type Libc, loadLibc } from "../../../src/io/system/libc.ts";
+import { LINUX } from "../../runner/requirement.ts";
+import { testWith } from "../../runner/test_with.ts";
 
 const { EACCES } = constants.errno;
 
@@ -14,43 +16,47 @@ test("without the system's library a server says that it cannot lock", async () 
   await file.close();
 });
 
-test("on SMB, where both kinds of lock collide, one lock beyond the data excludes Keelson and etcd", async () => {
-  // As flock(2) describes it under "CIFS details". Every lock here reaches to the end of the file.
-  let holder: { fd: number; kind: string; start: bigint } | undefined;
-  const take = (fd: number, kind: string, start: bigint): number => {
-    holder ??= { fd, kind, start };
-    return holder.fd === fd && holder.kind === kind ? 0 : EACCES;
-  };
-  const libc: Libc = {
-    ...(await loadLibc())!,
-    flock: (fd, action) => action === "lock" ? take(fd, "flock", 0n) : (holder = undefined, 0),
-    lockDescription: (fd, start) => take(fd, "description", start),
-  };
-  const directory = mkdtempSync(join(tmpdir(), "keelson-smb-")), path = join(directory, "file");
-  const descriptorCount = () =>
-    readdirSync("/proc/self/fd").filter((fd) => {
-      try {
-        return readlinkSync(`/proc/self/fd/${fd}`) === path;
-      } catch {
-        return false;
-      }
-    }).length;
-  try {
-    const file = await diskWith(libc).open(path, { write: true, create: true });
-    expect(await file.tryLock()).toBe(true);
-    expect(holder!.start).toBeGreaterThan(2 ** 53);
-    expect(descriptorCount()).toBe(1);
-    await file.writeDurable(Uint8Array.of(65), 0);
-    expect(readFileSync(path, "utf8")).toBe("A");
-    const second = await diskWith(libc).open(path, { write: true });
-    expect(await second.tryLock()).toBe(false);
-    await Promise.all([file.close(), second.close()]);
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
-});
+testWith(
+  [LINUX],
+  "on SMB, where both kinds of lock collide, one lock beyond the data excludes Keelson and etcd",
+  async () => {
+    // As flock(2) describes it under "CIFS details". Every lock here reaches to the end of the file.
+    let holder: { fd: number; kind: string; start: bigint } | undefined;
+    const take = (fd: number, kind: string, start: bigint): number => {
+      holder ??= { fd, kind, start };
+      return holder.fd === fd && holder.kind === kind ? 0 : EACCES;
+    };
+    const libc: Libc = {
+      ...(await loadLibc())!,
+      flock: (fd, action) => action === "lock" ? take(fd, "flock", 0n) : (holder = undefined, 0),
+      lockDescription: (fd, start) => take(fd, "description", start),
+    };
+    const directory = mkdtempSync(join(tmpdir(), "keelson-smb-")), path = join(directory, "file");
+    const descriptorCount = () =>
+      readdirSync("/proc/self/fd").filter((fd) => {
+        try {
+          return readlinkSync(`/proc/self/fd/${fd}`) === path;
+        } catch {
+          return false;
+        }
+      }).length;
+    try {
+      const file = await diskWith(libc).open(path, { write: true, create: true });
+      expect(await file.tryLock()).toBe(true);
+      expect(holder!.start).toBeGreaterThan(2 ** 53);
+      expect(descriptorCount()).toBe(1);
+      await file.writeDurable(Uint8Array.of(65), 0);
+      expect(readFileSync(path, "utf8")).toBe("A");
+      const second = await diskWith(libc).open(path, { write: true });
+      expect(await second.tryLock()).toBe(false);
+      await Promise.all([file.close(), second.close()]);
+    } finally {
+      rmSync(directory, { recursive: true });
+    }
+  },
+);
 
-test("on a local disk, an OFD lock of another process is not taken for a collision", async () => {
+testWith([LINUX], "on a local disk, an OFD lock of another process is not taken for a collision", async () => {
   const directory = mkdtempSync(join(tmpdir(), "keelson-lock-")), path = join(directory, "file");
   const libc = (await loadLibc())!;
   // As etcd locks its WAL.
