@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
+import { bcryptVerify } from "hash-wasm";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { passwordThreadsMax, SystemPasswords } from "../../../src/io/system/passwords.ts";
 import { LINUX } from "../../runner/requirement.ts";
@@ -23,6 +24,19 @@ test("hashes made by Go are accepted: of a word, of nothing, and of 72 bytes, be
   expect(await of("a".repeat(72), "$2a$04$XNnLtBBHVZfMONSJyUDeJ.l.MGThvWuzvWiwgeVHSgPJSVLsrMTcK")).toBe(true);
   expect(await of("a".repeat(80), "$2a$04$XNnLtBBHVZfMONSJyUDeJ.l.MGThvWuzvWiwgeVHSgPJSVLsrMTcK")).toBe(true);
   expect(await of("a".repeat(71), "$2a$04$XNnLtBBHVZfMONSJyUDeJ.l.MGThvWuzvWiwgeVHSgPJSVLsrMTcK")).toBe(false);
+});
+
+test.each([
+  ["standard bcrypt, as in etcd", "$2a$04$......................Qcfb8qSk6VosXpZVuZ4c7kTzY9WnpDi"],
+  ["crypt_blowfish, as in 0.4.0", "$2a$04$......................1lD1r26tp30KhSd3ByI3reshnxIwUxm"],
+])("a password of 0xff bytes matches its hash by %s", async (_, hash) => {
+  expect(await passwords.verify(Uint8Array.of(0xff, 0xff, 0xff), hash)).toBe(true);
+  expect(await passwords.verify(Uint8Array.of(0xff, 0xff, 0xfe), hash)).toBe(false);
+});
+
+test("a new hash of 0xff bytes is standard bcrypt, so that etcd accepts it", async () => {
+  const password = new Uint8Array(72).fill(0xff), hash = await passwords.hash(password, 4);
+  expect(await bcryptVerify({ password, hash: hash.replace("2a", "2b") })).toBe(true);
 });
 
 test("no password fits what is no hash", async () => {
