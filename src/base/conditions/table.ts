@@ -385,7 +385,7 @@ export const DOCTOR_ROWS = {
   ],
   FRONT_THREADS_UNUSED: [
     "warning",
-    "serves {connectionCount} connections on its main thread, and has the cores and memory for {threadCount} front threads",
+    "may have to serve the cluster's {connectionCount} connections on its main thread, and has the cores and memory for {threadCount} front threads",
     "set --front-threads=auto, so that it serves more clients and accepts them sooner after a failover",
   ],
   QUOTA_TOO_SMALL_FOR_ETCD: [

@@ -71,7 +71,11 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
     ...about("cluster", [isServing && !hasConflict && verdict]),
     ...findingsOf(whole),
     ...members.flatMap(({ name }, i) =>
-      about(name, [...memoryConditions(pages[i]), ...etcdQuotaConditions(pages[i]), ...frontConditions(pages[i])])
+      about(name, [
+        ...memoryConditions(pages[i]),
+        ...etcdQuotaConditions(pages[i]),
+        ...frontConditions(pages[i], pages),
+      ])
     ),
   ];
 }

@@ -14,6 +14,8 @@ import { metricOf } from "./measure.ts";
 const PROJECTED_DATA_SIZE_MIN = 50e6;
 /** One thread accepts fewer TLS connections than this within about a second. */
 const FRONT_CONNECTIONS_MIN = 500;
+/** Bytes that a front thread takes under load. */
+const FRONT_MEMORY_SIZE = 50e6;
 
 /** Bytes, from a member's metrics. */
 interface MemoryUse {
@@ -22,6 +24,7 @@ interface MemoryUse {
   readonly cacheMax: number;
   readonly data: number;
   readonly quota: number;
+  readonly fronts: number;
 }
 
 /** From a member's page of Prometheus metrics. None for etcd, and for a Keelson without a value cache. */
@@ -33,6 +36,7 @@ export function memoryConditions(page: string): Condition[] {
     cacheMax: valueOf("keelson_value_cache_limit_bytes"),
     data: valueOf("keelson_quota_used_bytes"),
     quota: valueOf("etcd_server_quota_backend_bytes"),
+    fronts: frontCountOf(page) * FRONT_MEMORY_SIZE,
   };
   if (Object.values(use).some(Number.isNaN)) return [];
   const { data: dataBytes, quota: quotaBytes, limit: limitBytes, cacheMax: cacheBytes } = use;
@@ -47,17 +51,23 @@ export function memoryConditions(page: string): Condition[] {
 }
 
 /** For `scale` times the present data. A member holds two states while it installs a snapshot. */
-function scaledMemory({ unevictable, cacheMax, data }: MemoryUse, scale: number): number {
+function scaledMemory({ unevictable, cacheMax, data, fronts }: MemoryUse, scale: number): number {
   const cached = Math.min(cacheMax, Math.max(0, data - unevictable) * scale);
-  return neededMemory(unevictable * scale + cached);
+  return neededMemory(unevictable * scale + cached) + fronts;
 }
 
-/** None for a member that has front threads, or whose machine or number of clients is too small for them to help. */
-export function frontConditions(page: string): Condition[] {
+function frontCountOf(page: string): number {
+  return page.match(/^keelson_front_connections\{/gm)?.length ?? 0;
+}
+
+/**
+ * None for a member that has front threads, or whose machine or number of clients is too small for them to help. The clients
+ * of all members count, because failovers can leave them all on one.
+ */
+export function frontConditions(page: string, allPages: readonly string[]): Condition[] {
   const threadCount = metricOf(page, "keelson_front_threads_auto");
-  const connectionCount = metricOf(page, "keelson_client_connections");
-  const hasFronts = /^keelson_front_connections\{/m.test(page);
-  const wouldHelp = !hasFronts && threadCount > 0 && connectionCount >= FRONT_CONNECTIONS_MIN;
+  const connectionCount = allPages.reduce((sum, one) => sum + (metricOf(one, "keelson_client_connections") || 0), 0);
+  const wouldHelp = frontCountOf(page) === 0 && threadCount > 0 && connectionCount >= FRONT_CONNECTIONS_MIN;
   return wouldHelp ? [condition("FRONT_THREADS_UNUSED", { connectionCount, threadCount })] : [];
 }
 

@@ -18,6 +18,13 @@ test("doctor says how much memory the data needs now and at the quota", () => {
   }]);
 });
 
+test("front threads count towards the memory that a member needs", () => {
+  const fronts = Array.from({ length: 8 }, (_, i) => `keelson_front_connections{front="${i}"} 0\n`).join("");
+  expect(memoryConditions(page("3.3e+09", "1e+09", "2e+09") + fronts)).toMatchObject([
+    { code: "MEMORY_TOO_SMALL", text: expect.stringMatching(/2\.9 GB of memory.* 3\.5 GB at its quota/) },
+  ]);
+});
+
 test("it warns if the quota allows more data than the memory does, and says nothing about etcd", () => {
   expect(memoryConditions(page("8e+09", "+Inf", "2e+09"))).toMatchObject([
     { severity: "warning", text: expect.stringContaining("16 GB at its quota") },
@@ -50,14 +57,16 @@ test("it names the quota that etcd would need once the data takes more than thre
   );
 });
 
-test("front threads are advised only to a member with many connections that could have them and has none", () => {
+test("front threads are advised only in a cluster with many connections, to a member that could have them and has none", () => {
   const pageOf = (threads: number, connections: number) =>
     `keelson_front_threads_auto ${threads}\nkeelson_client_connections ${connections}\n`;
-  expect(frontConditions(pageOf(3, 500))).toMatchObject([
+  const adviceFor = (...pages: string[]) => frontConditions(pages[0], pages);
+  expect(adviceFor(pageOf(3, 100), "", pageOf(0, 450))).toMatchObject([{ text: expect.stringContaining("550 conn") }]);
+  expect(adviceFor(pageOf(3, 500))).toMatchObject([
     { code: "FRONT_THREADS_UNUSED", text: expect.stringMatching(/500 connections.* 3 front threads/) },
   ]);
-  expect(frontConditions(pageOf(3, 499))).toEqual([]);
-  expect(frontConditions(pageOf(0, 5000))).toEqual([]);
-  expect(frontConditions(`${pageOf(3, 5000)}keelson_front_connections{front="0"} 5000\n`)).toEqual([]);
-  expect(frontConditions("keelson_client_connections 5000\n")).toEqual([]);
+  expect(adviceFor(pageOf(3, 499))).toEqual([]);
+  expect(adviceFor(pageOf(0, 5000))).toEqual([]);
+  expect(adviceFor(`${pageOf(3, 5000)}keelson_front_connections{front="0"} 5000\n`)).toEqual([]);
+  expect(adviceFor("keelson_client_connections 5000\n")).toEqual([]);
 });
