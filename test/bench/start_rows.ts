@@ -1,4 +1,5 @@
 /** CPU time of all threads from the launch of a process until it reports that it is ready. The programs take turns. */
+import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { CODE_OPTIONS } from "../../src/build/executable.ts";
@@ -12,11 +13,14 @@ import type { Figures } from "./measure.ts";
 /** Keelson and etcd log this once they serve clients. */
 const READY = "notifying init daemon";
 /** Starts of each program in a round, of which the mean counts. */
-const START_COUNT = 3;
+const START_COUNT = 2;
+/** The data: so many transactions of 100 puts, with values of 1,000 bytes. */
+const TRANSACTION_COUNT = 30;
 
 const TITLES = {
   "start-first": "first start",
   "start-again": "restart",
+  "start-data": "restart with 3 MB of data",
   "start-secret-first": "first start with a secret",
   "start-secret-again": "restart with a secret",
 };
@@ -43,21 +47,28 @@ export const START_GROUPS: Group[] = [{
     const [program, ...words] = server.command.split(/\s+/);
     writeFileSync(secretFile, (await executeOrThrow(program, [...words, "secret", "new"])).stdout, { mode: 0o600 });
     const all = { ...ours, etcd: etcdCommand(), empty: await buildEmpty(directory) };
-    const plain = await compare(server, all, urlFlags("http", server.port));
-    const secure = await compare(server, ours, [...urlFlags("https", server.port), "--secret-file", secretFile]);
+    const plain = await compare(server, all, urlFlags("http", server.port), ["stop", "fill", "stop"]);
+    const secretFlags = [...urlFlags("https", server.port), "--secret-file", secretFile];
+    const secure = await compare(server, ours, secretFlags, ["stop", "stop"]);
     return Object.fromEntries(Object.keys(TITLES).map((name, i) => [name, [...plain, ...secure][i]]));
   },
 }];
 
-/** The figures of the first start, and those of a restart. */
-async function compare(server: Server, commands: Record<string, string>, flags: string[]): Promise<Figures[]> {
-  const starts: Record<string, number>[] = [{}, {}];
+/** The figures of successive starts on one directory. `steps` says what follows each. */
+async function compare(
+  server: Server,
+  commands: Record<string, string>,
+  flags: string[],
+  steps: ("stop" | "fill")[],
+): Promise<Figures[]> {
+  const starts: Record<string, number>[] = steps.map(() => ({}));
   for (let i = 0; i < START_COUNT; i++) {
     for (const [name, command] of Object.entries(commands)) {
       rmSync(server.dataDirectory, { recursive: true, force: true });
       const words = [...command.split(/\s+/), "--data-dir", server.dataDirectory, ...flags];
-      for (const means of starts) {
-        means[name] = (means[name] ?? 0) + await startCpuMs(words, server.logPath) / START_COUNT;
+      for (const [step, means] of starts.entries()) {
+        const use = steps[step] === "fill" && name !== "empty" ? () => fill(server.port) : undefined;
+        means[name] = (means[name] ?? 0) + await startCpuMs(words, server.logPath, use) / START_COUNT;
       }
     }
   }
@@ -65,19 +76,34 @@ async function compare(server: Server, commands: Record<string, string>, flags: 
 }
 
 /** The first thread's time includes that before a re-execution. The process's own counter has steps of 10 ms. */
-async function startCpuMs(command: string[], logPath: string): Promise<number> {
+async function startCpuMs(command: string[], logPath: string, use?: () => Promise<void>): Promise<number> {
   const started = new Process(logPath).launch(command);
   try {
     await started.logs(READY, { pollMs: 1 });
     started.signal("SIGSTOP");
     const threads = `/proc/${started.pid}/task`;
-    return readdirSync(threads).reduce(
+    const cpuMs = readdirSync(threads).reduce(
       (sum, id) => sum + parseInt(readFileSync(`${threads}/${id}/schedstat`, "utf8")) / 1e6,
       0,
     );
+    started.signal("SIGCONT");
+    await use?.();
+    return cpuMs;
   } finally {
     started.signal("SIGCONT");
     await started.stop();
+  }
+}
+
+async function fill(port: number): Promise<void> {
+  for (let i = 0; i < TRANSACTION_COUNT; i++) {
+    const success = Array.from({ length: 100 }, (_, j) => ({
+      request_put: { key: btoa(`${i}/${j}`), value: randomBytes(1000).toString("base64") },
+    }));
+    const body = JSON.stringify({ success });
+    const response = await fetch(`http://127.0.0.1:${port}/v3/kv/txn`, { method: "POST", body, keepalive: false });
+    const text = await response.text();
+    if (!response.ok) throw new Error(`failed to write the data: ${text}`);
   }
 }
 
