@@ -103,6 +103,10 @@ resources:
   requests: { cpu: 250m, memory: 512Mi }
 # Threads for client connections (docs/sizing.md). auto follows resources.limits, or else the node's cores and memory.
 frontThreads: 0
+# The readiness probe's periodSeconds and timeoutSeconds (default: the election timeout) and failureThreshold (default: 2).
+# Raise timeoutSeconds if a CPU limit or overload can delay reads for that long: all pods could leave the Service at once.
+# A failed member then stays in the Service for longer, so locks need a longer TTL.
+readiness: {}
 
 # required: at most one member per node. preferred: members share a node if they must, as on a one-node test cluster.
 antiAffinity: required

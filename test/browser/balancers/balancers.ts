@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
+import { CHART_READINESS } from "../../harness/chart_probe.ts";
 import { blocksOf } from "../../docs/page.ts";
 import { HAPROXY, NGINX, nginxArguments } from "../../interop/reverse_proxies.ts";
 import { Process } from "../../processes/process.ts";
@@ -93,9 +94,7 @@ export class Balancers {
 }
 
 function withChartProbe(recipe: string): string {
-  const probe = read("deploy/helm/keelson/templates/_pod.tpl").split("readinessProbe:")[1];
-  const [period, timeout, failures] = ["periodSeconds", "timeoutSeconds", "failureThreshold"]
-    .map((name) => Number(new RegExp(`${name}: (\\d+)`).exec(probe)![1]));
+  const { periodSeconds: period, timeoutSeconds: timeout, failureThreshold: failures } = CHART_READINESS;
   // HAProxy counts an interval from the end of a check, and a kubelet from its beginning.
   const timing = `inter ${period}s fastinter ${Math.max(1, 1000 * (period - timeout))} fall ${failures}`;
   return recipe.replace(/inter \S+ fall \d+/, timing).replace(/timeout check .*/, `timeout check ${timeout}s`)

@@ -10,6 +10,7 @@ import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
 import { makeChart } from "../../../src/build/release/chart.ts";
+import { CHART_READINESS } from "../../harness/chart_probe.ts";
 import { until } from "../../harness/until.ts";
 import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
 import type { Case, Context } from "../context.ts";
@@ -92,6 +93,23 @@ async function expectValuesToApply(release: Release): Promise<void> {
   ];
   for (const [values, image] of images) {
     strictEqual((await statefulSetOf(release, values)).spec.template.spec.containers[0].image, image);
+  }
+}
+
+async function expectReadinessTiming(release: Release): Promise<void> {
+  const every = (seconds: number) => ({ periodSeconds: seconds, timeoutSeconds: seconds });
+  const readiness = { periodSeconds: 2, timeoutSeconds: 9, failureThreshold: 4 };
+  const timings: [values: object, timing: object][] = [
+    [{}, {}],
+    [{ extraArgs: ["--election-timeout=500"], readiness: null }, {}],
+    [{ extraArgs: ["--election-timeout=5000"] }, every(5)],
+    [{ extraArgs: ["--election-timeout=2.5s"] }, every(3)],
+    [{ extraEnv: [{ name: "ETCD_ELECTION_TIMEOUT", value: "4000" }] }, every(4)],
+    [{ extraArgs: ["--election-timeout=5000"], readiness }, readiness],
+  ];
+  for (const [values, timing] of timings) {
+    const [{ readinessProbe }] = (await statefulSetOf(release, values)).spec.template.spec.containers;
+    deepStrictEqual(readinessProbe, { httpGet: { path: "/readyz", port: "metrics" }, ...CHART_READINESS, ...timing });
   }
 }
 
@@ -202,6 +220,7 @@ export const helmChart: Case = {
     await release.expectRefusal({ offline: { args: ["recover"] } }, /needs replicas=0/);
     await release.expectRefusal({ image: { digest: "abc" } }, /digest/);
     await expectValuesToApply(release);
+    await expectReadinessTiming(release);
     await expectNoIdsAsSubchart(context, release);
     await expectJobs(release);
     await release.expectRefusal({ backup: { verifySchedule: "@daily" } }, /need backup.url/);

@@ -110,13 +110,15 @@ spec:
         periodSeconds: 10
         timeoutSeconds: 5
         failureThreshold: 6
-      # A member that hangs or is cut off leaves the Service after 2 to 3 s, before a lease of 10 s can expire. Probes wait
-      # during an election, which is shorter than two of them.
+      # By default, a member that hangs or is cut off leaves the Service after 2 to 3 s, before a lease of 10 s can expire.
+      # Probes wait during an election, which is shorter than two of them.
+      {{- $election := include "keelson.electionSeconds" . }}
+      {{- $readiness := .Values.readiness | default dict }}
       readinessProbe:
         httpGet: { path: /readyz, port: metrics }
-        periodSeconds: 1
-        timeoutSeconds: 1
-        failureThreshold: 2
+        periodSeconds: {{ $readiness.periodSeconds | default $election }}
+        timeoutSeconds: {{ $readiness.timeoutSeconds | default $election }}
+        failureThreshold: {{ $readiness.failureThreshold | default 2 }}
       resources: {{ toJson .Values.resources }}
       securityContext:
         allowPrivilegeEscalation: false
@@ -190,4 +192,18 @@ spec:
 {{- if and (or $isChanged $isResumed) (ne (.Values.updateStrategy | default "") "OnDelete") (ne (include "keelson.replicas" .) "0") -}}
 true
 {{- end -}}
+{{- end -}}
+
+{{/* The election timeout that extraArgs or extraEnv sets, rounded up to seconds. */}}
+{{- define "keelson.electionSeconds" -}}
+{{- $timeout := "" -}}
+{{- range .Values.extraEnv -}}
+{{- if has .name (list "ETCD_ELECTION_TIMEOUT" "KEELSON_ELECTION_TIMEOUT") }}{{ $timeout = toString .value }}{{ end -}}
+{{- end -}}
+{{- range .Values.extraArgs -}}
+{{- if hasPrefix "--election-timeout=" . }}{{ $timeout = trimPrefix "--election-timeout=" . }}{{ end -}}
+{{- end -}}
+{{- /* Helm parses a duration only to add it to a date. A plain number is in milliseconds. */ -}}
+{{- $epoch := toDate "2006Z07" "1970Z" -}}
+{{- $epoch | dateModify (regexReplaceAll "[0-9]$" $timeout "${0}ms") | dateModify "999ms" | unixEpoch | max 1 -}}
 {{- end -}}
