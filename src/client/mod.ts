@@ -85,6 +85,8 @@ export {
   SKIP_LEASED,
 } from "./conditional_write.ts";
 export { probe } from "./failover/mod.ts";
+/** @internal For the gRPC proxy. */
+export { Endpoints } from "./failover/mod.ts";
 export { Entry, type EntryContents } from "./entry.ts";
 export {
   abortError,

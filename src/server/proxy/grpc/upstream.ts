@@ -22,7 +22,8 @@ const REPEATABLE: ReadonlySet<string> = new Set(
 
 /**
  * Milliseconds for which a write waits at a failing member: the request timeout, which a member that hangs cannot enforce.
- * Other calls that change something, such as a defragmentation, may themselves be why it fails its probes.
+ * Other calls that change something, such as a defragmentation, may themselves be why it fails its probes. With one
+ * endpoint writes wait too: a new connection may have reached the same member, and only overtaken their upload.
  */
 const WRITE_PATIENCE_MS = 7000;
 const WRITES: ReadonlySet<string> = new Set(
@@ -105,7 +106,7 @@ export class Upstream {
     for (const member of this.#probed) {
       if (!member.hasMovableCalls && !this.#members.includes(member)) this.#probed.delete(member);
     }
-    if (this.#probed.size === 1) return;
+    if (this.#probed.size === 1) return this.#members[0].checkIfQuiet();
     const servedCount = this.#members.filter(({ hasServed }) => hasServed).length;
     const failed = [...this.#probed].filter((member) => member.endRound(servedCount));
     for (const member of this.#probed) {
@@ -122,14 +123,14 @@ export class Upstream {
   replace(transports: readonly Transport[]): void {
     this.#members = transports.map((transport) =>
       this.#members.find((member) => member.transport === transport) ??
-        new UpstreamMember(transport, this.#options.log, this.noteInterruption)
+        new UpstreamMember(transport, transports.length === 1, this.#options.log, this.noteInterruption)
     );
     for (const member of this.#members) this.#probed.add(member);
   }
 
   close(): void {
     this.#timer.cancel();
-    for (const { transport } of this.#probed) transport.close();
+    for (const member of this.#probed) member.close();
   }
 
   /** For a client that calls whichever member responds at the moment. */
@@ -182,7 +183,7 @@ class Attempts implements CallListener {
     this.#call = call;
     this.#untilMs = upstream.clock.monotonicMs() + CLIENT_CONNECT_MS;
     if (REPEATABLE.has(call.path)) this.patienceMs = CALL_PATIENCE_MS;
-    else if (WRITES.has(call.path)) this.patienceMs = WRITE_PATIENCE_MS;
+    else if (WRITES.has(call.path) && upstream.transports.length > 1) this.patienceMs = WRITE_PATIENCE_MS;
     this.#begin();
   }
 

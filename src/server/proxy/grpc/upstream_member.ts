@@ -1,9 +1,19 @@
 /**
  * One member behind the proxy, and its health. Probes decide, since calls reveal too little: a client with a short deadline
  * cancels before anything fails, and a watch on a partitioned member is only quiet.
+ *
+ * A sole endpoint has no other to be compared with, and may be a load balancer. The client's failover compares its connection
+ * with new ones. It does not fit several endpoints, since it sends all calls to one.
  */
 
-import { type CallListener, EtcdError, probe, type Transport, type TransportCall } from "../../../client/mod.ts";
+import {
+  type CallListener,
+  Endpoints,
+  EtcdError,
+  probe,
+  type Transport,
+  type TransportCall,
+} from "../../../client/mod.ts";
 import { Lease } from "../../../client/messages/mod.ts";
 import type { Logger } from "../../../io/log.ts";
 import { PROXY_METADATA } from "../../../transport/rpc/call/mod.ts";
@@ -27,7 +37,9 @@ export const Health = {
 export type Health = typeof Health[keyof typeof Health];
 
 export class UpstreamMember {
-  readonly transport: Transport;
+  readonly #first: Transport;
+  /** Only for a sole endpoint. */
+  readonly #failover: Endpoints | undefined;
   readonly #log: Logger;
   readonly #onInterrupted: () => void;
   /** Open calls with a `patienceMs`, which their owners can make elsewhere, or give up. */
@@ -42,10 +54,15 @@ export class UpstreamMember {
   /** A probe has succeeded in this round. */
   hasServed = false;
 
-  constructor(transport: Transport, log: Logger, onInterrupted: () => void) {
-    this.transport = transport;
+  constructor(transport: Transport, isSole: boolean, log: Logger, onInterrupted: () => void) {
+    this.#first = transport;
+    this.#failover = isSole && transport.another ? new Endpoints([transport]) : undefined;
     this.#log = log;
     this.#onInterrupted = onInterrupted;
+  }
+
+  get transport(): Transport {
+    return this.#failover?.transports[0] ?? this.#first;
   }
 
   get health(): Health {
@@ -66,7 +83,10 @@ export class UpstreamMember {
   /** For the proxy's own calls, such as its registration, which may act as the user of its certificate. */
   openAsProxy(...[path, headers, listener]: Parameters<Transport["open"]>): TransportCall {
     let isOver = false;
-    const call = this.transport.open(path, headers, {
+    const call = (this.#failover?.transport ?? this.#first).open(path, headers, {
+      get patienceMs(): number {
+        return listener.patienceMs ?? Infinity;
+      },
       admit: (size) => listener.admit?.(size),
       onMessage: (message) => listener.onMessage(message),
       onEnd: (error) => {
@@ -90,6 +110,15 @@ export class UpstreamMember {
       this.#onInterrupted();
     }
     listener.onEnd(error);
+  }
+
+  /** Probes a sole endpoint that has been quiet for seconds. Otherwise an idle proxy would lose a write to find a failure. */
+  checkIfQuiet(): void {
+    this.#failover?.reach(undefined, false)?.catch(() => {});
+  }
+
+  close(): void {
+    (this.#failover ?? this.#first).close();
   }
 
   /** Sends a probe, unless the last one still awaits its response. */

@@ -105,6 +105,11 @@ export class CountingTransport implements Transport {
     };
   }
 
+  /** Its calls are not counted. */
+  another(): Transport | undefined {
+    return this.#inner.another?.();
+  }
+
   close(): void {
     this.#inner.close();
   }
