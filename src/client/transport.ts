@@ -42,7 +42,7 @@ export interface CallListener {
   readonly silenceMsMax?: number;
   /** The last message was only a heartbeat. */
   readonly isIdle?: boolean;
-  /** A part of a message has arrived. */
+  /** A part of a message has arrived, here or at the server. */
   onProgress?(): void;
   /** Asked before memory is taken for a message of `size` bytes. An error ends the call. Only over gRPC. */
   admit?(size: number): EtcdError | undefined;

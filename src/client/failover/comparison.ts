@@ -46,8 +46,8 @@ export async function compare(
     serves(suspect).catch(() => {});
     if (!await serves(rival)) return;
     await pauseAwake(HEAD_START_MS + MARGIN * Math.max(rival.latencyMs, usualLatencyMs), signal);
-    // On a slow link the response to a probe waits behind a large one.
-    const isReading = results.get(suspect) !== false && suspect.readCount! > readCount!;
+    // On a slow link a probe waits behind other requests and responses.
+    const isReading = results.get(suspect) !== false && suspect.readCount > readCount;
     choose(isReading ? suspect : rival);
     return !isReading;
   };

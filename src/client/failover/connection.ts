@@ -20,7 +20,7 @@ import { type HedgedCall, openHedged } from "./hedged_call.ts";
 export const SUSPICION_MS = 400;
 /** The patience of a call that cannot be made elsewhere. A member that has only paused may still complete it. */
 const PATIENCE_MS = 15_000;
-/** Bytes per millisecond of a slow link. A member is not silent while the request may still be on its way. */
+/** Bytes per millisecond of a slow link. A member is not silent while requests may be on their way, which `fetch` hides. */
 const UPLOAD_RATE_MIN = 16;
 /** The least patience of a call while probes succeed, which may have reached another member than the call. */
 const STRAY_MS = 2000;
@@ -80,13 +80,20 @@ export class Connection implements Transport {
   /** Since when a response is due, even if its caller has given up: short deadlines must not hide a silent member. */
   #owedMs = Infinity;
   #checkedMs = -Infinity;
-  #probe: { readonly sinceMs: number; readonly isServing: Promise<boolean> } | undefined;
+  #probe: Promise<boolean> | undefined;
+  /** When the last probe began. */
+  #askedMs = -Infinity;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #usedMs = -Infinity;
   /** The last probe that has succeeded. */
-  #served = { atMs: -Infinity, latencyMs: 0, usualMs: 0 };
-  /** The last call that was hedged in vain. */
-  #slow = { atMs: -Infinity, latencyMs: 0 };
+  #servedMs = -Infinity;
+  #latencyMs = 0;
+  #usualLatencyMs = 0;
+  /** The slowest recent call that made progress. A failed member responds at once or never, so it shows a queue. */
+  #slowAtMs = -Infinity;
+  #slowLatencyMs = 0;
+  /** Grows with the progress of calls that are ahead of a probe. */
+  #aheadCount = 0;
   #checking: Promise<void> | undefined;
   #hasFailed = false;
   #isRetired = false;
@@ -115,8 +122,9 @@ export class Connection implements Transport {
     return this.transport.isInPage;
   }
 
-  get readCount(): number | undefined {
-    return this.transport.readCount;
+  /** Grows while a probe may only be waiting its turn. */
+  get readCount(): number {
+    return this.#aheadCount + (this.transport.readCount ?? 0);
   }
 
   /** It has responded lately, and has not failed or been suspected since. */
@@ -135,17 +143,17 @@ export class Connection implements Transport {
 
   /** That of a recent probe, or 0. */
   get latencyMs(): number {
-    return now() - this.#served.atMs < TRUST_MS ? this.#served.latencyMs : 0;
+    return now() - this.#servedMs < TRUST_MS ? this.#latencyMs : 0;
   }
 
   /** The lower latency of the last two probes, or 0 if they are old. An election delays one probe, and overload all. */
   get usualLatencyMs(): number {
-    return now() - this.#served.atMs < SLOWNESS_MS ? this.#served.usualMs : 0;
+    return now() - this.#servedMs < SLOWNESS_MS ? this.#usualLatencyMs : 0;
   }
 
   /** Lower is better. One that owes the response to a probe may be only far away, so it comes before one that has failed. */
   get rank(): number {
-    const isLate = this.#probe !== undefined && now() - this.#probe.sinceMs > SUSPICION_MS / 2;
+    const isLate = this.#probe !== undefined && now() - this.#askedMs > SUSPICION_MS / 2;
     return 2 * Number(this.#hasFailed) + Number(isLate && !this.isTrusted);
   }
 
@@ -167,14 +175,18 @@ export class Connection implements Transport {
 
   open(path: string, headers: Headers, listener: CallListener): TransportCall {
     if (this.#supervisor === undefined) return this.transport.open(path, headers, listener);
+    let isTimed = true;
     const supervised: CallListener = {
       isRepeatable: listener.isRepeatable,
       admit: listener.admit?.bind(listener),
       onProgress: () => {
+        if (isTimed) this.#noteProgress(path, nowMs);
         open.heardMs = open.sinceMs = this.#hear();
         listener.onProgress?.();
       },
       onMessage: (message) => {
+        if (isTimed) this.#noteProgress(path, nowMs);
+        isTimed = false;
         open.heardMs = now();
         open.hasResponded = true;
         open.uploadMs = 0;
@@ -190,12 +202,12 @@ export class Connection implements Transport {
       },
     };
     const begin = (each: CallListener) => this.transport.open(path, headers, each);
-    const onWinner = (isCopy: boolean) => {
-      if (isCopy) this.#supervisor!.replace(this);
-      else this.#slow = { atMs: now(), latencyMs: now() - nowMs };
+    const onOvertaken = () => {
+      isTimed = false;
+      this.#supervisor!.replace(this);
     };
     const mayHedge = this.transport.isSpread && listener.isRepeatable;
-    const call = mayHedge ? openHedged(begin, supervised, onWinner) : begin(supervised);
+    const call = mayHedge ? openHedged(begin, supervised, onOvertaken) : begin(supervised);
     const nowMs = this.#usedMs = now();
     const open: OpenCall = { listener, call, path, heardMs: nowMs, sinceMs: nowMs, uploadMs: 0, hasResponded: false };
     this.#calls.add(open);
@@ -215,6 +227,26 @@ export class Connection implements Transport {
         call.cancel();
       },
     };
+  }
+
+  #noteProgress(path: string, openedMs: number): void {
+    const atMs = now(), latencyMs = atMs - openedMs;
+    if (latencyMs < SUSPICION_MS || !PROMPT.test(path)) return;
+    if (openedMs < this.#askedMs) this.#aheadCount++;
+    if (latencyMs < this.#slowMs(atMs)) return;
+    this.#slowAtMs = atMs;
+    this.#slowLatencyMs = latencyMs;
+  }
+
+  #slowMs(sinceMs: number): number {
+    return sinceMs - this.#slowAtMs < SLOWNESS_MS ? this.#slowLatencyMs : 0;
+  }
+
+  /** The patience of the calls that cannot be made elsewhere. Each may wait behind all other requests and responses. */
+  #patience(): (open: OpenCall) => number {
+    let ms = PATIENCE_MS;
+    for (const open of this.#calls) ms += open.uploadMs;
+    return (open) => ms - open.uploadMs + this.#slowMs(open.sinceMs);
   }
 
   /** One timer for all calls, which keeps no process alive. */
@@ -271,20 +303,22 @@ export class Connection implements Transport {
    * if it refuses, as without a leader. Rejects with an EtcdError if it does not respond.
    */
   probe(): Promise<boolean> {
-    this.#probe ??= { sinceMs: now(), isServing: this.#measure() };
-    return this.#probe.isServing;
+    return this.#probe ??= this.#measure();
   }
 
   async #measure(): Promise<boolean> {
-    const askedMs = now();
+    this.#askedMs = now();
     let isServing = false;
     try {
       return isServing = await this.#ask();
     } finally {
       this.#probe = undefined;
       this.#hasFailed = !isServing;
-      const latencyMs = now() - askedMs, usualMs = Math.min(latencyMs, this.#served.latencyMs);
-      if (isServing) this.#served = { atMs: this.#hear(), latencyMs, usualMs };
+      if (isServing) {
+        const latencyMs = (this.#servedMs = this.#hear()) - this.#askedMs;
+        this.#usualLatencyMs = Math.min(latencyMs, this.#latencyMs);
+        this.#latencyMs = latencyMs;
+      }
     }
   }
 
@@ -293,7 +327,11 @@ export class Connection implements Transport {
     if (this.#isOver) throw this.#silence(ABANDONED);
     if (isNew) await transport.connect?.();
     const expiry = new AbortController(), deadline = expiry.signal;
-    const timer = setTimeout(() => expiry.abort(), PROBE_MS_MAX);
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const wait = (count = this.#aheadCount) => {
+      timer = setTimeout(() => count < this.#aheadCount ? wait() : expiry.abort(), PROBE_MS_MAX);
+    };
+    wait();
     const ask = (path: string, request: Uint8Array) => {
       if (this.#isOver) expiry.abort();
       return callUnary(transport, path, request, REQUIRES_LEADER, deadline, SUSPICION_MS);
@@ -320,8 +358,9 @@ export class Connection implements Transport {
 
   /** Another connection serves: ends the calls that have waited here for longer than their patience, or were never sent. */
   abandon(): void {
+    const patience = this.#patience();
     for (const open of [...this.#calls]) {
-      const { call, sinceMs, uploadMs, listener: { patienceMs = PATIENCE_MS } } = open;
+      const { call, sinceMs, uploadMs, listener: { patienceMs = patience(open) } } = open;
       if (call.isUnsent?.() || now() >= sinceMs + uploadMs + patienceMs) this.#end(open);
     }
   }
@@ -331,11 +370,11 @@ export class Connection implements Transport {
    * that probe, or else ended.
    */
   repeatStrays(): void {
-    const nowMs = now();
+    const nowMs = now(), patience = this.#patience();
     for (const open of this.transport.isSpread ? [...this.#calls] : []) {
       const { call, path, heardMs, uploadMs } = open;
       const silentMs = nowMs - heardMs - uploadMs;
-      if (!PROMPT.test(path) || silentMs < 3 * this.latencyMs + this.#strayMs(open)) continue;
+      if (!PROMPT.test(path) || silentMs < 3 * this.latencyMs + this.#strayMs(open, patience(open))) continue;
       if (call.hedge) {
         open.heardMs = nowMs;
         call.hedge();
@@ -346,14 +385,13 @@ export class Connection implements Transport {
     }
   }
 
-  #strayMs({ path, heardMs, sinceMs, hasResponded, listener }: OpenCall): number {
-    const { patienceMs = PATIENCE_MS, silenceMsMax } = listener;
+  #strayMs({ path, heardMs, sinceMs, hasResponded, listener }: OpenCall, longMs: number): number {
+    const { patienceMs = longMs, silenceMsMax } = listener;
     if (hasResponded) return silenceMsMax ?? Infinity;
     // A lease hedges its renewals itself.
-    if (this.#supervisor!.hasOthers || path.endsWith("KeepAlive")) return Math.max(PATIENCE_MS, patienceMs);
-    const { atMs, latencyMs } = this.#slow, slowMs = heardMs - atMs < SLOWNESS_MS ? 2 * latencyMs : 0;
+    if (this.#supervisor!.hasOthers || path.endsWith("KeepAlive")) return Math.max(longMs, patienceMs);
     // Each copy waits longer than the one before.
-    return Math.max(STRAY_MS + (heardMs - sinceMs) / 3, patienceMs, slowMs);
+    return Math.max(STRAY_MS + (heardMs - sinceMs) / 3, patienceMs, 2 * this.#slowMs(heardMs));
   }
 
   #end(open: OpenCall): void {

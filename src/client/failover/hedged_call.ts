@@ -11,18 +11,18 @@ export interface HedgedCall extends TransportCall {
   hedge?(): void;
 }
 
-/** For a repeatable unary call. `onWinner` is called only if there was a copy. */
+/** For a repeatable unary call. `onOvertaken` is called if a copy wins. */
 export function openHedged(
   open: (listener: CallListener) => TransportCall,
   listener: CallListener,
-  onWinner: (isCopy: boolean) => void,
+  onOvertaken: () => void,
 ): HedgedCall {
   let request: Uint8Array, copy: TransportCall | undefined;
   const attempt = (isCopy: boolean): TransportCall => {
     const win = (): CallListener => {
       if (call.hedge && copy) {
         (isCopy ? first : copy).cancel();
-        onWinner(isCopy);
+        if (isCopy) onOvertaken();
       }
       call.hedge = undefined;
       return listener;

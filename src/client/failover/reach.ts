@@ -64,7 +64,7 @@ export async function firstServing(
 async function whileReading(endpoint: Connection, signal: AbortSignal): Promise<boolean> {
   const { isConnected, readCount } = endpoint;
   await pause(0.75 * HEAD_START_MS, signal);
-  return isConnected && endpoint.readCount! > readCount! ? true : new Promise(() => {});
+  return isConnected && endpoint.readCount > readCount ? true : new Promise(() => {});
 }
 
 /** Each failure with its endpoint. */

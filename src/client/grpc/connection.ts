@@ -302,6 +302,7 @@ export class Http2ClientConnection {
           const stream = this.#streams.get(id);
           if (stream === undefined) return;
           stream.sendWindow += size;
+          if (size >= BULK_READ_SIZE) stream.listener.onTaken?.();
           this.flush(stream);
         }
       }

@@ -9,6 +9,8 @@ export interface StreamListener {
   onHeaders(headers: ReadonlyMap<string, string>, isLast: boolean): void;
   /** The bytes belong to the listener only until it returns. */
   onData(bytes: Uint8Array): void;
+  /** The server has read a part of a large request. */
+  onTaken?(): void;
   onClose(cause: StreamEnd): void;
 }
 

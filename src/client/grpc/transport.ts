@@ -178,6 +178,11 @@ class ResponseReader implements StreamListener {
     if (this.#size > 0 && !this.isOver) this.#listener.onProgress?.();
   }
 
+  onTaken(): void {
+    // A hedged call would take it for the beginning of the response.
+    if (!this.#listener.isRepeatable) this.#listener.onProgress?.();
+  }
+
   /** Takes no more memory than twice what has come: a prefix alone proves nothing. */
   #grow(): void {
     const grown = new Uint8Array(Math.min(this.#wanted, Math.max(FIRST_SIZE, 2 * this.#size)));
