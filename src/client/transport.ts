@@ -52,6 +52,7 @@ export interface CallListener {
   onEnd(error: EtcdError | undefined): void;
 }
 
+/** A plain object: wrappers copy its methods. */
 export interface TransportCall {
   send(message: Uint8Array): void;
   /** No more is sent; responses still come. */

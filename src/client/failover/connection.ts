@@ -174,7 +174,7 @@ export class Connection implements Transport {
   }
 
   open(path: string, headers: Headers, listener: CallListener): TransportCall {
-    if (this.#supervisor === undefined) return this.transport.open(path, headers, listener);
+    if (!this.#supervisor) return this.transport.open(path, headers, listener);
     let isTimed = true;
     const supervised: CallListener = {
       isRepeatable: listener.isRepeatable,
@@ -206,8 +206,9 @@ export class Connection implements Transport {
       isTimed = false;
       this.#supervisor!.replace(this);
     };
-    const mayHedge = this.transport.isSpread && listener.isRepeatable;
-    const call = mayHedge ? openHedged(begin, supervised, onOvertaken) : begin(supervised);
+    const call = this.transport.isSpread && listener.isRepeatable
+      ? openHedged(begin, supervised, onOvertaken)
+      : begin(supervised);
     const nowMs = this.#usedMs = now();
     const open: OpenCall = { listener, call, path, heardMs: nowMs, sinceMs: nowMs, uploadMs: 0, hasResponded: false };
     this.#calls.add(open);
@@ -215,13 +216,11 @@ export class Connection implements Transport {
     this.#owedMs = Math.min(this.#owedMs, nowMs);
     this.#watchOver();
     return {
+      ...call,
       send(message) {
         open.uploadMs += message.length / UPLOAD_RATE_MIN;
         call.send(message);
       },
-      end: () => call.end(),
-      pause: () => call.pause(),
-      resume: () => call.resume(),
       cancel: () => {
         this.#calls.delete(open);
         call.cancel();
@@ -251,14 +250,14 @@ export class Connection implements Transport {
 
   /** One timer for all calls, which keeps no process alive. */
   #watchOver(): void {
-    if (this.#timer !== undefined || this.#isClosed) return;
+    if (this.#timer || this.#isClosed) return;
     const dueMs = now() + SUSPICION_MS / 2;
     this.#timer = setTimeout(() => {
       this.#timer = undefined;
       // While this process was busy, it has neither sent requests nor read responses. A hidden page's timers are only slow.
       if (!this.isInPage) this.#excuse(now() - dueMs);
       if (this.#isRetired && this.#calls.size === 0) return this.#disconnect();
-      if (this.#checking === undefined && this.#isOverdue()) void this.check();
+      if (!this.#checking && this.#isOverdue()) void this.check();
       if (this.#calls.size > 0 || this.#owedMs < Infinity) this.#watchOver();
     }, SUSPICION_MS / 2);
     (this.#timer as { unref?(): void }).unref?.();
