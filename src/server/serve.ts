@@ -16,7 +16,10 @@ import { startFields } from "./start_fields.ts";
 import { startServer } from "./server.ts";
 import { type RunningServer, runUntilEnd, tellRemoved } from "./signals.ts";
 
-/** Loading a database of this size gains more from compiled code than the compiler costs. */
+/**
+ * A database of this size may hold enough revisions for compiled code to pay off. With 20,000 in 2 MB, a start takes a third
+ * longer without it. With a few large values, the compiler costs less than a tenth.
+ */
 const JIT_DATABASE_SIZE_MIN = 1 << 20;
 
 /** Runs a member; returns the exit code of the process. */
