@@ -7,7 +7,7 @@
  */
 
 import { copyFile, mkdir, readFile, rm, writeFile } from "node:fs/promises";
-import { dirname, join, relative, resolve } from "node:path";
+import { join, posix, relative, resolve } from "node:path";
 import process from "node:process";
 import { gzipSync } from "node:zlib";
 import { bundleCommonJs, makeCommonJsFolder } from "./common_js.ts";
@@ -26,12 +26,11 @@ async function buildModules(): Promise<void> {
   const { outputs } = await Bun.build({
     entrypoints: FILES,
     root: SOURCES,
-    outdir: OUTPUT,
     target: "browser",
     external: ["node:*"],
     splitting: true,
   });
-  for (const { path } of outputs) await writeFile(path, withClassNames(await readFile(path, "utf8")));
+  for (const file of outputs) await Bun.write(join(OUTPUT, file.path), withClassNames(await file.text()));
 }
 
 /** The bundler numbers some classes, and runtimes print their names: "EtcdError2". */
@@ -42,7 +41,7 @@ function withClassNames(bundle: string): string {
 
 /** How `module` names a file at the root of its build. */
 function pathFrom(module: string, file: string): string {
-  return `./${relative(dirname(module), file)}`;
+  return `./${posix.relative(posix.dirname(`/${module}`), `/${file}`)}`;
 }
 
 /** CommonJS cannot be split into chunks, so the entries share their classes through one bundle. */
@@ -50,6 +49,7 @@ async function buildCommonJs(folder: string): Promise<void> {
   await writeFile(join(folder, "globals.js"), await bundleCommonJs(join(import.meta.dirname, "jsdom_globals.ts")));
   const entry = join(SOURCES, "entries.js");
   const bundle = await bundleCommonJs(entry, {
+    root: SOURCES,
     files: {
       [entry]: FILES.map((file, index) => `export * as entry${index} from ${JSON.stringify(file)};`).join("\n"),
     },
@@ -78,7 +78,8 @@ async function buildSharedTypes(commonJs: string): Promise<void> {
 /** `keelson/descriptors` is built separately, so that no other module can import its dependency. */
 async function buildDescriptors(commonJs: string): Promise<void> {
   const entry = join(ROOT, "src/gen/descriptors.ts"), outdir = join(OUTPUT, "descriptors"), external = [PROTOBUF];
-  await Bun.build({ entrypoints: [entry], outdir, target: "browser", external });
+  const { outputs } = await Bun.build({ entrypoints: [entry], target: "browser", external });
+  await Bun.write(join(OUTPUT, `${DESCRIPTORS}.js`), await outputs[0].text());
   const bundle = await bundleCommonJs(entry, { external, banner: 'require("../globals.js");' });
   await Bun.write(join(commonJs, `${DESCRIPTORS}.js`), bundle);
   await buildTypes("gen", ["descriptors"], [outdir, join(commonJs, "descriptors")]);

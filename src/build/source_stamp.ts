@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 const ROOT = join(import.meta.dirname, "../..");
 const STAMP = join(ROOT, ".cache", "executable.stamp");
 
-export const EXECUTABLE: string = join(ROOT, "dist", "keelson");
+export const EXECUTABLE: string = join(ROOT, "dist", process.platform === "win32" ? "keelson.exe" : "keelson");
 
 /** A hash of every input of the build. */
 export function hashSources(): string {

@@ -2,7 +2,7 @@
 
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { dirname, join, normalize, relative } from "node:path";
+import { dirname, join, posix } from "node:path";
 import { compile, declarationFiles } from "./reference/mod.ts";
 
 const PROTOBUF = join(import.meta.dirname, "../../node_modules/@bufbuild/protobuf/dist/esm");
@@ -18,7 +18,7 @@ export async function buildTypes(
   entries: readonly string[],
   outputs: readonly string[],
 ): Promise<void> {
-  const files = await declarationFiles(entries.map((module) => join(folder, module)));
+  const files = await declarationFiles(entries.map((module) => posix.join(folder, module)));
   const made = await mkdtemp(join(tmpdir(), "keelson-types-"));
   try {
     const modules = new Set(entries);
@@ -26,11 +26,14 @@ export async function buildTypes(
     const placeOf = (module: string) => module.replace(/^\.\.\//, "shared/");
     for (const module of modules) {
       // Vue's `ref` maps a type to its public members. With private ones, `ref(client).value` would not be a `Client`.
-      const text = files.get(join(folder, module))!.replace(/^ +(?:#private|(?:\/\*\*.*\n +)?private \w+);\n/gm, "");
+      const text = files.get(posix.join(folder, module))!.replace(
+        /^ +(?:#private|(?:\/\*\*.*\n +)?private \w+);\n/gm,
+        "",
+      );
       const types = text.replace(/(?<=(?:from |import\()")(\.[^"]+)\.ts(?=")/g, (_, path: string) => {
-        const other = normalize(join(dirname(module), path));
+        const other = posix.join(posix.dirname(module), path);
         modules.add(other);
-        return `./${relative(dirname(placeOf(module)), placeOf(other))}.js`;
+        return `./${posix.relative(posix.dirname(`/${placeOf(module)}`), `/${placeOf(other)}`)}.js`;
       });
       for (const output of outputs) {
         const target = join(output, `${placeOf(module)}.d.ts`);

@@ -2,9 +2,11 @@
 
 import { glob, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, sep } from "node:path";
 
 const ROOT = join(import.meta.dirname, "../../..");
+/** Not the entry in `.bin`, which on Windows is a batch file. */
+const COMPILER = join(ROOT, "node_modules/typescript/bin/tsc");
 
 /** The declarations of `entries`, modules of src, and of all that they import, by module. `npm run check` checks the types. */
 export async function declarationFiles(entries: readonly string[]): Promise<Map<string, string>> {
@@ -28,7 +30,7 @@ export async function declarationFiles(entries: readonly string[]): Promise<Map<
     });
     const files = new Map<string, string>();
     for (const path of (await Array.fromAsync(glob("**/*.d.ts", { cwd: outDir }))).sort()) {
-      files.set(path.slice(0, -".d.ts".length), await readFile(join(outDir, path), "utf8"));
+      files.set(path.slice(0, -".d.ts".length).replaceAll(sep, "/"), await readFile(join(outDir, path), "utf8"));
     }
     return files;
   } finally {
@@ -40,6 +42,6 @@ export async function declarationFiles(entries: readonly string[]): Promise<Map<
 export async function compile(directory: string, settings: object): Promise<void> {
   const config = join(directory, "tsconfig.json");
   await writeFile(config, JSON.stringify(settings));
-  const compiler = Bun.spawn([join(ROOT, "node_modules/.bin/tsc"), "-p", config], { stdout: "inherit" });
+  const compiler = Bun.spawn([process.execPath, COMPILER, "-p", config], { stdout: "inherit" });
   if (await compiler.exited !== 0) throw new Error("the package's type declarations do not compile");
 }
