@@ -1,9 +1,10 @@
 /** Runs the command of `lock` or `watch`. */
 
-import { execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { hasRawBytes } from "../../base/text/raw_text.ts";
+import { spawnProgram } from "./batch_file.ts";
 
 /** Milliseconds between SIGTERM and SIGKILL. Short, since the next holder of a lock may already be at work. */
 const STOP_GRACE_MS = 2000;
@@ -24,15 +25,17 @@ export async function runCommand(
   stop?: AbortSignal,
 ): Promise<Problem | undefined> {
   const [program, ...args] = withRawBytes(command, environment);
-  const child = spawn(program, args, { stdio: ["ignore", "inherit", "inherit"], env: { ...environment } });
+  let child: ChildProcess;
+  try {
+    child = spawnProgram(program, args, { stdio: ["ignore", "inherit", "inherit"], env: { ...environment } });
+  } catch (error) {
+    return startProblem(command[0], error as Error);
+  }
   let stopped: Promise<void> | undefined;
   const onStop = () => stopped = child.pid === undefined ? undefined : stopTree(child.pid);
   stop?.addEventListener("abort", onStop);
   const problem = await new Promise<Problem | undefined>((resolve) => {
-    child.once("error", (error: NodeJS.ErrnoException) => {
-      const reason = error.code === "ENOENT" ? "executable file not found in $PATH" : error.message;
-      resolve({ message: `exec: ${JSON.stringify(command[0])}: ${reason}`, exitCode: 1 });
-    });
+    child.once("error", (error) => resolve(startProblem(command[0], error)));
     child.once("exit", (code, signal) => {
       if (code === 0) resolve(undefined);
       else if (signal !== null) resolve({ message: `signal: ${signal}`, exitCode: 1 });
@@ -42,6 +45,11 @@ export async function runCommand(
   stop?.removeEventListener("abort", onStop);
   await stopped;
   return problem;
+}
+
+function startProblem(program: string, error: NodeJS.ErrnoException): Problem {
+  const reason = error.code === "ENOENT" ? "executable file not found in $PATH" : error.message;
+  return { message: `exec: ${JSON.stringify(program)}: ${reason}`, exitCode: 1 };
 }
 
 /** `spawn` passes only UTF-8, so a shell has to produce other bytes. */

@@ -33,6 +33,12 @@ export async function useCommands(context: Context, program: string): Promise<vo
   writeFileSync(path("saved.db"), "an older file");
   await etcdctl("snapshot", "save", path("saved.db"));
   match(await etcdutl("snapshot", "status", "saved.db", "-w", "json"), /"revision":7/);
+  if (process.platform === "win32") {
+    writeFileSync(path("my job.cmd"), "@echo %1 %2 %3\r\n");
+    for (const job of [".\\my job.cmd", "my job.cmd", path("my job")]) {
+      strictEqual(await etcdctl("lock", "job", job, "plain", "a&b", "%OS% d"), 'plain "a&b" "%OS% d"\r\n');
+    }
+  }
 
   member.signal("SIGKILL");
   await member.end;
