@@ -43,6 +43,13 @@ export function isDiskFull(error: unknown): error is DiskError {
   return error instanceof DiskError && (error.code === "ENOSPC" || error.code === "EDQUOT");
 }
 
+/** What an operator can do about a failed write to the data directory. */
+export function writeAdvice(error: unknown): string {
+  return error instanceof DiskError && error.code === "EBUSY"
+    ? "another program holds the file; exclude the data directory from virus scans and file backups"
+    : "free space on the disk of the data directory, or check the disk";
+}
+
 export function reserveOf({ totalSize }: Pick<DiskSpace, "totalSize">): number {
   return Math.min(Math.floor(totalSize * RESERVE_SHARE), RESERVE_SIZE_MAX);
 }

@@ -22,7 +22,7 @@ import {
 import { fingerprintOf } from "../../storage/bolt/mod.ts";
 import type { DataDirectory } from "../../storage/data_directory.ts";
 import { WriteGivenUp, type WritePace } from "../../storage/database.ts";
-import { requireSpace } from "../../storage/free_space.ts";
+import { requireSpace, writeAdvice } from "../../storage/free_space.ts";
 import type { IndexedState, IndexFile } from "../../storage/index_file.ts";
 import type { MemberOptions } from "../core/mod.ts";
 import type { WrittenFile } from "./checkpoint/file.ts";
@@ -96,7 +96,7 @@ export class IndexWriter {
     this.#retryAtMs = this.#options.clock.monotonicMs() + INDEX_RETRY_MS;
     this.#options.log.warn("cannot write the index file; no data is lost, but a restart takes longer", {
       "error": error.message,
-      "advice": "free space on the disk of the data directory, or check the disk",
+      "advice": writeAdvice(error),
     });
   }
 

@@ -8,6 +8,7 @@ import { forwardedDisk } from "../../../src/io/disk_forward.ts";
 import { diskWith } from "../../../src/io/system/disk.ts";
 import { loadLibc } from "../../../src/io/system/libc.ts";
 import { windowsDisk } from "../../../src/io/system/windows/disk.ts";
+import { writeAdvice } from "../../../src/storage/free_space.ts";
 
 const plain = diskWith(await loadLibc());
 let directory: string, target: string, source: string;
@@ -83,4 +84,22 @@ test("a directory replaces only an empty one", async () => {
   await expect(stubbornDisk().rename(source, empty)).rejects.toThrow("EPERM");
   await stubbornDisk().rename(full, empty);
   expect(readdirSync(empty)).toEqual(["inner"]);
+});
+
+test("a replacement and a removal wait while another program holds the file", async () => {
+  const disk = stubbornDisk((count) => count % 3 < 2 && Promise.reject(new DiskError("EBUSY", "rename", target)));
+  await disk.rename(source, target);
+  expect(readFileSync(target, "utf8")).toBe("new");
+  await disk.remove(target);
+  expect(await disk.list(directory)).toEqual([]);
+});
+
+test("the wait for a file that stays held ends with the error", async () => {
+  const rename = () => Promise.reject(new DiskError("EBUSY", "rename", source));
+  await expect(windowsDisk({ ...forwardedDisk(plain), rename }, 30).rename(source, target)).rejects.toThrow("EBUSY");
+});
+
+test("the advice for a file that stays held is about the other program, not about free space", () => {
+  expect(writeAdvice(new DiskError("EBUSY", "rename", target))).toStartWith("another program");
+  expect(writeAdvice(new DiskError("ENOSPC", "write", target))).toStartWith("free space");
 });

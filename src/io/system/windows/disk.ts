@@ -29,7 +29,11 @@ const WAIT_MS = 10, WAIT_COUNT_MAX = 3000;
  */
 const WITHOUT_DIRECTORY_SYNC = ["EPERM", "EISDIR", "EINVAL", "ENOTSUP"];
 
-export function windowsDisk(disk: Disk): Disk {
+/** How long an operation waits for another program to close a file. After that it fails, as for any other disk error. */
+const SHARING_WAIT_MS = 10_000;
+
+export function windowsDisk(system: Disk, sharingWaitMs: number = SHARING_WAIT_MS): Disk {
+  const disk = withSharingRetries(system, sharingWaitMs);
   return {
     ...forwardedDisk(disk),
     async open(path, options) {
@@ -69,6 +73,27 @@ export function windowsDisk(disk: Disk): Disk {
     link: (from, to) => settle(disk, from).then(() => disk.link(from, to)),
     remove: (path) => settle(disk, path).then(() => remove(disk, path)),
     syncDirectory: (path) => disk.syncDirectory(path).catch(ignoring(...WITHOUT_DIRECTORY_SYNC)),
+  };
+}
+
+/** Virus scanners, indexers and backup programs open files without sharing them. An operation refused for that can be repeated. */
+function withSharingRetries(disk: Disk, waitMs: number): Disk {
+  async function retry<T>(operation: () => Promise<T>): Promise<T> {
+    for (const untilMs = performance.now() + waitMs; performance.now() < untilMs; await sleep(WAIT_MS)) {
+      try {
+        return await operation();
+      } catch (error) {
+        ignoring("EBUSY")(error);
+      }
+    }
+    return await operation();
+  }
+  return {
+    ...forwardedDisk(disk),
+    open: (path, options) => retry(() => disk.open(path, options)),
+    rename: (from, to) => retry(() => disk.rename(from, to)),
+    link: (from, to) => retry(() => disk.link(from, to)),
+    removeDirectory: (path) => retry(() => disk.removeDirectory(path)),
   };
 }
 
@@ -128,8 +153,8 @@ async function remove(disk: Disk, path: string): Promise<void> {
   if (!await isFile(disk, path)) return await disk.remove(path);
   const hidden = `${path}.${crypto.randomUUID().slice(0, 8)}${REMOVED}`;
   await disk.rename(path, hidden).catch(ignoring("ENOENT"));
-  // A listing may have been faster.
-  await disk.remove(hidden).catch(ignoring("EPERM"));
+  // A listing may have been faster. If another program has opened it, a later listing removes it.
+  await disk.remove(hidden).catch(ignoring("EPERM", "EBUSY"));
 }
 
 /** Not a link to a directory, which `rmdir` would remove on Windows whatever is behind it. */

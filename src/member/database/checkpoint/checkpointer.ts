@@ -25,7 +25,7 @@ import { formatDuration } from "../../../base/text/duration.ts";
 import { idText } from "../../../cluster/membership/mod.ts";
 import type { ConfState, Snapshot } from "../../../cluster/raft/mod.ts";
 import { WriteGivenUp } from "../../../storage/database.ts";
-import { isDiskFull } from "../../../storage/free_space.ts";
+import { isDiskFull, writeAdvice } from "../../../storage/free_space.ts";
 import { purgeSegments, type SegmentRetention, type Wal, type WalSnapshot } from "../../../storage/wal/mod.ts";
 import {
   databaseSizes,
@@ -471,7 +471,7 @@ export class Checkpointer {
       "cannot write a checkpoint; no data is lost, but the WAL grows and a restart takes longer",
       {
         "error": error.message,
-        "advice": "free space on the disk of the data directory, or check the disk",
+        "advice": writeAdvice(error),
         "retry-in": formatDuration(waitMs),
       },
     );
