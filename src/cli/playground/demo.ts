@@ -30,7 +30,7 @@ export async function runDemo({ flags, console }: Invocation): Promise<number> {
   }));
   const endpoints = addresses.map(({ clientUrl }) => clientUrl);
   const settings = { ...await readSettings(flags, console), endpoints, login: undefined, tls: undefined };
-  const directory = temporaryDirectory("keelson-demo-");
+  const directory = temporaryDirectory("keelson-demo-", console);
   const members = ownMembers(directory, addresses, []);
   const interrupted = interruption(console);
   const caller = openCaller(settings);

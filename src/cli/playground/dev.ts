@@ -9,7 +9,7 @@ import { firstPort, interruption, ownMembers, startAll, temporaryDirectory } fro
 
 export async function runDev({ flags, console }: Invocation): Promise<number> {
   const address = `127.0.0.1:${firstPort(flags, 0)}`;
-  const directory = temporaryDirectory("keelson-dev-");
+  const directory = temporaryDirectory("keelson-dev-", console);
   const origins = ["localhost", ...flags.strings("cors")];
   const [member] = ownMembers(
     directory,

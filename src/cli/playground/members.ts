@@ -9,14 +9,18 @@ import { localCluster, type LocalMember, type MemberAddress } from "../../packag
 import { CommandError, type Console, ExitCode, type FlagValues } from "../../terminal/command_line/mod.ts";
 
 const PORT_MAX = 65_535;
+const SHARED_MEMORY_ADVICE = "The data goes to /dev/shm, which is too small in most containers.\n" +
+  "Set TMPDIR to a writable directory, or start the container with --tmpfs /tmp.";
 
 /** Not /dev/shm by choice: a container has 64 MiB there, and one WAL segment fills that. Throws a CommandError. */
-export function temporaryDirectory(prefix: string): string {
+export function temporaryDirectory(prefix: string, console: Console): string {
   let failure: Error | undefined;
   // The second is all that a container with a read-only file system has.
   for (const parent of [tmpdir(), "/dev/shm"]) {
     try {
-      return mkdtempSync(join(parent, prefix));
+      const directory = mkdtempSync(join(parent, prefix));
+      if (failure !== undefined) console.error(`Warning: cannot write to ${tmpdir()}. ${SHARED_MEMORY_ADVICE}\n`);
+      return directory;
     } catch (error) {
       failure ??= error as Error;
     }

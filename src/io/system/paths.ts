@@ -34,9 +34,10 @@ export function pathWithin(directory: string, path: string): string | undefined 
   return name === ".." || name.startsWith("../") || isAbsolute(name) ? undefined : name;
 }
 
-/** For a listener that nothing connects to, and that must take no fixed port. A `unix:` URL cannot hold a drive letter. */
+/** For a listener that nothing connects to, and that must take no fixed port. */
 export function privateListenUrl(directory: string): string {
-  return process.platform === "win32" ? "http://127.0.0.1:0" : `unix://${directory}/peer.sock`;
+  // A list of URLs cannot hold every path: not one with a drive letter or a comma, for example.
+  return /^\/[\w./-]+$/.test(directory) ? `unix://${directory}/peer.sock` : "http://127.0.0.1:0";
 }
 
 /** Whether this user may create and rename entries of the directory. */

@@ -1,7 +1,8 @@
 /** Members to play with, as real processes. */
 import { expect, test } from "bun:test";
-import { readdirSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { connect } from "../../../src/client/grpc/mod.ts";
 import { LINUX, ROOT_USER } from "../../runner/requirement.ts";
 import { testWith } from "../../runner/test_with.ts";
@@ -69,4 +70,19 @@ testWith([LINUX, ROOT_USER], "dev takes large puts with the 64 MiB of /dev/shm t
   await using client = connect(`127.0.0.1:${port}`);
   for (let n = 0; n < 80; n++) await client.put(`key${n}`, new Uint8Array(1_000_000));
   expect(await client.get("key79")).toBeDefined();
+});
+
+test("dev serves from a temporary directory whose name does not fit in a list of URLs", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "a,b=c?")), [port] = await freePorts(1);
+  const child = await start(["dev", `--port=${port}`], /Serving/, ["env", `TMPDIR=${directory}`]);
+  child.kill("SIGINT");
+  expect(await child.exited).toBe(0);
+  rmSync(directory, { recursive: true });
+});
+
+testWith([LINUX], "dev names the remedy when it cannot write to the temporary directory", async () => {
+  const [port] = await freePorts(1), launcher = ["sh", "-c", 'TMPDIR=/dev/null exec "$@" 2>&1', "sh"];
+  const child = await start(["dev", `--port=${port}`, "--empty"], /--tmpfs \/tmp.*Serving/s, launcher);
+  child.kill("SIGINT");
+  expect(await child.exited).toBe(0);
 });
