@@ -52,7 +52,11 @@ class BunSocket implements Socket {
     const socket: Bun.SocketHandler<undefined> = {
       open: (socket) => {
         this.#socket = socket;
-        if (this.#isDestroyed) socket.terminate();
+        // Under Wine, Bun reports a refused connection as open.
+        if (globalThis.process.platform === "win32" && target.path === undefined && socket.remotePort === undefined) {
+          close(Object.assign(new Error("connection refused"), { code: "ECONNREFUSED" }));
+        }
+        if (this.#isDestroyed || isOver) socket.terminate();
         else listener.onOpen();
       },
       data: (_socket, bytes) => listener.onData(bytes),
