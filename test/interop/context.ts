@@ -1,6 +1,7 @@
 /** What a test is given: fresh directories, free ports, servers that are stopped after it. */
-import { mkdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { until } from "../harness/until.ts";
 import type { CaseDescription } from "../runner/mod.ts";
 import { etcdCommand, Server, type ServerKind } from "./process.ts";
 import { CACHE_DIRECTORY } from "./tools.ts";
@@ -35,7 +36,7 @@ export class Context {
     this.settings = settings;
     this.directory = join(CACHE_DIRECTORY, "run", name);
     this.#nextPort = settings.port;
-    rmSync(this.directory, { recursive: true, force: true });
+    removeTree(this.directory);
     mkdirSync(this.directory, { recursive: true });
   }
 
@@ -76,13 +77,35 @@ export class Context {
   }
 
   /** Every server reserves 128 MB for its log, so all tests together would leave 28 GB. */
-  removeFiles(): void {
-    rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 });
+  removeFiles(): Promise<void> {
+    return removeWhenFree(this.directory);
   }
 
   logTails(): string {
     return this.#servers.map((server) => server.logTail()).join("");
   }
+}
+
+/**
+ * Windows cannot remove the working directory of a process, and the archiver of a killed member takes a moment to exit. Bun's
+ * `rmSync` does not wait, whatever `maxRetries` says.
+ */
+export async function removeWhenFree(directory: string): Promise<void> {
+  const remove = () => {
+    removeTree(directory);
+    return !existsSync(directory);
+  };
+  await until(remove, `no process uses ${directory}`, { retriesErrors: true });
+}
+
+/** Under Wine, `rmSync` silently stops at an inner folder with a dot in its name, and the next run would find the rest. */
+function removeTree(directory: string): void {
+  if (process.platform === "win32" && existsSync(directory)) {
+    for (const entry of readdirSync(directory, { withFileTypes: true })) {
+      if (entry.isDirectory()) removeTree(join(directory, entry.name));
+    }
+  }
+  rmSync(directory, { recursive: true, force: true });
 }
 
 /** Throws unless the two texts are equal, showing the first line that differs. */

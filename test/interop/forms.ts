@@ -1,9 +1,9 @@
 /** Runs one table of input forms against etcd and the server under test. */
-import { existsSync, mkdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { until, type Waiting, within } from "../harness/until.ts";
 import { type End, Process } from "../processes/process.ts";
-import type { Context } from "./context.ts";
+import { type Context, removeWhenFree } from "./context.ts";
 import { etcdCommand, type ServerKind } from "./process.ts";
 
 /** The outcome of each form, by the form's name. */
@@ -49,7 +49,7 @@ export class Program extends Process {
   /** Also removes its directory: every member preallocates its WAL. */
   override async stop(signal: NodeJS.Signals = "SIGKILL"): Promise<End> {
     const end = await within(STOP_TIMEOUT_MS, super.stop(signal));
-    rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 });
+    await removeWhenFree(this.directory);
     return end;
   }
 

@@ -27,7 +27,7 @@ process.exitCode = await runSuite({
     } finally {
       await context.stopServers();
     }
-    context.removeFiles();
+    await context.removeFiles();
     return remark;
   },
 });

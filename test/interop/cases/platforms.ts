@@ -1,6 +1,6 @@
 /** The executables of a release that this machine cannot start by itself. */
 import { match, strictEqual } from "node:assert/strict";
-import { mkdirSync, realpathSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, realpathSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildExecutable } from "../../../src/build/executable.ts";
 import { fetchRuntime, TARGETS } from "../../../src/build/release/runtimes.ts";
@@ -11,7 +11,7 @@ import { ForeignSystem } from "../foreign_system.ts";
 import { commandOf } from "../forms.ts";
 import { doMainJob } from "../main_job.ts";
 import { expectAcknowledged, surviveKills } from "../platform/kills.ts";
-import { npmUnderWine, windowsPath, WINE } from "../platform/wine.ts";
+import { COMPILER, COMPILER_FOLDER, npmUnderWine, windowsPath, WINE } from "../platform/wine.ts";
 
 export const platformArm64: Case = platform("linux-arm64", new ForeignSystem("arm64", "glibc"));
 export const platformMusl: Case = platform("linux-x64-musl", new ForeignSystem("amd64", "musl"));
@@ -29,6 +29,7 @@ export const platformWindows: Case = {
     const runtime = await fetchRuntime("bun-windows-x64"), bin = join(directory, "@oven/bun-windows-x64/bin");
     mkdirSync(bin, { recursive: true });
     writeFileSync(join(bin, "bun.exe"), runtime);
+    cpSync(COMPILER_FOLDER, join(directory, COMPILER), { recursive: true });
     await buildExecutable(runtime, executable, undefined, "bun-windows-x64");
 
     const flags = [`--port=${context.settings.port}`, "--keep", windowsPath(directory)];

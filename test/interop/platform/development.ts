@@ -5,6 +5,7 @@ import { mkdirSync, readdirSync } from "node:fs";
 import { constants } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { KEELSON_VERSION } from "../../../src/base/version.ts";
 import { until, within } from "../../harness/until.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
@@ -33,8 +34,7 @@ export async function usePlaygrounds(context: Context, program: string): Promise
 }
 
 export async function useNpm(context: Context): Promise<void> {
-  const { npm_node_execpath: node, npm_execpath: npm } = process.env;
-  ok(node && npm, "start this test with npm");
+  const [node, npm] = npmCommand();
   const { flags, client } = memberFlags(context);
   const start = new Foreground(context, [
     node,
@@ -70,6 +70,22 @@ export async function useNpm(context: Context): Promise<void> {
     console.log(JSON.stringify([value, existsSync(server.directory)]));`;
   const { stdout } = await executeOrThrow(node, ["--input-type=module"], { input: script });
   deepStrictEqual(JSON.parse(stdout), ["kept", false]);
+}
+
+/** The build itself checks that the type declarations compile. */
+export async function installClient({ directory }: Context): Promise<void> {
+  const [node, npm] = npmCommand(), archive = join(PROJECT_DIRECTORY, `dist/keelson-client-${KEELSON_VERSION}.tgz`);
+  await executeOrThrow(node, [npm, "run", "build:client"]);
+  await Bun.write(join(directory, "package.json"), "{}");
+  await executeOrThrow(node, [npm, "install", "--offline", "--no-audit", archive], { directory });
+  const input = 'console.log(typeof require("keelson").connect, typeof require("keelson/grpc").connect)';
+  strictEqual((await executeOrThrow(node, [], { directory, input })).stdout, "function function\n");
+}
+
+function npmCommand(): [node: string, npm: string] {
+  const { npm_node_execpath: node, npm_execpath: npm } = process.env;
+  ok(node && npm, "start this test with npm");
+  return [node, npm];
 }
 
 /** By listening: under Wine, Bun does not notice that a connection is refused. */

@@ -8,7 +8,7 @@ import { withEvidence } from "../../runner/mod.ts";
 import { Context } from "../context.ts";
 import { doMainJob } from "../main_job.ts";
 import { useCommands } from "./commands.ts";
-import { useNpm, usePlaygrounds } from "./development.ts";
+import { installClient, useNpm, usePlaygrounds } from "./development.ts";
 import { surviveKills } from "./kills.ts";
 
 const { values, positionals: [executable] } = parseArgs({
@@ -26,6 +26,7 @@ const PARTS: Readonly<Record<string, (context: Context, program: string) => Prom
   commands: useCommands,
   playgrounds: usePlaygrounds,
   npm: useNpm,
+  client: installClient,
 };
 const names = values.only?.split(",") ?? Object.keys(PARTS);
 if (executable === undefined || !names.every((name) => name in PARTS)) {
@@ -38,7 +39,7 @@ for (const name of names) {
   const failure = await PARTS[name](context, settings.subject).catch((error) => withEvidence(error, context));
   console.log(failure === undefined ? `ok   ${name}` : `FAIL ${name}: ${failure.message}`);
   await context.stopServers();
-  if (failure === undefined) context.removeFiles();
+  if (failure === undefined) await context.removeFiles();
   else process.exitCode = 1;
 }
 process.exit();
