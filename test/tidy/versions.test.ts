@@ -17,3 +17,21 @@ test("the Helm chart and the Compose file deploy this version", () => {
   expect(read("deploy/helm/keelson/Chart.yaml")).toContain(`appVersion: "${KEELSON_VERSION}"`);
   expect(read("deploy/compose.yaml")).toContain(`keelson:${KEELSON_VERSION}}`);
 });
+
+test("every locked package accepts each Node.js that `engines` allows, so `npm ci` prints no warning", () => {
+  const allowed: string = JSON.parse(read("package.json")).engines.node;
+  const packages: Record<string, { engines?: { node?: string } }> = JSON.parse(read("package-lock.json")).packages;
+  const versions = Array.from({ length: 40 * 40 }, (_, n) => `${Math.floor(n / 40)}.${n % 40}.0`)
+    .filter((version) => Bun.semver.satisfies(version, allowed));
+  expect(versions).not.toBeEmpty();
+  const refusals = Object.entries(packages).flatMap(([name, { engines }]) => {
+    const refused = versions.find((version) => !Bun.semver.satisfies(version, engines?.node ?? "*"));
+    return refused === undefined ? [] : [`${name} refuses ${refused}`];
+  });
+  expect(refusals).toEqual([]);
+});
+
+test.each(["README.md", "docs/install.md"])("%s names the versions of Node.js in `engines`", (path) => {
+  const [, newer, older] = /Node\.js (\S+) or later \(or \d+\.x from (\S+)\)/.exec(read(path).replaceAll("\n", " "))!;
+  expect(`^${older} || >=${newer}`).toBe(JSON.parse(read("package.json")).engines.node);
+});
