@@ -197,16 +197,12 @@ export class Wal {
       await disk.syncDirectory(temporary);
       if (exists) await syncParent(disk, directory);
       else {
-        try {
-          await disk.rename(temporary, directory);
-        } catch (error) {
-          // SMB does not rename a directory in which a file is open. etcd does the same there.
-          if (!(error instanceof DiskError) || !["EACCES", "EBUSY", "EPERM"].includes(error.code)) throw error;
-          await file.close();
-          await disk.rename(temporary, directory);
-          file = await disk.open(`${directory}/${name}`, { write: true });
-          await lock(file, `${directory}/${name}`);
-        }
+        // Windows and SMB do not rename a directory in which a file is open.
+        await file.close();
+        file = undefined;
+        await disk.rename(temporary, directory);
+        file = await disk.open(`${directory}/${name}`, { write: true });
+        await lock(file, `${directory}/${name}`);
         await disk.syncDirectory(parentOf(directory));
       }
       file.onRenamed?.(`${directory}/${name}`);

@@ -94,6 +94,13 @@ test("a replacement and a removal wait while another program holds the file", as
   expect(await disk.list(directory)).toEqual([]);
 });
 
+test("a directory is renamed once another program has closed the files in it", async () => {
+  const [from, to] = ["wal.tmp", "wal"].map((name) => join(directory, name));
+  mkdirSync(from);
+  await stubbornDisk((count) => count < 3 && Promise.reject(new DiskError("EPERM", "rename", from))).rename(from, to);
+  expect([existsSync(from), existsSync(to)]).toEqual([false, true]);
+});
+
 test("the wait for a file that stays held ends with the error", async () => {
   const rename = () => Promise.reject(new DiskError("EBUSY", "rename", source));
   await expect(windowsDisk({ ...forwardedDisk(plain), rename }, 30).rename(source, target)).rejects.toThrow("EBUSY");

@@ -66,8 +66,9 @@ export function windowsDisk(system: Disk, sharingWaitMs: number = SHARING_WAIT_M
         if ((error as DiskError).code !== "EPERM") throw error;
         if (await isFile(disk, from) && await isFile(disk, to)) return await replaceInSteps(disk, from, to);
         // POSIX lets a directory replace an empty one.
-        if (await isFile(disk, from) || !await removeIfEmpty(to)) throw error;
-        await disk.rename(from, to);
+        if (await isFile(disk, from) || (await disk.stat(to) !== undefined && !await removeIfEmpty(to))) throw error;
+        // Windows denies access while any program has a file open below the directory, even one that shares it.
+        await retry(() => disk.rename(from, to), "EPERM", sharingWaitMs);
       }
     },
     link: (from, to) => settle(disk, from).then(() => disk.link(from, to)),
@@ -78,23 +79,24 @@ export function windowsDisk(system: Disk, sharingWaitMs: number = SHARING_WAIT_M
 
 /** Virus scanners, indexers and backup programs open files without sharing them. An operation refused for that can be repeated. */
 function withSharingRetries(disk: Disk, waitMs: number): Disk {
-  async function retry<T>(operation: () => Promise<T>): Promise<T> {
-    for (const untilMs = performance.now() + waitMs; performance.now() < untilMs; await sleep(WAIT_MS)) {
-      try {
-        return await operation();
-      } catch (error) {
-        ignoring("EBUSY")(error);
-      }
-    }
-    return await operation();
-  }
   return {
     ...forwardedDisk(disk),
-    open: (path, options) => retry(() => disk.open(path, options)),
-    rename: (from, to) => retry(() => disk.rename(from, to)),
-    link: (from, to) => retry(() => disk.link(from, to)),
-    removeDirectory: (path) => retry(() => disk.removeDirectory(path)),
+    open: (path, options) => retry(() => disk.open(path, options), "EBUSY", waitMs),
+    rename: (from, to) => retry(() => disk.rename(from, to), "EBUSY", waitMs),
+    link: (from, to) => retry(() => disk.link(from, to), "EBUSY", waitMs),
+    removeDirectory: (path) => retry(() => disk.removeDirectory(path), "EBUSY", waitMs),
   };
+}
+
+async function retry<T>(operation: () => Promise<T>, code: string, waitMs: number): Promise<T> {
+  for (const untilMs = performance.now() + waitMs; performance.now() < untilMs; await sleep(WAIT_MS)) {
+    try {
+      return await operation();
+    } catch (error) {
+      ignoring(code)(error);
+    }
+  }
+  return await operation();
 }
 
 async function stat(disk: Disk, path: string): Promise<FileStat | undefined> {
