@@ -22,8 +22,9 @@ const setup = workerData as FrontSetup;
 const log = reportingLogger();
 const budget = new Budget(setup.budget.bytesMax, setup.budget.limits, setup.tally);
 const relay = new FrontRelay(setup.end, systemWaker, systemClock);
-const security = setup.security &&
-  await Security.open(setup.security, log, "client", (refused) => reportOrDrop({ kind: "handshake refused", refused }));
+// Not awaited here: Deno drops the orders that arrive before the listener is added.
+const opening = setup.security &&
+  Security.open(setup.security, log, "client", (refused) => reportOrDrop({ kind: "handshake refused", refused }));
 let server: ClientServer | undefined;
 let droppedReportCount = 0;
 
@@ -36,9 +37,10 @@ systemClock.every(STATISTICS_INTERVAL_MS, () => {
 });
 
 async function obey(order: Order): Promise<void> {
+  const security = await opening;
   switch (order.kind) {
     case "listen":
-      return report(await listen(order));
+      return report(await listen(order, security));
     case "waiting":
       return server!.reportWaiting(order.conditions, order.metrics);
     case "start": {
@@ -58,7 +60,7 @@ async function obey(order: Order): Promise<void> {
   }
 }
 
-async function listen(order: Order & { kind: "listen" }): Promise<Report> {
+async function listen(order: Order & { kind: "listen" }, security: Security | undefined): Promise<Report> {
   try {
     server = await ClientServer.open({
       ...order,
