@@ -8,8 +8,11 @@ import { gauge, type Metric } from "../observability/prometheus/mod.ts";
 const AUTO_COUNT_MIN = 2;
 /** A new connection takes eight times as long on its front as on the main thread, which is the limit beyond this. */
 const AUTO_COUNT_MAX = 8;
-/** The part of the memory limit that allows one thread. Each takes about 50 MB, which the member's reserve leaves out. */
-const MEMORY_PER_THREAD = 500e6;
+/**
+ * The part of the memory limit that allows one thread. Each takes about 50 MB, which the member's reserve leaves out. It is a
+ * little less than 500 MB, because the kernel rounds a limit down to whole pages.
+ */
+const MEMORY_PER_THREAD = 499e6;
 
 let autoCount: number | undefined;
 

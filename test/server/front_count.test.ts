@@ -12,6 +12,7 @@ test.each([
   [96, 256, 8],
   [96, 2, 4],
   [96, 1, 2],
+  [96, 0.999_997_44, 2],
   [96, 0.9, 0],
 ])("%p cores and %p GB get %d front threads", (cores, gigabytes, count) => {
   expect(frontCountFor(cores, gigabytes * 1e9, "linux")).toBe(count);
