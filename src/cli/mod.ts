@@ -6,7 +6,7 @@
  * Invariants
  * 1. A command loads only its own code: tables name commands, and their implementations are imported when they run.
  *
- * Read: run, tool_root, tools, run_tool; ctl/ (etcdctl's commands, with snapshot_file); utl/, recover/ and backup/ (tools
+ * Read: run, orphan, tool_root, tools, run_tool; ctl/ (etcdctl's commands, with snapshot_file); utl/, recover/ and backup/ (tools
  * that work on files); health/ and overview/ (status, doctor); proxy/; playground/ (dev, demo); trust/ (secret, cert);
  * proto/; completion/.
  *

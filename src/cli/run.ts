@@ -26,10 +26,19 @@ async function dispatch(argv: readonly string[], environment: Environment): Prom
   if (!name.startsWith("etcd") && /^(?:\/.*\/)?etcd(?:ctl|utl)?$/.test(args[0] ?? "")) {
     return await dispatch(args, environment);
   }
+  // `dev`, `demo` and `keelson/testing` start their members as: __member -- DIRECTORY FLAGS.
+  if (args[0] === "__member" && args.length > 2) {
+    (await import("./orphan.ts")).endWithParent(args[2]);
+    return await runServer(["keelson", ...args.slice(3)], environment);
+  }
   const tool = hasMemberFlags(name, args)
     ? undefined
     : findKeyTool(name, args) ?? (await import("./tools.ts")).findTool(name, args);
   if (tool !== undefined) return await (await import("./run_tool.ts")).runTool(tool, args, environment);
+  return await runServer(argv, environment);
+}
+
+async function runServer(argv: readonly string[], environment: Environment): Promise<number> {
   // The server resumes it.
   deferJit();
   return await (await import("../server/mod.ts")).run(argv, environment);

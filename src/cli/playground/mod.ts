@@ -2,9 +2,10 @@
  * Members to play with: `keelson dev`, one that forgets everything, and `keelson demo`, three to break.
  *
  * Invariants
- * 1. Nothing is left: neither processes nor files, however this one ends.
+ * 1. Nothing is left: neither processes nor files, however this one ends. Only a file system that cannot remove open files,
+ *    such as FAT or Wine's, keeps the directory of a process that was killed.
  *
- * Read in this order: members, run_member, demo_data, dev, demo.
+ * Read in this order: members, demo_data, dev, demo.
  */
 
 import type { Command, Flag } from "../../terminal/command_line/mod.ts";
@@ -35,9 +36,4 @@ export const PLAYGROUND_COMMANDS: readonly Command[] = [{
   examples: ["demo"],
   flags: [portFlag("client port of the first member; the others are at +10 and +20")],
   run: async (invocation) => (await import("./demo.ts")).runDemo(invocation),
-}, {
-  name: "__member",
-  isHidden: true,
-  summary: "Runs a member for as long as standard input is open",
-  run: async (invocation) => (await import("./run_member.ts")).runMember(invocation),
 }];
