@@ -63,7 +63,7 @@ export class ClientServer {
   readonly budget: Budget;
   readonly #listeners: readonly Listener[];
   readonly #stop = new AbortController();
-  readonly #availability = new Availability(this.#stop.signal);
+  #availability: Availability | undefined;
   #http1: Http1Server | undefined;
   #http2: Http2Server | undefined;
 
@@ -105,7 +105,8 @@ export class ClientServer {
     const { budget } = this;
     logRefusedBytes(budget, options.log);
     const { isServing = () => true, adopt = (stream) => stream } = options;
-    const app: HttpApp = createHttpApp({ ...options, stopSignal: this.#stop.signal, availability: this.#availability });
+    const availability = this.#availability = new Availability(this.#stop.signal, options.clock);
+    const app: HttpApp = createHttpApp({ ...options, stopSignal: this.#stop.signal, availability });
     const router = new GrpcRouter(options.methods, {
       clock: options.clock,
       receiveMessageSizeMax: options.maxRequestSize,
@@ -149,10 +150,11 @@ export class ClientServer {
   setOutage(outage: Outage | undefined): void {
     // Connections first, so that a client does not open its next watch on the same one.
     if (outage !== undefined) {
-      this.#http1?.retire(this.#availability.isMovable);
-      this.#http2?.retire(this.#availability.isMovable);
+      const isRetired = (share: BudgetShare): boolean => this.#availability!.isRetiredBy(outage, share);
+      this.#http1?.retire(isRetired);
+      this.#http2?.retire(isRetired);
     }
-    this.#availability.setOutage(outage);
+    this.#availability?.setOutage(outage);
   }
 
   /** Takes no more connections, ends open streams, and gives calls in progress `deadlineMs` to complete. */

@@ -28,7 +28,8 @@ export function watchOutages(
   let last: ApiError | undefined;
   clock.every(POLL_MS, () => {
     const error = causeOf(member, electionTimeoutMs);
-    if (error !== last) onChange(error && { message: error.message, details: error.details });
+    const unableMs = Math.max(member.leaderlessMs, member.diskStalledMs);
+    if (error !== last) onChange(error && { message: error.message, details: error.details, unableMs });
     last = error;
   });
 }

@@ -3,10 +3,12 @@ import { Buffer } from "node:buffer";
 import { once } from "node:events";
 import { connect } from "node:http2";
 import { ApiError } from "../../src/api/mod.ts";
+import { Availability } from "../../src/http/availability.ts";
+import { SimulatedClock } from "../harness/simulated_clock.ts";
 import { until } from "../harness/until.ts";
 import { ask, RawConnection, startServer, type TestServer } from "./support.ts";
 
-const OUTAGE = ApiError.DISK_STALLED;
+const OUTAGE = { message: ApiError.DISK_STALLED.message, details: ApiError.DISK_STALLED.details, unableMs: 0 };
 /** An envelope that creates a watcher of the key "a", in both Watch services. */
 const CREATE = Buffer.from("\0\0\0\0\x05\n\x03\n\x01a");
 const GRPC = { ":path": "/etcdserverpb.Watch/Watch", "content-type": "application/grpc", hasleader: "true" };
@@ -53,7 +55,7 @@ test("an outage closes the connections of /kv, idle or watching, and no others",
 
 test("a new watch is refused until the outage ends: with 200 for a page, and 503 for a proxy", async () => {
   member.server.setOutage(OUTAGE);
-  expect(await (await get("/kv/a?watch", "interrupted")).closed()).toStartWith("HTTP/1.1 200");
+  expect(await (await get("/kv/a?watch", "interrupted")).until(() => true)).toStartWith("HTTP/1.1 200");
   expect((await ask(member.url, "/kv/a?watch", { headers: { hasleader: "true" } })).status).toBe(503);
   member.server.setOutage(undefined);
   const watch = await get("/kv/a?watch", "synced");
@@ -78,4 +80,24 @@ test("a native gRPC stream continues, even on a connection that it shares with C
   await Promise.all([ended("disk is stalled"), refused("disk is stalled"), put("later")]);
   await native("later");
   expect(session.hasGoaway).toBe(false);
+});
+
+test("a connection that has been served since the member lost its leader stays open", async () => {
+  const reading = await get("/kv/a?serializable", "404");
+  member.server.setOutage({ ...OUTAGE, unableMs: 60_000 });
+  await get("/version", "etcdserver", reading);
+});
+
+test("a client that retries 40 times a second reconnects 9 times in an outage of a minute", async () => {
+  const clock = new SimulatedClock(), availability = new Availability(new AbortController().signal, clock);
+  availability.setOutage(OUTAGE);
+  const closedAtMs = [];
+  for (let ms = 0, budget = {}; ms < 60_000; ms += 25, await clock.advance(25)) {
+    const context = { req: { header() {} }, res: new Response(null, { status: 503 }), env: { budget } };
+    await availability.guard(context as never, async () => {});
+    if (context.res.headers.get("connection") !== "close") continue;
+    closedAtMs.push(ms);
+    budget = {};
+  }
+  expect([closedAtMs[0], closedAtMs.length]).toEqual([500, 9]);
 });

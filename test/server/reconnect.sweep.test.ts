@@ -3,6 +3,7 @@
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
+import { Agent, request } from "node:http";
 import { connect } from "node:http2";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,7 +11,7 @@ import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { pathOf } from "../../src/transport/rpc/call/mod.ts";
 import { freePorts } from "../harness/free_ports.ts";
 import { until } from "../harness/until.ts";
-import { ask, RawConnection } from "../http/support.ts";
+import { ask } from "../http/support.ts";
 import { Process } from "../processes/process.ts";
 import { builtExecutable } from "../runner/mod.ts";
 
@@ -32,28 +33,44 @@ const WAITING = { timeoutMs: 30_000, pollMs: 50 };
 /** It makes the other probes fail at once, but would also refuse a serializable read. */
 const hasleader = (path: string) => String(!path.endsWith("?serializable"));
 
-async function closes(port: number, [method, path, type = "text/plain", body = ""]: Probe): Promise<boolean> {
-  const connection = new RawConnection(port);
-  connection.send(
-    `${method} ${path} HTTP/1.1\r\nHost: localhost\r\nhasleader: ${
-      hasleader(path)
-    }\r\nGrpc-Metadata-hasleader: true\r\n`,
-  );
-  connection.send(`Content-Type: ${type}\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
-  const isLast = /^connection: close/im.test(await connection.until((text) => text.includes("\r\n\r\n")));
-  if (isLast) await connection.closed();
-  connection.socket.destroy();
-  return isLast;
+/** Longer than a new connection is kept in the first seconds of an outage. */
+const REPEATED_MS = 4000;
+
+/** Repeats a request on one connection until that is asked to close, for at most `ms`. */
+async function isAskedToClose(request: () => Promise<boolean>, ms: number): Promise<boolean> {
+  let isAsked = false;
+  const endMs = performance.now() + ms;
+  await until(async () => (isAsked = await request()) || performance.now() > endMs, "a response", WAITING);
+  return isAsked;
 }
 
-async function sendsGoaway(port: number, [method, path, type = "text/plain", body]: Probe): Promise<boolean> {
+async function closes(port: number, [method, path, type = "text/plain", body]: Probe, ms: number): Promise<boolean> {
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  const headers = { "content-type": type, hasleader: hasleader(path), "grpc-metadata-hasleader": "true" };
+  return await isAskedToClose(async () => {
+    const [response] = await once(
+      request({ host: "127.0.0.1", port, method, path, headers, agent }).end(body),
+      "response",
+    );
+    await once(response.resume(), "end");
+    return response.headers.connection === "close";
+  }, ms).finally(() => agent.destroy());
+}
+
+async function sendsGoaway(
+  port: number,
+  [method, path, type = "text/plain", body]: Probe,
+  ms: number,
+): Promise<boolean> {
   const session = connect(`http://127.0.0.1:${port}`);
   let hasGoaway = false;
   session.on("goaway", () => hasGoaway = true);
   const headers = { "content-type": type, hasleader: hasleader(path), "grpc-metadata-hasleader": "true" };
-  await once(session.request({ ":method": method, ":path": path, ...headers }).end(body).resume(), "end");
-  session.destroy();
-  return hasGoaway;
+  return await isAskedToClose(async () => {
+    if (hasGoaway) return true;
+    await once(session.request({ ":method": method, ":path": path, ...headers }).end(body).resume(), "end");
+    return hasGoaway;
+  }, ms).finally(() => session.destroy());
 }
 
 test.each([0, 2])("with %d front threads, pages must reconnect only while the leader stays lost", async (count) => {
@@ -74,19 +91,26 @@ test.each([0, 2])("with %d front threads, pages must reconnect only while the le
     await members[1].stop("SIGKILL", 10_000);
     const isElecting = async () => (await ask(urls[0], "/metrics")).body.includes("\netcd_server_has_leader 0");
     await until(isElecting, "an election", WAITING);
-    expect([await closes(port, WATCH), await sendsGoaway(port, WATCH)]).toEqual([false, false]);
+    expect([await closes(port, WATCH, 0), await sendsGoaway(port, WATCH, 0)]).toEqual([false, false]);
 
-    await until(() => closes(port, WATCH), "a request to reconnect", WAITING);
+    expect(await closes(port, WATCH, 20_000)).toBe(true);
+    const native = sendsGoaway(port, ["POST", RANGE, "application/grpc", FRAMED_KEY], REPEATED_MS);
     await Promise.all([...MOVED, ...KEPT].map(async (probe) => {
       const isMoved = MOVED.includes(probe);
-      const seen = await Promise.all([closes(port, probe), sendsGoaway(port, probe)]);
+      const ms = isMoved ? 20_000 : REPEATED_MS;
+      const seen = await Promise.all([closes(port, probe, ms), sendsGoaway(port, probe, ms)]);
       expect([probe, ...seen]).toEqual([probe, isMoved, isMoved]);
     }));
-    expect(await sendsGoaway(port, ["POST", RANGE, "application/grpc", FRAMED_KEY])).toBe(false);
+    expect(await native).toBe(false);
     expect((await ask(urls[0], "/kv/a?serializable")).body).toBe("1");
 
     launch(1);
-    await until(async () => !await closes(port, WEB), "a connection that stays open", WAITING);
+    await until(
+      async () => (await ask(urls[0], "/kv/a", { headers: { hasleader: "true" } })).status === 200,
+      "the end of the outage",
+      WAITING,
+    );
+    expect(await closes(port, WEB, 1000)).toBe(false);
   } finally {
     await Promise.all(members.map((member) => member.stop("SIGKILL", 10_000)));
     rmSync(directory, { recursive: true });
