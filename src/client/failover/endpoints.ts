@@ -23,6 +23,9 @@ const IDLE_MS = 2500, PAGE_IDLE_MS = 5000;
 /** Until a load balancer notices, it may pass several attempts to the same silent member. So the first ones wait only briefly. */
 const HASTY_ATTEMPTS = 4, HASTY_PATIENCE_MS_MAX = 3000;
 
+/** The pause between attempts grows to this many times Go's. A call makes fewer of them, and gives up after about the same time. */
+const PAUSE_STEPS_MAX = 4, REFUSALS_MAX = CLIENT_ATTEMPTS_MAX / PAUSE_STEPS_MAX;
+
 export interface Attempts<Result> {
   /** Logs in where that is due. It comes before the choice of an endpoint, since it may find that one has failed. */
   headers?(timeoutMs: number): Promise<Headers>;
@@ -181,7 +184,7 @@ export class Endpoints {
     const leftMs = () => waitsForReady ? Infinity : sinceMs + this.connectTimeoutMs - performance.now();
     const failures = new Map<Transport, string>(), hopeless = new Set<Transport>();
     for (let count = 1, unreached = 0, abandoned = 0, patienceMs = SUSPICION_MS;; count++) {
-      if (closed.aborted) throw abortError(closed);
+      closed.throwIfAborted();
       let headers: Headers;
       try {
         const sharedMs = Math.min(SHARED_WAIT_MS, leftMs());
@@ -189,18 +192,18 @@ export class Endpoints {
         const reaching = this.reach(signal, attempts.isRepeatable, sharedMs);
         if (reaching !== undefined) await reaching;
       } catch (error) {
-        if (closed.aborted) throw abortError(closed);
+        closed.throwIfAborted();
         if ((error as EtcdError).code !== "UNAVAILABLE" || leftMs() <= 0 || isHopeless(error as EtcdError)) throw error;
         unreached++;
         await pause(CLIENT_RETRY_MS, signal, closed);
         continue;
       }
-      if (closed.aborted) throw abortError(closed);
+      closed.throwIfAborted();
       const { transport } = this, sentMs = performance.now();
       try {
         return await attempts.call(transport, headers, patienceMs);
       } catch (error) {
-        if (closed.aborted) throw abortError(closed);
+        closed.throwIfAborted();
         if (!(error instanceof EtcdError) || signal?.aborted) throw error;
         const target = error.isUnsent || (isFromLearner(error) && length > 1) ? "next" : attempts.repeatsAt(error);
         // Also where this call ends here: the next one had better ask another.
@@ -215,11 +218,11 @@ export class Endpoints {
         if (error.cause !== ABANDONED && (error.code === "UNAVAILABLE" || error.isUnsent)) {
           failures.set(transport, error.message);
           if ((++unreached >= length && leftMs() <= 0) || hopeless.size >= length) throw summaryOf(error, failures);
-        } else if (count - unreached >= CLIENT_ATTEMPTS_MAX) throw error;
+        } else if (count - unreached >= REFUSALS_MAX) throw error;
       }
       // As in Go's client: without a pause until a quorum was asked.
       if (count % (Math.floor(length / 2) + 1) !== 0) continue;
-      await pause(unreached > length ? 4 * CLIENT_RETRY_MS : CLIENT_RETRY_MS, signal, closed);
+      await pause(Math.min(count / length, PAUSE_STEPS_MAX) * CLIENT_RETRY_MS, signal, closed);
     }
   }
 
