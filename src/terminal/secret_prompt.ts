@@ -19,7 +19,8 @@ export class SecretLine {
     const keys = [...typed];
     for (const [index, key] of keys.entries()) {
       if (key === "\r" || key === "\n" || key === "\x04") {
-        this.rest = keys.slice(index + 1).join("");
+        // PowerShell and cmd.exe pipe lines that end in CRLF.
+        this.rest = keys.slice(index + (key === "\r" && keys[index + 1] === "\n" ? 2 : 1)).join("");
         return "complete";
       }
       if (key === "\x03") return "interrupted";

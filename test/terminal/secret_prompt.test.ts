@@ -51,3 +51,8 @@ test("Ctrl-C ends the process as any other Ctrl-C", async () => {
   const { shown, code } = await onTerminal("hid\x03");
   expect([shown.includes("Second"), code]).toEqual([false, 130]);
 }, 120_000);
+
+test("CRLF ends one line, and not an empty second one", () => {
+  const line = new SecretLine();
+  expect([line.type("one\r\ntwo\r\n"), line.text, line.rest]).toEqual(["complete", "one", "two\r\n"]);
+});
