@@ -67,7 +67,7 @@ class Demo {
     this.#style = styleOf(console.isOutputTerminal && console.environment.NO_COLOR === undefined);
   }
 
-  /** Until "q" is pressed, or there is nothing more to read. */
+  /** Until "q" is pressed. Without input, as in a container that has no terminal, it runs until it is interrupted. */
   async run(): Promise<void> {
     await Promise.race([this.#readKeys(), this.#write(), this.#draw()]);
   }
@@ -91,6 +91,7 @@ class Demo {
         else member?.start().catch(() => {});
       }
     }
+    await new Promise(() => {});
   }
 
   /** A client that never stops writing, and notes for how long it could not. */
