@@ -4,6 +4,7 @@
  * A `Config` is complete, valid and frozen; nothing behind it looks at flags or variables again.
  */
 
+import { withCause } from "../base/text/pasted.ts";
 import { isIpAddress, type MemberUrl } from "../cluster/membership/mod.ts";
 import { type Config, derive } from "./derived.ts";
 import { readFlagConfig, type Settings } from "./flags/mod.ts";
@@ -34,7 +35,7 @@ export function makeConfig(settings: Settings, defaultHost?: string): Config {
     if (problem !== undefined) throw new Error(problem);
     return config;
   } catch (error) {
-    throw new ConfigError((error as Error).message);
+    throw new ConfigError(withCause((error as Error).message, settings.pastingMistakes()[0]));
   }
 }
 

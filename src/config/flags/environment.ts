@@ -1,9 +1,10 @@
 /** Settings from `ETCD_...` and `KEELSON_...` variables: the flag's name in capitals, dashes as underscores. */
 
+import { invisibleCharacterIn, withCause } from "../../base/text/pasted.ts";
 import { namesNear } from "../../terminal/command_line/mod.ts";
 import type { Flag } from "./flag.ts";
 import { beginsNear, isNearMiss, nearMissError, SECURITY_FLAGS } from "./near_miss.ts";
-import type { Note } from "./note.ts";
+import { type Note, pastingNote } from "./note.ts";
 import { replaceRetiredFlags, RETIRED_FLAGS } from "./retired.ts";
 import type { Settings } from "./settings.ts";
 import { findFlag, FLAGS } from "./table.ts";
@@ -113,7 +114,7 @@ export function readEnvironment(environment: Environment, settings: Settings): N
       fields: { "variable-name": variable, "variable-value": flag.isSecret ? HIDDEN : environment[variable] },
     });
   }
-  notes.push(...replaceRetiredFlags(settings));
+  notes.push(...replaceRetiredFlags(settings), ...settings.pastingMistakes().map(pastingNote));
   return [...notes, ...checkUnknown(environment, settings)];
 }
 
@@ -152,7 +153,9 @@ function checkUnknown(environment: Environment, settings: Settings): Note[] {
       name.replace(/^(KEELSON_SECRET)(?:_PATH)?$/, "$1_FILE"),
     ];
     const meant = unprotected.find((variable) => spellings.some((spelling) => isNearMiss(spelling, variable)));
-    if (meant !== undefined) throw nearMissError(name, meant);
+    const invisible = invisibleCharacterIn(`the name of the variable ${name}`, name);
+    if (meant !== undefined) throw new Error(withCause(nearMissError(name, meant).message, invisible));
+    if (invisible !== undefined) notes.push(pastingNote(invisible));
     if (!name.startsWith(PREFIX) && !name.startsWith(OWN_PREFIX)) continue;
     const near = spellings.find((spelling) => known.includes(spelling)) ??
       namesNear(name.toLowerCase(), known.map((variable) => variable.toLowerCase()))[0]?.toUpperCase();

@@ -3,12 +3,13 @@
  * without a unit counts nanoseconds, and lists of URLs are comma-separated texts.
  */
 
+import { invisibleCharacterIn, strayQuotesIn, withCause } from "../../base/text/pasted.ts";
 import { namesNear } from "../../terminal/command_line/mod.ts";
 import { HIDDEN } from "./environment.ts";
 import { fileKey, GROUPS, NOT_IN_FILES, OTHER_GROUPS } from "./file_keys.ts";
 import { type Flag, formOf } from "./flag.ts";
 import { isNearMiss, nearMissError, SECURITY_FLAGS } from "./near_miss.ts";
-import type { Note } from "./note.ts";
+import { type Note, pastingNote } from "./note.ts";
 import { findRetiredFlag, replaceRetiredFlags } from "./retired.ts";
 import type { Settings } from "./settings.ts";
 import { findFlag, FLAGS } from "./table.ts";
@@ -26,6 +27,17 @@ const IGNORED_BY_ETCD = /^(?:v2-deprecation$|raft-|socket-reuse-|discovery-(?:di
 
 /** Puts the file's values into `settings`. Throws an Error that says which key is wrong and what it should be. */
 export function readFileSettings(text: string, settings: Settings): Note[] {
+  // YAML takes such a character for a letter, so its effect may show in another line, or only as an unknown key.
+  const invisible = text.replace(/^\ufeff/, "").split(/\r\n?|\n/)
+    .map((line, at) => invisibleCharacterIn(`line ${at + 1}`, line.replace(/(?:^|[ \t])#.*/, ""))).find(Boolean);
+  try {
+    return [...readDocument(text, settings), ...invisible === undefined ? [] : [pastingNote(invisible)]];
+  } catch (error) {
+    throw new Error(withCause((error as Error).message, invisible));
+  }
+}
+
+function readDocument(text: string, settings: Settings): Note[] {
   const document = YamlValue.parse(text);
   if (document === undefined || document.isNull) return [];
   const reading: Reading = { settings, unknown: [], nearMisses: [], notes: [] };
@@ -137,7 +149,9 @@ function textOf(flag: Flag, key: string, value: YamlValue): string {
   const isInteger = kind === "duration" || kind === "uint" || kind === "uint32" || kind === "int";
   const read = isInteger ? value.integer ?? withUnit : kind === "bool" ? value.boolean : value.text;
   if (read !== undefined) return String(read);
-  throw new Error(
-    `${key} must be ${isInteger || kind === "bool" ? formOf(flag) ?? "an integer" : "a string"}, not ${value}`,
-  );
+  const unquoted = isInteger ? value.withoutQuotes.integer : kind === "bool" ? value.withoutQuotes.boolean : undefined;
+  if (unquoted !== undefined) throw new Error(`${key}: ${value} is a string because it is quoted: remove the quotes`);
+  const form = isInteger || kind === "bool" ? formOf(flag) ?? "an integer" : "a string";
+  // Typographic quotes are none to YAML.
+  throw new Error(withCause(`${key} must be ${form}, not ${value}`, strayQuotesIn("the value", value.text ?? "")));
 }

@@ -1,6 +1,7 @@
 /** What a row of the table declares, and how the text of each kind of flag is read. */
 
 import type * as v from "valibot";
+import { pastingMistakeIn, withCause } from "../../base/text/pasted.ts";
 import { parseSize } from "../../base/text/size.ts";
 import { DURATION_FORM, parseWithUnit, type Unit, UNIT_FORMS } from "../../terminal/command_line/mod.ts";
 import {
@@ -104,7 +105,8 @@ export function readValue(flag: Flag, text: string): FlagValue {
     const amount = flag.unit && parseWithUnit(text, flag.unit);
     if (amount !== undefined) return amount;
     const form = formOf(flag);
-    throw form === undefined ? error : new ValueError(`${(error as Error).message}; use ${form}`);
+    const advice = pastingMistakeIn("the value", text) ?? (form && `use ${form}`);
+    throw new ValueError(withCause((error as Error).message, advice));
   }
 }
 

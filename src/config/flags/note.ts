@@ -6,3 +6,7 @@ export interface Note {
   readonly message: string;
   readonly fields?: LogFields;
 }
+
+export function pastingNote(reason: string): Note {
+  return { level: "warn", message: "a setting may not be what it looks like", fields: { reason } };
+}

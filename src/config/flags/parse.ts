@@ -1,5 +1,6 @@
 /** The command line, read as Go's `flag` package reads it. */
 
+import { invisibleCharacterIn, invisibleCharacterInArguments, withCause } from "../../base/text/pasted.ts";
 import { HIDDEN } from "./environment.ts";
 import { findRetiredFlag } from "./retired.ts";
 import type { Settings } from "./settings.ts";
@@ -47,7 +48,8 @@ export function parseArguments(args: readonly string[], settings: Settings): Par
     const flag = findFlag(name) ?? retired?.flag;
     if (flag === undefined) {
       if (name === "help" || name === "h") return { kind: "help" };
-      return { kind: "error", message: `flag provided but not defined: -${name}` };
+      const message = withCause(`flag provided but not defined: -${name}`, invisibleCharacterIn("its name", name));
+      return { kind: "error", message };
     }
     const isBoolean = flag.kind === "bool" || flag.kind === "ignored";
     if (text === undefined) {
@@ -66,5 +68,9 @@ export function parseArguments(args: readonly string[], settings: Settings): Par
       return { kind: "error", message: `${what}: ${(error as Error).message}` };
     }
   }
-  return { kind: "parsed", rest: args.slice(index) };
+  const rest = args.slice(index);
+  // Such a character joins two arguments, so the one that is left over may be a later one.
+  const cause = rest.length === 0 ? undefined : invisibleCharacterInArguments(args);
+  if (cause === undefined) return { kind: "parsed", rest };
+  return { kind: "error", message: withCause(`${JSON.stringify(rest[0])} is not a valid flag`, cause) };
 }

@@ -1,5 +1,6 @@
 /** The operator's settings from flags, environment variables or a file, over the defaults of the table. */
 
+import { pastingMistakeIn } from "../../base/text/pasted.ts";
 import { hasRawBytes } from "../../base/text/raw_text.ts";
 import { NOT_UTF8 } from "../../terminal/command_line/mod.ts";
 import { defaultValue, type Flag, type FlagValue, readValue } from "./flag.ts";
@@ -45,6 +46,12 @@ export class Settings {
   /** In the order in which they were first set. */
   all(): Setting[] {
     return [...this.#settings.values()];
+  }
+
+  /** What looks wrong in values that were accepted, as etcd accepts them. A secret may contain anything. */
+  pastingMistakes(): string[] {
+    return this.all().filter(({ flag }) => !flag.isSecret)
+      .flatMap(({ flag, text }) => pastingMistakeIn(`the value of --${flag.name}`, text) ?? []);
   }
 
   string(name: string): string {

@@ -3,7 +3,7 @@
  * wins, `<<` merges, and an unquoted `yes`, `0755` or `8_000` is a boolean or a number where one is expected.
  */
 
-import { type Document, isAlias, isMap, isScalar, isSeq, parseAllDocuments } from "yaml";
+import { type Document, isAlias, isMap, isScalar, isSeq, parseAllDocuments, Scalar } from "yaml";
 
 /** Merges within merges. More would be a mapping that merges itself. */
 const MERGE_DEPTH_MAX = 8;
@@ -56,6 +56,13 @@ export class YamlValue {
     if (!isExact && !Number.isInteger(Number(literal))) return undefined;
     const magnitude = BigInt(isExact ? literal : Number(literal));
     return sign === "-" ? -magnitude : magnitude;
+  }
+
+  /** What a quoted scalar would be without its quotes. Any other node stays as it is. */
+  get withoutQuotes(): YamlValue {
+    if (!isScalar(this.#node) || !this.#node.type?.startsWith("QUOTE_")) return this;
+    const plain = Object.assign(new Scalar(this.#node.value), { type: Scalar.PLAIN, source: this.text });
+    return new YamlValue(this.#document, plain);
   }
 
   get items(): YamlValue[] | undefined {

@@ -1,0 +1,33 @@
+/** Characters that come along when a setting is copied from a web page or a document, and that a message would hide. */
+
+/** Unicode's spaces other than U+0020, and the characters without width. */
+const INVISIBLE = /[\u00a0\u00ad\u1680\u2000-\u200f\u2028-\u202f\u205f\u2060\u3000\ufeff]/;
+const NO_BREAK_SPACES = "\u00a0\u2007\u202f";
+const QUOTED = /^["'\u2018-\u201e].*["'\u2018-\u201e]$/;
+
+/** A sentence about the first such character of `text`, which is called `subject`. It does not repeat the text. */
+export function invisibleCharacterIn(subject: string, text: string): string | undefined {
+  const [found] = INVISIBLE.exec(text) ?? [];
+  if (found === undefined) return undefined;
+  const name = NO_BREAK_SPACES.includes(found) ? "a no-break space" : "an invisible character";
+  const code = found.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0");
+  return `${subject} contains ${name} (U+${code}): remove it, or type a normal space`;
+}
+
+/** The same for a command line, whose arguments count from 1. */
+export function invisibleCharacterInArguments(args: readonly string[]): string | undefined {
+  return args.map((argument, at) => invisibleCharacterIn(`argument ${at + 1}`, argument)).find(Boolean);
+}
+
+/** Docker's --env-file and a manifest's `args` remove no quotes, and no shell removes typographic ones. */
+export function strayQuotesIn(subject: string, value: string): string | undefined {
+  return QUOTED.test(value) ? `the quotes are part of ${subject}: remove them` : undefined;
+}
+
+export function pastingMistakeIn(subject: string, value: string): string | undefined {
+  return strayQuotesIn(subject, value) ?? invisibleCharacterIn(subject, value);
+}
+
+export function withCause(message: string, cause: string | undefined): string {
+  return cause === undefined ? message : `${message.trimEnd()}; ${cause}`;
+}
