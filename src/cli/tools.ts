@@ -6,7 +6,7 @@
 import { CLUSTER_VERSION, ETCD_VERSION } from "../base/version.ts";
 import { BACKUP } from "./backup/mod.ts";
 import { CLIENT_FLAGS } from "../connection/mod.ts";
-import { type Command, flagsText, type Invocation } from "../terminal/command_line/mod.ts";
+import { badArguments, type Command, flagsText, type Invocation } from "../terminal/command_line/mod.ts";
 import { completionCommands } from "./completion/mod.ts";
 import { CONSOLE } from "./console/mod.ts";
 import {
@@ -70,6 +70,15 @@ function versionCommand(program: string): Command {
   };
 }
 
+/** etcdctl 3.6 dropped `restore` and `status`, but many runbooks are older. */
+const SNAPSHOT: Command = {
+  name: "snapshot",
+  group: "Cluster",
+  summary: "Saves, checks and restores snapshots",
+  examples: ["snapshot save backup.db", "snapshot restore backup.db --initial-cluster-token NEW_TOKEN"],
+  subcommands: [withFileFlags(SNAPSHOT_RESTORE), SNAPSHOT_SAVE, withFileFlags(SNAPSHOT_STATUS)],
+};
+
 const ETCDCTL: Command = {
   ...toolRoot("etcdctl"),
   summary: "Command-line client for a cluster",
@@ -77,13 +86,7 @@ const ETCDCTL: Command = {
   subcommands: [
     ...COMMANDS,
     DEFRAG,
-    {
-      name: "snapshot",
-      group: "Cluster",
-      summary: "Saves snapshots",
-      examples: ["snapshot save backup.db"],
-      subcommands: [SNAPSHOT_SAVE],
-    },
+    SNAPSHOT,
     ...completionCommands("etcdctl", () => ETCDCTL),
     OPTIONS,
     versionCommand("etcdctl"),
@@ -93,7 +96,7 @@ const ETCDCTL: Command = {
 const ETCDUTL: Command = {
   name: "etcdutl",
   summary: "Offline tools for data directories and snapshots",
-  examples: ["snapshot status backup.db -w table", "snapshot restore backup.db --data-dir new.etcd"],
+  examples: ["snapshot status backup.db -w table", "snapshot restore backup.db --initial-cluster-token NEW_TOKEN"],
   persistentFlags: FILE_FLAGS,
   subcommands: [
     ...completionCommands("etcdutl", () => ETCDUTL),
@@ -121,6 +124,8 @@ const CONFIG: Command = {
   group: "Utility",
   summary: "Prints a member's effective configuration",
   examples: ["config --name m1 > m1.yaml"],
+  // Reached only by an abbreviation, after a client's flag, or under the name etcd.
+  run: () => Promise.reject(badArguments('write "keelson config" in full, followed by the flags of a member')),
 };
 
 async function printVersion({ console }: Invocation): Promise<number> {
@@ -170,13 +175,7 @@ const KEELSON: Command = {
       run: (invocation) =>
         (["data-dir", "compact"].some((name) => invocation.flags.isSet(name)) ? DEFRAG_FILE : DEFRAG).run!(invocation),
     },
-    {
-      name: "snapshot",
-      group: "Cluster",
-      summary: "Saves, checks and restores snapshots",
-      examples: ["snapshot save backup.db", "snapshot restore backup.db --data-dir new.etcd"],
-      subcommands: [withFileFlags(SNAPSHOT_RESTORE), SNAPSHOT_SAVE, withFileFlags(SNAPSHOT_STATUS)],
-    },
+    SNAPSHOT,
     NAMESPACE,
     BACKUP,
     RECOVER,

@@ -1,3 +1,4 @@
+import { invisibleCharacterInArguments, withCause } from "../../base/text/pasted.ts";
 import { hasRawBytes } from "../../base/text/raw_text.ts";
 import { type Command, CommandError, type Console, ExitCode } from "./command.ts";
 import { NOT_UTF8 } from "./flag.ts";
@@ -9,14 +10,11 @@ const SUGGESTION_DISTANCE_MAX = 2;
 
 /** Runs what `args` name below `root` and returns the exit code, with everything printed. */
 export async function execute(root: Command, args: readonly string[], console: Console): Promise<number> {
-  if (args[0] === "help") {
-    console.out(await helpOf(findCommand(root, args.slice(1)).path));
-    return ExitCode.SUCCESS;
-  }
-  const found = findCommand(root, args);
+  const isHelp = args[0] === "help";
+  const found = findCommand(root, args.slice(isHelp ? 1 : 0));
   const name = found.path.map((command) => command.name).join(" ");
   try {
-    return await run(found, console);
+    return await (isHelp ? help : run)(found, console);
   } catch (error) {
     if (error instanceof CommandError) {
       const isExplained = error.code !== ExitCode.BAD_ARGUMENTS || error.message.includes("\n");
@@ -25,7 +23,9 @@ export async function execute(root: Command, args: readonly string[], console: C
     }
     if (!(error instanceof UsageError)) throw error;
     const near = error instanceof UnknownFlagError ? flagsNear(error.flagName, found) : "";
-    console.error(`Error: ${error.message}\n${near}See '${name} --help'.\n`);
+    console.error(
+      `Error: ${withCause(error.message, invisibleCharacterInArguments(args))}\n${near}See '${name} --help'.\n`,
+    );
     return ExitCode.ERROR;
   }
 }
@@ -34,16 +34,22 @@ async function helpOf(path: readonly Command[]): Promise<string> {
   return (await import("./usage.ts")).helpText(path);
 }
 
+async function help({ path, args }: Found, console: Console): Promise<number> {
+  const unknown = args[firstPlain(args, flagsOf(path))];
+  if (unknown !== undefined && path.at(-1)!.run === undefined) throw unknownCommand(path, unknown);
+  console.out(await helpOf(path));
+  return ExitCode.SUCCESS;
+}
+
 async function run({ path, args }: Found, console: Console): Promise<number> {
   const command = path[path.length - 1];
   const flags = flagsOf(path);
   // A root without work of its own is left only for a command that it has not; that goes before what its flags are.
-  if (path.length === 1 && command.run === undefined) refuseUnknown(path, args);
+  const unknown = path.length === 1 && command.run === undefined ? args[firstPlain(args, flags)] : undefined;
+  if (unknown !== undefined) throw unknownCommand(path, unknown);
   const plain = parseFlags(args, flags);
-  // etcd's tools print the help of a group for whatever is not in it.
-  if (command.run === undefined && plain.length > 0 && !flags.boolean("help") && console.program === "keelson") {
-    refuseUnknown(path, plain);
-  }
+  // etcd's tools print the group's help here and exit with 0, which a script takes for success.
+  if (command.run === undefined && plain.length > 0 && !flags.boolean("help")) throw unknownCommand(path, plain[0]);
   if (flags.boolean("help") || command.run === undefined) {
     console.out(await helpOf(path));
     return ExitCode.SUCCESS;
@@ -69,20 +75,17 @@ async function run({ path, args }: Found, console: Console): Promise<number> {
   return await command.run({ flags, arguments: plain, console });
 }
 
-function refuseUnknown(path: readonly Command[], args: readonly string[]): void {
-  const position = firstPlain(args, flagsOf(path));
-  if (position < 0) return;
+function unknownCommand(path: readonly Command[], typed: string): UsageError {
   const name = path.map((command) => command.name).join(" ");
   const names = path.at(-1)!.subcommands!.filter(({ isHidden }) => !isHidden).map(({ name }) => name);
-  const typed = args[position];
   const { guesses = {} } = path.at(-1)!;
   if (Object.hasOwn(guesses, typed)) {
-    throw new UsageError(`unknown command ${JSON.stringify(typed)} for "${name}"\n${guesses[typed]}`);
+    return new UsageError(`unknown command ${JSON.stringify(typed)} for "${name}"\n${guesses[typed]}`);
   }
   const synonyms = synonymsOf(typed, names);
   const near = synonyms.length > 0 ? synonyms : namesNear(typed, names);
   const suggestions = near.length === 0 ? "" : `\n\nDid you mean this?\n${near.map((text) => `\t${text}\n`).join("")}`;
-  throw new UsageError(`unknown command ${JSON.stringify(typed)} for "${name}"${suggestions}`);
+  return new UsageError(`unknown command ${JSON.stringify(typed)} for "${name}"${suggestions}`);
 }
 
 function flagsNear(name: string, { path }: Found): string {

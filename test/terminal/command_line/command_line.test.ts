@@ -157,7 +157,7 @@ test("help goes to standard output, for every command in three ways", async () =
   expect((await run("copy", "-h")).out).toBe(out);
   expect((await run("help", "copy")).out).toBe(out);
   expect((await run()).out).toContain("Available Commands:\n  copy        Copies\n");
-  expect((await run("group", "unknown")).out).toContain("  inner       Is inside\n");
+  expect((await run("group")).out).toContain("  inner       Is inside\n");
 });
 
 test("what a command throws is an error with its exit code, and no usage", async () => {
