@@ -235,7 +235,7 @@ export const AUTOPILOT_ROWS = {
   WAL_MISSING: [
     "problem",
     "the data directory has a database, but the WAL is missing",
-    "mount its volume, or correct --wal-dir. If it is lost and no other member has the data, run keelson snapshot restore member/snap/db --skip-hash-check",
+    "mount its volume, or correct --wal-dir. If it is lost and no other member has the data, run keelson snapshot restore member/snap/db --skip-hash-check --initial-cluster-token NEW_TOKEN",
   ],
   HELD_FORKED: held(`it has forked from the cluster that serves, which may lack its writes: ${OTHERS}`),
   HELD_REPLACED: held(`a restore or a recovery has replaced its cluster, and may lack its writes: ${OTHERS}`),
@@ -359,7 +359,7 @@ export const OBSERVED_ROWS = {
 } as const satisfies Rows;
 
 export const LOST_VALUE_ADVICE =
-  'Check the disk. In a cluster, remove this member and add it again with an empty data directory. Otherwise restore a backup, or keep all other keys with "keelson snapshot restore DATA_DIR/member/snap/db --skip-hash-check --drop-damaged --data-dir NEW_DIR"';
+  'Check the disk. In a cluster, remove this member and add it again with an empty data directory. Otherwise restore a backup, or keep all other keys with "keelson snapshot restore DATA_DIR/member/snap/db --skip-hash-check --drop-damaged --data-dir NEW_DIR --initial-cluster-token NEW_TOKEN"';
 const PROBE = "p99 fsync latency is {p99Ms} ({sampleCount} samples)";
 const MEMORY_NEED =
   "needs up to {neededBytes} of memory for {dataBytes} of data[, and {neededAtQuotaBytes} at its quota of {quotaBytes}]; its limit is {limitBytes}";

@@ -126,6 +126,6 @@ function refuseUnclear(flags: FlagValues): void {
     ExitCode.BAD_ARGUMENTS,
     "the members of a cluster must start from the same state\n" +
       "Restore it to a file once (--output state.db), and restore each member from that file:\n" +
-      "  keelson snapshot restore state.db --name m1 --initial-cluster ...",
+      "  keelson snapshot restore state.db --name m1 --initial-cluster-token NEW_TOKEN --initial-cluster ...",
   );
 }

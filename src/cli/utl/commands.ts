@@ -102,7 +102,7 @@ export const SNAPSHOT_RESTORE: Command = {
   argumentsUsage: "<filename> --data-dir {output dir} [options]",
   completes: ["file"],
   summary: "Restores a snapshot into a new data directory",
-  examples: ["snapshot restore backup.db --data-dir new.etcd"],
+  examples: ["snapshot restore backup.db --initial-cluster-token NEW_TOKEN"],
   description: "Creates the data directory for a member of a new cluster from a snapshot.\n\n" +
     "Every member of the new cluster is restored from the same file, with the same\n" +
     "--initial-cluster and --initial-cluster-token and its own --name and\n" +
@@ -123,7 +123,7 @@ export const SNAPSHOT_RESTORE: Command = {
       name: "initial-cluster-token",
       kind: "string",
       defaultValue: "etcd-cluster",
-      usage: "token that distinguishes the new cluster from others",
+      usage: "token from which the new cluster's ID is derived; use a new one for each restore",
     },
     {
       name: "initial-advertise-peer-urls",

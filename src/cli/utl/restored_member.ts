@@ -48,6 +48,7 @@ import {
 import { FileProgress } from "../file_progress.ts";
 import { asCommandError } from "./database.ts";
 import { readInitialCluster } from "./initial_cluster.ts";
+import { hasSameFounders, KEPT_ID_WARNING } from "./kept_id.ts";
 import type { Buckets } from "./rewrite.ts";
 import { mainRevision, revisionKey } from "./schema.ts";
 import { isVacant, StagedDirectory } from "./staging.ts";
@@ -60,6 +61,8 @@ export interface MemberPlan {
   readonly walDirectory: string;
   readonly self: ClusterMember;
   readonly clusterId: bigint;
+  /** From which the IDs are derived. */
+  readonly token: string;
   /** By ascending id. */
   readonly members: readonly ClusterMember[];
   /** How far the revision is raised; 0n: not at all. */
@@ -154,7 +157,7 @@ function identify(
   cluster: readonly InitialMember[],
   name: string,
   token: string,
-): Pick<MemberPlan, "self" | "clusterId" | "members"> {
+): Pick<MemberPlan, "self" | "clusterId" | "token" | "members"> {
   const sha1 = (data: Uint8Array) => systemCrypto.sha1(data);
   const membership = new Membership();
   let self: ClusterMember | undefined;
@@ -165,7 +168,7 @@ function identify(
     if (memberName === name) self = member;
   }
   const members = membership.list();
-  return { self: self!, members, clusterId: bootstrapClusterId(members.map((member) => member.id), sha1) };
+  return { self: self!, members, token, clusterId: bootstrapClusterId(members.map((member) => member.id), sha1) };
 }
 
 /** Everything is made beside its place first: whatever happens, the names are there with all that belongs to them, or not. */
@@ -176,6 +179,9 @@ export async function writeMember(
   interruption: Interruption,
 ): Promise<void> {
   const ancestors = await ancestorsOf(buckets, plan);
+  if (keepsClusterId(buckets, plan)) {
+    (await console.log()).warn(KEPT_ID_WARNING, { "cluster-id": idText(plan.clusterId) });
+  }
   await changeBuckets(buckets, plan, await console.log());
   const staged: StagedDirectory[] = [];
   try {
@@ -220,6 +226,12 @@ export function asRestoreError(reason: unknown): unknown {
     );
   }
   return asCommandError(error);
+}
+
+/** Call it before `changeBuckets`. */
+function keepsClusterId(buckets: Buckets, { parent, clusterId, members, token }: MemberPlan): boolean {
+  if (parent?.history.clusterId) return parent.history.clusterId === idText(clusterId);
+  return hasSameFounders(buckets, members.map(({ id }) => id), token);
 }
 
 /** Call it before `changeBuckets`, which removes the traces of the old cluster. */

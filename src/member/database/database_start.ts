@@ -185,7 +185,8 @@ async function read<T>(path: string, action: () => Promise<T>): Promise<T> {
     throw new DataDirectoryError(
       `the database is damaged: ${message}; the file was left as it is: ${REMEDY} (if etcd was killed on this ` +
         "directory right after a start, start it there once more first: it was about to write the file). Without a backup " +
-        'or another member, "keelson snapshot restore --skip-hash-check --drop-damaged" keeps the undamaged keys',
+        'or another member, "keelson snapshot restore --skip-hash-check --drop-damaged --initial-cluster-token NEW_TOKEN" ' +
+        "keeps the undamaged keys",
       { cause: error },
     );
   }

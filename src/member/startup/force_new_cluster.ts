@@ -13,7 +13,7 @@ export async function refuseQuarantined(disk: Disk, { snapshots, database }: Dat
   throw new DataDirectoryError(
     "--force-new-cluster is refused: this member is in quarantine because its data differs from that of the majority, " +
       "or is damaged. Force the new cluster from another member, or restore a backup. To use this data anyway, run " +
-      `"keelson snapshot restore ${database.path} --skip-hash-check"`,
+      `"keelson snapshot restore ${database.path} --skip-hash-check --initial-cluster-token NEW_TOKEN"`,
   );
 }
 
@@ -33,7 +33,7 @@ export function entriesOfLoneMember(
       `member ${
         idText(memberId)
       } was removed from its cluster, and a removed member never comes back; make a cluster of ` +
-        "this data with a snapshot of it (etcdutl snapshot restore member/snap/db --skip-hash-check)",
+        "this data with a snapshot of it (etcdutl snapshot restore member/snap/db --skip-hash-check --initial-cluster-token NEW_TOKEN)",
     );
   }
   const changes: Uint8Array[] = [];
