@@ -16,7 +16,7 @@
  * Objects are linked by a digest of the last client request, whose ID is unique. The archiver continues a timeline only if the WAL
  * has the same link; any other case starts a new one with a base.
  *
- * Reading: walk, recording, summary, target, choice, database_file, replay, verify, log_cursor, survivor.
+ * Reading: walk, recording, keyless, summary, target, choice, database_file, replay, verify, log_cursor, survivor.
  * Writing: `archiver/`, beginning with archiver.ts.
  */
 export { Archive } from "./archive.ts";
@@ -27,7 +27,7 @@ export type { Origin } from "./format.ts";
 export { type End, readRecordings, type Recording, type Span } from "./recording.ts";
 export { caveatOf, type Replayed, stateAt } from "./replay.ts";
 export type { BackupSource, MemberStatus } from "./archiver/source.ts";
-export { incarnationOf, summarizeTimelines, type TimelineSummary } from "./summary.ts";
+export { incarnationOf, summarizeTimelines } from "./summary.ts";
 export { completeLog, hasForked, type StoppedLog } from "./survivor.ts";
 export { exactTimeText, parseMoment, type Target } from "./target.ts";
 export { type Finding, verifyRecording } from "./verify.ts";

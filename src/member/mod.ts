@@ -111,7 +111,7 @@ export {
 } from "./namespaces/mod.ts";
 // Values of the core that appear in requests and responses.
 export { type Permission, PermissionType } from "../state/auth/mod.ts";
-export { OldRequestError } from "../state/apply/mod.ts";
+export { mayCreateKeys, OldRequestError } from "../state/apply/mod.ts";
 export { LEASE_COST } from "../state/keyspace/mod.ts";
 export type { LeaseListing, LeaseStatus } from "../state/lease/mod.ts";
 export { type WatchCreateRequest, watcherCost, type WatchOwner, type WatchStream } from "../state/watch/mod.ts";

@@ -2,7 +2,6 @@ import { describe, expect, test } from "bun:test";
 import { chooseRecording } from "../../src/backup/choice.ts";
 import { type Finding, type Recording, verifyRecording } from "../../src/backup/mod.ts";
 import { decodeChunk, encodeChunk, startOf } from "../../src/backup/format.ts";
-import { heartbeatName } from "../../src/backup/names.ts";
 import {
   forceNewCluster,
   recreate,
@@ -198,19 +197,5 @@ test("a damaged base is not taken for expired because the log before it is remov
     .toBe(
       false,
     );
-  await world.server.stop();
-});
-
-test("an archiver notices another cluster for as long as that writes to its backup", async () => {
-  const world = await BackupWorld.start(1);
-  const beat = async (count: number) => {
-    world.objects.contents.set(`aa-000001-abcdef/log/${heartbeatName(7, count, "0".repeat(16))}`, Uint8Array.of(1));
-    await world.pass(20);
-    return world.archiver.statistics.sharedWith;
-  };
-  await world.pass(20);
-  expect([await beat(1), await beat(2)]).toEqual([[], ["aa"]]);
-  await world.pass(150);
-  expect(world.archiver.statistics.sharedWith).toEqual([]);
   await world.server.stop();
 });

@@ -107,7 +107,16 @@ export const RULES: Readonly<Record<string, Rule>> = {
     "provisioning",
   ),
   backup: {
-    imports: ["base", "io", "cluster/raft", "state/mvcc", "cluster/membership", "storage", "member"],
+    imports: [
+      "base",
+      "io",
+      "cluster/raft",
+      "state/mvcc",
+      "cluster/membership",
+      "cluster/autopilot",
+      "storage",
+      "member",
+    ],
     packages: ["valibot"],
   },
   // The state is behind the member's facade: the api sees neither stores nor raft, the disk or a peer.

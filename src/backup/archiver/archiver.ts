@@ -30,10 +30,10 @@ import {
 import { Observer, type ObserverParts, type Seen } from "./observer.ts";
 import { appliedOf, findEnd, openCursor, resume } from "./resume.ts";
 import { removeExpired } from "./retention.ts";
+import { Rivals } from "./rivals.ts";
 import { Scrubber } from "./scrubber.ts";
 import { Standby } from "./standby.ts";
 import { type ArchiveParts, Timeline } from "../timeline.ts";
-import { Neighbors } from "./timeline_ends.ts";
 import { Writer } from "./writer.ts";
 
 /** The archive is checked, and an idle cluster gets a heartbeat, after this many intervals, or a minute if that is less. */
@@ -81,7 +81,7 @@ export interface ArchiverMetrics {
   readonly baseMs: number;
   /** The newest base that `verify` has proven. */
   readonly verifiedMs: number;
-  /** The IDs of other live clusters that write to the same backup. */
+  /** The IDs of the clusters in the backup that keep empty members from restoring this timeline. */
   readonly sharedWith: readonly string[];
 }
 
@@ -89,7 +89,7 @@ export class Archiver {
   readonly #options: ArchiverOptions;
   readonly #archive: Archive;
   readonly #observer: Observer;
-  readonly #neighbors: Neighbors;
+  readonly #rivals: Rivals;
   readonly #checkMs: number;
   /** The wall clock against the monotonic clock at the start. */
   readonly #clockOffsetMs: number;
@@ -120,7 +120,7 @@ export class Archiver {
     this.#options = options;
     this.#archive = new Archive(options);
     this.#observer = new Observer(options);
-    this.#neighbors = new Neighbors(this.#archive, clock);
+    this.#rivals = new Rivals(this.#archive);
     this.#checkMs = Math.min(CHECK_INTERVALS * intervalMs, CHECK_MS);
     this.#clockOffsetMs = clock.wallMs() - clock.monotonicMs();
     this.#standby = this.#newStandby();
@@ -138,7 +138,7 @@ export class Archiver {
       lagSize: this.#writer?.pendingSize ?? 0,
       baseMs: end?.base.ms ?? 0,
       verifiedMs: end === undefined ? 0 : this.#survey.verifiedMs,
-      sharedWith: this.#neighbors.live,
+      sharedWith: this.#isOnDuty ? this.#rivals.clusterIds : [],
     };
   }
 
@@ -416,7 +416,7 @@ export class Archiver {
     await writer.storeHeartbeat();
     this.#checkedMs = nowMs;
     // Only a warning depends on it, and the credentials may not reach other clusters' objects.
-    await this.#neighbors.look(timeline).catch(() => {});
+    await this.#rivals.look(timeline, writer.run.members?.peerUrls ?? []).catch(() => {});
   }
 
   /** A new base is uploaded next to the log: neither waits for the other. */

@@ -123,8 +123,8 @@ export const MEMBER_ROWS = {
   ],
   BACKUP_SHARED: [
     "warning",
-    "shares its backup with another live cluster: {clusterIds}",
-    "give each cluster its own --backup-to, and make copies with --restore-from",
+    "shares its backup with {clusterIds}, so --restore-if-empty would wait, or restore other data",
+    "compare them with `keelson backup list`, and delete the folders of clusters that you have given up. Give each live cluster its own --backup-to, and make copies with --restore-from",
   ],
   CERTIFICATE_VALID: ["fine", CERTIFICATE],
   CERTIFICATE_EXPIRING: ["warning", CERTIFICATE, CERTIFICATE_REMEDY],

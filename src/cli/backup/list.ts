@@ -8,7 +8,6 @@ import {
   type Recording,
   type Span,
   summarizeTimelines,
-  type TimelineSummary,
 } from "../../backup/mod.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
@@ -48,7 +47,7 @@ export async function listBackups({ flags, console }: Invocation): Promise<numbe
 }
 
 /** None if there is no backup yet. Any other failure rejects: it says nothing about what the backup holds. */
-async function summariesOf(opening: Promise<Archive>): Promise<TimelineSummary[]> {
+async function summariesOf(opening: Promise<Archive>): ReturnType<typeof summarizeTimelines> {
   try {
     return await summarizeTimelines(await opening);
   } catch (error) {

@@ -45,8 +45,12 @@ export interface Listing {
 export interface ArchivedTimeline extends KnownIncarnation {
   /** For `backup restore --timeline`. */
   readonly id: string;
+  /** Committed up to the last entry that an object's name mentions. */
   readonly log: FailoverLog;
+  /** The highest that a readable object mentions. */
   readonly revision: number;
+  /** All timelines of its cluster can be read, and show that it has never held a key. */
+  readonly isKeyless?: boolean;
   /** Of its members when it was last written. Release 0.2.0 recorded none. */
   readonly peerUrls?: readonly string[] | undefined;
   /** Releases up to 0.3.0 recorded none; `members` then has only those with a mark. */

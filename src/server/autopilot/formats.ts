@@ -88,6 +88,8 @@ const TimelinesSchema = v.object({
     revision: Count,
     peerUrls: v.optional(v.array(v.string())),
     memberIds: v.optional(v.array(v.string()), []),
+    members: v.array(v.object({ id: v.string() })),
+    isKeyless: v.boolean(),
     beganMs: Count,
     endMs: Count,
   })),
@@ -104,10 +106,7 @@ export function parseReport(text: string): Report | undefined {
 
 /** The output of `backup list --for-parent`. */
 export function parseTimelines(text: string): ArchivedTimeline[] | undefined {
-  // The members that have marks are the initial ones.
-  return parse(TimelinesSchema, text)?.timelines.map((timeline) => (
-    { ...timeline, members: [...timeline.memberIds, ...Object.keys(timeline.history.marks)].map((id) => ({ id })) }
-  ));
+  return parse(TimelinesSchema, text)?.timelines;
 }
 
 export function parseRecord(text: string): DiskRecord | undefined {

@@ -57,6 +57,12 @@ export function readEntry(data: Uint8Array): RaftRequest {
   }
 }
 
+/** Whether a normal entry could write the first key of an empty keyspace. */
+export function mayCreateKeys(data: Uint8Array): boolean {
+  const { operation } = readEntry(data);
+  return operation === RaftOperation.PUT || operation === RaftOperation.TXN;
+}
+
 /** Undefined: malformed, or of an operation that no version up to this one has. */
 export function readRequest(operation: number, body: Uint8Array): EntryRequest | undefined {
   try {

@@ -265,6 +265,7 @@ const A_OF_0_3 = { ...A_OF_ETCD, members: [], memberIds: [] };
 const until = (one: ArchivedTimeline, endMs: number) => ({ ...one, endMs });
 const unreadable = (id: string) =>
   timeline({ history: { clusterId: id, marks: {}, ancestors: [] } }, BASE, undefined, 0, 0);
+const keyless = (one: ArchivedTimeline) => ({ ...one, isKeyless: true });
 const CHAIN = [A];
 for (const id of "BCDEFGHIJK") {
   const last = CHAIN.at(-1)!;
@@ -311,6 +312,12 @@ test.each<[string, ArchivedTimeline[], string, string]>([
   ["an unrelated cluster", [A, ran("B", "x", 30, 40)], "", "AB? AB? AB?"],
   ["one at other addresses", [A, ran("B", "y", 30, 40)], "", "AB? AB? AB?"],
   ["a restore of another cluster's snapshot", [A, ran("B", "x", 30, 40, snapshotOf("Z"))], "", "AB? AB? AB?"],
+  ["an import after an empty start", [keyless(A), ran("B", "x", 30, 40, snapshotOf("Z"))], "", "B B B"],
+  ["the same at other addresses", [keyless(A), ran("B", "y", 30, 40, snapshotOf("Z"))], "", "B B B"],
+  ["an empty cluster that began later", [A, keyless(ran("B", "x", 30, 40))], "", "A A A"],
+  ["two empty clusters", [keyless(A), keyless(ran("B", "x", 30, 40))], "", "B B B"],
+  ["an empty cluster beside two others", [A, ran("B", "x", 30, 40), keyless(ran("C", "x", 1, 5))], "", "AB? AB? AB?"],
+  ["an empty cluster beside a damaged one", [keyless(A), unreadable("B")], "", "B B B"],
   ["damage to the newest cluster's timeline", [A, unreadable("B")], "", "AB? AB? AB?"],
   ["damage to that of its source", [unreadable("A"), B], "A", "B B B"],
   ["damage to the newest timeline of a cluster", [A, unreadable("A")], "", "A A A"],

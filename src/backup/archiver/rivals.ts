@@ -1,0 +1,38 @@
+/** Finds what else in the backup would keep empty members from restoring this archiver's timeline. */
+
+import { chooseTimeline } from "../../cluster/autopilot/mod.ts";
+import type { Archive } from "../archive.ts";
+import { summarizeTimelines } from "../summary.ts";
+import type { Timeline } from "../timeline.ts";
+
+/** A judgment costs several requests per timeline. While no timeline begins or expires, it lasts for so many looks. */
+const LOOKS_PER_JUDGMENT = 5;
+
+export class Rivals {
+  /** A clone has this cluster's own ID. */
+  clusterIds: readonly string[] = [];
+  readonly #archive: Archive;
+  #judged = "";
+  #lookCount = 0;
+
+  constructor(archive: Archive) {
+    this.#archive = archive;
+  }
+
+  /** `peerUrls`: those of the members that write `own`. */
+  async look(own: Timeline, peerUrls: readonly string[]): Promise<void> {
+    const folders = (await this.#archive.timelines()).map(({ name }) => name.folder);
+    const situation = [own.name.folder, ...folders].join();
+    if (situation === this.#judged && ++this.#lookCount < LOOKS_PER_JUDGMENT) return;
+    this.clusterIds = folders.length > 1 ? await this.#judge(own, peerUrls) : [];
+    this.#judged = situation;
+    this.#lookCount = 0;
+  }
+
+  async #judge({ name }: Timeline, peerUrls: readonly string[]): Promise<string[]> {
+    const choice = chooseTimeline(await summarizeTimelines(this.#archive), peerUrls);
+    if (!Array.isArray(choice) && choice.history.clusterId === name.cluster && choice.id === name.id) return [];
+    const others = (Array.isArray(choice) ? choice : [choice.history.clusterId]).filter((id) => id !== name.cluster);
+    return others.length > 0 ? others : [name.cluster];
+  }
+}
