@@ -1500,6 +1500,8 @@ message MemberState {
   repeated string fork_errors = 30;
   // Its conditions, as the JSON array that /readyz?format=json has. Missing up to Keelson 0.3.0.
   string conditions = 31;
+  // The members that it is connected to, and itself. Missing up to Keelson 0.4.0.
+  repeated uint64 connected_ids = 32;
 }
 
 // What a member does, or refuses to do, to keep the cluster at its size.

@@ -168,6 +168,7 @@ export function assemble({ bootstrapped, applier, onFatal, onOutOfService, ...st
   const metrics: MemberMetrics = new MemberMetrics({
     ...core,
     conditions,
+    activePeerIds: () => core.membership.list().map(({ id }) => id).filter((id) => peers.isActiveSince(id, Infinity)),
     host: options.processStatistics ?? (() => NO_PROCESS_STATISTICS),
     sources: () => ({
       usage: facade.usage,

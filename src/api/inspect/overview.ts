@@ -219,6 +219,9 @@ function healthOf(seen: readonly Seen[]): ClusterHealth {
       isLearner: member.isLearner,
       problem: problemOf(member),
       conditions: state ? conditionsIn(state) : [],
+      connections: state?.connectedIds.length
+        ? { connectedIds: state.connectedIds, uptimeMs: Number(state.nowMs - state.startMs) }
+        : undefined,
       measured: state?.isKeelson ? measurementsOf(state, atMs - tookMs, atMs) : undefined,
       response: state && {
         leader: state.isKeelson ? state.leaderId : leader,

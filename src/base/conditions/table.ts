@@ -291,6 +291,11 @@ export const OBSERVED_ROWS = {
   ],
   MEMBER_DOWN: ["problem", "{problem}", "restart it; if its disk is lost, replace it: `member remove {memberId}`"],
   ENDPOINT_DOWN: ["warning", "{problem}", "no member serves there: check its log, or remove it from --endpoints"],
+  ENDPOINT_IS_PROXY: [
+    "problem",
+    "is a gRPC proxy, which does not list the cluster's members",
+    "use the client URL of a member instead",
+  ],
   OTHER_CLUSTER: ["conflict", "serves another cluster, {clusterId}, at revision {otherRevision}"],
   UNLISTED_MEMBER: ["conflict", "serves as member {memberId}, which this cluster does not list"],
   EVEN_VOTERS: [
@@ -309,6 +314,11 @@ export const OBSERVED_ROWS = {
   RESPONSE_SLOW: ["warning", "takes {tookMs} to respond", "check its CPU load and the network latency"],
   FSYNC_FAST: ["fine", FSYNC],
   FSYNC_SLOW: ["warning", FSYNC, SLOW_DISK_REMEDY],
+  PEERS_UNREACHED: [
+    "warning",
+    "cannot connect to {peers}",
+    "check firewalls, routes, DNS and peer TLS: every member must reach the peer URL of every other",
+  ],
   PEER_SLOW: [
     "warning",
     "has a p99 round-trip time of {p99Ms} to {peer}",

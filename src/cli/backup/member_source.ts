@@ -3,7 +3,7 @@
 import type { BackupSource } from "../../backup/mod.ts";
 import { Cluster, Maintenance, type Member } from "../../client/messages/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
-import type { Session } from "../../connection/mod.ts";
+import { listsMembers, type Session } from "../../connection/mod.ts";
 import { DIGEST_SIZE, SnapshotFile } from "../snapshot_file.ts";
 
 export function memberSource(session: Pick<Session, "caller" | "deadline">): BackupSource {
@@ -16,9 +16,9 @@ export function memberSource(session: Pick<Session, "caller" | "deadline">): Bac
     return `${moveCount} ${transport.connectionCount}`;
   };
   /** A linearizable read, and the connection on which it succeeded. */
-  const confirm = (waitMs: number): Promise<{ connection: string; members: readonly Member[] } | undefined> =>
+  const confirm = (waitMs: number): Promise<{ connection: string; members?: readonly Member[] } | undefined> =>
     caller.call(Cluster.memberList, { linearizable: true }, { signal: AbortSignal.timeout(waitMs) })
-      .then(({ members }) => ({ connection: connectionOf(), members }))
+      .then((list) => ({ connection: connectionOf(), members: listsMembers(list) ? list.members : undefined }))
       .catch(() => undefined);
   return {
     async status(waitMs) {
@@ -39,7 +39,7 @@ export function memberSource(session: Pick<Session, "caller" | "deadline">): Bac
         term: Number(response.raftTerm),
         appliedIndex: Number(response.raftAppliedIndex),
         revision: Number(revision),
-        members: confirmed && {
+        members: confirmed?.members && {
           peerUrls: confirmed.members.flatMap(({ peerURLs }) => peerURLs),
           memberIds: confirmed.members.map(({ ID }) => ID.toString(16)),
         },

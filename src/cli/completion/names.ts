@@ -32,7 +32,11 @@ export function namesFrom(console: Console): NameSource {
         }
         case "member": {
           const { members } = await caller.call(Cluster.memberList, {}, { signal });
-          return members.map(({ ID, name }) => ({ text: ID.toString(16), about: name || "not started yet" }));
+          // A proxy lists proxies, which have no IDs.
+          return members.filter(({ ID }) => ID !== 0n).map(({ ID, name }) => ({
+            text: ID.toString(16),
+            about: name || "not started yet",
+          }));
         }
         case "namespace": {
           const { namespaces } = await caller.call(Namespaces.list, {}, { signal });

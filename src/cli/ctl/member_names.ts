@@ -1,5 +1,5 @@
 import { Cluster } from "../../client/messages/mod.ts";
-import type { Session } from "../../connection/mod.ts";
+import { requireMembers, type Session } from "../../connection/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { parseMemberId } from "./numbers.ts";
 
@@ -19,7 +19,7 @@ export function memberNamed(
     return () => Promise.resolve(id);
   }
   return async (session) => {
-    const { members } = await session.call(Cluster.memberList, { linearizable: true });
+    const { members } = requireMembers(await session.call(Cluster.memberList, { linearizable: true }));
     const found = members.filter(({ ID, name }) => (name !== "" && name === text) || ID.toString(16) === text);
     if (found.length === 1) return found[0].ID;
     const list = members.map(({ ID, name }) => `  ${ID.toString(16)}  ${name}`).join("\n");

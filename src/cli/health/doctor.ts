@@ -5,12 +5,12 @@ import { EtcdError } from "../../client/mod.ts";
 import { isLoopbackEndpoint } from "../../base/addresses.ts";
 import { certificateCondition, type Condition, condition, conditionOf } from "../../base/conditions/condition.ts";
 import { about, type Finding, findingsOf, summaryOf } from "../../cluster/membership/mod.ts";
-import { type ClientSettings, openSession, problemsOf } from "../../connection/mod.ts";
+import { type ClientSettings, openSession, type Page, problemsOf } from "../../connection/mod.ts";
 import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { findingLines, isJson, styleOf, type Survey, survey } from "../overview/mod.ts";
 import { complete } from "./overview.ts";
 import { damageConditions, dataDirectory, descriptorCondition, diskConditions, portCondition } from "./machine.ts";
-import { measure, withOlderConditions } from "./measure.ts";
+import { measure, withPage } from "./measure.ts";
 import {
   etcdQuotaConditions,
   frontConditions,
@@ -61,8 +61,10 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
   }
   const pages = seen.members.map(() => "");
   const members = await Promise.all(seen.members.map(async (one, index) => {
-    const measured = one.response && await measure(one.response.endpoint, settings, (text) => pages[index] = text);
-    return { ...withOlderConditions(one, pages[index]), measured };
+    let page: Page | undefined;
+    const measured = one.response && await measure(one.response.endpoint, settings, (read) => page = read);
+    pages[index] = page?.text ?? "";
+    return { ...withPage(one, page), measured };
   }));
   const whole = await complete({ ...seen, members }, settings);
   const { state, text: summary, isServing, hasConflict } = summaryOf(whole);

@@ -6,7 +6,7 @@ import { fromMetrics } from "../../base/conditions/older_texts.ts";
 import { quantileOf } from "../../base/histogram.ts";
 import { targetOf } from "../../client/grpc/mod.ts";
 import { clockOffsetOf, type Measurements } from "../../cluster/membership/mod.ts";
-import { type ClientSettings, readPage } from "../../connection/mod.ts";
+import { type ClientSettings, type Page, peerViewOf, readPage } from "../../connection/mod.ts";
 import { isDerivedCaName } from "../../transport/tls/mod.ts";
 import type { Survey, SurveyedMember } from "../overview/mod.ts";
 
@@ -22,7 +22,7 @@ const ROUND_TRIPS = "etcd_network_peer_round_trip_time_seconds";
 export async function measure(
   endpoint: string,
   settings: ClientSettings,
-  onPage: (text: string) => void,
+  onPage: (page: Page) => void,
 ): Promise<Measurements> {
   const beforeMs = Date.now();
   const page = await readPage(settings, endpoint, "/metrics");
@@ -30,7 +30,7 @@ export async function measure(
   const endMs = await certificateEndMs(endpoint, settings);
   const certificate = endMs === undefined ? {} : { certificateRemainingMs: endMs - afterMs };
   if ("problem" in page) return certificate;
-  onPage(page.text);
+  onPage(page);
   const clockOffsetMs = page.dateMs && clockOffsetOf(page.dateMs, DATE_PRECISION_MS, beforeMs, afterMs);
   return {
     ...certificate,
@@ -40,19 +40,25 @@ export async function measure(
   };
 }
 
-/** The survey with `featuresOf`, which is all that `status` reads from the metrics. */
-export async function withBackups(seen: Survey, settings: ClientSettings): Promise<Survey> {
+/** The survey with all that `status` reads from the metrics. */
+export async function withMetrics(seen: Survey, settings: ClientSettings): Promise<Survey> {
   const members = await Promise.all(seen.members.map(async (one) => {
     const page = one.response && await readPage(settings, one.response.endpoint, "/metrics");
     if (page === undefined || "problem" in page) return one;
-    return { ...withOlderConditions(one, page.text), measured: featuresOf(page.text) };
+    return { ...withPage(one, page), measured: featuresOf(page.text) };
   }));
   return { ...seen, members };
 }
 
-/** A member without a list of conditions shows some only in its metrics. */
-export function withOlderConditions(one: SurveyedMember, page: string): SurveyedMember {
-  return one.response?.hasList ? one : { ...one, conditions: [...one.conditions, ...fromMetrics(page)] };
+/** Adds whom it reaches. A member without a list of conditions also shows some of those only in its metrics. */
+export function withPage(one: SurveyedMember, page: Page | undefined): SurveyedMember {
+  if (page === undefined) return one;
+  const view = peerViewOf(page);
+  return {
+    ...one,
+    connections: view?.id === one.id ? view.connections : undefined,
+    conditions: one.response?.hasList ? one.conditions : [...one.conditions, ...fromMetrics(page.text)],
+  };
 }
 
 function featuresOf(page: string): Measurements {

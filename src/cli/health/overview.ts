@@ -60,7 +60,16 @@ export function withOverview(seen: Survey, overview: OverviewResponse | undefine
       ? one.conditions
       : [...one.conditions.filter((own) => !isAutopilots(own)), ...refusal];
     const conditions = one.response ? asConditions(jsonOf(state.conditions)) ?? older : one.conditions;
-    return { ...one, conditions, measured: { ...one.measured, hasAutopilot: state.autopilot !== undefined } };
+    const told = state.connected_ids.length === 0
+      ? undefined
+      : { connectedIds: state.connected_ids, uptimeMs: Number(state.now_ms - state.start_ms) };
+    const connections = one.connections ?? told;
+    return {
+      ...one,
+      conditions,
+      connections,
+      measured: { ...one.measured, hasAutopilot: state.autopilot !== undefined },
+    };
   });
   const hasAutopilot = overview?.members.some(({ autopilot }) => autopilot !== undefined);
   return { ...seen, members, autopilotEvents: hasAutopilot ? overview!.autopilot_events : undefined };

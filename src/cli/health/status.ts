@@ -8,7 +8,7 @@ import { CommandError, type Console, ExitCode, type Invocation } from "../../ter
 import { type ClientSettings, explain, openSession, type Session } from "../../connection/mod.ts";
 import { inPlace, isJson, reportJson, screenOf, styleOf, type Survey, survey } from "../overview/mod.ts";
 import { complete } from "./overview.ts";
-import { withBackups } from "./measure.ts";
+import { withMetrics } from "./measure.ts";
 
 /** A screen of its own, without a cursor, and back. */
 const ENTER = "\x1b[?1049h\x1b[?25l", LEAVE = "\x1b[?25h\x1b[?1049l";
@@ -36,7 +36,7 @@ export async function showStatus(invocation: Invocation): Promise<number> {
 }
 
 async function statusOf(settings: ClientSettings): Promise<Survey> {
-  return await complete(await withBackups(await survey(settings), settings), settings);
+  return await complete(await withMetrics(await survey(settings), settings), settings);
 }
 
 /** Until Ctrl-C. What cannot be reached is waited for. */

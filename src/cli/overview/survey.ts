@@ -3,6 +3,7 @@
 import {
   type Condition,
   condition,
+  conditionOf,
   find,
   isConflict,
   obstaclesIn,
@@ -13,7 +14,15 @@ import { fromStatusErrors } from "../../base/conditions/older_texts.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { Cluster, type ClusterEvent, Inspect, Maintenance, type Member } from "../../client/messages/mod.ts";
 import type { ClusterHealth, MemberHealth, Stray } from "../../cluster/membership/mod.ts";
-import { type ClientSettings, diagnose, openCaller, problemsOf, readConditions } from "../../connection/mod.ts";
+import {
+  type ClientSettings,
+  diagnose,
+  listsMembers,
+  type MemberList,
+  openCaller,
+  problemsOf,
+  readConditions,
+} from "../../connection/mod.ts";
 
 /** Milliseconds in which a member has to connect and respond twice, unless --command-timeout is given. */
 export const SURVEY_MS_MAX = 2500;
@@ -56,11 +65,17 @@ export async function survey(settings: ClientSettings): Promise<Survey> {
   const caller = openCaller(settings);
   try {
     const deadline = () => ({ signal: AbortSignal.timeout(settings.commandTimeoutMs) });
-    const { members, header } = await caller.call(Cluster.memberList, { linearizable: false }, deadline());
+    const first = await caller.call(Cluster.memberList, { linearizable: false }, deadline());
+    const lists = listsMembers(first)
+      ? [first]
+      : await Promise.all(settings.endpoints.map((one) => listAt(one, settings)));
+    const list = lists.find((one) => "members" in one);
+    if (list === undefined) return { members: [], strays: lists.filter((one) => "problem" in one) };
+    const { members, header } = list;
     const token = (await caller.headers(deadline().signal))[0]?.[1];
     const login = token === undefined ? undefined : { kind: "token", token } as const;
     const endpoints = new Set([...settings.endpoints, ...members.flatMap((member) => member.clientURLs)]);
-    const clusterId = header!.cluster_id;
+    const clusterId = header.cluster_id;
     const responses = await Promise.all(Array.from(endpoints, async (endpoint): Promise<EndpointStatus | Failure> => {
       let found = await ask({ ...settings, login, endpoints: [endpoint] });
       // Another cluster does not know this one's token.
@@ -83,6 +98,24 @@ export async function survey(settings: ClientSettings): Promise<Survey> {
       return { endpoint, problem: detail, remedy, conditions };
     });
     return { members: [], strays };
+  } finally {
+    caller.close();
+  }
+}
+
+/** For when a proxy is among the endpoints: another one may be a member. */
+async function listAt(endpoint: string, settings: ClientSettings): Promise<MemberList | Stray> {
+  const own = { ...settings, endpoints: [endpoint], dialTimeoutMs: 0 }, caller = openCaller(own);
+  try {
+    const signal = AbortSignal.timeout(settings.commandTimeoutMs);
+    const response = await caller.call(Cluster.memberList, { linearizable: false }, { signal });
+    if (listsMembers(response)) return response;
+    const proxy = conditionOf("ENDPOINT_IS_PROXY");
+    return { endpoint, problem: proxy.text, remedy: proxy.remedy, conditions: [proxy] };
+  } catch (error) {
+    if (!(error instanceof EtcdError)) throw error;
+    const [{ text, detail = text, remedy, conditions = [] }] = await diagnose(own);
+    return { endpoint, problem: detail, remedy, conditions };
   } finally {
     caller.close();
   }

@@ -7,8 +7,8 @@
 
 import { lookup } from "node:dns/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { quorumOf } from "../../cluster/membership/mod.ts";
-import { type ClientSettings, readPage, readSettings } from "../../connection/mod.ts";
+import { quorumOf, toleranceOf } from "../../cluster/membership/mod.ts";
+import { type ClientSettings, type PeerView, peerViewOf, readPage, readSettings } from "../../connection/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 
 const POLL_MS = 500;
@@ -47,8 +47,9 @@ export async function checkUpgrade(invocation: Invocation): Promise<number> {
 export async function delayStop({ flags, console }: Invocation): Promise<number> {
   const settings = await readSettings(flags, console);
   const { canSpare, text } = await awaitSpare(settings, async () => {
-    const { memberCount, connectedCount } = await readPeers(settings, settings.endpoints[0]);
-    if (memberCount === 0) return { canSpare: true, text: "it does not serve" };
+    const view = await readPeers(settings, settings.endpoints[0]);
+    if (view === undefined) return { canSpare: true, text: "it does not serve" };
+    const { memberCount } = view, connectedCount = view.connections.connectedIds.length;
     return {
       canSpare: memberCount === 1 || connectedCount >= quorumOf(memberCount),
       text: `${connectedCount} of its ${memberCount - 1} peers are connected`,
@@ -69,33 +70,29 @@ async function awaitSpare(settings: ClientSettings, judge: () => Promise<Verdict
 
 /** Only a voter that has caught up is ready. Learners count as members, so a replacement must finish first. */
 async function judgeCluster(settings: ClientSettings): Promise<Verdict> {
-  const [problems, memberCounts]: [string[], number[]] = [[], []];
+  const problems: string[] = [], views = new Map<bigint, PeerView>();
   await Promise.all(settings.endpoints.map(async (endpoint) => {
     if (!await mayExist(endpoint)) return;
     const page = await readPage(settings, endpoint, "/readyz");
     if ("problem" in page) {
       problems.push(`\n  ${endpoint}: ${/^\[-\](.*)/m.exec(page.body ?? "")?.[1] ?? page.problem}`);
-    } else memberCounts.push((await readPeers(settings, endpoint)).memberCount);
+      return;
+    }
+    const view = await readPeers(settings, endpoint);
+    if (view === undefined) problems.push(`\n  ${endpoint}: is ready, but its /metrics do not list its peers`);
+    else views.set(view.id, view);
   }));
-  const [readyCount, memberCount] = [memberCounts.length, Math.max(0, ...memberCounts)];
-  const canSpare = memberCount === 1 || (memberCount > 1 && readyCount - 1 >= quorumOf(memberCount));
-  const counts = memberCount > 0
-    ? `${readyCount} of ${memberCount} members are ready`
-    : `no member is ready${readyCount > 0 ? " and serves /metrics" : ""}`;
-  return { canSpare, text: canSpare ? counts : counts + problems.sort().join("") };
+  const ready = [...views.values()], memberCount = Math.max(0, ...ready.map((view) => view.memberCount));
+  const counts = memberCount > 0 ? `${ready.length} of ${memberCount} members are ready` : "no member is ready";
+  if (memberCount === 1 || toleranceOf(ready, memberCount).provenCount > 0) return { canSpare: true, text: counts };
+  const cause = ready.length > quorumOf(memberCount) ? ", but too few of them reach each other's peer URLs" : "";
+  return { canSpare: false, text: counts + cause + problems.sort().join("") };
 }
 
-/** `memberCount` includes the member itself. It is 0 if the member does not respond, or has not joined. */
-async function readPeers(
-  settings: ClientSettings,
-  endpoint: string,
-): Promise<{ memberCount: number; connectedCount: number }> {
+/** Undefined if the member does not respond, or has not joined. */
+async function readPeers(settings: ClientSettings, endpoint: string): Promise<PeerView | undefined> {
   const page = await readPage(settings, endpoint, "/metrics");
-  const count = (pattern: RegExp): number => "text" in page ? page.text.match(pattern)?.length ?? 0 : 0;
-  return {
-    memberCount: count(/^etcd_network_known_peers\{.*\} 1$/gm),
-    connectedCount: count(/^etcd_network_active_peers\{.*\} 1$/gm),
-  };
+  return "problem" in page ? undefined : peerViewOf(page);
 }
 
 /** False only if DNS says that there is no such host. A DNS server that fails proves nothing. */

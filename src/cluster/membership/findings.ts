@@ -15,6 +15,7 @@ import { STATUS_ROWS } from "../../base/conditions/table.ts";
 import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
 import { FSYNC_WARNING_MS, QUOTA_WARNING_RATIO } from "../../base/thresholds.ts";
 import { type ClusterHealth, isAlarm, judged, type MemberHealth, nameOf, type Stray, summaryOf } from "./health.ts";
+import { linkBetween, reaches } from "./links.ts";
 
 export interface Finding extends Condition {
   /** A member's name, or "cluster", "versions" and the like. */
@@ -85,7 +86,7 @@ function ofStray({ problem, conditions }: Stray): Condition | false {
 
 function ofUnlisted({ problem, remedy, conditions }: Stray): Condition {
   const cause = conditions.find(isConflict) ?? obstaclesIn(conditions)[0] ?? find(conditions, "QUORUM_LOST") ??
-    find(conditions, "NO_LEADER") ?? condition("ENDPOINT_DOWN", { problem });
+    find(conditions, "NO_LEADER", "ENDPOINT_IS_PROXY") ?? condition("ENDPOINT_DOWN", { problem });
   return { ...cause, severity: "problem", text: problem, remedy };
 }
 
@@ -116,7 +117,13 @@ function ofResponding(member: MemberHealth, members: readonly MemberHealth[], is
   const own = member.conditions.filter((one) =>
     one.severity !== "fine" && !isAlarm(one) && one.code !== "NO_LEADER" && (isServing || one.code !== "QUORUM_LOST")
   );
+  // A peer that is down has a finding of its own.
+  const unreached = members.filter((peer) =>
+    peer !== member && peer.response !== undefined && reaches(member, peer) === false &&
+    linkBetween(member, peer) === "cut"
+  );
   const observed = [
+    unreached.length > 0 && condition("PEERS_UNREACHED", { peers: unreached.map(nameOf) }),
     leader === 0n && isServing && conditionOf("NO_LEADER"),
     entryCount > ENTRIES_BEHIND_MAX && condition("LAGGING", { entryCount }),
     tookMs > RESPONSE_MS_MAX && condition("RESPONSE_SLOW", { tookMs: Math.round(tookMs) }),

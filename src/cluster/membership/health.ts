@@ -1,11 +1,11 @@
 /** What the conditions of its members mean for a cluster, in one sentence. `findings.ts` has the details. */
 import { type Condition, fill, find, isConflict, isSpare } from "../../base/conditions/condition.ts";
 import { type Row, ROWS, SHORTFALL } from "../../base/conditions/table.ts";
+import { type Link, linkBetween, type LinkEnd, toleranceOf } from "./links.ts";
 import { quorumOf } from "./strict_check.ts";
 
 /** What a member says of itself. */
-export interface MemberHealth {
-  readonly id: bigint;
+export interface MemberHealth extends LinkEnd {
   /** Empty: it has never been started. */
   readonly name: string;
   readonly isLearner: boolean;
@@ -142,10 +142,10 @@ function flawsOf({ members, strays = [], tenantConditions = [] }: ClusterHealth)
   ];
 }
 
-/** A spare, or a member that is out of service by itself, says nothing about the leader of the others. */
+/** A spare, a proxy, or a member that is out of service by itself, says nothing about the leader of the others. */
 function unlisted(strays: readonly Stray[]): Verdict {
   const all = strays.flatMap(({ conditions }) => conditions),
-    isAside = find(all, "SPARE", "QUARANTINED", "FALLING_BEHIND");
+    isAside = find(all, "SPARE", "ENDPOINT_IS_PROXY", "QUARANTINED", "FALLING_BEHIND");
   return [
     find(all, "QUORUM_LOST") ? "quorum_lost" : isAside ? "unconfirmed" : "no_leader",
     "no endpoint can list the members",
@@ -157,8 +157,8 @@ function countMembers(members: readonly MemberHealth[]): Verdict {
   const missing = voters.filter(({ response }) => response === undefined).map(nameOf);
   const voterCount = voters.length, upCount = voterCount - missing.length, neededCount = quorumOf(voterCount);
   const counts = `${upCount} of ${voterCount} members up`;
-  const followCount = voters.filter(({ response }) => response !== undefined && response.leader !== 0n).length;
-  if (followCount === 0) {
+  const following = voters.filter(({ response }) => response !== undefined && response.leader !== 0n);
+  if (following.length === 0) {
     if (upCount >= neededCount) return ["no_leader", `${counts}, but they have not elected one`];
     return ["quorum_lost", fill(SHORTFALL, { upCount, voterCount, neededCount, missing })];
   }
@@ -172,9 +172,17 @@ function countMembers(members: readonly MemberHealth[]): Verdict {
     );
   if (causes.length > 0) return ["unhealthy", `${causes.join(", ")}, ${counts}`];
   if (voterCount === 1) return ["healthy", "single member, no fault tolerance"];
-  const left = followCount - neededCount;
-  const tolerance = left <= 0 ? "no fault tolerance" : `tolerates ${left} failure${left === 1 ? "" : "s"}`;
-  return [followCount === voterCount ? "healthy" : "degraded", `${counts}, ${tolerance}`];
+  const { provenCount, possibleCount } = toleranceOf(following, voterCount);
+  const tolerance = possibleCount === 0
+    ? "no fault tolerance"
+    : `tolerates ${possibleCount} failure${possibleCount === 1 ? "" : "s"}`;
+  const endsOf = (link: Link): string[] =>
+    following.filter((a) => following.some((b) => a !== b && linkBetween(a, b) === link)).map(nameOf);
+  const [cut, unknown] = [endsOf("cut"), endsOf("unknown")];
+  const caveat = provenCount < possibleCount ? ` if ${unknown.join(", ")} reach each other (not confirmed)` : "";
+  const cause = cut.length > 0 ? `; connections are missing between ${cut.join(", ")}` : "";
+  const isWhole = following.length === voterCount && cut.length === 0;
+  return [isWhole ? "healthy" : "degraded", `${counts}, ${tolerance}${caveat}${cause}`];
 }
 
 /** The least by which a clock differs from ours that read `theirsMs`, to `precisionMs`, between two readings of ours. */

@@ -12,7 +12,7 @@
  * Absent: how other members are (who can be reached, how far a learner is). Only `health` says what that means, when told.
  *
  * Read: error, member, member_url, json, version, change, strict_check, membership, refused_members; failover_log
- * (forced_change), floor, incarnation, standing; health, findings.
+ * (forced_change), floor, incarnation, standing; links, health, findings.
  */
 export { type ChangeError, ChangeType, type MembershipChange, readChange } from "./change.ts";
 export { MembershipError } from "./error.ts";
@@ -26,6 +26,7 @@ export {
   type Stray,
   summaryOf,
 } from "./health.ts";
+export { toleranceOf } from "./links.ts";
 export {
   areForked,
   asSeenInTerm,

@@ -18,6 +18,7 @@ import { Series } from "./series.ts";
 
 export interface MemberMetricsParts extends Pick<Core, "tasks" | "raft" | "memberId" | "membership"> {
   readonly conditions: () => Condition[];
+  readonly activePeerIds: () => bigint[];
   readonly host: () => ProcessStatistics;
   readonly sources: () => Omit<Sources, "host">;
 }
@@ -87,6 +88,7 @@ export class MemberMetrics {
       nowMs: BigInt(Math.round(this.#parts.tasks.wallMs())),
       peerLatencies: peerLatencies.filter((peer) => membership.get(peer.memberId) !== undefined)
         .map(({ memberId, seconds }) => ({ memberId, p99Ms: this.#recent.quantile(seconds, 0.99) * 1000 })),
+      connectedIds: [memberId, ...this.#parts.activePeerIds()],
       leaderId: raft.leader,
       commitIndex: BigInt(raft.commitIndex),
       appliedIndex: BigInt(appliedIndex),

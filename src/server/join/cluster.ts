@@ -2,14 +2,22 @@ import { EtcdError } from "../../client/mod.ts";
 import { Cluster, type Member } from "../../client/messages/mod.ts";
 import type { ClusterMember } from "../../cluster/membership/mod.ts";
 import { systemCas } from "../../transport/tls/mod.ts";
-import { type ClientSettings, explain, openCaller, secretTls, speaksTls, tlsOf } from "../../connection/mod.ts";
+import {
+  type ClientSettings,
+  explain,
+  openCaller,
+  requireMembers,
+  secretTls,
+  speaksTls,
+  tlsOf,
+} from "../../connection/mod.ts";
 import type { JoinSettings } from "../../config/mod.ts";
 
 /** Milliseconds in which a member that joins a cluster has to reach it, and in which a call to it must complete. */
 const JOIN_CONNECT_MS = 10_000;
 const JOIN_CALL_MS_MAX = 10_000;
 
-/** A running cluster, as its clients see it. Calls reject with an EtcdError. */
+/** A running cluster, as its clients see it. Calls reject with an EtcdError, and `members` with a CommandError at a proxy. */
 export interface RunningCluster {
   /** Where it is asked. */
   readonly endpoints: readonly string[];
@@ -40,8 +48,10 @@ function reachCluster(client: ClientSettings): RunningCluster {
   return {
     endpoints: client.endpoints,
     async members() {
-      const { header, members } = await caller.call(Cluster.memberList, { linearizable: true }, deadline());
-      return { clusterId: header!.cluster_id, members: members.map(memberOf) };
+      const { header, members } = requireMembers(
+        await caller.call(Cluster.memberList, { linearizable: true }, deadline()),
+      );
+      return { clusterId: header.cluster_id, members: members.map(memberOf) };
     },
     async addLearner(peerURLs) {
       await caller.call(Cluster.memberAdd, { peerURLs, isLearner: true }, deadline());

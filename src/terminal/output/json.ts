@@ -65,8 +65,8 @@ function txnJson({ header, succeeded, responses }: messages.TxnResponse): string
 }
 
 /** With --hex ids are hexadecimal texts, in responses about members only. */
-function hexMembers(header: messages.ResponseHeader, own: string[]): string[] {
-  const { cluster_id, member_id, revision, raft_term } = header;
+function hexMembers(header: messages.ResponseHeader | undefined, own: string[]): string[] {
+  const { cluster_id = 0n, member_id = 0n, revision = 0n, raft_term = 0n } = header ?? {};
   const fields = [
     `"cluster_id":"${cluster_id.toString(16)}"`,
     `"member_id":"${member_id.toString(16)}"`,
@@ -82,7 +82,7 @@ function hexMember(member: messages.Member): string {
 
 function membersShown(response: messages.MemberListResponse, isHex: boolean): string[] {
   if (!isHex) return [`${json(messages.MemberListResponse, response)}\n`];
-  return hexMembers(response.header!, [`"members":[${response.members.map(hexMember).join(",")}]`]);
+  return hexMembers(response.header, [`"members":[${response.members.map(hexMember).join(",")}]`]);
 }
 
 export const JSON_FORMAT: Format = {
@@ -114,7 +114,7 @@ export const JSON_FORMAT: Format = {
 
   memberAdd: ({ response }, { isHex }) =>
     isHex
-      ? hexMembers(response.header!, [
+      ? hexMembers(response.header, [
         `"member":${hexMember(response.member!)}`,
         `"members":[${response.members.map(hexMember).join(",")}]`,
       ])

@@ -61,3 +61,14 @@ test("any member tells how all are; one that stops is a problem with a remedy, a
   stream.call.cancel(new RpcError(Code.CANCELED, "context canceled"));
   await cluster.stopAll();
 });
+
+test("the overview promises no fault tolerance while two followers cannot connect", async () => {
+  const cluster = await Cluster.start(3);
+  const leader = await cluster.untilLeader();
+  const [a, b] = cluster.others(leader);
+  cluster.network.isolate(a.running.id, [b.running.id]);
+  const { summary, findings } = (await cluster.wait(openOverview(cluster, leader).receive()))!;
+  expect(summary).toStartWith("Degraded: 3 of 3 members up, no fault tolerance");
+  expect(findings.map(({ code }) => code)).toEqual(["PEERS_UNREACHED", "PEERS_UNREACHED"]);
+  await cluster.stopAll();
+});

@@ -31,7 +31,17 @@ function member(
     ...{ endpoint, clusterId: 0xabcn, memberId: id, revision: 7, leader: 97n, version: "3.7.1", tookMs: 1, conditions },
     ...{ commitIndex: 9, appliedIndex: 9, dataSize: 0, quotaSize: 0, ...status },
   };
-  return { id, name, isLearner, endpoint, response, problem: response ? "" : "refuses connections", conditions };
+  const connections = response && { connectedIds: Array.from("abcdefg", (peer) => BigInt(peer.charCodeAt(0))) };
+  return {
+    id,
+    name,
+    isLearner,
+    endpoint,
+    response,
+    connections,
+    problem: response ? "" : "refuses connections",
+    conditions,
+  };
 }
 
 function cluster(...members: SurveyedMember[]): Survey {

@@ -615,6 +615,7 @@ export const MemberState = /* @__PURE__ */ schema("MemberState", () => ({
   capacity_errors: repeated(string(29)),
   fork_errors: repeated(string(30)),
   conditions: string(31),
+  connected_ids: repeated(uint64(32)),
 }));
 export type MemberState = Of<typeof MemberState>;
 

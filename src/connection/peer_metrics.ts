@@ -1,0 +1,27 @@
+/** What a member's metrics say of its peers. etcd and every release of Keelson have these series. */
+
+import type { Page } from "./member_page.ts";
+
+export interface PeerView {
+  /** Behind a proxy or a load balancer, this may be any member. */
+  readonly id: bigint;
+  /** Including itself. */
+  readonly memberCount: number;
+  readonly connections: { readonly connectedIds: readonly bigint[]; readonly uptimeMs: number | undefined };
+}
+
+/** Undefined if the page is not that of a member in a cluster. */
+export function peerViewOf({ text, dateMs }: Page): PeerView | undefined {
+  const pairsOf = (name: string): bigint[][] => {
+    const pattern = new RegExp(`^etcd_network_${name}\\{Local="([0-9a-f]+)",Remote="([0-9a-f]+)"\\} [1-9]`, "gm");
+    return [...text.matchAll(pattern)].map((match) => match.slice(1).map((id) => BigInt(`0x${id}`)));
+  };
+  const known = pairsOf("known_peers");
+  if (known.length === 0) return undefined;
+  const startSeconds = /^process_start_time_seconds (\S+)$/m.exec(text)?.[1];
+  const uptimeMs = dateMs === undefined || startSeconds === undefined
+    ? undefined
+    : dateMs - Number(startSeconds) * 1000;
+  const connectedIds = pairsOf("active_peers").map(([, remote]) => remote);
+  return { id: known[0][0], memberCount: known.length, connections: { connectedIds, uptimeMs } };
+}
