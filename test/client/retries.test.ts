@@ -300,3 +300,20 @@ test("only etcd's own refusal has the reason PERMISSION_DENIED, not a proxy's", 
     "FORBIDDEN",
   ]);
 });
+
+test(
+  "with one URL, a write after a quiet time waits for a new connection if the member has lost its leader",
+  async () => {
+    const member = failing(0, noLeader), other = failing(0, noLeader);
+    member.another = () => other;
+    const caller = new Caller([member], {});
+    await caller.call(KV.range, {});
+    member.probeResponse = noLeader;
+    const now = performance.now.bind(performance);
+    using _ = spyOn(performance, "now").mockImplementation(() => now() + 10_000);
+    await caller.call(KV.put, {});
+    expect([member, other].map(({ calls }) => calls.map(({ method }) => method))).toEqual([["Range"], ["Put"]]);
+    caller.close();
+  },
+  30_000,
+);

@@ -108,14 +108,14 @@ export class Endpoints {
     isRepeatable = true,
     timeoutMs: number = Math.min(SHARED_WAIT_MS, this.connectTimeoutMs),
   ): Promise<void> | undefined {
-    const current = this.#current;
+    const current = this.#current, isSole = this.#endpoints.length === 1;
     if (current.isConnected !== false && (isRepeatable || current.isTrusted)) return undefined;
-    if (this.#endpoints.length === 1 && (isRepeatable || current.trustMs === undefined)) {
+    if (isSole && (isRepeatable || current.trustMs === undefined)) {
       // No connection would be better than a new one. A page would pay for a probe with a round trip over the internet.
       const isNew = current.isUnused || current.isConnected === false;
       return isNew || current.isInPage ? undefined : this.#confirm(current, signal);
     }
-    if (this.#endpoints.length === 1) void current.check();
+    if (isSole) void current.check();
     this.#reaching ??= firstServing(this.#inTurn(current), timeoutMs, this.closed).then(
       (first) => this.#use(first),
       (error) => Promise.reject(this.closed.aborted ? abortError(this.closed) : error),
@@ -124,10 +124,11 @@ export class Endpoints {
     return isRepeatable ? this.#orConnected(reaching) : reaching;
   }
 
-  /** Holds a write back until a quiet connection has responded or been replaced, since it cannot move once it is sent. */
+  /** Holds a write back until a quiet connection has served or been replaced, since it cannot move once it is sent. */
   async #confirm(quiet: Connection, signal: AbortSignal | undefined): Promise<void> {
-    const over = new AbortController();
-    const outcomes = [quiet.check(), quiet.probe().catch(() => {}), pause(2 * GRACE_MS, signal, over.signal)];
+    const over = new AbortController(), checked = quiet.check();
+    // A member that refuses the probe would let the write time out. If none can be reached, the write fails by itself.
+    const outcomes = [checked, quiet.probe().then(() => checked, () => {}), pause(2 * GRACE_MS, signal, over.signal)];
     await Promise.race(outcomes).finally(() => over.abort());
   }
 
