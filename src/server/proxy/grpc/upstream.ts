@@ -183,7 +183,7 @@ class Attempts implements CallListener {
     this.#call = call;
     this.#untilMs = upstream.clock.monotonicMs() + CLIENT_CONNECT_MS;
     if (REPEATABLE.has(call.path)) this.patienceMs = CALL_PATIENCE_MS;
-    else if (WRITES.has(call.path) && upstream.transports.length > 1) this.patienceMs = WRITE_PATIENCE_MS;
+    else if (WRITES.has(call.path)) this.patienceMs = WRITE_PATIENCE_MS;
     this.#begin();
   }
 
