@@ -15,7 +15,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { compareRanges, EMPTY_BYTES } from "../../base/bytes.ts";
+import { compareRanges, EMPTY_BYTES, isFromKey } from "../../base/bytes.ts";
 import type { History } from "./history.ts";
 
 /** Keys or children of a node of the key index; a full one is split. */
@@ -156,6 +156,37 @@ export class KeyIndex {
     const rows = this.leaf.rows;
     for (let slot = this.slot - 1; slot >= 0; slot--) if (rows[slot] > 0) rank++;
     return rank;
+  }
+
+  /** Moves to the live key that has `rank` live keys before it. `rank` is less than `live`. */
+  #seekLive(rank: number): void {
+    assert(rank < this.live, "a rank is that of a live key");
+    let node = this.#root, left = rank;
+    for (let depth = 0; depth < this.#height; depth++) {
+      const inner = this.#path[depth] = node as Inner;
+      let child = 0;
+      while (left >= inner.live[child]) left -= inner.live[child++];
+      this.#slots[depth] = child;
+      node = inner.children[child];
+    }
+    const { rows } = this.leaf = node as Leaf;
+    let slot = 0;
+    while (rows[slot] < 0 || left-- > 0) slot++;
+    this.slot = slot;
+    this.found = false;
+  }
+
+  /**
+   * As `nextLeaf`, but skips leaves that hold only tombstones, as a queue leaves behind, in logarithmic time. Also false if that
+   * has passed `rangeEnd`, which is as in a RangeRequest. The current leaf must lie before the one with that end.
+   */
+  nextLiveLeaf(rangeEnd: Uint8Array): boolean {
+    if (this.leaf.next?.live !== 0) return this.nextLeaf();
+    this.slot = this.leaf.count;
+    const rank = this.liveRank();
+    if (rank === this.live) return false;
+    this.#seekLive(rank);
+    return isFromKey(rangeEnd) || this.compareRow(this.leaf.rows[this.slot], rangeEnd) < 0;
   }
 
   /** Entries before the last search's place. */

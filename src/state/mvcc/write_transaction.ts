@@ -226,8 +226,8 @@ export class DeleteJob {
         this.#continueAfter(visited);
         return false;
       }
-      if (!index.nextLeaf()) return true;
-      slot = 0;
+      if (!index.nextLiveLeaf(this.#rangeEnd)) return true;
+      slot = index.slot;
     }
   }
 

@@ -183,12 +183,11 @@ export class RowSearch {
           return left;
         }
       }
-      if (leaf === endLeaf || leaf.next === undefined) {
+      if (leaf === endLeaf || !(isAtHead ? index.nextLiveLeaf(this.#rangeEnd) : index.nextLeaf())) {
         this.#afterCount();
         return left;
       }
-      leaf = leaf.next;
-      slot = 0;
+      ({ leaf, slot } = index);
     }
   }
 
