@@ -143,6 +143,10 @@ export function* leaseAccess(
   kind: "read" | "write" = "write",
 ): Steps<Access> {
   if (auth.checkAdmin(requester) === undefined) return undefined;
+  // Without it, each put or renewal would check every key of the lease again.
+  const ranges = auth.permittedRanges(requester, kind), cover = ranges && lessor.beginCover(id, ranges);
+  if (cover?.isComplete) return undefined;
+  const { revision } = auth;
   const check = kind === "read" ? auth.checkRead : auth.checkWrite;
   const next = lessor.keyPortions(id);
   for (let keys = next(JOB_STEP_BUDGET); keys.length > 0; keys = next(JOB_STEP_BUDGET)) {
@@ -153,5 +157,6 @@ export function* leaseAccess(
     // Most leases have few keys.
     if (keys.length === JOB_STEP_BUDGET) yield;
   }
+  if (cover !== undefined && revision === auth.revision) cover.isComplete = true;
   return undefined;
 }

@@ -1,4 +1,4 @@
-import { compareBytes, isFromKey } from "../../base/bytes.ts";
+import { compareBytes, EMPTY_BYTES, isFromKey } from "../../base/bytes.ts";
 import { BackwardRanges } from "./backward_ranges.ts";
 import { endOf, type Permission, PermissionType } from "./permission.ts";
 
@@ -16,6 +16,7 @@ export class KeyRanges {
   readonly #permissions: readonly Permission[];
   /** Made for the first range that ends before it begins: there are hardly any. */
   #backwardRanges: BackwardRanges | undefined;
+  #spans: readonly KeySpan[] | undefined;
 
   constructor(permissions: readonly Permission[]) {
     // Old versions of etcd let ranges without keys be granted: they permit nothing.
@@ -40,9 +41,13 @@ export class KeyRanges {
     return !isFromKey(rangeEnd) && compareBytes(rangeEnd, coveredEnd) <= 0;
   }
 
-  /** The same keys as spans, in order, that do not meet. */
-  get spans(): KeySpan[] {
-    return this.#starts.map((start, index) => ({ start, end: this.#ends[index] }));
+  has(key: Uint8Array): boolean {
+    return this.covers(key, EMPTY_BYTES);
+  }
+
+  /** The same keys as spans, in order, that do not meet. Always the same array. */
+  get spans(): readonly KeySpan[] {
+    return this.#spans ??= this.#starts.map((start, index) => ({ start, end: this.#ends[index] }));
   }
 
   /** Called with ascending starts. */

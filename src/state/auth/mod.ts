@@ -9,9 +9,9 @@
  * 2. What `records` gives is what etcd 3.7 would hold after the same operations; what was restored and not changed since
  *    is given back as it was read.
  * 3. Names are ordered by their UTF-8, permissions by key; permissions of one key stand as Go's sort leaves them.
- * 4. What a user may do is derived from users and roles alone, and derived again after each change.
+ * 4. What a user may do is derived from users and roles alone, and derived again after a change of that user or of one of its roles.
  *
- * Read: permission, go_sort, record, key_ranges, backward_ranges, password, simple_tokens, store.
+ * Read: permission, go_sort, record, key_ranges, backward_ranges, password, simple_tokens, rights, store.
  *
  * Differences from etcd:
  * - A `--no-password` user's password is not written to the WAL; etcd writes it in clear text.

@@ -6,6 +6,7 @@ import { type KeyRanges, type KeySpan, type UserRanges, userRanges } from "./key
 import { decodeHash } from "./password.ts";
 import { isValidRange, type Permission, ROOT_PERMISSION, withoutPermission, withPermission } from "./permission.ts";
 import { decodeRole, decodeUser, encodeRole, encodeUser, type Role, type User, type UserOptions } from "./record.ts";
+import { type AccessChange, type AccessChanges, type Rights, RightsIndex } from "./rights.ts";
 import { SimpleTokens } from "./simple_tokens.ts";
 
 /** The user and the role that may do everything. */
@@ -45,16 +46,10 @@ export interface Login {
   readonly nowMs: number;
 }
 
-/** What one user may do. */
-interface Rights extends UserRanges {
-  /** Has the root role, and so may do everything. */
-  readonly isAdministrator: boolean;
-}
-
 interface Stored<T> {
   readonly value: T;
-  /** The value as it stands in the database: what was read is kept as it was until it changes. */
-  readonly bytes: Uint8Array;
+  /** The value as it stands in the database: what was read is kept as it was until it changes. Undefined: not encoded yet. */
+  pair: Pair | undefined;
 }
 
 /** Users, roles, and whether they count. See mod.ts. */
@@ -65,10 +60,8 @@ export class AuthStore {
   #revision = 1;
   readonly #users = new Map<string, Stored<User>>();
   readonly #roles = new Map<string, Stored<Role>>();
-  /** What users may do, as far as it was looked up since the last change. */
-  readonly #rights = new Map<string, Rights>();
+  #rights = new RightsIndex();
   readonly #requesters = new Map<string, Requester>();
-  readonly #guestRanges = new WeakMap<Role, KeyRanges>();
   readonly #tokens: SimpleTokens;
   /** The revision that gave a user the present password, as far as this process has seen it happen. */
   readonly #passwordRevisions = new Map<string, number>();
@@ -101,6 +94,7 @@ export class AuthStore {
     if (!hasRole(root, ROOT)) return "root_role_not_exist";
     this.#isEnabled = true;
     this.#saysEnabled = true;
+    this.#rights.changeAll(this.#revision);
     return undefined;
   }
 
@@ -108,7 +102,8 @@ export class AuthStore {
     if (!this.#isEnabled) return;
     this.#isEnabled = false;
     this.#tokens.clear();
-    this.#changed();
+    this.#changed([], "loss");
+    this.#rights.changeAll(this.#revision);
   }
 
   // --- users
@@ -119,17 +114,21 @@ export class AuthStore {
     const hash = options?.noPassword === true ? NO_PASSWORD : passwordHash(password);
     if (typeof hash === "string") return hash;
     this.#putUser({ name, password: hash, roles: [], options: { noPassword: options?.noPassword ?? false } });
-    this.#changed();
+    // The name may be that of a deleted user, who had another password.
+    this.#changed([name], "loss");
     this.#passwordRevisions.set(name, this.#revision);
     return undefined;
   }
 
   deleteUser(name: string): AuthError | undefined {
     if (this.#isEnabled && name === ROOT) return "invalid_auth_management";
-    if (!this.#users.delete(name)) return "user_not_found";
+    const user = this.user(name);
+    if (user === undefined) return "user_not_found";
     this.#tokens.forgetUser(name);
+    this.#users.delete(name);
     this.#passwordRevisions.delete(name);
-    this.#changed();
+    this.#changed([name], "loss");
+    this.#rights.replaceUser(user, undefined);
     return undefined;
   }
 
@@ -140,7 +139,7 @@ export class AuthStore {
     if (typeof hash === "string") return hash;
     this.#putUser({ ...user, password: hash });
     this.#tokens.forgetUser(name);
-    this.#changed();
+    this.#changed([name], "loss");
     if (compareBytes(hash, user.password) !== 0) this.#passwordRevisions.set(name, this.#revision);
     return undefined;
   }
@@ -152,7 +151,7 @@ export class AuthStore {
     if (role !== ROOT && !this.#roles.has(role)) return "role_not_found";
     if (hasRole(user, role)) return undefined;
     this.#putUser({ ...user, roles: [...user.roles, role].sort(compareNames) });
-    this.#changed();
+    this.#changed([name], "gain");
     return undefined;
   }
 
@@ -161,7 +160,7 @@ export class AuthStore {
     const user = this.user(name);
     if (user === undefined) return "user_not_found";
     if (!this.#takeRole(user, role)) return "role_not_granted";
-    this.#changed();
+    this.#changed([name], "loss");
     return undefined;
   }
 
@@ -220,7 +219,7 @@ export class AuthStore {
     if (name === "") return "role_empty";
     if (this.#roles.has(name)) return "role_exists";
     this.#putRole({ name, permissions: [] });
-    this.#changed();
+    this.#changed([], "gain");
     return undefined;
   }
 
@@ -228,8 +227,9 @@ export class AuthStore {
   deleteRole(name: string): AuthError | undefined {
     if (this.#isEnabled && name === ROOT) return "invalid_auth_management";
     if (!this.#roles.delete(name)) return "role_not_found";
-    for (const { value } of this.#users.values()) this.#takeRole(value, name);
-    this.#changed();
+    const holders = this.#rights.holdersOf(name);
+    for (const holder of holders) this.#takeRole(this.user(holder)!, name);
+    this.#changed(holders, "loss");
     return undefined;
   }
 
@@ -238,8 +238,10 @@ export class AuthStore {
     if (!isValidRange(permission.key, permission.rangeEnd)) return "invalid_auth_management";
     const role = this.#roles.get(name)?.value;
     if (role === undefined) return "role_not_found";
-    this.#putRole({ name, permissions: withPermission(role.permissions, permission) });
-    this.#changed();
+    const permissions = withPermission(role.permissions, permission);
+    this.#putRole({ name, permissions });
+    // A permission that replaces one for the same range may be narrower.
+    this.#changed(this.#rights.holdersOf(name), permissions.length > role.permissions.length ? "gain" : "loss");
     return undefined;
   }
 
@@ -249,7 +251,7 @@ export class AuthStore {
     const permissions = withoutPermission(role.permissions, key, rangeEnd);
     if (permissions.length === role.permissions.length) return "permission_not_granted";
     this.#putRole({ name, permissions });
-    this.#changed();
+    this.#changed(this.#rights.holdersOf(name), "loss");
     return undefined;
   }
 
@@ -303,12 +305,26 @@ export class AuthStore {
     return rights.isAdministrator ? ALL_KEYS : rights[kind].spans;
   }
 
+  /** A user's own ranges: the same object until its permissions change. Undefined if its checks do not depend on them alone. */
+  permittedRanges({ username, authRevision }: Requester, kind: keyof UserRanges): KeyRanges | undefined {
+    const rights = this.#isEnabled && authRevision >= this.#revision ? this.#rightsOf(username) : undefined;
+    return rights?.isAdministrator === false ? rights[kind] : undefined;
+  }
+
+  /** The last revision at which the user may have lost a permission; -1 if there is no such user. */
+  lossRevisionOf(username: string): number {
+    return this.#users.has(username) ? this.#rights.lossRevisionOf(username) : -1;
+  }
+
+  /** Whose access has changed since the last call. */
+  takeChanges(): AccessChanges {
+    return this.#rights.takeChanges();
+  }
+
   /** What guests with this role may read: the same object until the role changes. Undefined if it does not exist. */
   guestRanges(name: string | undefined): KeyRanges | undefined {
     const role = name === undefined ? undefined : this.#roles.get(name)?.value;
-    if (role === undefined) return undefined;
-    if (!this.#guestRanges.has(role)) this.#guestRanges.set(role, userRanges(role.permissions).read);
-    return this.#guestRanges.get(role);
+    return role && this.#rights.rangesOf(role).read;
   }
 
   /** Whether the user has been granted the role. */
@@ -321,24 +337,28 @@ export class AuthStore {
   records(): AuthRecords {
     const auth: Pair[] = [[utf8("authRevision"), uint64Bytes(this.#revision)]];
     if (this.#saysEnabled) auth.unshift([utf8("authEnabled"), Uint8Array.of(this.#isEnabled ? 1 : 0)]);
-    return { auth, authUsers: pairs(this.#users), authRoles: pairs(this.#roles) };
+    return { auth, authUsers: pairs(this.#users, encodeUser), authRoles: pairs(this.#roles, encodeRole) };
   }
 
   /** Replaces everything by what a database holds. Throws AuthRecordError; this store is of no use then. */
   restore({ auth, authUsers, authRoles }: AuthRecords): void {
     this.#isEnabled = this.#saysEnabled = false;
     this.#revision = 1;
-    this.#rights.clear();
+    this.#rights = new RightsIndex();
     this.#requesters.clear();
     this.#tokens.clear();
     for (const [key, value] of auth) this.#restoreState(latin1(key), value);
     const before = new Map(this.#users);
     restoreAll("authUsers", this.#users, authUsers, decodeUser);
     restoreAll("authRoles", this.#roles, authRoles, decodeRole);
-    for (const [name, { value: { password } }] of this.#users) {
+    this.#rights.changeAll(this.#revision);
+    for (const [name, { value: user }] of this.#users) {
+      this.#rights.replaceUser(undefined, user);
       const known = before.get(name)?.value.password;
       // When exactly it changed is not known.
-      if (known === undefined || compareBytes(known, password) !== 0) this.#passwordRevisions.set(name, this.#revision);
+      if (known === undefined || compareBytes(known, user.password) !== 0) {
+        this.#passwordRevisions.set(name, this.#revision);
+      }
     }
   }
 
@@ -373,16 +393,19 @@ export class AuthStore {
 
   /** Undefined: there is no such user. */
   #rightsOf(username: string): Rights | undefined {
-    const known = this.#rights.get(username);
-    if (known !== undefined) return known;
+    return this.#rights.of(username, this.#derive);
+  }
+
+  readonly #derive = (username: string): Rights | undefined => {
     const user = this.user(username);
     if (user === undefined) return undefined;
     // The root role can be granted without being there.
-    const permissions = user.roles.flatMap((role) => this.#roles.get(role)?.value.permissions ?? []);
-    const rights = { isAdministrator: hasRole(user, ROOT), ...userRanges(permissions) };
-    this.#rights.set(username, rights);
-    return rights;
-  }
+    const roles = user.roles.flatMap((role) => this.#roles.get(role)?.value ?? []);
+    const ranges = roles.length === 1
+      ? this.#rights.rangesOf(roles[0])
+      : userRanges(roles.flatMap(({ permissions }) => permissions));
+    return { isAdministrator: hasRole(user, ROOT), ...ranges };
+  };
 
   /** False: the user does not have it. */
   #takeRole(user: User, role: string): boolean {
@@ -393,17 +416,18 @@ export class AuthStore {
   }
 
   #putUser(user: User): void {
-    this.#users.set(user.name, { value: user, bytes: encodeUser(user) });
+    this.#rights.replaceUser(this.user(user.name), user);
+    this.#users.set(user.name, { value: user, pair: undefined });
   }
 
   #putRole(role: Role): void {
-    this.#roles.set(role.name, { value: role, bytes: encodeRole(role) });
+    this.#roles.set(role.name, { value: role, pair: undefined });
   }
 
-  #changed(): void {
+  #changed(usernames: readonly string[], change: AccessChange): void {
     this.#revision++;
-    this.#rights.clear();
     this.#requesters.clear();
+    for (const username of usernames) this.#rights.change(username, change, this.#revision);
   }
 }
 
@@ -425,13 +449,16 @@ function hasRole({ roles }: User, role: string): boolean {
   return roles[partitionPoint(roles, (name) => compareNames(name, role) < 0)] === role;
 }
 
-/** The order of their UTF-8, which is not that of JavaScript's strings. */
+/** The order of their UTF-8. That of JavaScript's strings differs from it only beyond U+D7FF. */
 function compareNames(a: string, b: string): number {
-  return a === b ? 0 : compareBytes(utf8(a), utf8(b));
+  if (HIGH_CHARACTER.test(a) && HIGH_CHARACTER.test(b)) return compareBytes(utf8(a), utf8(b));
+  return a < b ? -1 : a > b ? 1 : 0;
 }
 
-function pairs<T extends { readonly name: string }>(stored: ReadonlyMap<string, Stored<T>>): Pair[] {
-  const result = [...stored].map(([name, { bytes }]): Pair => [utf8(name), bytes]);
+const HIGH_CHARACTER = /[\ud800-\uffff]/;
+
+function pairs<T>(stored: ReadonlyMap<string, Stored<T>>, encode: (value: T) => Uint8Array): Pair[] {
+  const result = [...stored].map(([name, one]): Pair => one.pair ??= [utf8(name), encode(one.value)]);
   return result.sort((a, b) => compareBytes(a[0], b[0]));
 }
 
@@ -444,7 +471,7 @@ function restoreAll<T extends { readonly name: string }>(
   stored.clear();
   for (const [key, bytes] of pairs) {
     const value = readValue(bucket, key, bytes, decode);
-    stored.set(value.name, { value, bytes: bytes.slice() });
+    stored.set(value.name, { value, pair: [key.slice(), bytes.slice()] });
   }
 }
 

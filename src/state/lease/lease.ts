@@ -4,6 +4,17 @@ export const NO_LEASE = 0n;
 /** A time to live beyond this many seconds (about 285 years, etcd's limit) is refused. */
 export const LEASE_TTL_MAX = 9_000_000_000;
 
+/** A set of keys that never changes. */
+export interface CoveringKeys {
+  has(key: Uint8Array): boolean;
+}
+
+/** A set that has every key which was attached to a lease since the check began; once it is complete, also the others. */
+export interface Cover {
+  readonly keys: CoveringKeys;
+  isComplete: boolean;
+}
+
 /**
  * One granted lease: the same on every member after the same entries, and saved with the state. Only the primary knows
  * when it expires (schedule.ts).
@@ -22,6 +33,8 @@ export class Lease {
   readonly slot: number;
   /** A revocation has been taken up and not finished. */
   isRevoking = false;
+  /** Local to this process. See `Lessor.beginCover`. */
+  cover: Cover | undefined = undefined;
 
   constructor(id: bigint, ttl: number, remainingTtl: number, slot: number) {
     this.id = id;

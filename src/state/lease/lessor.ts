@@ -1,6 +1,6 @@
 import { assert } from "../../base/assert.ts";
 import { Attachments } from "./attachments.ts";
-import { type Lease, LEASE_TTL_MAX, NO_LEASE } from "./lease.ts";
+import { type Cover, type CoveringKeys, type Lease, LEASE_TTL_MAX, NO_LEASE } from "./lease.ts";
 import { LeaseListing } from "./listing.ts";
 import { Promotion } from "./promotion.ts";
 import type { LeaseRecord } from "./record.ts";
@@ -47,6 +47,15 @@ export interface LeaseStatus {
   readonly keyCount: number;
 }
 
+/** Told when a lease gets its first key, and when it loses its last one other than by its revocation. */
+export interface AttachmentObserver {
+  onFirstKey(id: bigint, key: Uint8Array): void;
+  onLastKey(id: bigint): void;
+}
+
+/** With fewer keys, checking each is as fast as remembering the result. */
+const COVERED_KEYS_MIN = 8;
+
 const NO_KEYS: readonly Uint8Array[] = [];
 
 /** Leases, the keys attached to them, and on the primary their expiry. See mod.ts. */
@@ -58,11 +67,16 @@ export class Lessor {
   #schedule: Schedule | undefined;
   /** Leases that the schedule does not hold yet. */
   #promotion: Promotion | undefined;
+  #observer: AttachmentObserver | undefined;
 
   constructor(options: LessorOptions) {
     this.#options = options;
     this.#leases = new LeaseTable(options.hashSeed ?? 0);
     this.#attachments = new Attachments(options.hashSeed ?? 0);
+  }
+
+  observe(observer: AttachmentObserver): void {
+    this.#observer = observer;
   }
 
   // --- replicated state
@@ -111,8 +125,10 @@ export class Lessor {
     if (lease === undefined) return false;
     const slot = this.#attachments.slotOf(key);
     if (slot === lease.slot) return true;
-    if (slot >= 0) this.#attachments.detach(key, this.#leases.at(slot)!);
+    if (slot >= 0) this.#detach(key, this.#leases.at(slot)!);
     this.#attachments.attach(key, lease);
+    if (lease.cover?.keys.has(key) === false) lease.cover = undefined;
+    if (lease.entries.length === 1) this.#observer?.onFirstKey(id, key);
     return true;
   }
 
@@ -120,8 +136,24 @@ export class Lessor {
   detach(id: bigint, key: Uint8Array): boolean {
     const lease = this.#leases.find(id);
     if (lease === undefined || this.#attachments.slotOf(key) !== lease.slot) return false;
-    this.#attachments.detach(key, lease);
+    this.#detach(key, lease);
     return true;
+  }
+
+  #detach(key: Uint8Array, lease: Lease): void {
+    this.#attachments.detach(key, lease);
+    if (lease.entries.length === 0) this.#observer?.onLastKey(lease.id);
+  }
+
+  /**
+   * Remembers that all keys of a lease are among `keys`, until another one is attached. Unless the result is complete already,
+   * the caller checks the present keys, and then completes it. Undefined: the lease has too few keys, or does not exist.
+   */
+  beginCover(id: bigint, keys: CoveringKeys): Cover | undefined {
+    const lease = this.#leases.find(id);
+    if (lease === undefined || lease.entries.length < COVERED_KEYS_MIN) return undefined;
+    if (lease.cover?.keys !== keys) lease.cover = { keys, isComplete: false };
+    return lease.cover;
   }
 
   /** The lease that a key is attached to, or NO_LEASE. */

@@ -82,7 +82,7 @@ export const HOLES: readonly Hole[] = [
   ),
   hole("end of a range", STORE, COVERS, "rights[kind].covers(key, new Uint8Array(0))"),
   hole("difference between reading and writing", STORE, COVERS, "rights.read.covers(key, rangeEnd)"),
-  { ...hole("rights that were taken", STORE, "this.#rights.clear()"), preceding: "this.#revision++;\n    " },
+  hole("rights that were taken", "src/state/auth/rights.ts", "this.#byUser.delete(username)"),
   {
     ...hole("tokens of a deleted user", STORE, "this.#tokens.forgetUser(name)"),
     preceding: 'return "user_not_found";\n    ',
