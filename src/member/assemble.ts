@@ -200,7 +200,6 @@ export function assemble({ bootstrapped, applier, onFatal, onOutOfService, ...st
     applyConfChange: (entry) => cluster.ownMembership.apply(entry),
     publish: (firstRow, endRow) => keyspace.watchHub.publish(firstRow, endRow),
     serveWatchers,
-    isCheckingRights: () => facade.isCheckingRights,
     startCompaction: (job) => space.compactions.start(job),
     onApplied: (operation, body, outcome, durationMs) =>
       appliedOperations.onApplied(operation, body, outcome, durationMs),

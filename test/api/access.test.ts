@@ -1,5 +1,5 @@
 /** Access control, asked of a member's services as clients ask: who may do what, and what they are told. */
-import { afterEach, beforeEach, describe, expect, test } from "bun:test";
+import { afterEach, beforeEach, describe, expect, spyOn, test } from "bun:test";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { Cluster } from "../../src/gen/etcdserverpb/cluster_pb.ts";
@@ -14,6 +14,7 @@ import { Lock } from "../../src/gen/v3lockpb/lock_pb.ts";
 import { type Shown, TestMember } from "../harness/member.ts";
 import { enableAccess, logIn, permissionOf, withToken } from "../harness/users.ts";
 import { WATCH_SUSPENSION_MS } from "../../src/member/facade/watch_rights.ts";
+import { WatchStream } from "../../src/state/watch/mod.ts";
 import { Code } from "../../src/transport/rpc/call/mod.ts";
 
 const EMPTY_USER = "3 etcdserver: user name is empty";
@@ -277,6 +278,19 @@ describe("a watch", () => {
     await server.clock.advance(WATCH_SUSPENSION_MS);
     await write("b", "b3");
     expect(await watch.next()).toMatchObject({ watchId: 1n, events: [{ kv: { value: utf8("b3") } }] });
+  });
+
+  test("is reviewed only after a change that may take a permission from its own user", async () => {
+    await watching("a", ann);
+    using reviews = spyOn(WatchStream.prototype, "review");
+    await server.call(Auth.method.roleGrantPermission, { name: "ann", perm: permissionOf("r z") }, root);
+    await server.call(Auth.method.roleDelete, { role: "bob" }, root);
+    await server.call(Auth.method.userDelete, { name: "bob" }, root);
+    await server.clock.settle();
+    expect(reviews).toHaveBeenCalledTimes(0);
+    await server.call(Auth.method.roleRevokePermission, REVOKE_B, root);
+    await server.clock.settle();
+    expect(reviews).toHaveBeenCalledTimes(1);
   });
 
   test("resumes when authentication is disabled", async () => {

@@ -10,6 +10,8 @@ export interface Caller {
   readonly proof: Proof;
   /** The same value for the same token or certificate; undefined for none. */
   readonly credential: unknown;
+  /** Only for OIDC: the names of the person and of its groups, whether or not there are such users. */
+  readonly usernames?: readonly string[];
   /**
    * Through its groups a caller may be several users, but it makes each request as one: the first that `may` make it, or
    * else the first of all. That user's permissions must still be checked. Without `may`: the user of the last request.
@@ -39,14 +41,15 @@ export function permittedSpans(auth: AuthStore, caller: Caller, kind: "read" | "
   return lists.length > 0 ? lists.flat() : found[0] as AuthError;
 }
 
-/**
- * A value that changes whenever the caller's permissions may have. A long read fails if it differs at its end. A guest cannot
- * log in again, so only a change of its own role counts for it.
- */
+/** A value that changes whenever the caller may have lost a permission. A long read fails if it differs at its end. */
 export function accessVersion(auth: AuthStore, caller: Caller): unknown {
   if (!auth.isEnabled) return 0;
-  const guest = caller.proof === "guest" ? caller.identify() : undefined;
-  return typeof guest === "object" ? auth.guestRanges(guest.guestRole) : auth.revision;
+  // Any change ends such a token, as in etcd.
+  if (caller.proof === "jwt") return auth.revision;
+  if (caller.usernames !== undefined) return caller.usernames.map((name) => auth.lossRevisionOf(name)).join();
+  const requester = caller.identify();
+  if (typeof requester === "string") return requester;
+  return caller.proof === "guest" ? auth.guestRanges(requester.guestRole) : auth.lossRevisionOf(requester.username);
 }
 
 /** "guest" is "none" while a guest role is set. */
@@ -69,6 +72,10 @@ export class ReplaceableCaller implements Caller {
 
   get credential(): unknown {
     return this.current.credential;
+  }
+
+  get usernames(): readonly string[] | undefined {
+    return this.current.usernames;
   }
 
   identify(may?: (requester: Requester) => boolean): Requester | AuthError {

@@ -173,7 +173,7 @@ class People {
       if (typeof found !== "string") last = found.username;
       return found;
     };
-    return { proof: "oidc", credential: person, identify };
+    return { proof: "oidc", credential: person, usernames: person.usernames, identify };
   }
 
   #identify(person: Person, may: (requester: Requester) => boolean): Requester | AuthError {

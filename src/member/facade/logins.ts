@@ -1,7 +1,7 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { failed, type Outcome } from "../../state/apply/mod.ts";
 import type { AuthError, User } from "../../state/auth/mod.ts";
-import { concatBytes, EMPTY_BYTES, latin1, utf8 } from "../../base/bytes.ts";
+import { concatBytes, EMPTY_BYTES, equalBytes, latin1, utf8 } from "../../base/bytes.ts";
 import { LOGIN_NAME_SIZE_MAX } from "../../base/limits.ts";
 import { AuthenticateResponseSchema } from "../../gen/etcdserverpb/auth_pb.ts";
 import { InternalAuthenticateRequestSchema } from "../../gen/etcdserverpb/raft_internal_pb.ts";
@@ -99,11 +99,11 @@ export class Logins {
       // A password that was right a moment ago waits its turn too. Otherwise a client could tell a wrong guess by its wait,
       // and cancel it before it costs a hash.
       const checked = await this.#queue.run(client, async () => ({
-        revision: replica.keyspace.auth.revision,
+        hash: replica.keyspace.auth.user(username)?.password ?? EMPTY_BYTES,
         error: await this.#check(username, password),
       }));
       if (checked === undefined) return ABANDONED;
-      const { revision, error } = checked;
+      const { hash, error } = checked;
       if (error !== undefined) {
         if (error !== "auth_not_enabled") {
           // Any client may send a name as long as a request: a hundred lines of it in a second would fill the disk.
@@ -114,8 +114,9 @@ export class Logins {
       }
       const result = await this.#propose(username);
       if (typeof result === "string" || result.error !== undefined) return result;
-      // Else the password may have been changed while it was being compared.
-      if (revision === replica.keyspace.auth.revision) return this.#respond(username, revision, result);
+      // The password may have been changed while it was being compared. Changes of other users must not delay a login.
+      const { auth } = replica.keyspace, user = auth.user(username);
+      if (user !== undefined && equalBytes(user.password, hash)) return this.#respond(username, auth.revision, result);
     }
   }
 

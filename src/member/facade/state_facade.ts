@@ -254,11 +254,6 @@ export class StateFacade {
     this.#watchRights.onChanged();
   }
 
-  /** Watchers are being looked at after the last change of users and roles. */
-  get isCheckingRights(): boolean {
-    return this.#watchRights.isChecking;
-  }
-
   /** A stream has been read or changed: watchers that wait for that continue in the next turn. */
   serveWatchers(): void {
     if (this.#keyspace.watchHub.hasWork) this.#parts.wake();

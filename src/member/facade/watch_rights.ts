@@ -1,6 +1,6 @@
 import type { AuthError, Requester } from "../../state/auth/mod.ts";
 import type { Verdict, WatchCreateRequest, WatchOwner, WatchStream } from "../../state/watch/mod.ts";
-import { jobOf } from "../../base/steps.ts";
+import type { JobState } from "../../base/steps.ts";
 import type { AccessOptions, Caller, Core } from "../core/mod.ts";
 import type { Timer } from "../../io/clock.ts";
 
@@ -25,7 +25,6 @@ export interface GuardedWatch {
 
 /** One pass over the watchers of a stream. */
 interface Review {
-  readonly round: number;
   readonly steps: Generator<undefined, void>;
   /** Some watchers are suspended for their credentials, and some for lack of permission. */
   isStale: boolean;
@@ -33,21 +32,24 @@ interface Review {
 }
 
 interface Open {
+  readonly stream: WatchStream;
   readonly watch: GuardedWatch;
   /** On whose behalf watchers were created, by name: a user with several groups keeps those that any of them permits. */
   readonly requesters: Map<string, Requester>;
   /** A caller has logged in with a password. A certificate or an OIDC token does not depend on it. */
   usesPassword: boolean;
-  /** The last round in which all its watchers were reviewed. */
-  round: number;
+  /** A change concerns its watchers, and not all of them have been reviewed since. */
+  isDue: boolean;
+  /** The last review has suspended a watcher, so a permission that is granted concerns the stream too. */
+  hasSuspended: boolean;
   review: Review | undefined;
   /** Responses wait for the review. */
   isHeld: boolean;
 }
 
 /**
- * Checks the permission to watch: when a watcher is created, and again after every change of users and roles. Until then its
- * stream sends nothing, because events from after the change may already be queued.
+ * Checks the permission to watch: when a watcher is created, and again after a change that concerns its user. Until then its
+ * stream sends nothing, because events from after the change may already be queued. Other streams, and writes, do not wait.
  *
  * - A watcher without permission is suspended. It resumes without a gap if the permission comes back in time, and is
  *   cancelled otherwise.
@@ -59,9 +61,13 @@ export class WatchRights {
   readonly #streams = new Map<WatchStream, Open>();
   /** The revision of users and roles, 0 while they do not count. */
   #seen = 0;
-  /** Counts the occasions for a review: changes of that revision, and the ends of suspensions. */
-  #round = 0;
-  #isChecking = false;
+  /** What guests might read at that revision. */
+  #guestRanges: unknown;
+  /** The streams with a watcher of that user. Guests have the empty name. */
+  readonly #byUser = new Map<string, Set<Open>>();
+  /** The streams that the job has yet to review or to release. */
+  readonly #queue = new Set<Open>();
+  #hasJob = false;
   /** Set for the suspension that ends first. */
   #expiry: { readonly atMs: number; readonly timer: Timer } | undefined;
 
@@ -70,19 +76,27 @@ export class WatchRights {
   }
 
   open(stream: WatchStream, watch: GuardedWatch): void {
-    const requesters = new Map<string, Requester>();
     this.#streams.set(stream, {
+      stream,
       watch,
-      requesters,
+      requesters: new Map(),
       usesPassword: false,
-      round: this.#round,
+      isDue: false,
+      hasSuspended: false,
       review: undefined,
       isHeld: false,
     });
   }
 
   close(stream: WatchStream): void {
+    const open = this.#streams.get(stream);
+    if (open === undefined) return;
     this.#streams.delete(stream);
+    this.#queue.delete(open);
+    for (const username of open.requesters.keys()) {
+      const others = this.#byUser.get(username)!;
+      if (others.delete(open) && others.size === 0) this.#byUser.delete(username);
+    }
     if (this.#streams.size > 0) return;
     this.#expiry?.timer.cancel();
     this.#expiry = undefined;
@@ -96,73 +110,77 @@ export class WatchRights {
     const requester = caller.identify((user) => denied(user) === undefined);
     if (typeof requester === "string") return requester;
     const open = this.#streams.get(stream)!;
-    open.requesters.set(requester.username, requester);
+    const { username } = requester;
+    open.requesters.set(username, requester);
+    this.#byUser.set(username, (this.#byUser.get(username) ?? new Set<Open>()).add(open));
     open.usesPassword ||= caller.proof === "simple token" || caller.proof === "jwt";
     return denied(requester);
   }
 
   /** Whether the stream may send what is queued. If not, its owner is called when it may. */
   authorizeOrHold(stream: WatchStream): boolean {
-    if (!this.#isChecking) return true;
+    if (!this.#hasJob) return true;
     const open = this.#streams.get(stream);
-    if (open === undefined || this.#step(stream, open)) return true;
+    if (open === undefined || this.#step(open)) return true;
     open.isHeld = true;
     return false;
   }
 
-  /** Some watchers have not been looked at since the last change. */
-  get isChecking(): boolean {
-    return this.#isChecking;
-  }
-
   /** Users or roles may have changed, or whether they count. */
   onChanged(): void {
-    const { replica, access: { keepsWatches, guestRole } } = this.#parts;
-    const { isEnabled, revision } = replica.keyspace.auth;
-    const seen = isEnabled ? revision : 0;
+    const { replica: { keyspace: { auth } }, access: { keepsWatches, guestRole } } = this.#parts;
+    const changes = auth.takeChanges(), seen = auth.isEnabled ? auth.revision : 0;
     if (keepsWatches === true && guestRole === undefined || seen === this.#seen) return;
     this.#seen = seen;
-    this.#beginRound();
-  }
-
-  #beginRound(): void {
-    this.#round++;
-    if (this.#isChecking) return;
-    this.#isChecking = true;
-    this.#parts.runJob(jobOf(this.#checkAll(), () => {
-      this.#isChecking = false;
-    }));
-  }
-
-  *#checkAll(): Generator<undefined, void> {
-    let round;
-    do {
-      round = this.#round;
-      for (const [stream, open] of this.#streams) {
-        while (!this.#step(stream, open)) yield;
-        if (open.isHeld) {
-          open.isHeld = false;
-          open.watch.owner.drain();
-        }
-        yield;
+    const guestRanges = auth.guestRanges(guestRole);
+    if (guestRanges !== this.#guestRanges) this.#byUser.get("")?.forEach((open) => this.#schedule(open));
+    this.#guestRanges = guestRanges;
+    if (changes === "all") return this.#streams.forEach((open) => this.#schedule(open));
+    for (const [username, change] of changes) {
+      for (const open of this.#byUser.get(username) ?? []) {
+        if (change === "loss" || open.hasSuspended) this.#schedule(open);
       }
-    } while (round !== this.#round);
+    }
+  }
+
+  /** A review that is in progress begins again. */
+  #schedule(open: Open): void {
+    open.isDue = true;
+    open.review = undefined;
+    this.#queue.add(open);
+    if (this.#hasJob) return;
+    this.#hasJob = true;
+    this.#parts.runJob({ step: () => this.#stepNext() });
+  }
+
+  /** Streams take turns, so one with many watchers delays no other. */
+  #stepNext(): JobState {
+    const open = this.#queue.values().next().value;
+    this.#hasJob = open !== undefined;
+    if (open === undefined) return "done";
+    this.#queue.delete(open);
+    if (!this.#step(open)) this.#queue.add(open);
+    else if (open.isHeld) {
+      open.isHeld = false;
+      open.watch.owner.drain();
+    }
+    return "running";
   }
 
   /** Reviews some of a stream's watchers. True: all of them are done. */
-  #step(stream: WatchStream, open: Open): boolean {
-    if (open.round === this.#round) return true;
-    if (open.review?.round !== this.#round) open.review = this.#beginReview(stream, open);
-    const { review } = open;
+  #step(open: Open): boolean {
+    if (!open.isDue) return true;
+    const review = open.review ??= this.#beginReview(open);
     if (review.steps.next().done !== true) return false;
     open.review = undefined;
-    open.round = review.round;
+    open.isDue = false;
     // A watcher that is created again while its permission is missing would be refused for good.
     if (review.isStale && !review.isDenied) open.watch.reauthenticate();
     return true;
   }
 
-  #beginReview(stream: WatchStream, open: Open): Review {
+  #beginReview(open: Open): Review {
+    open.hasSuspended = false;
     const nowMs = this.#parts.clock.monotonicMs();
     const judge = (key: Uint8Array, rangeEnd: Uint8Array, suspendedMs: number): Verdict => {
       const access = this.#accessOf(open, key, rangeEnd);
@@ -175,9 +193,10 @@ export class WatchRights {
         review.isDenied = true;
         this.#reviewAt(nowMs - suspendedMs + WATCH_SUSPENSION_MS);
       }
+      open.hasSuspended = true;
       return "suspend";
     };
-    const review: Review = { round: this.#round, steps: stream.review(judge, nowMs), isStale: false, isDenied: false };
+    const review: Review = { steps: open.stream.review(judge, nowMs), isStale: false, isDenied: false };
     return review;
   }
 
@@ -187,7 +206,7 @@ export class WatchRights {
     this.#expiry?.timer.cancel();
     const timer = clock.after(Math.max(1, Math.ceil(atMs - clock.monotonicMs())), () => {
       this.#expiry = undefined;
-      this.#beginRound();
+      for (const open of this.#streams.values()) if (open.hasSuspended) this.#schedule(open);
     });
     this.#expiry = { atMs, timer };
   }

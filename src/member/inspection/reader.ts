@@ -51,7 +51,7 @@ export class Reader {
     return unite(spans);
   }
 
-  /** Changes whenever `spans` might be others. */
+  /** Changes whenever `spans` may have shrunk. */
   get accessVersion(): unknown {
     return accessVersion(this.#replica.keyspace.auth, this.#caller);
   }

@@ -1,5 +1,5 @@
 import type { Steps } from "../../base/steps.ts";
-import { type Applier, changesAccess, type Outcome, readEntry } from "../../state/apply/mod.ts";
+import { type Applier, type Outcome, readEntry } from "../../state/apply/mod.ts";
 import { RingBuffer } from "../../base/ring_buffer.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { CompactionJob } from "../../state/mvcc/mod.ts";
@@ -20,8 +20,6 @@ export interface ApplyQueueParts {
   readonly replayEndIndex: number;
   /** Whether a restart would find this entry committed. */
   readonly isCommitDurable: (index: number) => boolean;
-  /** Watchers are being looked at after the last change of users and roles. */
-  readonly isCheckingRights: () => boolean;
   /** Values that an entry waited for have been read. */
   readonly onLoaded: () => void;
   /** An entry needs a damaged value, so the state is broken. If this throws, the loop ends. */
@@ -87,19 +85,9 @@ export class ApplyQueue {
   get hasWork(): boolean {
     if (this.#parts.replica.phase === "installing") return false;
     if (this.#running !== undefined) return !this.#running.isLoading;
-    if (this.#pages.size === 0 || this.isCommitAwaited || this.#areRightsAwaited) return false;
+    if (this.#pages.size === 0 || this.isCommitAwaited) return false;
     // An entry waits before it begins, where it can: the state stays whole, so checkpoints and lease queries continue.
     return !this.#prefetch.isLoading(this.#pages.peek()![this.#position].index);
-  }
-
-  /**
-   * The next entry changes users or roles, and watchers are still being looked at after the last change. A review
-   * begins again with each change, so a series of changes could otherwise hold all watches back indefinitely.
-   */
-  get #areRightsAwaited(): boolean {
-    if (!this.#parts.isCheckingRights()) return false;
-    const next = this.#pages.peek()![this.#position];
-    return next.type === EntryType.NORMAL && next.data.length > 0 && changesAccess(readEntry(next.data).operation);
   }
 
   /**

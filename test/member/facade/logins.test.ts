@@ -1,9 +1,10 @@
 /** Logins that wait for the one thread that hashes passwords. */
 import { create, toBinary } from "@bufbuild/protobuf";
-import { afterEach, beforeEach, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import { utf8Text } from "../../../src/base/bytes.ts";
 import { Auth, AuthenticateRequestSchema } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import type { PasswordHasher } from "../../../src/io/passwords.ts";
+import { AuthStore } from "../../../src/state/auth/mod.ts";
 import type { BudgetShare } from "../../../src/transport/admission/mod.ts";
 import { Code, RpcError, startUnary, type UnaryMethod } from "../../../src/transport/rpc/call/mod.ts";
 import { TestMember } from "../../harness/member.ts";
@@ -104,4 +105,17 @@ test("waiting logins cannot exceed their client's memory, and other clients are 
   expect(outcomes[0]).toBe(WRONG);
   expect(outcomes[19]).toContain("too many logins of this client are waiting");
   expect(outcomes[20]).toBe("token");
+});
+
+test("a login is not repeated for a change of another user, but fails after a change of its own password", async () => {
+  const { auth } = server.member.keyspace;
+  const [ann, bob] = [logIn("10.0.0.1:1", "ann", "ann"), logIn("10.0.0.2:1", "bob", "bob")];
+  await server.clock.settle();
+  auth.changePassword("ann", { plain: "", hashed: btoa(await plainPasswords.hash(new Uint8Array(1), 4)) });
+  const adding = spyOn(auth, "authenticate").mockImplementation(function (...args) {
+    auth.addRole(`role-${adding.mock.calls.length}`);
+    return AuthStore.prototype.authenticate.apply(auth, args);
+  });
+  expect(await finish([ann, bob])).toEqual([WRONG, "token"]);
+  expect(adding.mock.calls.filter(([name]) => name === "bob")).toHaveLength(1);
 });

@@ -5,7 +5,6 @@ import { ApplyQueue, type ApplyQueueParts } from "../../../src/member/loop/apply
 import type { Replica } from "../../../src/member/core/replica.ts";
 import { EntryTimeline } from "../../../src/member/core/entry_timeline.ts";
 import { type Entry, EntryType } from "../../../src/cluster/raft/mod.ts";
-import { encodeRaftRequest, RaftOperation } from "../../../src/transport/wire/mod.ts";
 
 const PAGE_LENGTH = 32;
 
@@ -34,7 +33,6 @@ function queueOf(parts: Partial<ApplyQueueParts>): ApplyQueue {
     replica: { phase: "whole", advance() {} } as unknown as Replica,
     timeline: new EntryTimeline(systemClock, { startMs: 0 }),
     isCommitDurable: () => true,
-    isCheckingRights: () => false,
     applyConfChange() {},
     onEmptyEntry() {},
     ...parts,
@@ -94,18 +92,4 @@ test("nothing is applied while a snapshot is installed; what it holds is dropped
   replica.phase = "whole";
   queue.run(() => false);
   expect(applied[0]).toBe(PAGE_LENGTH + 1);
-});
-
-test("a change of users waits until watchers were looked at after the last one, and what follows waits with it", () => {
-  const applied: number[] = [];
-  let isChecking = false;
-  const queue = queueOf({ onEmptyEntry: ({ index }) => applied.push(index), isCheckingRights: () => isChecking });
-  const change = encodeRaftRequest(RaftOperation.AUTH_ENABLE, EMPTY_BYTES, { member: 1, sequence: 1 });
-  const entry = (index: number, data: Uint8Array): Entry => ({ term: 1, index, type: EntryType.NORMAL, data });
-  queue.add([entry(1, EMPTY_BYTES), entry(2, change), entry(3, EMPTY_BYTES)]);
-  isChecking = true;
-  queue.run(() => false);
-  expect([applied, queue.hasWork]).toEqual([[1], false]);
-  isChecking = false;
-  expect(queue.hasWork).toBe(true);
 });

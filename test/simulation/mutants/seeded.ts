@@ -93,7 +93,7 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
     "return auth.checkWrite(requester, key, EMPTY_BYTES) ??",
     "return undefined ??",
   ],
-  ["watch-without-right", "watch_rights", "if (this.#isChecking) return;", "if (this.#round > 0) return;"],
+  ["watch-without-right", "watch_rights", 'change === "loss" || open.hasSuspended', "open.hasSuspended"],
   ["extend-lease-twice", "lease/schedule", "now + lease.refreshTtl", "now + 2 * lease.refreshTtl"],
   ["renew-without-quorum", "lease_duties", "this.#whenConfirmed((isLeading)", "((f) => f(true))((isLeading)"],
   ["renew-without-quorum", "leadership", " + Math.max(0, savedMs);", ";"],
