@@ -1,6 +1,6 @@
 /** Who callers are whose proof comes from elsewhere: an identity provider's token, a certificate. */
 import { afterEach, expect, test } from "bun:test";
-import { utf8, utf8Text } from "../../src/base/bytes.ts";
+import { utf8 } from "../../src/base/bytes.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../src/gen/etcdserverpb/lease_pb.ts";
@@ -159,22 +159,21 @@ test("usage is shown, and a lease is charged, by all groups of a caller", async 
   ]]);
 });
 
-test("leases count for a caller's team, not for the folder of a group that everyone is in", async () => {
+test("a team's leases count neither for another team nor for the folder of a group that everyone is in", async () => {
   server = await TestMember.start({ clock, member: { providerTokens: provider() } });
-  await server.call(Namespaces.method.create, { name: utf8("teams"), prefix: utf8("/"), each: true });
-  const own = (name: string) => [`rw /${name}/-/${name}0`];
-  const groups = Object.fromEntries(["all", "blue", "red", "web"].map((name) => [`oidc-group:${name}`, own(name)]));
-  await enableAccess(server, { ...groups, "red-service": own("red"), "blue-service": own("blue") });
-  const root = await logIn(server, "root");
-  // The first caller's connection decides. From the second team on, it is known which group is everyone's.
-  for (const [team, used] of [["red", "red"], ["blue", "all"], ["web", ""], ["red", "all"]]) {
-    const caller = withToken(`x.someone.all ${team}`);
-    for (let i = 0; i < 20; i++) await server.errorOf(KV.method.put, { key: utf8(`/${used}/key`) }, caller);
-    await server.call(Lease.method.leaseGrant, { TTL: 60n }, caller);
-  }
-  const { tenants } = await server.call(Namespaces.method.usage, {}, root);
-  expect(tenants.flatMap(({ prefix, usage }) => Array(Number(usage!.leases)).fill(utf8Text(prefix))))
-    .toEqual(["/blue/", "/red/", "/red/", "/web/"]);
+  await server.call(Namespaces.method.create, {
+    name: utf8("teams"),
+    prefix: utf8("/"),
+    each: true,
+    limits: { leases: 1n },
+  });
+  const groups = ["all", "blue", "red"].map((name) => [`oidc-group:${name}`, [`rw /${name}/-/${name}0`]]);
+  await enableAccess(server, Object.fromEntries(groups));
+  const grantFor = (groups: string) =>
+    server.errorOf(Lease.method.leaseGrant, { TTL: 60n }, withToken(`x.someone.${groups}`));
+  expect(await grantFor("all red")).toBe("no error");
+  expect(await grantFor("all red")).toContain('user "oidc-group:all, oidc-group:red" has 1 lease without a key');
+  expect([await grantFor("all blue"), await grantFor("all")]).toEqual(["no error", "no error"]);
 });
 
 test("WhoAmI has the roles of all groups, and the caller may read each", async () => {

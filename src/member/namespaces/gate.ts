@@ -10,7 +10,7 @@ import type { Caller, MemberOptions, Replica, WaitingCall } from "../core/mod.ts
 import { Directory, type DirectoryParts } from "./directory.ts";
 import { type KeyedLoad, TenantForecast } from "./forecast.ts";
 import { Grantors } from "./grantors.ts";
-import { LeaseOwners } from "./holdings.ts";
+import { LeaseAccount, LeaseOwners } from "./lease_owners.ts";
 import { Permissions } from "./permissions.ts";
 import { type NamespaceRefusal, refuse, RESERVED, tenantText } from "./refusal.ts";
 import { type NamespaceReport, reportOf } from "./report.ts";
@@ -84,7 +84,7 @@ export class NamespaceGate {
   readonly #parts: NamespaceGateParts;
   readonly #keyspace: Keyspace;
   readonly #shares: Shares;
-  readonly #grantors: Grantors;
+  readonly #grantors = new Grantors();
   #directory: Directory | undefined = undefined;
   #leases = new LeaseOwners();
   /** There is or was a namespace, so connections may belong to tenants. */
@@ -94,8 +94,7 @@ export class NamespaceGate {
   constructor(parts: NamespaceGateParts) {
     this.#parts = parts;
     this.#keyspace = parts.replica.keyspace;
-    this.#shares = new Shares(this.#keyspace, parts.options.quotaAutoCompaction === true);
-    this.#grantors = new Grantors(this.#keyspace);
+    this.#shares = new Shares(this.#keyspace, parts.options.quotaAutoCompaction === true, () => this.#leases.accounts);
     this.permissions = new Permissions(this.#keyspace);
   }
 
@@ -268,10 +267,14 @@ export class NamespaceGate {
     if (!this.#isUsed || this.#keyspace.lessor.has(id) || leases.has(id)) return undefined;
     const key = call.part?.leaseKey;
     const isForPut = key !== undefined && this.permissions.may(caller, "write", key, EMPTY_BYTES);
-    const charged = isForPut ? key : this.#grantors.prefixOf(directory, caller, tenantOf(call)?.prefix);
-    const tenant = charged && directory.find(charged)?.obtain(charged);
+    const charged = isForPut
+      ? key
+      : this.#grantors.find(this.#keyspace.auth, directory, caller, tenantOf(call)?.prefix);
+    const tenant = charged instanceof Uint8Array
+      ? directory.find(charged)?.obtain(charged)
+      : charged && leases.obtainAccount(charged);
     if (tenant === undefined) return undefined;
-    assign(call, tenant);
+    if (!(tenant instanceof LeaseAccount)) assign(call, tenant);
     // The key's present lease is revoked only after the put, and that can fail. So each lease may have one successor.
     const isSuccessor = isForPut && leases.has(this.#keyspace.lessor.leaseOf(key));
     const limit = tenant.limits.leases * (isSuccessor ? 2 : 1), nowMs = this.#nowMs(call);
@@ -291,7 +294,11 @@ export class NamespaceGate {
 
   #open(): Directory {
     this.#directory?.close();
-    this.#leases = new LeaseOwners();
+    const leases = this.#leases = new LeaseOwners();
+    this.#keyspace.lessor.observe({
+      onFirstKey: (id, key) => leases.onFirstKey(id, key, directory),
+      onLastKey: (id) => leases.onLastKey(id),
+    });
     const directory = this.#directory = new Directory(this.#keyspace.store, this.#parts, () => {
       // Otherwise the end of the entry, or of the installation, refreshes.
       if (this.#parts.replica.phase === "whole") this.refresh();

@@ -1,82 +1,73 @@
 /**
- * Chooses the tenant that a lease counts for, since a grant names no key. Of the tenants that the caller may write, it is the
- * one that the fewest callers share, so that a common folder does not pay for a team. The connection's tenant decides a tie.
- *
- * The auth store tells how many users share a tenant, but a group is one user whatever its size. So the size of a group is
- * learned from grants: it is the number of combinations of groups in which it has appeared. Everyone's group appears with
- * every team's, so it is the largest as soon as two teams have asked for a lease.
+ * Finds what a lease counts for when it is granted, since a grant names no key. That follows from the caller's permissions:
+ * a caller with one tenant is charged to it, and one with several to an account of its own (`lease_owners.ts`).
  */
-import { equalBytes, latin1 } from "../../base/bytes.ts";
-import type { KeySpan } from "../../state/auth/mod.ts";
-import type { Keyspace } from "../../state/keyspace/mod.ts";
+import { equalBytes } from "../../base/bytes.ts";
+import type { AuthStore, KeySpan } from "../../state/auth/mod.ts";
 import { type Caller, clientNameOf, usersOf } from "../core/mod.ts";
 import type { Directory } from "./directory.ts";
+import type { Namespace } from "./namespace.ts";
 import { spanReachesInto } from "./ranges.ts";
 
-/** Of one group. Groups that reach it count as equally large. */
-const COMBINATIONS_MAX = 1024;
+export interface SeveralTenants {
+  /** The same for all callers that act as the same users. */
+  readonly name: string;
+  /** The largest limit on leases that one of the tenants has; 0 if none has one. */
+  readonly leasesMax: number;
+}
+
+/** The tenants in which write permissions begin. */
+interface Homes {
+  /** The prefix of one of them. */
+  readonly prefix: Uint8Array | undefined;
+  readonly areSeveral: boolean;
+  readonly leasesMax: number;
+}
+
+const NO_HOMES: Homes = { prefix: undefined, areSeveral: false, leasesMax: 0 };
 
 export class Grantors {
-  readonly #keyspace: Keyspace;
-  /** The auth revision that both maps describe. */
-  #revision = 0;
-  /** By a tenant's prefix in Latin-1. Only tenants in which a permission begins are asked about. */
-  readonly #writerCounts = new Map<string, number>();
-  /** By a group's user. */
-  readonly #combinations = new Map<string, Set<string>>();
+  /** By a user's spans, which are replaced when its permissions change, as the list of namespaces is when one does. */
+  readonly #known = new WeakMap<readonly KeySpan[], { namespaces: readonly Namespace[]; homes: Homes }>();
 
-  constructor(keyspace: Keyspace) {
-    this.#keyspace = keyspace;
-  }
-
-  /** `usual`: the prefix of the connection's tenant. */
-  prefixOf(directory: Directory, caller: Caller, usual: Uint8Array | undefined): Uint8Array | undefined {
-    const { auth } = this.#keyspace, users = usersOf(caller);
+  /** A tenant's prefix, if the caller has only that one. `usual` is the prefix of the connection's tenant. */
+  find(
+    auth: AuthStore,
+    directory: Directory,
+    caller: Caller,
+    usual: Uint8Array | undefined,
+  ): Uint8Array | SeveralTenants | undefined {
+    const users = usersOf(caller);
     if (typeof users === "string") return undefined;
-    if (this.#revision !== auth.revision) {
-      this.#revision = auth.revision;
-      this.#writerCounts.clear();
-      this.#combinations.clear();
-    }
-    const combination = caller.proof === "oidc" ? clientNameOf(caller) : undefined;
-    let best: Uint8Array | undefined, bestSize = Infinity;
-    for (const user of users) {
-      const size = combination === undefined ? 1 : this.#sizeWith(user.username, combination);
-      const spans = auth.permittedKeys(user, "write");
-      const prefix = typeof spans === "string" ? undefined : this.#leastShared(directory, spans, usual);
-      if (prefix === undefined || size > bestSize) continue;
-      if (size < bestSize || prefix === usual) [best, bestSize] = [prefix, size];
-    }
-    return best;
+    const lists = users.map((user) => auth.permittedKeys(user, "write")).filter((spans) => typeof spans !== "string");
+    const { prefix, areSeveral, leasesMax } = lists.map((spans) => this.#homesOf(directory, spans))
+      .reduce(unite, NO_HOMES);
+    if (areSeveral) return { name: clientNameOf(caller), leasesMax };
+    // Root, or a permission that spans tenants, names none of them. The requests of the connection do.
+    const isUsualWritable = usual !== undefined && lists.flat().some((span) => spanReachesInto(span, usual));
+    return isUsualWritable ? usual : prefix;
   }
 
-  #sizeWith(group: string, combination: string): number {
-    const seen = this.#combinations.get(group) ?? new Set();
-    this.#combinations.set(group, seen);
-    if (seen.size < COMBINATIONS_MAX) seen.add(combination);
-    return seen.size;
+  #homesOf(directory: Directory, spans: readonly KeySpan[]): Homes {
+    const { namespaces } = directory, known = this.#known.get(spans);
+    if (known?.namespaces === namespaces) return known.homes;
+    const homes = spans.map(({ start }) => homeAt(directory, start)).reduce(unite, NO_HOMES);
+    this.#known.set(spans, { namespaces, homes });
+    return homes;
   }
+}
 
-  /** Of one user's tenants. Returns `usual` itself if that is the one, as it is where a permission spans several tenants. */
-  #leastShared(directory: Directory, spans: readonly KeySpan[], usual: Uint8Array | undefined): Uint8Array | undefined {
-    let choices = spans.flatMap(({ start }) => directory.find(start)?.tenantPrefix(start) ?? []);
-    if (usual !== undefined && spans.some((span) => spanReachesInto(span, usual))) {
-      choices = choices.some((prefix) => equalBytes(prefix, usual)) ? [usual, ...choices] : [usual];
-    }
-    if (choices.length === 0) return undefined;
-    return choices.reduce((best, one) =>
-      equalBytes(one, best) || this.#writerCount(best) <= this.#writerCount(one) ? best : one
-    );
-  }
+function homeAt(directory: Directory, key: Uint8Array): Homes {
+  const namespace = directory.find(key);
+  if (namespace === undefined) return NO_HOMES;
+  return { prefix: namespace.tenantPrefix(key), areSeveral: false, leasesMax: namespace.find(key).limits.leases };
+}
 
-  /** How many users may write some key with the prefix. */
-  #writerCount(prefix: Uint8Array): number {
-    const { auth } = this.#keyspace, id = latin1(prefix);
-    const count = this.#writerCounts.get(id) ?? auth.userNames().filter((username) => {
-      const spans = auth.permittedKeys({ username, authRevision: auth.revision }, "write");
-      return typeof spans !== "string" && spans.some((span) => spanReachesInto(span, prefix));
-    }).length;
-    this.#writerCounts.set(id, count);
-    return count;
-  }
+function unite(a: Homes, b: Homes): Homes {
+  if (a.prefix === undefined || b.prefix === undefined) return a.prefix === undefined ? b : a;
+  return {
+    prefix: a.prefix,
+    areSeveral: a.areSeveral || b.areSeveral || !equalBytes(a.prefix, b.prefix),
+    leasesMax: Math.max(a.leasesMax, b.leasesMax),
+  };
 }

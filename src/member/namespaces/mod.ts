@@ -11,15 +11,15 @@
  * 5. A tenant never raises NOSPACE: a put is refused for its share first (`shares.ts`), and a delete adds no usage.
  *
  * Known limits: after a start, usage is too low until the walk is done. A start or a received snapshot resets the counts of
- * leases and watchers. A lease of a user in several teams can count for the wrong one (`grantors.ts`).
+ * leases and watchers.
  *
- * Read: definition, tenant, namespace, directory, shares, gate, forecast, administration.
+ * Read: definition, tenant, namespace, directory, shares, grantors, lease_owners, gate, forecast, administration.
  */
 
 export { type Changed, NamespaceAdministration, NamespaceError, type NamespaceProblem } from "./administration.ts";
 export { chargedSizeOf, type KeyedLoad, NO_LOAD, putCountOf, scopesOf, storedSizeOf, sumOf } from "./forecast.ts";
 export { type AdmittedWrite, type Measures, NamespaceGate } from "./gate.ts";
-export { TenantWatchers } from "./holdings.ts";
+export { TenantWatchers } from "./tenant_watchers.ts";
 export type { Namespace } from "./namespace.ts";
 export { NamespaceRefusal } from "./refusal.ts";
 export type { NamespaceReport, TenantReport } from "./report.ts";

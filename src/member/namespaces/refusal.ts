@@ -1,5 +1,6 @@
 import { NAMESPACE_LIMITS } from "../../base/namespace_limits.ts";
 import { quoted } from "./definition.ts";
+import { LeaseAccount } from "./lease_owners.ts";
 import type { RefusalCause, Tenant } from "./tenant.ts";
 
 /** Why a request is refused. It says nothing of any tenant but the caller's. */
@@ -27,10 +28,13 @@ export function refuse(tenant: Tenant, cause: RefusalCause, waitMs = 0): Namespa
 }
 
 export function refusalText(tenant: Tenant, cause: RefusalCause): string {
-  return `${tenantText(tenant)} ${reasonOf(tenant, cause)}`;
+  const reason = tenant instanceof LeaseAccount ? accountReasonOf(tenant, cause) : reasonOf(tenant, cause);
+  return `${tenantText(tenant)} ${reason}`;
 }
 
-export function tenantText({ owner, prefix }: Tenant): string {
+export function tenantText(tenant: Tenant): string {
+  if (tenant instanceof LeaseAccount) return `user ${JSON.stringify(tenant.user)}`;
+  const { owner, prefix } = tenant;
   return `namespace ${quoted(owner.name)}${prefix.length === owner.prefix.length ? "" : ` (prefix ${quoted(prefix)})`}`;
 }
 
@@ -39,4 +43,10 @@ function reasonOf({ limits, storedSize }: Tenant, cause: RefusalCause): string {
   if (cause === "readOnly") return "is read-only";
   const { unit } = NAMESPACE_LIMITS.find(({ name }) => name === cause)!;
   return `is limited to ${limits[cause]} ${unit[limits[cause] === 1 ? 0 : 1]}`;
+}
+
+function accountReasonOf({ leaseCount }: LeaseAccount, cause: RefusalCause): string {
+  const leases = `${leaseCount} ${leaseCount === 1 ? "lease" : "leases"}`;
+  const remedy = cause === "share" ? "" : ", or raise --leases of one of its tenants";
+  return `has ${leases} without a key, or beyond a tenant's limit: revoke unused leases${remedy}`;
 }

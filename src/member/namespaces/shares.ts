@@ -22,6 +22,7 @@ import {
   tenantsSpace,
 } from "../core/mod.ts";
 import { CompactionPace } from "./compaction_pace.ts";
+import { LeaseAccount } from "./lease_owners.ts";
 import type { Namespace } from "./namespace.ts";
 import type { Tenant } from "./tenant.ts";
 
@@ -46,13 +47,16 @@ export class Division {
   /** `addedSize`: counts as used, but for no tenant's share. */
   constructor(
     namespaces: readonly Namespace[],
+    accounts: Iterable<LeaseAccount>,
     used: number,
     limit: number,
     nowMs: number,
     historyMs: number,
     addedSize: number,
   ) {
-    const tenants = namespaces.flatMap((namespace) => [...namespace.tenants()].filter((one) => one.storedSize > 0));
+    const tenants = [...namespaces.flatMap((namespace) => [...namespace.tenants()]), ...accounts].filter((one) =>
+      one.storedSize > 0
+    );
     const sum = (valueOf: (tenant: Tenant) => number): number => tenants.reduce((sum, one) => sum + valueOf(one), 0);
     this.#space = tenantsSpace(limit, Math.max(0, used - sum(({ storedSize }) => storedSize)));
     this.#count = Math.max(1, tenants.length);
@@ -81,7 +85,9 @@ export class Division {
     return Math.floor(Math.min(this.#space, this.#claimOf(tenant) * this.#claimFactor + this.#equalPart));
   }
 
-  #claimOf({ limits: { bytes } }: Tenant): number {
+  #claimOf(tenant: Tenant): number {
+    if (tenant instanceof LeaseAccount) return 0;
+    const { bytes } = tenant.limits;
     return bytes > 0 ? Math.min(bytes, this.#space) : this.#space / this.#count;
   }
 }
@@ -119,10 +125,12 @@ export class Shares {
   readonly #keyspace: Keyspace;
   /** `--quota-auto-compaction` takes space back when it is needed, so none is reserved, and history counts for no share. */
   readonly #compactsForSpace: boolean;
+  readonly #accounts: () => Iterable<LeaseAccount>;
   readonly #pace = new CompactionPace();
   #last: { survey: Division; namespaces: readonly Namespace[]; used: number; atMs: number } | undefined = undefined;
 
-  constructor(keyspace: Keyspace, compactsForSpace: boolean) {
+  constructor(keyspace: Keyspace, compactsForSpace: boolean, accounts: () => Iterable<LeaseAccount>) {
+    this.#accounts = accounts;
     this.#compactsForSpace = compactsForSpace;
     this.#keyspace = keyspace;
   }
@@ -159,7 +167,7 @@ export class Shares {
   /** It takes a pass over all tenants. */
   survey(namespaces: readonly Namespace[], nowMs: number, addedSize = 0): Division {
     const { used, limit } = this.#keyspace.quota;
-    return new Division(namespaces, used, limit, nowMs, this.#pace.historyMs(nowMs), addedSize);
+    return new Division(namespaces, this.#accounts(), used, limit, nowMs, this.#pace.historyMs(nowMs), addedSize);
   }
 
   /** Unlike `quota.used`, this never counts rows that a running compaction is about to remove. */

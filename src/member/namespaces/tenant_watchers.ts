@@ -1,39 +1,5 @@
-/** The leases and watchers of tenants. Neither has an owner in etcd's state, so each member counts its own. */
-import { assert } from "../../base/assert.ts";
 import type { WatchStream } from "../../state/watch/mod.ts";
 import type { Tenant } from "./tenant.ts";
-
-/** A leak can reach millions of leases, and one Map of that size would stall the member whenever it grows. */
-const LEASE_MAP_COUNT = 64n;
-
-export class LeaseOwners {
-  count = 0;
-  readonly #maps = Array.from({ length: Number(LEASE_MAP_COUNT) }, () => new Map<bigint, Tenant>());
-
-  has(id: bigint): boolean {
-    return this.#mapOf(id).has(id);
-  }
-
-  add(id: bigint, tenant: Tenant): void {
-    assert(!this.has(id), "a lease counts for one tenant");
-    this.#mapOf(id).set(id, tenant);
-    this.count++;
-    tenant.leaseCount++;
-  }
-
-  delete(id: bigint): void {
-    const map = this.#mapOf(id), tenant = map.get(id);
-    if (tenant === undefined) return;
-    map.delete(id);
-    this.count--;
-    tenant.leaseCount--;
-    tenant.owner.release(tenant);
-  }
-
-  #mapOf(id: bigint): Map<bigint, Tenant> {
-    return this.#maps[Number(id & (LEASE_MAP_COUNT - 1n))];
-  }
-}
 
 /** The watchers of one stream that are in namespaces. */
 export class TenantWatchers {
