@@ -49,6 +49,7 @@ export async function buildExecutable(
     "src/io/system/password_worker.ts",
     "src/io/system/macos/flush_worker.ts",
     "src/server/fronts/front_thread.ts",
+    "src/server/authentication/users_worker.ts",
     console,
     // A thread's file is looked for below this folder (io/system/threads), wherever the console's is.
     "--root=src",

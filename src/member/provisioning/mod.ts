@@ -5,7 +5,7 @@
  * It knows nothing of files or flags.
  *
  * Invariants
- * 1. It keeps no state. Every step is derived from the replicated state, so any member can continue after a crash, and
+ * 1. It keeps no state but a cache of hashes. Every step is derived from the replicated state, so any member can continue after a crash, and
  *    several can work at once.
  * 2. Nothing is proposed for what is already as declared.
  * 3. Undeclared users, roles, grants and passwords are left as they are.

@@ -1,6 +1,6 @@
 import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { type AuthStore, failsToReduce, type Permission, PermissionType, ROOT } from "../../state/auth/mod.ts";
-import { equalBytes, latin1 } from "../../base/bytes.ts";
+import { EMPTY_BYTES, latin1 } from "../../base/bytes.ts";
 import {
   AuthEnableRequestSchema,
   AuthRoleAddRequestSchema,
@@ -42,6 +42,8 @@ const ALREADY_DONE: readonly string[] = ["user_exists", "role_exists", "permissi
 export class Provisioner {
   readonly #member: ProvisionedMember;
   readonly #caller: Caller = { proof: "none", credential: undefined, identify: () => this.#auth.ownRequester };
+  /** By user: a declared password, and a hash that is known to be of it. Finding that out again would cost a bcrypt. */
+  #hashes = new Map<string, { readonly password: string; readonly hashed: string }>();
 
   constructor(member: ProvisionedMember) {
     this.#member = member;
@@ -94,6 +96,8 @@ export class Provisioner {
   }
 
   async #apply({ roles, users }: Declarations, report: ProvisioningReport): Promise<void> {
+    const declaredNames = new Set(users.map(({ name }) => name));
+    this.#hashes = new Map([...this.#hashes].filter(([name]) => declaredNames.has(name)));
     for (const role of roles) await this.#applyRole(role, report);
     for (const user of users) {
       await this.#applyAccount(user, report);
@@ -108,13 +112,14 @@ export class Provisioner {
       changes.push(`added role ${name}`);
     }
     if (name === ROOT) return;
+    const heldByRange = Map.groupBy(held(), rangeId);
     for (const permission of permissions) {
       const { type, key, rangeEnd } = permission;
-      const types = held().filter((other) => hasSameRange(other, permission)).map((other) => other.type);
+      const types = heldByRange.get(rangeId(permission))?.map((other) => other.type) ?? [];
       const isCovered = (other: number): boolean => other === type || type === PermissionType.READWRITE;
       if (types.includes(type) && types.every(isCovered)) continue;
       // etcd may add the grant beside the old one instead of replacing it.
-      if (failsToReduce(held(), permission)) {
+      if (types.length > 0 && failsToReduce(held(), permission)) {
         const revoke = { role: name, key, rangeEnd };
         await this.#propose(RaftOperation.AUTH_ROLE_REVOKE_PERMISSION, AuthRoleRevokePermissionRequestSchema, revoke);
       }
@@ -122,9 +127,9 @@ export class Provisioner {
       await this.#propose(RaftOperation.AUTH_ROLE_GRANT_PERMISSION, AuthRoleGrantPermissionRequestSchema, grant);
       changes.push(`granted role ${name} access to ${rangeText(permission)}`);
     }
+    const declared = new Set(permissions.map(rangeId));
     for (const other of held()) {
-      if (permissions.some((permission) => hasSameRange(other, permission))) continue;
-      extras.push(`role ${name} has access to ${rangeText(other)}`);
+      if (!declared.has(rangeId(other))) extras.push(`role ${name} has access to ${rangeText(other)}`);
     }
   }
 
@@ -137,7 +142,7 @@ export class Provisioner {
       problems.push(`user ${name} was added with --no-password and cannot get one: delete the user first`);
       return;
     }
-    const storedHash = (): string => btoa(latin1(this.#auth.user(name)?.password ?? new Uint8Array(0)));
+    const storedHash = (): string => this.#storedHash(name);
     const before = storedHash();
     let hashedPassword = password === undefined ? "" : await this.#hash(name, password);
     if (this.#auth.user(name) === undefined) {
@@ -156,8 +161,9 @@ export class Provisioner {
   }
 
   async #applyGrants({ name, roles }: DeclaredUser, { changes, problems, extras }: ProvisioningReport): Promise<void> {
+    const held = new Set(this.#auth.user(name)?.roles), declared = new Set(roles);
     for (const role of roles) {
-      if (this.#auth.hasRole(name, role)) continue;
+      if (held.has(role)) continue;
       if (role !== ROOT && this.#auth.permissions(role) === undefined) {
         problems.push(`user ${name} cannot get role ${role}, which is not declared and does not exist`);
         continue;
@@ -166,14 +172,21 @@ export class Provisioner {
       changes.push(`granted user ${name} role ${role}`);
     }
     for (const role of this.#auth.user(name)?.roles ?? []) {
-      if (!roles.includes(role) && !(name === ROOT && role === ROOT)) extras.push(`user ${name} has role ${role}`);
+      if (!declared.has(role) && !(name === ROOT && role === ROOT)) extras.push(`user ${name} has role ${role}`);
     }
+  }
+
+  #storedHash(name: string): string {
+    return btoa(latin1(this.#auth.user(name)?.password ?? EMPTY_BYTES));
   }
 
   /** The stored hash if it is that of this password. */
   async #hash(name: string, password: string): Promise<string> {
+    const known = this.#hashes.get(name);
+    if (known?.password === password && known.hashed === this.#storedHash(name)) return known.hashed;
     const result = await this.#member.facade.logins.hash(password, name);
     if (typeof result === "string") throw new Error(result);
+    this.#hashes.set(name, { password, hashed: result.hashed });
     return result.hashed;
   }
 
@@ -194,8 +207,8 @@ export class Provisioner {
   }
 }
 
-function hasSameRange(a: Permission, b: Permission): boolean {
-  return equalBytes(a.key, b.key) && equalBytes(a.rangeEnd, b.rangeEnd);
+function rangeId({ key, rangeEnd }: Permission): string {
+  return `${key.length} ${latin1(key)}${latin1(rangeEnd)}`;
 }
 
 function rangeText({ key, rangeEnd }: Permission): string {

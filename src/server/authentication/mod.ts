@@ -8,7 +8,7 @@
  * 2. A cluster that has held a key gets authentication only by adopting a secret, and never after it was disabled.
  * 3. An invalid file changes nothing.
  *
- * Read: text_files, users_format, users_file, root_credential, setup, metrics.
+ * Read: text_files, users_format, users_worker, users_file, root_credential, setup, metrics.
  */
 
 export { usersFileMetrics } from "./metrics.ts";

@@ -136,7 +136,7 @@ export class AuthenticationSetup {
     const { tasks, log } = this.#parts;
     try {
       const previous = this.#lastRead;
-      const declared = this.#lastRead = file.read();
+      const declared = this.#lastRead = await file.readInSteps(() => tasks.sleep(0));
       if (declared === previous && declared !== this.#applied) {
         this.#report(await provisioner.apply(declared));
         this.#applied = declared;

@@ -1,9 +1,10 @@
 /** The YAML of `--auth-users-file`; docs/access-control.md describes it. */
 
 import * as v from "valibot";
-import { type Document, isNode, LineCounter, parseAllDocuments, visit } from "yaml";
+import { type Document, isNode, isScalar, LineCounter, parseAllDocuments, visit } from "yaml";
 import { compareBytes, EMPTY_BYTES, prefixEnd, utf8 } from "../../base/bytes.ts";
-import { type DeclaredRole, type Permission, PermissionType } from "../../member/mod.ts";
+import { Type as PermissionType } from "../../gen/fields/authpb.ts";
+import type { DeclaredRole, Permission } from "../../member/mod.ts";
 
 export interface UserEntry {
   readonly name: string;
@@ -35,8 +36,11 @@ function mapping<Entries extends v.ObjectEntries>(entries: Entries) {
 
 /** A list in which no two items have the same `identity`. */
 function list<Item>(item: v.GenericSchema<unknown, Item>, identity: (item: Item) => string) {
-  const isFirst = (each: Item, index: number, all: Item[]): boolean =>
-    all.findIndex((other) => identity(other) === identity(each)) === index;
+  const seen = new Set<string>();
+  const isFirst = (each: Item, index: number): boolean => {
+    if (index === 0) seen.clear();
+    return seen.size < seen.add(identity(each)).size;
+  };
   return v.nullish(v.pipe(v.array(item, "must be a list"), v.checkItems(isFirst, "is declared twice")), []);
 }
 
@@ -88,7 +92,7 @@ export function parseUsers(text: string): UsersDocument {
     const hint = text.includes("\u00a0") ? " (the file has no-break spaces, which YAML does not take for spaces)" : "";
     throw new Error(`${lineAt(error.pos[0])}: ${error.message}${hint}`);
   }
-  const [document, second] = documents.filter((each) => each.toJS() !== null);
+  const [document, second] = documents.filter(({ contents }) => !isScalar(contents) || contents.value !== null);
   if (second !== undefined) throw new Error(`${lineAt(second.range[0])}: the file must have only one YAML document`);
   if (document === undefined) return { roles: [], users: [] };
   keepSpelling(document);

@@ -1,4 +1,4 @@
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { TaskGroup } from "../../../src/io/tasks.ts";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,6 +10,7 @@ import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import type { PasswordHasher } from "../../../src/io/passwords.ts";
 import type { Member } from "../../../src/member/mod.ts";
 import { AuthenticationSetup } from "../../../src/server/authentication/mod.ts";
+import { UsersFile } from "../../../src/server/authentication/users_file.ts";
 import { Cluster } from "../../harness/cluster.ts";
 import { TestMember } from "../../harness/member.ts";
 import { fromMetrics } from "../../../src/base/conditions/older_texts.ts";
@@ -180,3 +181,36 @@ test("status warns of a file that cannot be applied, whole or in part, until it 
   }
   expect(shown).toEqual([true, false, true, false]);
 });
+
+test("an edit hashes only a password that has changed, in the file or in the cluster", async () => {
+  const server = await startMember(),
+    text = "users: [{ name: ann, password-file: ann }, { name: bob, password-file: bob }]";
+  writeFileSync(join(directory, "bob"), "his");
+  await run(server, declare(text));
+  await server.clock.advance(2500);
+  using verified = spyOn(passwords, "verify");
+  declare(text, "new");
+  await server.clock.advance(2500);
+  expect(verified.mock.calls.map(([password]) => password)).toEqual([utf8("new")]);
+
+  await server.call(Auth.method.userChangePassword, { name: "bob", password: "other" });
+  declare(`${text} # again`, "new");
+  await server.clock.advance(2500);
+  expect(await passwords.verify(utf8("his"), Buffer.from(server.member.keyspace.auth.user("bob")!.password).toString()))
+    .toBe(true);
+});
+
+test("a large file is parsed on another thread and read in steps, with the same results and errors", async () => {
+  const text = `users:\n${
+    Array.from({ length: 300 }, (_, i) => `  - { name: user-${i}, password-file: ann }\n`).join("")
+  }`;
+  const path = declare(`${text}roles: [{ name: app, permissions: [{ access: read, prefix: a }] }]`).authUsersFile;
+  const file = new UsersFile(path);
+  let pauseCount = 0;
+  const read = () => file.readInSteps(async () => void pauseCount++);
+  const declared = await read();
+  expect([declared, pauseCount]).toEqual([new UsersFile(path).read(), 2]);
+  expect(await read()).toBe(declared);
+  declare(`${text}  - { name: user-7 }`);
+  await expect(read()).rejects.toThrow(`--auth-users-file ${path}: line 302: users[300]: is declared twice`);
+}, 30_000);
