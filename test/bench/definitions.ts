@@ -35,6 +35,9 @@ export interface Scale {
   readonly callsPerKind: number;
   /** Seconds of each warm-up and measurement in the rows threads-*. */
   readonly threadSeconds: number;
+  /** Tenants of the row fleet-tenants, which adds more for so many seconds. */
+  readonly tenants: number;
+  readonly addingSeconds: number;
   /** Connections of the rows browsers-*. */
   readonly browsers: number;
   /** Those of the rows pages-*. */
@@ -63,6 +66,8 @@ export const FULL: Scale = {
   leases: 50_000,
   callsPerKind: 600,
   threadSeconds: 3.5,
+  tenants: 2000,
+  addingSeconds: 15,
   browsers: 15_000,
   pages: 10_000,
   takeoverMegabytes: 2000,
@@ -89,6 +94,8 @@ export const SMOKE: Scale = {
   leases: 2000,
   callsPerKind: 30,
   threadSeconds: 0.5,
+  tenants: 50,
+  addingSeconds: 1,
   browsers: 300,
   pages: 300,
   takeoverMegabytes: 100,

@@ -6,6 +6,7 @@ import {
   type ClusterGroup,
   cpu,
   type FigureDefinition,
+  latency,
   type Row,
   type Scale,
   throughput,
@@ -44,6 +45,17 @@ export const FLEET_ROWS: Row[] = [
   },
   { name: "fleet-distant", title: "services, with 100 ms between members", figures: LOSSES },
   { name: "fleet-lock", title: "200 contenders for one lock", figures: { cpu: cpu(atMost(1)) } },
+  {
+    name: "fleet-tenants",
+    title: "another client's put, while ten tenants a second are added",
+    figures: {
+      p50: latency("p50 latency", atMost(1)),
+      p99: latency("p99 latency", atMost(1)),
+      longest: latency("longest wait", atMost(1)),
+      failed: none("puts failed"),
+      elections: none("elections"),
+    },
+  },
   {
     name: "fleet-fresh",
     title: "small calls and compactions, after a start",
@@ -86,6 +98,9 @@ export const FLEET_GROUPS: ClusterGroup[] = [
   }),
   group("fleet-distant", (cluster, { services }) => runServices(cluster, Math.ceil(services / 3), 15, ["leader"]), 50),
   group("fleet-lock", async (cluster) => (await measureSteps(cluster, ["-count", "200", "lock"])).measured),
+  group("fleet-tenants", async (cluster, { tenants, addingSeconds }) => {
+    return (await measureSteps(cluster, ["-count", String(tenants), "-duration", `${addingSeconds}s`, "tenants"])).end;
+  }),
   group("fleet-fresh", async (cluster) => (await measureSteps(cluster, ["mix"])).end),
   group("fleet-calls", async (cluster, { callsPerKind }) => {
     const counts = ["-count", String(callsPerKind), "-warm-up", String(3 * callsPerKind)];

@@ -1,5 +1,5 @@
 // Fleet makes the loads of applications against three members with mTLS and authentication: services that register and watch,
-// many leases of one client, contenders for a lock, and each kind of call by itself.
+// many leases of one client, contenders for a lock, tenants that are added, and each kind of call by itself.
 //
 // The harness owns the members. At each step the program prints a line of JSON and waits for a line in return, so the harness
 // can read CPU times and kill members in between. The program exits with 1 if anything was lost.
@@ -28,11 +28,11 @@ var (
 	endpointList = flag.String("endpoints", "", "https URLs of the members")
 	httpList     = flag.String("http-endpoints", "", "URLs for probes and the JSON gateway")
 	certificates = flag.String("certificates", "", "folder of ca.crt, client.crt and client.key")
-	count        = flag.Int("count", 100, "services, leases, contenders or calls")
+	count        = flag.Int("count", 100, "services, leases, contenders, tenants or calls")
 	ttl          = flag.Int64("ttl", 15, "seconds of a lease")
 	kinds        = flag.String("kinds", "", "kinds of calls")
 	warmUp       = flag.Int("warm-up", 0, "calls of each kind before the measured ones")
-	duration     = flag.Duration("duration", time.Second, "of each warm-up and measurement of saturate")
+	duration     = flag.Duration("duration", time.Second, "of tenants, and of each warm-up and measurement of saturate")
 
 	ctx       = context.Background()
 	endpoints []string
@@ -52,6 +52,7 @@ func main() {
 	tlsConfig.RootCAs.AppendCertsFromPEM(must(os.ReadFile(file("ca.crt"))))
 	map[string]func(){
 		"auth": enableAuth, "services": services, "leases": leases, "lock": lock, "calls": calls, "mix": mix, "saturate": saturate,
+		"tenants": tenants,
 	}[flag.Arg(0)]()
 }
 
