@@ -44,7 +44,7 @@ import {
 import { CompareTarget } from "../../../gen/fields/etcdserverpb.ts";
 import { type Clock, sleep } from "../../../io/clock.ts";
 import { Code, factsOf, type RpcError, statusOf, type UnaryCall } from "../../../transport/rpc/call/mod.ts";
-import type { RequestOp as Operation } from "../../../transport/wire/mod.ts";
+import { type RequestOp as Operation, SortOrder, SortTarget } from "../../../transport/wire/mod.ts";
 import { type Ask, forwardCall, type ForwardOptions, respondBy, type Translation, tryReply } from "./forward.ts";
 import { passedHeaders } from "./passed_on.ts";
 import { CACHE_TTL_MS } from "./range_cache.ts";
@@ -126,9 +126,8 @@ export class Leasing {
 
   /** As `forwardCall`; `range` is the decoded `request`. */
   range(call: UnaryCall, request: Uint8Array, range: Range, options: ForwardOptions): void | Promise<void> {
-    const isPlain = range.key.length > 0 && range.rangeEnd.length === 0 && range.revision <= 0 && !hasFilters(range);
     // The cluster must check the permissions of every call with credentials.
-    if (isPlain && !range.serializable && passedHeaders(call).every(([name]) => name === "hasleader")) {
+    if (isPlain(range) && !range.serializable && passedHeaders(call).every(([name]) => name === "hasleader")) {
       const owned = this.#owned.get(latin1(range.key));
       if (owned !== undefined && !this.#isVerified(owned)) {
         return this.#respond(call, options, (ask) => this.#verify(ask, owned, range, request, options));
@@ -443,9 +442,16 @@ function sizeOf({ kvs }: RangeResponse): number {
   return kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
 }
 
-// Limits and sorting do not affect one key. A range with a filter is forwarded, so only members evaluate filters.
-type Irrelevant = "limit" | "sizeMax" | "sortOrder" | "sortTarget";
-true satisfies Handles<RangeOptions, "key" | "rangeEnd" | "revision" | "keysOnly" | "countOnly" | Irrelevant>;
+// Limits do not affect one key.
+type Irrelevant = "limit" | "sizeMax";
+type Checked = "key" | "rangeEnd" | "revision" | "sortOrder" | "sortTarget";
+true satisfies Handles<RangeOptions, Checked | "keysOnly" | "countOnly" | Irrelevant>;
+
+/** Whether it reads one key as it is now. Only members evaluate filters, and check sort options. */
+function isPlain(range: Range): boolean {
+  const isSorted = range.sortOrder !== SortOrder.NONE || range.sortTarget !== SortTarget.KEY;
+  return range.key.length > 0 && range.rangeEnd.length === 0 && range.revision <= 0 && !hasFilters(range) && !isSorted;
+}
 
 /** The encoded response to a range of one key, given the response to a plain read of that key. */
 function resultOf({ countOnly, keysOnly }: Range, plain: RangeResponse): Uint8Array {

@@ -86,6 +86,10 @@ test("what the cluster refuses is refused in its words", async () => {
   await own(one);
   const refusal = one.call(KV.put, { key: new TextEncoder().encode(key), ignore_value: true });
   await expect(refusal).rejects.toThrow("etcdserver: key not found");
+  for (const sort of [{ sort_order: 3 }, { sort_target: 5 }]) {
+    const sorted = one.call(KV.range, { key: new TextEncoder().encode(key), ...sort });
+    await expect(sorted).rejects.toThrow("etcdserver: invalid sort option");
+  }
   await expect(one.put("", "x")).rejects.toThrow("etcdserver: key is not provided");
 });
 
