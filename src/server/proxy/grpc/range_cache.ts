@@ -17,7 +17,7 @@ interface Cached {
   /** Bytes that it takes, its keys included. */
   readonly size: number;
   readonly response: Uint8Array;
-  /** The revision that was asked for; 0: the current one. */
+  /** The revision that was asked for; 0 or less: the current one. */
   readonly revision: number;
   /** The keys whose change ends it; undefined: it tells of the past, which does not change. */
   readonly interval: Interval | undefined;
@@ -64,7 +64,7 @@ export class RangeCache {
     this.#remove(id);
     const size = response.length + 3 * id.length;
     if (size > PROXY_CACHED_RANGE_SIZE_MAX) return;
-    const interval = revision === 0 ? intervalOf(request.key.slice(), request.rangeEnd.slice()) : undefined;
+    const interval = revision <= 0 ? intervalOf(request.key.slice(), request.rangeEnd.slice()) : undefined;
     this.#cached.set(id, { untilMs: askedMs + CACHE_TTL_MS, size, response: response.slice(), revision, interval });
     if (interval !== undefined) {
       const { start, end } = interval;

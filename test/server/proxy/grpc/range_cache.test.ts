@@ -40,6 +40,13 @@ test("an answer is kept until one of its keys changes", () => {
   expect([cache.count, cache.hitCount, cache.missCount]).toEqual([0, 2, 2]);
 });
 
+test("a negative revision means the current one, so a write ends its response", () => {
+  const cache = new RangeCache(), request = range("a", "", { revision: -1 });
+  cache.add(request, "", utf8("one"), 5, 0);
+  cache.forget(utf8("a"), NONE, 6);
+  expect(cache.get(request, "", 0)).toBeUndefined();
+});
+
 test("an answer that is older than a change that has passed is not kept", () => {
   const cache = new RangeCache();
   cache.forget(utf8("a"), NONE, 9);
