@@ -12,12 +12,11 @@
  *    Responses and events wait for space in it, and never pause a stream that other clients share.
  * 4. With a namespace no key outside of it can be named, read or watched, by any service. Leases are the whole cluster's: who
  *    revokes one deletes all keys on it.
- *
- * Limit: a watcher that starts or resumes at a future revision delays the progress responses of all that share its token, until
- * that revision.
+ * 5. Every watcher on the shared stream starts at the member's current revision, so no client's start
+ *    revision stops the progress responses of others.
  *
  * Read in this order: routes, upstream_member, upstream, passed_on, admitted_call, forward, namespace, range_cache, written_keys,
- * leasing, kv, watch_message, progress_requests, watch_group, watch, lease, cluster, health, message_log, proxy.
+ * leasing, kv, watch_message, feed_stream, watch_group, watch, lease, cluster, health, message_log, proxy.
  *
  * Differences from etcd:
  * - A slow watcher catches up; etcd's proxy closes it after 50 ms.

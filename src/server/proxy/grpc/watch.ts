@@ -3,6 +3,7 @@
 import { decodeStreamed } from "../../../api/mod.ts";
 import { Reservation, Use } from "../../../transport/admission/mod.ts";
 import { PROXY_CALL_COST, PROXY_COPIED_SIZE_MAX, PROXY_WATCHER_COST } from "./limits.ts";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { clampInt64 } from "../../../base/varint.ts";
 import { cancellationOf, EtcdError, isTokenError } from "../../../client/mod.ts";
 import { type Init, Watch, type WatchCreateRequest, WatchResponse } from "../../../client/messages/mod.ts";
@@ -78,7 +79,11 @@ export class WatchService {
 class WatchSession implements ProgressListener {
   readonly call: StreamCall;
   readonly #group: WatchGroup;
+  /** Watchers to whose creation the cluster has not responded yet. */
+  readonly #unconfirmed = new Set<ClientWatcher>();
   readonly #watchers = new Map<bigint, ClientWatcher>();
+  /** Watchers that a compaction has ended. As on a member, each keeps its id until the client cancels it. */
+  readonly #compacted = new Map<bigint, ClientWatcher>();
   /** Watchers whose events found no space: they continue when there is some. */
   readonly #behind = new Set<ClientWatcher>();
   #nextId = 0n;
@@ -110,25 +115,49 @@ class WatchSession implements ProgressListener {
     );
     if (create_request !== undefined) this.#create(create_request);
     else if (cancel_request !== undefined) this.#cancel(cancel_request.watch_id);
-    else if (progress_request !== undefined && this.#watchers.size > 0) this.#group.awaitProgress(this);
+    else if (progress_request !== undefined && this.#hasWatchers) this.#group.awaitProgress(this);
     if (!this.#isBlocked || this.#isPaused) return;
     this.#isPaused = true;
     this.call.pause();
   }
 
   #create(request: WatchCreateRequest): void {
-    const { start_revision: start } = request;
-    if (start < 0n) return this.#refuse(COMPACTED);
-    const id = request.watch_id === 0n ? this.#chooseId() : request.watch_id;
-    if (this.#watchers.has(id)) return this.#refuse(DUPLICATE_ID);
-    const watcher = new ClientWatcher(this, id, request);
+    const watcher = new ClientWatcher(this, request);
     if (!this.call.budget.tryReserve(watcher.cost)) return this.#refuse(NO_ROOM);
-    this.#watchers.set(id, watcher);
+    this.#unconfirmed.add(watcher);
     this.#group.add(watcher);
   }
 
+  /**
+   * The cluster confirms or refuses a new watcher. The proxy's own refusals wait for this too, since a client matches these
+   * responses to its requests by their order.
+   */
+  confirm(watcher: ClientWatcher, message: WatchMessage): void {
+    const refusal = this.#refusalOf(watcher, message);
+    if (refusal !== undefined) {
+      this.#release(watcher);
+      return this.#refuse(refusal);
+    }
+    this.#unconfirmed.delete(watcher);
+    watcher.setId(watcher.id === 0n ? this.#chooseId() : watcher.id);
+    this.#watchers.set(watcher.id, watcher);
+    this.send(new SharedResponse(message.body), watcher.idField);
+    if (watcher.isUnwanted) this.#cancel(watcher.id);
+  }
+
+  /** In the order of etcd's checks. */
+  #refusalOf({ id, hasNegativeStart }: ClientWatcher, message: WatchMessage): string | undefined {
+    if (hasNegativeStart) return COMPACTED;
+    if (message.isCanceled) return message.cancelReason;
+    return id !== 0n && this.#isTaken(id) ? DUPLICATE_ID : undefined;
+  }
+
+  #isTaken(id: bigint): boolean {
+    return this.#watchers.has(id) || this.#compacted.has(id);
+  }
+
   #chooseId(): bigint {
-    while (this.#watchers.has(this.#nextId)) this.#nextId++;
+    while (this.#isTaken(this.#nextId)) this.#nextId++;
     return this.#nextId++;
   }
 
@@ -138,30 +167,42 @@ class WatchSession implements ProgressListener {
 
   /** An unknown id gets no response, as in etcd. */
   #cancel(id: bigint): void {
-    const watcher = this.#watchers.get(id);
-    if (watcher === undefined) return;
-    if (!watcher.isCreated) {
-      watcher.isUnwanted = true;
+    const watcher = this.#watchers.get(id) ?? this.#compacted.get(id);
+    if (watcher === undefined) {
+      const unconfirmed = this.#unconfirmed.values().find((each) => each.id === id && !each.isUnwanted);
+      if (unconfirmed !== undefined) unconfirmed.isUnwanted = true;
       return;
     }
-    this.#group.remove(watcher);
-    this.forget(watcher);
+    this.#release(watcher);
     this.respond({ watch_id: id, canceled: true });
   }
 
-  /** The group must not know it any more. */
-  forget(watcher: ClientWatcher): void {
+  /** The cluster has ended a watcher that it had confirmed. */
+  end(watcher: ClientWatcher, message: WatchMessage): void {
     if (this.#watchers.get(watcher.id) !== watcher) return;
-    this.#watchers.delete(watcher.id);
+    if (message.compactRevision === 0) this.#release(watcher);
+    else {
+      this.#watchers.delete(watcher.id);
+      this.#compacted.set(watcher.id, watcher);
+      if (!this.#hasWatchers) this.#group.forget(this);
+    }
+    if (!message.isCreated) return this.send(new SharedResponse(message.body), watcher.idField);
+    // The proxy had to create it again, with the token of the original call. Only the client can get a new one.
+    if (isTokenError(cancellationOf(message.cancelReason))) return this.fail(REAUTHENTICATE);
+    this.respond({ watch_id: watcher.id, canceled: true, cancel_reason: message.cancelReason });
+  }
+
+  get #hasWatchers(): boolean {
+    return this.#watchers.size > 0 || this.#unconfirmed.size > 0;
+  }
+
+  #release(watcher: ClientWatcher): void {
+    if (!this.#unconfirmed.delete(watcher) && !this.#watchers.delete(watcher.id)) this.#compacted.delete(watcher.id);
+    this.#group.remove(watcher);
     this.#behind.delete(watcher);
     watcher.room?.end();
     this.call.budget.release(watcher.cost);
-    if (this.#watchers.size === 0) this.#group.forget(this);
-  }
-
-  /** Cancels a watcher that was not wanted any more before the cluster had created it. */
-  cancelCreated(watcher: ClientWatcher): void {
-    this.#cancel(watcher.id);
+    if (!this.#hasWatchers) this.#group.forget(this);
   }
 
   fallBehind(watcher: ClientWatcher): void {
@@ -201,6 +242,7 @@ class WatchSession implements ProgressListener {
   }
 
   progressed(message: WatchMessage): boolean {
+    if (this.#unconfirmed.size > 0) return false;
     if (!this.#watchers.values().every((watcher) => this.#group.hasSent(watcher, message.revision))) return false;
     this.send(new SharedResponse(message.body), idField(NO_WATCHER));
     return true;
@@ -234,59 +276,51 @@ class WatchSession implements ProgressListener {
   }
 
   #leave(): void {
-    this.#group.forget(this);
-    for (const watcher of this.#watchers.values()) {
-      this.#group.remove(watcher);
-      watcher.room?.end();
-      this.call.budget.release(watcher.cost);
-    }
-    this.#watchers.clear();
-    this.#behind.clear();
+    const watchers = [...this.#unconfirmed, ...this.#watchers.values(), ...this.#compacted.values()];
+    for (const watcher of watchers) this.#release(watcher);
   }
 }
 
 class ClientWatcher implements ProxyWatcher {
-  readonly id: bigint;
+  /** Until it is confirmed: the one that its client has asked for, or 0. */
+  id: bigint;
   readonly range: WatchedRange;
   readonly cost: number;
   readonly #session: WatchSession;
-  readonly idField: Uint8Array;
+  idField: Uint8Array = EMPTY_BYTES;
+  readonly hasNegativeStart: boolean;
   readonly #wantsProgress: boolean;
   next: number;
-  /** Its client knows of it. */
-  isCreated = false;
-  /** Its client has cancelled it before. */
+  #isConfirmed = false;
+  /** Its client has cancelled it before it was confirmed. */
   isUnwanted = false;
   /** Space for its next events, for which it waits or has waited. */
   room: Reservation | undefined;
 
-  constructor(session: WatchSession, id: bigint, request: WatchCreateRequest) {
+  constructor(session: WatchSession, request: WatchCreateRequest) {
     this.#session = session;
-    this.id = id;
-    this.idField = idField(id);
+    this.id = request.watch_id;
     this.range = watchedRange(request);
     this.cost = PROXY_WATCHER_COST + 2 * this.range.id.length;
     this.#wantsProgress = request.progress_notify;
+    this.hasNegativeStart = request.start_revision < 0n;
     this.next = clampInt64(request.start_revision);
   }
 
+  /** Its client knows of it from now on. */
+  setId(id: bigint): void {
+    this.id = id;
+    this.idField = idField(id);
+    this.#isConfirmed = true;
+  }
+
   created(message: WatchMessage): void {
-    if (this.isCreated) return;
-    this.isCreated = true;
-    this.#session.send(new SharedResponse(message.body), this.idField);
-    if (this.isUnwanted) this.#session.cancelCreated(this);
+    if (!this.#isConfirmed) this.#session.confirm(this, message);
   }
 
   ended(message: WatchMessage): void {
-    this.#session.forget(this);
-    const isRefusal = message.isCreated;
-    if (isRefusal && this.isCreated) {
-      // The proxy had to create it again, with the token of the original call. Only the client can get a new one.
-      if (isTokenError(cancellationOf(message.cancelReason))) return this.#session.fail(REAUTHENTICATE);
-      this.#session.respond({ watch_id: this.id, canceled: true, cancel_reason: message.cancelReason });
-    } else {
-      this.#session.send(new SharedResponse(message.body), isRefusal ? idField(NO_WATCHER) : this.idField);
-    }
+    if (this.#isConfirmed) this.#session.end(this, message);
+    else this.#session.confirm(this, message);
   }
 
   deliver(message: WatchMessage, response: SharedResponse, isRest: boolean): boolean {

@@ -21,6 +21,8 @@ export interface WatchMessage {
   readonly isCreated: boolean;
   readonly isCanceled: boolean;
   readonly cancelReason: string;
+  /** The oldest revision that remains, if a compaction has ended the watcher; otherwise 0. */
+  readonly compactRevision: number;
   /** Further messages belong to the same response. */
   readonly isFragment: boolean;
   /** Of the first and the last event; 0: there is none. */
@@ -33,7 +35,7 @@ export interface WatchMessage {
 /** Takes the id out of `bytes`, which must not be used any more. Throws a WireError. */
 export function readWatchMessage(bytes: Uint8Array): WatchMessage {
   const reader = new WireReader(bytes);
-  let watchId = 0, firstRevision = 0, idStart = 0, idEnd = 0;
+  let watchId = 0, firstRevision = 0, compactRevision = 0, idStart = 0, idEnd = 0;
   let isCreated = false, isCanceled = false, isFragment = false;
   let header: Uint8Array = new Uint8Array(0), cancelReason = "";
   let last: Uint8Array | undefined;
@@ -55,6 +57,9 @@ export function readWatchMessage(bytes: Uint8Array): WatchMessage {
       case Field.cancelReason:
         cancelReason = utf8Text(reader.view());
         break;
+      case Field.compactRevision:
+        compactRevision = reader.int64();
+        break;
       case Field.fragment:
         isFragment = reader.bool();
         break;
@@ -70,7 +75,7 @@ export function readWatchMessage(bytes: Uint8Array): WatchMessage {
   bytes.copyWithin(idStart, idEnd);
   const body = bytes.subarray(0, bytes.length - (idEnd - idStart));
   const revision = responseRevision(body);
-  const kind = { isCreated, isCanceled, cancelReason, isFragment };
+  const kind = { isCreated, isCanceled, cancelReason, compactRevision, isFragment };
   return { watchId, header, revision, ...kind, firstRevision, lastRevision, body };
 }
 

@@ -77,6 +77,7 @@ export class CountingTransport implements Transport {
   readonly calls = new Map<string, number>();
   /** Watchers that were asked for, less those that were cancelled. */
   watcherCount = 0;
+  /** Watchers that were asked for, without those that only catch up. */
   createdCount = 0;
 
   constructor(inner: Transport) {
@@ -92,7 +93,7 @@ export class CountingTransport implements Transport {
       send: (message) => {
         const { create_request, cancel_request } = Watch.watch.request.decode(message);
         if (create_request !== undefined) {
-          this.createdCount++;
+          if (create_request.start_revision === 0n) this.createdCount++;
           this.watcherCount++;
         }
         if (cancel_request !== undefined) this.watcherCount--;

@@ -19,35 +19,19 @@ import { startStream, type StreamMethod } from "../../../../src/transport/rpc/ca
 import { RecordingLog } from "../../../harness/recording_log.ts";
 import { SimulatedClock } from "../../../harness/simulated_clock.ts";
 
-class ScriptedMember implements Transport {
-  readonly endpoint = "scripted";
-  readonly isBidirectional = true;
-  readonly tellsUnsent = true;
-  readonly mayRepeat = false;
+/** One watch stream of the member. */
+class ScriptedStream {
   readonly requests: WatchRequest[] = [];
-  openCount = 0;
-  isSilent = false;
+  /** Undefined: the proxy has closed the stream. */
   listener: CallListener | undefined;
-  prober: CallListener | undefined;
 
-  open(...[path, , listener]: Parameters<Transport["open"]>) {
-    if (path.includes("Health")) {
-      this.prober = listener;
-      const end = () => this.isSilent || listener.onEnd(new EtcdError("PERMISSION_DENIED", "any response passes"));
-      return { send() {}, end, cancel() {}, pause() {}, resume() {} };
-    }
-    this.openCount++;
-    this.listener = listener;
-    return {
-      send: (message: Uint8Array) => void this.requests.push(Watch.watch.request.decode(message.slice())),
-      end() {},
-      cancel: () => this.listener = undefined,
-      pause() {},
-      resume() {},
-    };
+  get startRevisions(): bigint[] {
+    return this.requests.flatMap(({ create_request }) => create_request?.start_revision ?? []);
   }
 
-  close(): void {}
+  get progressRequestCount(): number {
+    return this.requests.filter(({ progress_request }) => progress_request !== undefined).length;
+  }
 
   /** Ids of the watchers that it was asked for, and has not been told to cancel. */
   get openIds(): bigint[] {
@@ -69,6 +53,37 @@ class ScriptedMember implements Transport {
     const events = revisions.map((revision) => ({ kv: { key: utf8("k"), mod_revision: BigInt(revision) } }));
     this.say({ watch_id: id, events, ...rest }, revisions.at(-1)!);
   }
+}
+
+/** Is itself the first stream that is opened. */
+class ScriptedMember extends ScriptedStream implements Transport {
+  readonly endpoint = "scripted";
+  readonly isBidirectional = true;
+  readonly tellsUnsent = true;
+  readonly mayRepeat = false;
+  readonly streams: ScriptedStream[] = [];
+  isSilent = false;
+  prober: CallListener | undefined;
+
+  open(...[path, , listener]: Parameters<Transport["open"]>) {
+    if (path.includes("Health")) {
+      this.prober = listener;
+      const end = () => this.isSilent || listener.onEnd(new EtcdError("PERMISSION_DENIED", "any response passes"));
+      return { send() {}, end, cancel() {}, pause() {}, resume() {} };
+    }
+    const stream = this.streams.length === 0 ? this : new ScriptedStream();
+    this.streams.push(stream);
+    stream.listener = listener;
+    return {
+      send: (message: Uint8Array) => void stream.requests.push(Watch.watch.request.decode(message.slice())),
+      end() {},
+      cancel: () => stream.listener = undefined,
+      pause() {},
+      resume() {},
+    };
+  }
+
+  close(): void {}
 }
 
 class RecordingWatcher implements ProxyWatcher {
@@ -112,8 +127,7 @@ function start(headers: readonly (readonly [string, string])[] = [], others: Tra
     headers,
     translation: AS_IT_IS,
   });
-  const progressRequests = () => member.requests.filter(({ progress_request }) => progress_request !== undefined);
-  return { member, clock, group, upstream, progressRequests };
+  return { member, clock, group, upstream };
 }
 
 test("a second watcher joins the first one, and neither hears anything twice", () => {
@@ -134,54 +148,86 @@ test("a second watcher joins the first one, and neither hears anything twice", (
   expect(member.listener).toBeUndefined();
 });
 
-test("one that begins in the past joins when it has caught up, and holds nobody up", () => {
-  const { member, group } = start();
+/** A watcher of the present (feed 1), and one of revision 3 that is catching up (feed 3). */
+function startWithCatchUp() {
+  const started = start(), { member, group } = started;
   const [present, past] = [new RecordingWatcher(), new RecordingWatcher(3)];
   group.add(present);
   member.create(1n, 10);
   group.add(past);
   member.create(2n, 10);
-  member.say({ watch_id: 2n, events: [{ kv: { mod_revision: 4n } }, { kv: { mod_revision: 5n } }] }, 10);
-  expect(member.openIds).toEqual([1n, 2n]);
+  const catchUp = member.streams[1];
+  catchUp.create(3n, 10);
+  return { ...started, present, past, catchUp };
+}
+
+test("one that begins in the past catches up on another stream, and holds nobody up", () => {
+  const { member, group, present, past, catchUp } = startWithCatchUp();
+  expect([member.startRevisions, member.openIds, catchUp.startRevisions]).toEqual([[0n, 0n], [1n], [3n]]);
+  catchUp.put(3n, [4, 5]);
   member.put(1n, [11]);
-  member.put(2n, [11]);
-  expect(member.openIds).toEqual([1n]);
-  member.put(1n, [12]);
-  expect([present.seen, past.seen]).toEqual([["created", "11", "12"], ["created", "4 5", "11", "12"]]);
+  expect([group.hasSent(present, 11), group.hasSent(past, 11)]).toEqual([true, false]);
+  catchUp.put(3n, [11, 12]);
+  expect(catchUp.listener).toBeUndefined();
+  member.put(1n, [12, 13]);
+  expect([present.seen, past.seen]).toEqual([["created", "11", "12 13"], ["created", "4 5", "11 12", "13"]]);
 });
 
-test.each([[10, 2], [11, 1]])(
-  "a quiet range has caught up after progress at %d, but not by a response that its creation may have overtaken",
-  (revision, responseCount) => {
-    const { member, group, progressRequests } = start();
-    const watchers = [new RecordingWatcher(), new RecordingWatcher(3), new RecordingWatcher(3)];
-    for (const [index, watcher] of watchers.entries()) {
-      group.add(watcher);
-      member.create(BigInt(index + 1), 10);
-    }
-    for (let count = 1; count <= responseCount; count++) {
-      expect([progressRequests().length, group.hasSent(watchers[2], revision)]).toEqual([count, false]);
-      member.say({ watch_id: -1n }, revision);
-      expect(group.hasSent(watchers[1], revision)).toBe(true);
-    }
-    expect([progressRequests().length, member.openIds]).toEqual([responseCount, [1n]]);
-  },
-);
+test("a quiet range has caught up after a progress response, for which the proxy asks with backoff", async () => {
+  const { clock, group, past, catchUp } = startWithCatchUp();
+  await clock.advance(60_000);
+  expect(catchUp.progressRequestCount).toBe(11);
+  catchUp.say({ watch_id: -1n }, 10);
+  expect([group.hasSent(past, 10), catchUp.listener]).toEqual([true, undefined]);
+});
 
-test.each([[1, 1], [2, 12]])(
-  "%d watchers of the past make %d ignored progress requests in a minute",
-  async (count, asked) => {
-    const { member, clock, group, progressRequests: requests } = start();
-    for (let id = 1n; id <= count; id++) {
-      group.add(new RecordingWatcher(3));
-      member.create(id, 10);
-    }
-    await clock.advance(60_000);
-    expect(requests()).toHaveLength(asked);
-    group.awaitProgress({ progressed: () => true });
-    expect(requests()).toHaveLength(asked + 1);
-  },
-);
+test("watchers share a stream for catching up only until its first progress request", async () => {
+  const { member, clock, group, catchUp } = startWithCatchUp();
+  group.add(new RecordingWatcher(4));
+  member.create(4n, 10);
+  await clock.advance(100);
+  const late = new RecordingWatcher(5);
+  group.add(late);
+  member.create(6n, 10);
+  member.streams[2].create(7n, 10);
+  catchUp.say({ watch_id: -1n }, 10);
+  expect([catchUp.startRevisions, member.streams[2].startRevisions]).toEqual([[3n, 4n], [5n]]);
+  expect(group.hasSent(late, 10)).toBe(false);
+});
+
+test("a compacted watcher leaves nothing at the member that would stop progress responses", () => {
+  const { member, group, past, catchUp } = startWithCatchUp();
+  group.add(new RecordingWatcher(9));
+  member.create(4n, 10);
+  catchUp.say({ watch_id: 3n, canceled: true, compact_revision: 8n }, 10);
+  expect([past.seen, member.openIds, catchUp.openIds]).toEqual([["created", "ended: "], [1n], [5n]]);
+});
+
+test("a watcher of a future revision starts at the present on the member, and skips the events before its own", () => {
+  const { member, group } = start(), future = new RecordingWatcher(13);
+  group.add(future);
+  member.create(1n, 10);
+  member.put(1n, [11]);
+  member.put(1n, [12, 13]);
+  expect([member.startRevisions, member.streams.length, future.seen]).toEqual([[0n], 1, ["created", "13"]]);
+});
+
+test("a watcher that is catching up begins again when the feed that it would join ends", () => {
+  const { member, present, past, catchUp } = startWithCatchUp();
+  catchUp.put(3n, [4]);
+  member.say({ watch_id: 1n, canceled: true, compact_revision: 16n }, 20);
+  expect([present.seen, past.seen]).toEqual([["created", "ended: "], ["created", "4"]]);
+  member.create(4n, 20);
+  expect(member.streams[2].startRevisions).toEqual([5n]);
+});
+
+test("a lost stream for catching up is resumed alone", async () => {
+  const { member, clock, catchUp } = startWithCatchUp();
+  catchUp.put(3n, [4, 5]);
+  catchUp.listener!.onEnd(new EtcdError("UNAVAILABLE", "gone"));
+  await clock.advance(1000);
+  expect(member.streams.map(({ startRevisions }) => startRevisions)).toEqual([[0n, 0n], [3n], [6n]]);
+});
 
 test("after a lost connection it goes on with the first revision that was not sent", async () => {
   const { member, clock, group } = start();
@@ -191,11 +237,46 @@ test("after a lost connection it goes on with the first revision that was not se
   member.put(1n, [11, 12]);
   member.listener!.onEnd(new EtcdError("UNAVAILABLE", "gone"));
   await clock.advance(1000);
-  expect(member.openCount).toBe(2);
-  expect(member.requests.at(-1)!.create_request!.start_revision).toBe(13n);
-  member.create(1n, 20);
-  member.put(1n, [15]);
-  expect(watcher.seen).toEqual(["created", "11 12", "created", "15"]);
+  member.streams[1].create(1n, 20);
+  member.streams[1].put(1n, [21]);
+  const catchUp = member.streams[2];
+  expect(catchUp.startRevisions).toEqual([13n]);
+  catchUp.create(2n, 21);
+  catchUp.put(2n, [15, 21]);
+  member.streams[1].put(1n, [22]);
+  expect(watcher.seen).toEqual(["created", "11 12", "created", "15 21", "22"]);
+});
+
+test("a client's watchers are confirmed or refused in its order, and get the ids that a member would give", async () => {
+  const { member, clock, upstream } = start();
+  const call = startStream(new WatchService(upstream).method() as StreamMethod, undefined);
+  const requests = [{}, { watch_id: 7n }, { watch_id: 7n }, { start_revision: -1n }, {}];
+  for (const create_request of requests) call.write(Watch.watch.request.encode({ create_request }));
+  await clock.settle();
+  member.say({ watch_id: -1n, created: true, canceled: true, cancel_reason: "denied" }, 10);
+  for (const id of [2n, 3n, 4n, 5n]) member.create(id, 10);
+  member.say({ watch_id: 2n, canceled: true, compact_revision: 16n }, 20);
+  call.write(Watch.watch.request.encode({ cancel_request: { watch_id: 7n } }));
+  const seen: unknown[] = [];
+  await clock.settle();
+  call.deliverTo({
+    take(message) {
+      const { watch_id, cancel_reason, compact_revision, canceled } = WatchResponse.decode(message as Uint8Array);
+      seen.push([watch_id, cancel_reason || compact_revision || canceled]);
+      return true;
+    },
+    end() {},
+  });
+  expect(seen).toEqual([
+    [-1n, "denied"],
+    [7n, false],
+    [-1n, "mvcc: duplicate watch ID provided on the WatchStream"],
+    [-1n, "etcdserver: mvcc: required revision has been compacted"],
+    [0n, false],
+    [7n, 16n],
+    [0n, 16n],
+    [7n, true],
+  ]);
 });
 
 test.each([["new", 0], ["running", 14_000]])(
@@ -206,9 +287,9 @@ test.each([["new", 0], ["running", 14_000]])(
     if (kind === "running") member.create(1n, 10);
     member.isSilent = true;
     await clock.advance(waitMs);
-    expect(other.openCount).toBe(0);
+    expect(other.streams.length).toBe(0);
     await clock.advance(2000);
-    expect(other.openCount).toBe(1);
+    expect(other.streams.length).toBe(1);
   },
 );
 
@@ -238,7 +319,8 @@ test("a watcher that has joined later outlasts the compaction of its feed, and g
   expect([member.openIds, group.hasSent(early, 10), group.hasSent(late, 10)]).toEqual([[1n], true, false]);
   member.say({ watch_id: 1n, canceled: true, compact_revision: 16n }, 20);
   expect([early.seen, late.seen]).toEqual([["created", "ended: "], ["created"]]);
-  expect(member.requests.at(-1)!.create_request!.start_revision).toBe(21n);
+  member.streams[1].create(3n, 30);
+  expect(member.streams[2].startRevisions).toEqual([21n]);
 });
 
 test("a request that is too large never enters the shared stream", () => {
@@ -281,11 +363,11 @@ test("a client without room falls behind alone, and resumes at the first event t
   expect(quick.seen).toEqual(["created", "11", "12"]);
   slow.hasRoom = true;
   group.add(slow);
-  expect(member.requests.at(-1)!.create_request!.start_revision).toBe(11n);
   member.say({ watch_id: -1n }, 12);
   expect([group.hasSent(quick, 12), group.hasSent(slow, 12)]).toEqual([true, false]);
   member.create(3n, 12);
-  member.put(3n, [11, 12]);
+  expect(member.streams[1].startRevisions).toEqual([11n]);
+  member.streams[1].put(4n, [11, 12]);
   expect(slow.seen).toEqual(["created", "created", "11 12"]);
   expect(member.openIds).toEqual([1n]);
 });
@@ -300,13 +382,12 @@ test("a refusal reaches the watcher that was refused", () => {
   expect([one.seen, two.seen]).toEqual([["ended: etcdserver: permission denied"], ["created"]]);
 });
 
-test("a watcher that leaves before it was created is cancelled once it was", () => {
+test("a watcher that leaves before it was created is cancelled", () => {
   const { member, group } = start();
   const [gone, stays] = [new RecordingWatcher(), new RecordingWatcher()];
   group.add(gone);
   group.add(stays);
   group.remove(gone);
-  expect(member.openIds).toEqual([1n, 2n]);
   member.create(1n, 10);
   member.create(2n, 10);
   expect(member.openIds).toEqual([2n]);

@@ -1,0 +1,189 @@
+/** One watch stream to the cluster, and its watchers there, the feeds. It creates them again after a lost connection. */
+
+import { Backoff } from "../../../base/backoff.ts";
+import { CLIENT_RETRY_MS } from "../../../base/limits.ts";
+import { WireError } from "../../../base/varint.ts";
+import { type CallListener, EtcdError, type TransportCall } from "../../../client/mod.ts";
+import { type Init, Watch, type WatchCreateRequest, type WatchRequest } from "../../../client/messages/mod.ts";
+import type { Timer } from "../../../io/clock.ts";
+import type { HttpField } from "../../../io/net.ts";
+import type { Translation } from "./forward.ts";
+import type { Upstream } from "./upstream.ts";
+import { CALL_PATIENCE_MS, type UpstreamMember } from "./upstream_member.ts";
+import { readWatchMessage, type WatchMessage } from "./watch_message.ts";
+
+/** Milliseconds between two requests whether all feeds have been sent everything: at first, and at most. */
+const PROXY_PROGRESS_MS = 100, PROXY_PROGRESS_MS_MAX = 10_000;
+/**
+ * Milliseconds for which an established stream waits for a failing member. It outlasts a pause or a defragmentation, since a
+ * move ends the watchers whose position is compacted, or whose token has expired, as a lost connection does.
+ */
+const WATCH_PATIENCE_MS = 15_000;
+
+/** The id of messages that are for no watcher alone. */
+const NO_WATCHER = -1;
+
+export const CONNECTION_LOST: EtcdError = new EtcdError("UNAVAILABLE", "the connection to the member was lost");
+
+export interface FeedStreamOptions {
+  readonly upstream: Upstream;
+  readonly headers: readonly HttpField[];
+  readonly translation: Translation;
+}
+
+export interface StreamFeed {
+  readonly id: number;
+  /** The member has confirmed it on the current call. Set by the stream. */
+  isCreated: boolean;
+  /** The rest of a revision is still to come. */
+  readonly isCut: boolean;
+}
+
+export interface FeedListener<Feed> {
+  /** Asked for each creation, also after a lost connection. */
+  request(feed: Feed): WatchCreateRequest;
+  created(feed: Feed, message: WatchMessage): void;
+  /** Events, or none: a sign of progress. */
+  received(feed: Feed, message: WatchMessage): void;
+  /** The member refuses it, or ends it. The listener must remove it. */
+  ended(feed: Feed, message: WatchMessage): void;
+  /** It cannot be resumed. The listener must remove it. */
+  failed(feed: Feed, error: EtcdError): void;
+  /** The response to a progress request. */
+  progressed(message: WatchMessage): void;
+  /** Whether to repeat the progress request. */
+  needsProgress(): boolean;
+}
+
+export class FeedStream<Feed extends StreamFeed> implements CallListener {
+  readonly #options: FeedStreamOptions;
+  readonly #listener: FeedListener<Feed>;
+  readonly #feeds = new Map<number, Feed>();
+  /** Undefined: there is no call now. */
+  #call: TransportCall | undefined;
+  /** A member confirms creations in their order. */
+  #unconfirmed: Feed[] = [];
+  #retry: Timer | undefined;
+  readonly #backoff = new Backoff(CLIENT_RETRY_MS, 40 * CLIENT_RETRY_MS);
+  #progress: Timer | undefined;
+  #progressDelayMs = PROXY_PROGRESS_MS;
+  /** Of the current call. */
+  member: UpstreamMember | undefined;
+  hasRequestedProgress = false;
+  /** The last header that the member has sent. */
+  header: Uint8Array = new Uint8Array(0);
+  patienceMs: number = CALL_PATIENCE_MS;
+
+  constructor(options: FeedStreamOptions, listener: FeedListener<Feed>) {
+    this.#options = options;
+    this.#listener = listener;
+  }
+
+  get feeds(): ReadonlyMap<number, Feed> {
+    return this.#feeds;
+  }
+
+  /** If the stream has to be opened, that is at `member`. Default: the one whose turn it is. */
+  add(feed: Feed, member?: UpstreamMember): void {
+    this.#feeds.set(feed.id, feed);
+    if (this.#call !== undefined) this.#create(feed);
+    else if (this.#retry === undefined) this.#open(member);
+  }
+
+  /** The call ends with the last feed. */
+  remove(feed: Feed): void {
+    if (!this.#feeds.delete(feed.id)) return;
+    // A member keeps a compacted watcher until it is cancelled, and ignores progress requests meanwhile.
+    if (this.#call !== undefined) this.#send({ cancel_request: { watch_id: BigInt(feed.id) } });
+    if (this.#feeds.size > 0) return;
+    this.#call?.cancel();
+    this.#retry?.cancel();
+    this.#progress?.cancel();
+    this.#call =
+      this.member =
+      this.#retry =
+      this.#progress =
+        undefined;
+  }
+
+  /** Requests progress now, unless a request is due soon, and repeats that: a member ignores it until all feeds are synced. */
+  seekProgress(delayMs: number = PROXY_PROGRESS_MS): void {
+    if (this.#feeds.size === 0 || (this.#progress !== undefined && this.#progressDelayMs <= delayMs)) return;
+    this.hasRequestedProgress = true;
+    this.#send({ progress_request: {} });
+    this.seekProgressLater(delayMs);
+  }
+
+  seekProgressLater(delayMs: number = PROXY_PROGRESS_MS): void {
+    this.#progress?.cancel();
+    this.#progressDelayMs = delayMs;
+    this.#progress = this.#options.upstream.clock.after(delayMs, () => {
+      this.#progress = undefined;
+      if (this.#listener.needsProgress()) this.seekProgress(Math.min(2 * delayMs, PROXY_PROGRESS_MS_MAX));
+    });
+  }
+
+  #open(member: UpstreamMember = this.#options.upstream.next()): void {
+    this.#retry = undefined;
+    this.#unconfirmed = [];
+    this.patienceMs = CALL_PATIENCE_MS;
+    this.member = member;
+    this.#call = member.open(Watch.watch.path, this.#options.headers, this);
+    for (const feed of this.#feeds.values()) this.#create(feed);
+    if (this.#progress !== undefined) this.seekProgressLater();
+  }
+
+  #create(feed: Feed): void {
+    this.#unconfirmed.push(feed);
+    this.#send({
+      create_request: { ...this.#listener.request(feed), watch_id: BigInt(feed.id), progress_notify: true },
+    });
+  }
+
+  #send(request: Init<WatchRequest>): void {
+    this.#call?.send(this.#options.translation.request(Watch.watch.request.encode(request)));
+  }
+
+  onMessage(bytes: Uint8Array): void {
+    let message: WatchMessage;
+    try {
+      message = readWatchMessage(this.#options.translation.response(bytes));
+    } catch (error) {
+      if (!(error instanceof WireError)) throw error;
+      this.#call?.cancel();
+      return this.onEnd(new EtcdError("INTERNAL", `the member has sent a malformed response: ${error.message}`));
+    }
+    this.#backoff.reset();
+    this.patienceMs = WATCH_PATIENCE_MS;
+    this.header = message.header;
+    if (!message.isCreated && message.watchId === NO_WATCHER) return this.#listener.progressed(message);
+    const id = message.isCreated ? this.#unconfirmed.shift()?.id : message.watchId;
+    const feed = this.#feeds.get(id ?? NO_WATCHER);
+    if (feed === undefined) return;
+    if (message.isCanceled) return this.#listener.ended(feed, message);
+    if (!message.isCreated) return this.#listener.received(feed, message);
+    feed.isCreated = true;
+    this.#listener.created(feed, message);
+  }
+
+  onEnd(error: EtcdError | undefined): void {
+    const { upstream } = this.#options;
+    this.#call = this.member = undefined;
+    upstream.noteInterruption();
+    // Set first, so that a feed which the listener adds waits as well.
+    this.#retry?.cancel();
+    this.#retry = this.#feeds.size === 0 ? undefined : upstream.clock.after(this.#backoff.next(), () => this.#open());
+    const isFinal = error !== undefined && !this.#canResume(error);
+    for (const feed of [...this.#feeds.values()]) {
+      feed.isCreated = false;
+      // A client that has half of a revision cannot be sent the rest of it alone.
+      if (isFinal || feed.isCut) this.#listener.failed(feed, error ?? CONNECTION_LOST);
+    }
+  }
+
+  #canResume({ reason, status }: EtcdError): boolean {
+    const needsLeader = this.#options.headers.some(([name]) => name === "hasleader");
+    if (needsLeader && (reason === "NO_LEADER" || this.#options.upstream.isCutOff)) return false;
+    return status === "UNAVAILABLE" || status === "INTERNAL";
+  }
+}
