@@ -11,6 +11,8 @@ const TIMEOUT_MS = 20 * 60_000;
 const SMALL_CACHE_SHARE = 1 / 10;
 /** Enough for several checkpoints between two restarts. */
 const SMALL_CACHE_OPERATIONS_MIN = 4000;
+/** Of each run through the proxy. */
+const PROXY_OPERATIONS_MAX = 10_000;
 
 export const differential: Case = {
   name: "differential",
@@ -28,6 +30,22 @@ export const differentialSmallCache: Case = {
     const count = Math.max(SMALL_CACHE_OPERATIONS_MIN, Math.ceil(operations * SMALL_CACHE_SHARE));
     const run = compare(context, [subject, ...SMALL_CACHE_FLAGS].join(" "), count, "--large-values", "--restarts=2");
     return withColdReads(`http://127.0.0.1:${port + 2}`, join(context.directory, "subject.etcd"), run);
+  },
+};
+
+export const differentialProxy: Case = {
+  name: "differential_proxy",
+  about: "the same by several clients through the gRPC proxy, in front of Keelson and of etcd",
+  nightly: "takes a minute",
+  async run(context) {
+    const { subject, operations } = context.settings;
+    const flags = ["--proxy", `${subject} grpc-proxy start`, "--clients=4", "--restarts=1"];
+    const count = Math.min(operations, PROXY_OPERATIONS_MAX);
+    const outcomes: string[] = [];
+    for (const member of [subject, `${etcdCommand()} --unsafe-no-fsync`]) {
+      outcomes.push(await compare(context, member, count, ...flags));
+    }
+    return outcomes.join("; ");
   },
 };
 

@@ -33,6 +33,7 @@ type generator struct {
 	leases    []int64
 	streams   []*generatorStream
 	nextNew   int
+	cacheable []*pb.RangeRequest // the last serializable reads
 	// Keys that a few ranges of permissions cover.
 	hasFewKeys bool
 }
@@ -93,7 +94,7 @@ func choose[Step any](random *rand.Rand, choices []choice[Step]) Step {
 
 func (g *generator) next() error {
 	return choose(g.random, []choice[func() error]{
-		{3000, func() error { return g.executor.read(g.unary("KV/Range", g.rangeRequest())) }},
+		{3000, func() error { return g.executor.read(g.unary("KV/Range", g.repeatedForProxy(g.rangeRequest()))) }},
 		{300, func() error { return g.executor.read(g.unary("KV/RangeStream", g.streamRequest())) }},
 		{2200, func() error { return g.write("KV/Put", g.put()) }},
 		{600, func() error { return g.write("KV/DeleteRange", g.deleteRange()) }},

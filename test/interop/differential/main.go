@@ -4,7 +4,7 @@
 //
 // Files in reading order: main (flags, the loop), server (processes), side (one server's connections), step (what can be
 // done, recorded for replay), generator (what is done next), access and race (the same with users and roles), watch (streams and their logs), scenario (composite steps),
-// normalise (which fields are not compared, and why), shrink.
+// normalise (which fields are not compared, and why), proxy (the subject behind a gRPC proxy), shrink.
 package main
 
 import (
@@ -21,6 +21,8 @@ import (
 type options struct {
 	reference  string
 	subject    string
+	proxy      string
+	clients    int
 	directory  string
 	port       int
 	seed       uint64
@@ -38,8 +40,10 @@ func main() {
 	var o options
 	flag.StringVar(&o.reference, "reference", "", "command that starts etcd")
 	flag.StringVar(&o.subject, "subject", "", "command that starts the server under test (etcd's flags are appended)")
+	flag.StringVar(&o.proxy, "proxy", "", "command that starts a gRPC proxy, through which the subject is called")
+	flag.IntVar(&o.clients, "clients", 1, "connections to each server, which take turns")
 	flag.StringVar(&o.directory, "dir", "", "scratch directory: data, logs and the recorded steps")
-	flag.IntVar(&o.port, "port", 21300, "first of four ports to use")
+	flag.IntVar(&o.port, "port", 21300, "first of five ports to use")
 	flag.Uint64Var(&o.seed, "seed", 0, "seed of the sequence; 0 takes one from the clock")
 	flag.IntVar(&o.operations, "ops", 100_000, "number of operations")
 	flag.IntVar(&o.restarts, "restarts", 6, "restarts of both servers, spread over the sequence")

@@ -57,14 +57,19 @@ func (s *server) wipe() error {
 	return os.RemoveAll(s.logPath)
 }
 
-// start runs the command and returns once the server answers a Status.
+// start starts a member.
 func (s *server) start() error {
-	words := strings.Fields(s.command)
-	arguments := append(words[1:],
+	return s.run(append([]string{
 		"--name", "interop", "--data-dir", s.data, "--log-level", "warn",
 		"--listen-client-urls", fmt.Sprintf("http://127.0.0.1:%d", s.client),
-		"--listen-peer-urls", fmt.Sprintf("http://127.0.0.1:%d", s.peer))
-	arguments = append(arguments, s.shared...)
+		"--listen-peer-urls", fmt.Sprintf("http://127.0.0.1:%d", s.peer),
+	}, s.shared...)...)
+}
+
+// run runs the command and returns once the server answers a Status.
+func (s *server) run(flags ...string) error {
+	words := strings.Fields(s.command)
+	arguments := append(words[1:], flags...)
 	log, err := os.OpenFile(s.logPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return err
@@ -140,6 +145,8 @@ func (s *server) logTail() string {
 type pair struct {
 	servers [2]*server
 	sides   [2]*side
+	clients int
+	proxy   *server // nil: the subject is called directly
 }
 
 // REFERENCE and SUBJECT index everything that exists twice.
@@ -154,12 +161,18 @@ func startPair(o options) (*pair, error) {
 		"--initial-advertise-peer-urls", fmt.Sprintf("http://127.0.0.1:%d", o.port+9),
 		"--initial-cluster", fmt.Sprintf("interop=http://127.0.0.1:%d", o.port+9),
 	}
-	p := &pair{servers: [2]*server{
+	p := &pair{clients: o.clients, servers: [2]*server{
 		newServer("etcd", o.reference, o.directory, o.port, o.port+1, shared),
 		newServer("subject", o.subject, o.directory, o.port+2, o.port+3, shared),
 	}}
 	for _, s := range p.servers {
 		if err := s.wipe(); err != nil {
+			return p, err
+		}
+	}
+	if o.proxy != "" {
+		p.proxy = newServer("proxy", o.proxy, o.directory, o.port+4, 0, nil)
+		if err := p.proxy.wipe(); err != nil {
 			return p, err
 		}
 	}
@@ -170,8 +183,15 @@ func (p *pair) start() error {
 	if err := p.both(func(i int) error { return p.servers[i].start() }); err != nil {
 		return err
 	}
+	endpoints := [2]string{p.servers[REFERENCE].endpoint, p.servers[SUBJECT].endpoint}
+	if p.proxy != nil {
+		if err := p.startProxy(); err != nil {
+			return err
+		}
+		endpoints[SUBJECT] = p.proxy.endpoint
+	}
 	return p.both(func(i int) (err error) {
-		p.sides[i], err = newSide(p.servers[i])
+		p.sides[i], err = newSide(p.servers[i], endpoints[i], p.clients)
 		return err
 	})
 }
@@ -214,8 +234,15 @@ func (p *pair) closeSides() {
 func (p *pair) stop() {
 	p.closeSides()
 	_ = p.both(func(i int) error { return p.servers[i].signal(syscall.SIGKILL) })
+	if p.proxy != nil {
+		_ = p.proxy.signal(syscall.SIGKILL)
+	}
 }
 
 func (p *pair) logTails() string {
-	return p.servers[REFERENCE].logTail() + p.servers[SUBJECT].logTail()
+	tails := p.servers[REFERENCE].logTail() + p.servers[SUBJECT].logTail()
+	if p.proxy != nil {
+		tails += p.proxy.logTail()
+	}
+	return tails
 }

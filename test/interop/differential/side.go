@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -32,34 +33,46 @@ type answer struct {
 	text    string
 }
 
-// side is one server's connection and streams.
+// side is one server's connections and streams.
 type side struct {
 	server    *server
-	conn      *grpc.ClientConn
+	conns     []*grpc.ClientConn
+	turn      atomic.Uint64
 	keepAlive map[int]pb.Lease_LeaseKeepAliveClient // by session
 	streams   map[int]*watchStream
 	cancel    context.CancelFunc
 	context   context.Context
 }
 
-func newSide(s *server) (*side, error) {
-	conn, err := grpc.NewClient(s.endpoint,
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32), grpc.MaxCallSendMsgSize(math.MaxInt32)),
-		grpc.WithReadBufferSize(256<<10), grpc.WithWriteBufferSize(64<<10))
-	if err != nil {
-		return nil, err
+func newSide(s *server, endpoint string, clients int) (*side, error) {
+	conns := make([]*grpc.ClientConn, clients)
+	for i := range conns {
+		var err error
+		conns[i], err = grpc.NewClient(endpoint,
+			grpc.WithTransportCredentials(insecure.NewCredentials()),
+			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32), grpc.MaxCallSendMsgSize(math.MaxInt32)),
+			grpc.WithReadBufferSize(256<<10), grpc.WithWriteBufferSize(64<<10))
+		if err != nil {
+			return nil, err
+		}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	return &side{
-		server: s, conn: conn, context: ctx, cancel: cancel,
+		server: s, conns: conns, context: ctx, cancel: cancel,
 		keepAlive: map[int]pb.Lease_LeaseKeepAliveClient{}, streams: map[int]*watchStream{},
 	}, nil
 }
 
+// conn is the connection whose turn it is.
+func (s *side) conn() *grpc.ClientConn {
+	return s.conns[s.turn.Add(1)%uint64(len(s.conns))]
+}
+
 func (s *side) close() {
 	s.cancel()
-	_ = s.conn.Close()
+	for _, conn := range s.conns {
+		_ = conn.Close()
+	}
 }
 
 // as is the context of the calls of a session: half of them show their token as gRPC clients do, half as HTTP clients.
@@ -90,12 +103,12 @@ func (s *side) callAs(session int, path string, request proto.Message) answer {
 	defer cancel()
 	response := newMessage(method.Output())
 	if !method.IsStreamingServer() {
-		if err := s.conn.Invoke(ctx, path, request, response); err != nil {
+		if err := s.conn().Invoke(ctx, path, request, response); err != nil {
 			return failed(err)
 		}
 		return answer{message: response}
 	}
-	stream, err := s.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, path)
+	stream, err := s.conn().NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, path)
 	if err != nil {
 		return failed(err)
 	}
@@ -126,7 +139,7 @@ func (s *side) renew(session int, request *pb.LeaseKeepAliveRequest) answer {
 	stream := s.keepAlive[session]
 	if stream == nil {
 		var err error
-		if stream, err = pb.NewLeaseClient(s.conn).LeaseKeepAlive(s.as(session)); err != nil {
+		if stream, err = pb.NewLeaseClient(s.conn()).LeaseKeepAlive(s.as(session)); err != nil {
 			return failed(err)
 		}
 		s.keepAlive[session] = stream

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -188,6 +189,7 @@ type executor struct {
 	compacted   int64          // the last compaction's revision, -1 before the first
 	tainted     map[int64]bool // revisions whose kept hash covers what differs by design
 	drained     int64          // the revision of the last drain's sentinel
+	revoked     atomic.Int64   // the revision after the last revocation of a lease
 	nextStream  int
 	discarding  bool // watch logs are compared by length alone, after a scenario whose keys or leases differ by design
 
@@ -309,6 +311,7 @@ func (e *executor) compareBoth(s *step, number int, do func(i int) answer) answe
 		e.failures[fmt.Sprintf("%d %s", answers[REFERENCE].code, answers[REFERENCE].text)]++
 		e.mutex.Unlock()
 	}
+	e.allowForProxy(s.message, answers)
 	if detail := compareAnswers(s.message, answers); detail != "" {
 		e.report(s, number, detail, answers)
 	}

@@ -81,7 +81,7 @@ func (l *logEntry) difference(other *logEntry) string {
 
 func (s *side) openWatch(number, session int) error {
 	ctx, cancel := context.WithCancel(s.as(session))
-	stream, err := pb.NewWatchClient(s.conn).Watch(ctx)
+	stream, err := pb.NewWatchClient(s.conn()).Watch(ctx)
 	if err != nil {
 		cancel()
 		return err
@@ -268,6 +268,7 @@ func (e *executor) exchange(s *step, request *pb.WatchRequest) (answer, error) {
 		e.failures["watch refused: "+reply.CancelReason]++
 		e.mutex.Unlock()
 	}
+	e.allowForProxy(request, answers)
 	if detail := compareAnswers(request, answers); detail != "" {
 		e.report(s, e.operations, detail, answers)
 	}
