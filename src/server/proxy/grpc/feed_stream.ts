@@ -3,7 +3,7 @@
 import { Backoff } from "../../../base/backoff.ts";
 import { CLIENT_RETRY_MS } from "../../../base/limits.ts";
 import { WireError } from "../../../base/varint.ts";
-import { type CallListener, EtcdError, type TransportCall } from "../../../client/mod.ts";
+import { type CallListener, cancellationOf, EtcdError, type TransportCall } from "../../../client/mod.ts";
 import { type Init, Watch, type WatchCreateRequest, type WatchRequest } from "../../../client/messages/mod.ts";
 import type { Timer } from "../../../io/clock.ts";
 import type { HttpField } from "../../../io/net.ts";
@@ -19,6 +19,8 @@ const PROXY_PROGRESS_MS = 100, PROXY_PROGRESS_MS_MAX = 10_000;
  * move ends the watchers whose position is compacted, or whose token has expired, as a lost connection does.
  */
 const WATCH_PATIENCE_MS = 15_000;
+/** Milliseconds for which a lost stream looks for a member that has memory for all its feeds. */
+const RESUME_SEARCH_MS = 3000;
 
 /** The id of messages that are for no watcher alone. */
 const NO_WATCHER = -1;
@@ -63,6 +65,10 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
   #call: TransportCall | undefined;
   /** A member confirms creations in their order. */
   #unconfirmed: Feed[] = [];
+  /** Of those, the first so many were created with the call, after a lost one. */
+  #resumingCount = 0;
+  /** When a member first had no memory to resume them. */
+  #refusedMs: number | undefined;
   #retry: Timer | undefined;
   readonly #backoff = new Backoff(CLIENT_RETRY_MS, 40 * CLIENT_RETRY_MS);
   #progress: Timer | undefined;
@@ -124,6 +130,7 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
   }
 
   #open(member: UpstreamMember = this.#options.upstream.next()): void {
+    this.#resumingCount = this.#retry === undefined ? 0 : this.#feeds.size;
     this.#retry = undefined;
     this.#unconfirmed = [];
     this.patienceMs = CALL_PATIENCE_MS;
@@ -157,6 +164,13 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
     this.patienceMs = WATCH_PATIENCE_MS;
     this.header = message.header;
     if (!message.isCreated && message.watchId === NO_WATCHER) return this.#listener.progressed(message);
+    if (message.isCreated && this.#resumingCount > 0) {
+      if (this.#triesElsewhere(message)) {
+        this.#call?.cancel();
+        return this.onEnd(CONNECTION_LOST);
+      }
+      if (--this.#resumingCount === 0) this.#refusedMs = undefined;
+    }
     const id = message.isCreated ? this.#unconfirmed.shift()?.id : message.watchId;
     const feed = this.#feeds.get(id ?? NO_WATCHER);
     if (feed === undefined) return;
@@ -164,6 +178,15 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
     if (!message.isCreated) return this.#listener.received(feed, message);
     feed.isCreated = true;
     this.#listener.created(feed, message);
+  }
+
+  /** A member sends a client elsewhere if it has no memory for resumed watchers, but knows these only by a start revision. */
+  #triesElsewhere({ isCanceled, cancelReason }: WatchMessage): boolean {
+    const reason = isCanceled ? cancellationOf(cancelReason).reason : undefined;
+    if (reason !== "TOO_MANY_WATCHERS" && reason !== "TOO_MANY_STREAMS") return false;
+    const nowMs = this.#options.upstream.clock.monotonicMs();
+    this.#refusedMs ??= nowMs;
+    return nowMs - this.#refusedMs < RESUME_SEARCH_MS;
   }
 
   onEnd(error: EtcdError | undefined): void {

@@ -15,7 +15,7 @@ import { Upstream } from "../../../../src/server/proxy/grpc/upstream.ts";
 import { WatchService } from "../../../../src/server/proxy/grpc/watch.ts";
 import { type ProxyWatcher, watchedRange, WatchGroup } from "../../../../src/server/proxy/grpc/watch_group.ts";
 import { idField, type SharedResponse, type WatchMessage } from "../../../../src/server/proxy/grpc/watch_message.ts";
-import { startStream, type StreamMethod } from "../../../../src/transport/rpc/call/mod.ts";
+import { ownError, startStream, type StreamMethod } from "../../../../src/transport/rpc/call/mod.ts";
 import { RecordingLog } from "../../../harness/recording_log.ts";
 import { SimulatedClock } from "../../../harness/simulated_clock.ts";
 
@@ -245,6 +245,25 @@ test("after a lost connection it goes on with the first revision that was not se
   catchUp.put(2n, [15, 21]);
   member.streams[1].put(1n, [22]);
   expect(watcher.seen).toEqual(["created", "11 12", "created", "15 21", "22"]);
+});
+
+test.each(
+  [
+    ["TOO_MANY_WATCHERS", "of this client"],
+    ["TOO_MANY_STREAMS", "--max-buffered-bytes"],
+  ] as const,
+)("a lost stream that meets %s tries again for seconds before its watcher ends", async (reason, detail) => {
+  const { member, clock, group } = start(), watcher = new RecordingWatcher();
+  const { message } = ownError(reason, { detail });
+  group.add(watcher);
+  member.create(1n, 10);
+  member.listener!.onEnd(new EtcdError("UNAVAILABLE", "gone"));
+  for (let second = 0; second <= 3; second++) {
+    expect(watcher.seen).toEqual(["created"]);
+    await clock.advance(1000);
+    member.streams.at(-1)!.say({ watch_id: -1n, created: true, canceled: true, cancel_reason: message }, 10);
+  }
+  expect([member.streams.length, watcher.seen]).toEqual([5, ["created", `ended: ${message}`]]);
 });
 
 test("a client's watchers are confirmed or refused in its order, and get the ids that a member would give", async () => {
