@@ -12,7 +12,9 @@ const SMALL_CACHE_SHARE = 1 / 10;
 /** Enough for several checkpoints between two restarts. */
 const SMALL_CACHE_OPERATIONS_MIN = 4000;
 /** Of each run through the proxy. */
-const PROXY_OPERATIONS_MAX = 10_000;
+const PROXY_OPERATIONS_MAX = 5000;
+/** The run with users has this share of them. */
+const PROXY_ACCESS_SHARE = 1 / 3;
 
 export const differential: Case = {
   name: "differential",
@@ -35,7 +37,7 @@ export const differentialSmallCache: Case = {
 
 export const differentialProxy: Case = {
   name: "differential_proxy",
-  about: "the same by several clients through the gRPC proxy, in front of Keelson and of etcd",
+  about: "the same by several clients through the gRPC proxy, in front of Keelson and of etcd, and with users",
   nightly: "takes a minute",
   async run(context) {
     const { subject, operations } = context.settings;
@@ -45,15 +47,19 @@ export const differentialProxy: Case = {
     for (const member of [subject, `${etcdCommand()} --unsafe-no-fsync`]) {
       outcomes.push(await compare(context, member, count, ...flags));
     }
+    // Without the last flag, watches end with the permission for them, on purpose.
+    const guarded = `${subject} --bcrypt-cost 4 --unsafe-no-fsync --auth-keep-watches`;
+    outcomes.push(await compare(context, guarded, Math.ceil(count * PROXY_ACCESS_SHARE), "--access", ...flags));
     return outcomes.join("; ");
   },
 };
 
 async function compare(context: Context, subject: string, operations: number, ...flags: string[]): Promise<string> {
   const { seed, port } = context.settings;
+  // Nothing here tests etcd's own durability, and a process killed does not lose the page cache.
+  const reference = `${etcdCommand()} --unsafe-no-fsync --bcrypt-cost 4`;
   const { stdout } = await executeOrThrow(programPath("differential"), [
-    // Nothing here tests etcd's own durability, and a process killed does not lose the page cache.
-    ...["--reference", `${etcdCommand()} --unsafe-no-fsync`, "--subject", subject, "--dir", context.directory],
+    ...["--reference", reference, "--subject", subject, "--dir", context.directory],
     ...["--seed", String(seed), "--ops", String(operations), "--port", String(port), ...flags],
   ], { timeoutMs: TIMEOUT_MS });
   const outcome = stdout.split("\n").find((line) => line.startsWith("no difference"));
