@@ -45,6 +45,16 @@
  * 4. With `fetch`, a `Connection` is a pool (`fetch_pool`), and a probe may reach another member than the call. So a repeatable
  *    call to a single URL that stays silent while probes succeed is hedged. A watch, or a lock's write, moves to a new pool.
  * 5. The waits grow with the latency of probes and of the event loop, so that overload causes few probes and handshakes.
+ *
+ * Runtimes and protocols
+ * - A new connection to the same URL counts as another endpoint, since a load balancer may pass it to a healthy member.
+ * - Browsers, Deno and older Bun silently resend a POST when its connection drops. So writes carry an
+ *   `idempotency-key`, and use the runtime's way to prevent resending (`withoutResending`). Browsers have none, so few
+ *   of their errors prove that a write was not applied.
+ * - A stream of Connect carries no further requests. Watchers are therefore added and canceled by calls of
+ *   `Watch/Change`, which any member relays to the one that holds the stream (`WatchRelay`).
+ * - The client has its own HTTP/2 and small message tables. With node:http2 and descriptors, `keelson get` would take
+ *   four times as long.
  */
 
 import { endpointList } from "./arguments.ts";

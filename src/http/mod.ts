@@ -13,6 +13,9 @@
  *
  * TLS ends below `listener`, in the network: everything here sees decrypted bytes, and what the handshake established.
  *
+ * node:http parses all that it is given at once, so `Http1Socket` feeds it in small pieces. During a stream node:http
+ * is detached from the connection, which frees its objects. It is attached again for the next request.
+ *
  * Files, in reading order: `connection_limit`, `listener` and `listeners` (sockets, sniffing), `early_connections`, `refusals`, `socket`, `duplex` and `http1` (node:http), `chunked_outlet`, `request_head` (lenient as Go), `declined_upgrades`, `body_back_pressure`, `exchange_request` and `exchange` (HTTP/2 exchanges as fetch
  * requests), `app` (Hono's routes), `access` (CORS, hosts), `central` with `seen_requests` and `login_attempts`, `health` and `operations` with `operations_metrics` (pages for operators, also on a server of their own, `operations_server`), `responses`, `stream/` (watches and other streams), `debug/` (profiles), `websocket/`, `gateway/` (etcd's JSON), `keys/` (keys over plain HTTP), `server` (all of it),
  * `relayed` with `held_stream` (the same on a front thread).

@@ -17,6 +17,9 @@
  * 4. A key is deleted only after all puts, or with the puts that a tenant's quota would otherwise refuse (`apply.ts`).
  * 5. Every write passes the lease rule (`client/conditional_write.ts`).
  *
+ * The plan is a merge of two sorted streams, the present and the wanted state. Its transactions compare mod revisions.
+ * The server's `PlanCheck` judges the plan's totals, and asks about capacity only through `forecastCapacity`.
+ *
  * Read: source, difference, leases, spool, plan, layout, check, writer, apply, replan.
  */
 

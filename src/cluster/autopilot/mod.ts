@@ -17,6 +17,13 @@
  * 8. A hold is on disk. Only an operator lifts it, or a serving cluster that has all the writes of that disk.
  * 9. While a disk is held, its condition names it, both revisions and the commands.
  *
+ * The table in verdict.ts says whether an old disk takes part, is set aside, or is held. The facts of a hold are
+ * written to the disk, so that it does not depend on which peers are visible.
+ *
+ * The backup is a witness too (archived.ts). It shows that a cluster was replaced only if a descendant began after that
+ * cluster had ended; one that ran beside it is a copy. Empty members restore only a cluster that began after all its
+ * relatives had ended, and wait if the backup has unrelated clusters.
+ *
  * Read: report, decision, founding, joining, verdict (with sides, archived and conflicts), steering (with roster,
  * resizing and ordinals).
  */

@@ -9,6 +9,18 @@
  *    members. Ids are exact over 64 bits, in JSON too.
  * 4. No two members have a peer URL in common.
  *
+ * Evidence of a disk that has gone back in time
+ * - The `Incarnation` says which founding, restore or `recover` a log began with, and what that was made from. It is
+ *   recorded in the data directory's `member/history`, and in the backup's timelines.
+ * - The `FailoverLog` summarizes a log by term, with a digest for each. Two of them prove that logs are equal up to an
+ *   index, or have forked. A gap proves nothing, and leaves the case to Raft. Each member derives it from its own log,
+ *   so it needs no new type of entry.
+ * - The `Floor` is what a peer or the backup has shown to be committed. A member helps elect no log below it.
+ * - The log itself records whether data `hasServed`, since only a leader writes after term 1.
+ *
+ * `member/integrity` applies this, with or without an autopilot: `ForkGuard` compares failover logs before Raft sees a
+ * peer's message, and `FirstContact` keeps initial members apart that started from different states.
+ *
  * Absent: how other members are (who can be reached, how far a learner is). Only `health` says what that means, when told.
  *
  * Read: error, member, member_url, json, version, change, strict_check, membership, refused_members; failover_log

@@ -11,6 +11,15 @@
  * 4. A stream is admitted or refused when it begins, before anything is read for it. No later stream can take that memory.
  * 5. An open stream keeps nothing of its fetch request but the metadata.
  *
+ * A route returns a `StreamResponse` with its format, and the transport gives it an outlet. What is shared depends on
+ * the size:
+ * - A small message is recognized by its bytes (`sharedEncoding`), so sharing also works on front threads.
+ * - A large one is converted piece by piece, while the client reads. Where its size must precede it, JSON or gzip is
+ *   made twice, the first time only to learn that size.
+ * - Once many streams are in the middle of equal large messages, further ones share a whole encoding (`sharedPieces`).
+ *
+ * A shared encoding counts once in the `UnsentPool`, however many clients have yet to read it.
+ *
  * Read: outlet, format, shared_encoding, pieces, gzip, shared_pieces, room, calls, metadata, stream; for large
  * unary responses, response_stream.
  */

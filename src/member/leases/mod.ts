@@ -6,6 +6,9 @@
  *
  * Invariant: a renewal is acknowledged only if a confirmed leader renewed the lease after the request arrived.
  *
+ * `LeaseForwarder` sends the renewals that have arrived as one batch. What the leader cannot renew at once, and
+ * everything for a leader that is etcd, travels singly by etcd's protocol.
+ *
  * Read: lease_duties, lane, forwarder, renewal_record.
  */
 

@@ -10,6 +10,9 @@
  * 4. A request without permission is neither counted nor refused here.
  * 5. A tenant never raises NOSPACE: a put is refused for its share first (`shares.ts`), and a delete adds no usage.
  *
+ * Root can still limit or roll back a tenant under NOSPACE: `MaintenanceWrites` clears the alarm and raises it again
+ * around one transaction.
+ *
  * Known limits: after a start, usage is too low until the walk is done. A start or a received snapshot resets the counts of
  * leases and watchers.
  *

@@ -25,6 +25,12 @@
  * is combined from the locations' checksums, so it reads nothing. `Store.load` reads rows, verifies them and holds them until it is
  * released; a copy without a load is correct but blocks, which only offline tools and the WAL replay at startup may do.
  *
+ * How callers avoid waiting for a value:
+ * - A small response or watch block is encoded at once, with holes that reads fill later (`DeferredCopy`).
+ * - Large responses, hashes and sorts hold one `ValueWindow` at a time.
+ * - Applying waits only for values that it compares, keeps or sorts by. The member's `ValuePrefetch` starts reading
+ *   them when the entry is appended.
+ *
  * Begin with types, record, history, key_index and store. `range` finds and streams the rows of a range, `values` has the cache and
  * the loads, and `restore` fills an empty store from a database or an index file.
  *

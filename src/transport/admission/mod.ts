@@ -23,6 +23,17 @@
  *   unshared response above 256 KiB, and thousands of those can make the member refuse requests.
  * - Any paused watcher may keep about 512 KiB of values beyond the budget, which `keelson_value_loaded_bytes` shows.
  *
+ * pools.ts lists the pools of the `Budget`. A write waits for the memory of its estimated result before it is proposed.
+ * A large response is a list of row IDs, pinned until it is sent. One `Reservation` owns its pins and bytes, so a
+ * timeout leaves nothing behind.
+ *
+ * Requests that a reverse proxy forwards are not independent: while one waits, the proxy may be unable to send the
+ * others. So a burst is admitted together (`BudgetShare.mayBorrow`), which leads to the exception in invariant 1.
+ *
+ * In a crowd, each page's stream is admitted before its state is read. Each page makes its own read, with its own
+ * permission check, and only the encoding of equal results is shared. The connections of guests form one tenant, and
+ * their events are sent after those of users.
+ *
  * Client work runs inline while its `TimeAccount` has credit. The rest is queued and gets one time slice per event-loop iteration,
  * by deficit round robin over a tree of accounts. The slice grows with the rest of the iteration, or watchers would fall behind
  * heavy writes. Background work gets at least one step per iteration. Time is measured, except for applying, which is estimated.
