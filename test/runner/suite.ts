@@ -18,7 +18,7 @@ const CASE_TIMEOUT_MS = 900_000;
 const PORTS_PER_JOB = 100;
 const EXIT_USAGE = 2;
 
-/** The options of every suite, for `readOptions`. CONTRIBUTING.md describes them. */
+/** The options of every suite, for `readOptions`. test/README.md describes them. */
 export const COMMON_OPTIONS = {
   only: { type: "string" },
   tier: { type: "string" },

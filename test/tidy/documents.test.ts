@@ -11,7 +11,7 @@ const DOCS = readdirSync("docs", { recursive: true, encoding: "utf8" }).filter((
   .map((name) => `docs/${name}`);
 /** What users read. */
 const PAGES = ["README.md", "SECURITY.md", "CHANGELOG.md", "deploy/helm/other-charts.md", ...DOCS];
-const ALL = [...PAGES, "ARCHITECTURE.md", "CONTRIBUTING.md"];
+const ALL = [...PAGES, "ARCHITECTURE.md", "CONTRIBUTING.md", "test/README.md"];
 const ALERTS = "deploy/alerts.yml";
 const texts = new Map([...ALL, ALERTS].map((page) => [page, readFileSync(page, "utf8")]));
 
