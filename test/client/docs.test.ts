@@ -11,7 +11,9 @@ import { startServer } from "../http/support.ts";
 
 const root = join(import.meta.dirname, "../..");
 const examples = ["docs/client.md", "docs/start.md", "README.md"]
-  .flatMap((page) => blocksOf(readFileSync(join(root, page), "utf8"), "ts"));
+  .flatMap((page) => blocksOf(readFileSync(join(root, page), "utf8"), "ts"))
+  // test/package/generated_clients.nightly.test.ts runs those of Connect's own clients.
+  .filter((example) => !example.includes("keelson/descriptors"));
 const server = await startServer();
 const directory = mkdtempSync(join(tmpdir(), "keelson-docs-"));
 // docs/start.md puts it from the command line.

@@ -1,4 +1,4 @@
-/** The examples of docs/protocols.md, from the installed client package and `keelson proto`, against the executable. */
+/** The examples of the README and docs/protocols.md, from the installed client package and `keelson proto`, against the executable. */
 
 import { $ } from "bun";
 import { afterAll, expect, test } from "bun:test";
@@ -31,7 +31,8 @@ for (const name of ["@bufbuild/protobuf", "@connectrpc", "@types/node"]) {
 
 const [port, peerPort] = await freePorts(2);
 const url = `http://localhost:${port}`;
-const page = readFileSync(join(root, "docs/protocols.md"), "utf8").replaceAll("2379", String(port));
+const PAGES = ["README.md", "docs/protocols.md"];
+const read = (page: string) => readFileSync(join(root, page), "utf8").replaceAll("2379", String(port));
 const flags = [`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`];
 const member = Bun.spawn([keelson, ...flags, `--listen-peer-urls=http://localhost:${peerPort}`], {
   cwd: directory,
@@ -42,7 +43,7 @@ afterAll(async () => {
   await member.exited;
   rmSync(directory, { recursive: true });
 });
-await shell`${keelson} get a --endpoints ${url} --dial-timeout 2m --command-timeout 2m`;
+await shell`${keelson} put greeting hello --endpoints ${url} --dial-timeout 2m --command-timeout 2m`;
 
 async function runTyped(program: string): Promise<string> {
   writeFileSync(join(directory, "program.ts"), program);
@@ -50,12 +51,15 @@ async function runTyped(program: string): Promise<string> {
   return await shell`node program.js`.text();
 }
 
-test.each([
+const TRANSPORTS = [
   ["connect-web", "createConnectTransport"],
   ["connect-web", "createGrpcWebTransport"],
   ["connect-node", "createGrpcTransport"],
-])("the documented program compiles and runs with %s's %s", async (library, transport) => {
-  const [example] = blocksOf(page, "ts");
+];
+const PROGRAMS = PAGES.flatMap((page) => TRANSPORTS.map((transport) => [page, ...transport]));
+
+test.each(PROGRAMS)("the program of %s compiles and runs with %s's %s", async (page, library, transport) => {
+  const [example] = blocksOf(read(page), "ts");
   const program = example.replace("connect-web", library).replaceAll("createConnectTransport", transport);
   expect(await runTyped(program)).toBe("hello\n");
 });
@@ -81,12 +85,18 @@ test("Buf compiles and lints the .proto files", async () => {
   expect(await shell`${root}/node_modules/.bin/buf lint linted`.text()).toBe("");
 });
 
-testWith([PYTHON], "the documented Python client is generated and runs", async () => {
-  const commands = blocksOf(page, "bash").filter((block) => block.includes("keelson proto")).join("");
-  const PATH = [dirname(keelson), dirname(PYTHON.path), process.env["PATH"]].join(":");
-  await shell`bash -ec ${commands}`.env({ ...process.env, PATH }).quiet();
-  const program = `${blocksOf(page, "python")[0]}
+for (const name of PAGES) {
+  testWith([PYTHON], `the Python client of ${name} is generated and runs`, async () => {
+    const page = read(name);
+    const commands = blocksOf(page, "bash").filter((block) => block.includes("keelson proto")).join("").replace(
+      "dist/",
+      "",
+    );
+    const PATH = [dirname(keelson), dirname(PYTHON.path), process.env["PATH"]].join(":");
+    await shell`bash -ec ${commands}`.env({ ...process.env, PATH }).quiet();
+    const program = `${blocksOf(page, "python")[0]}
 from keelson.v1 import inspect_pb2, inspect_pb2_grpc
 print(inspect_pb2_grpc.InspectStub(grpc.insecure_channel("localhost:${port}")).WhoAmI(inspect_pb2.WhoAmIRequest()).is_admin)`;
-  expect(await shell`${PYTHON.path} -c ${program}`.text()).toBe("hello\nTrue\n");
-});
+    expect(await shell`${PYTHON.path} -c ${program}`.text()).toBe("hello\nTrue\n");
+  });
+}

@@ -73,9 +73,9 @@ test("every flag exists", () => {
     ...flagsOf(findTool("keelson", ["help"])!),
     ...["help", "version", ...FOREIGN_FLAGS],
   ]);
-  // Behind `npm run` stand flags of our tests, and behind Helm, kubectl and protoc their own. A name with a star stands for several.
+  // Behind `npm run` stand flags of our tests, and behind Bun, Helm, kubectl and protoc their own. A name with a star stands for several.
   const pattern =
-    /(?<!(?:npm run|npm publish|npm version|helm|kubectl|protoc|^upgrade) [^`\n]*)(?<![\w-])--([a-z][a-z0-9-]*[a-z0-9])(?![\w-]*\*)/gm;
+    /(?<!(?:bun build|npm run|npm publish|npm version|helm|kubectl|protoc|^upgrade) [^`\n]*)(?<![\w-])--([a-z][a-z0-9-]*[a-z0-9])(?![\w-]*\*)/gm;
   expect(missing([...PAGES, ALERTS], pattern, (name) => known.has(name))).toEqual([]);
 });
 
