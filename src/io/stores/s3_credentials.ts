@@ -6,6 +6,9 @@
  * AWS's library implements STS, SSO and `credential_process`, and is loaded on demand. Its chain of profiles and its
  * providers for containers and instances bypass a custom HTTP client, so those parts are ours. Every request thus goes
  * through the store's Transport, once: S3Bucket does the retrying.
+ *
+ * STS, SSO and the metadata service take their endpoints from AWS_ENDPOINT_URL_STS, AWS_ENDPOINT_URL_SSO,
+ * AWS_ENDPOINT_URL_SSO_OIDC and AWS_EC2_METADATA_SERVICE_ENDPOINT, as in AWS's SDKs.
  */
 
 import { ObjectsError } from "../objects.ts";

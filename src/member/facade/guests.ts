@@ -1,4 +1,9 @@
-/** Callers without a credential, while `--auth-guest-role` is set. */
+/**
+ * Callers without a credential, while `--auth-guest-role` is set.
+ *
+ * A client certificate without a user name makes its caller a guest. On the JSON gateway's WebSocket, a cookie named `token`
+ * counts as a token, as in etcd, so its caller is no guest. Guests do not count against a tenant's limits.
+ */
 import { equalBytes, prefixEnd, successor } from "../../base/bytes.ts";
 import { type Condition, condition } from "../../base/conditions/condition.ts";
 import { keyText } from "../../base/text/key_text.ts";

@@ -6,6 +6,8 @@
  *
  * The connections that serve only guests also form one tenant. So they get one client's part of the CPU time and of the memory
  * in transit, from however many addresses. They do not count for their address, which users may share.
+ *
+ * Known limit: a connection with calls of guests and users at once counts for the user, so guests can delay that user's calls.
  */
 import { CONNECTIONS_LEFT_MAX } from "./limits.ts";
 import type { Newcomers } from "./newcomers.ts";

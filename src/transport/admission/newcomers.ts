@@ -1,6 +1,18 @@
 /**
  * New connections of a member that has guests, from addresses at which no user has called. Until its first request, such a
  * connection may be a page's, and a crowd of them would take the connections and the CPU time that guests must leave to users.
+ *
+ * Of the connections kept free (half, at most 4,096), a new one may use:
+ * - all, if it comes from one of the last 4,096 addresses at which users connected to this member;
+ * - otherwise a quarter, if its TLS hello is a browser's: it asks for the public certificate or, if the port has only one
+ *   certificate, offers HTTP/1.1. These handshakes share the CPU time of one client;
+ * - otherwise three quarters.
+ *
+ * Known limits
+ * - A service that has not called this member since its start may need several attempts during a burst. With a browser's
+ *   hello, or without TLS, it competes with the pages until its first call.
+ * - Accepting and resetting a connection takes CPU time that no share limits, so thousands of attempts a second can delay renewals.
+ * - Pages that share an address with a service, as behind a TCP proxy, compete with its new connections.
  */
 import { Amount, type Tally } from "../../base/tally.ts";
 import { TimeAccount } from "./time_account.ts";

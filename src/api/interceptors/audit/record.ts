@@ -2,6 +2,8 @@
  * The fields of a line:
  *
  *     ts, ms            when the request ended, in UTC; its latency
+ *     remote            the client's address
+ *     code, revision    the result: a gRPC status, and the revision of the response
  *     user, proof       empty if anonymous; "simple token", "jwt", "oidc", "certificate", "guest" or "none"
  *     method            the gRPC method, whichever protocol was used
  *     keys              each operation (`do`) on `key`, or up to `end`; `key64` and `end64` if they are not UTF-8
@@ -11,6 +13,9 @@
  *     handshake, name   the port that rejected a handshake; the certificate's common name
  *     leftOut           the rejected handshakes beyond 20 a second
  *     unheard           the client disconnected before the result
+ *
+ * `keys` lists both branches of a transaction. Of a stream without a user, only the first 16 denied watchers are recorded.
+ * Recording adds about a fifth to a write's CPU time, and almost nothing to a read's.
  */
 import type { AuditLog } from "../../../io/audit.ts";
 import type { Clock } from "../../../io/clock.ts";
