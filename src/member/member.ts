@@ -141,6 +141,23 @@ export class Member implements MemberDatabase {
     };
   }
 
+  /** The leader's commit index as far as this member has heard. It stands still while the member is cut off. */
+  get leaderCommitIndex(): number {
+    const { raft } = this.#parts.bootstrapped;
+    return Math.max(raft.commitIndex, raft.role === "leader" ? 0 : this.statistics.announcedCommitIndex);
+  }
+
+  /**
+   * On the leader, the last entry that each other member has acknowledged. One that has acknowledged nothing in this term
+   * is left out, since the leader does not know where its log ends.
+   */
+  get acknowledgedIndexes(): { readonly id: bigint; readonly index: number }[] {
+    const { raft } = this.#parts.bootstrapped;
+    if (raft.role !== "leader") return [];
+    return raft.progress.members.filter(({ id, match }) => id !== raft.id && match > 0)
+      .map(({ id, match }) => ({ id, index: match }));
+  }
+
   /** See `raftDetails`. */
   get raftDetails(): Readonly<Record<string, unknown>> {
     return raftDetails(this.#parts.bootstrapped.raft, this.#parts.core.replica.appliedIndex);

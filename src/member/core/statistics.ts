@@ -90,6 +90,8 @@ export class Statistics implements WalObserver {
   leaderChangeCount = 0;
   /** How often this leader was so late that heartbeats were missed. */
   lateHeartbeatCount = 0;
+  /** The commit index in a leader's last append or snapshot. It may lie beyond this member's log. */
+  announcedCommitIndex = 0;
   /** Learners that this leader made voters of, and why it did not with others. */
   promotionCount = 0;
   readonly failedPromotions = new Map<string, number>();

@@ -16,7 +16,7 @@ export interface LoopParts
   extends
     Omit<LogMemoryParts, "onCompacting">,
     Pick<LogWriterParts, "wal" | "saveSnapshot">,
-    Pick<RaftMessagesParts, "inbox" | "send" | "capacity" | "directory">,
+    Pick<RaftMessagesParts, "inbox" | "send" | "capacity" | "directory" | "statistics">,
     Pick<ProposerParts, "copies">,
     Omit<ApplyQueueParts, "isCommitDurable" | "onEmptyEntry" | "onLoaded" | "timeline"> {
   readonly leadership: Leadership;

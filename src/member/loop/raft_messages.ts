@@ -4,7 +4,7 @@ import type { Capacity } from "../space/mod.ts";
 import type { LogWriter } from "./log_writer.ts";
 import type { Proposer } from "./proposer.ts";
 
-export interface RaftMessagesParts extends Pick<Core, "directory"> {
+export interface RaftMessagesParts extends Pick<Core, "directory" | "statistics"> {
   readonly raft: Raft;
   readonly inbox: Inbox;
   readonly capacity: Capacity;
@@ -37,12 +37,21 @@ export class RaftMessages {
     for (let count = 1;; count++) {
       const message = inbox.next();
       if (message === undefined) return;
+      this.#noteCommitIndex(message);
       // As after a lost message, the leader probes with one append for each heartbeat.
       const isDropped = message.type === MessageType.APPEND && !capacity.admitAppend(message);
       if (message.type === MessageType.SNAPSHOT) this.#offerSnapshot(message);
       else if (!isDropped && !proposer.hold(message, turn.startMs)) raft.step(message);
       if (count % MESSAGES_PER_CLOCK_READING === 0 && turn.isPast()) return;
     }
+  }
+
+  /** A heartbeat does not tell the leader's commit index: its own is capped at what this member has acknowledged. */
+  #noteCommitIndex({ type, term, commit, snapshot }: Message): void {
+    const { raft, statistics } = this.#parts;
+    if (term < raft.term) return;
+    if (type === MessageType.APPEND) statistics.announcedCommitIndex = commit;
+    else if (type === MessageType.SNAPSHOT) statistics.announcedCommitIndex = snapshot!.index;
   }
 
   /** If Raft takes it, the log starts again after it, and saving the snapshot keeps its database. */

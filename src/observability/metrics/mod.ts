@@ -7,7 +7,7 @@
  * 2. What labels tell apart is bounded (base/limits): no client can make series without end.
  * 3. What never happened has no sample where etcd has none.
  *
- * Read: page (writing it in steps), member, store, disk, peers, calls, process, own, values, namespaces.
+ * Read: page (writing it in steps), member, store, disk, assumed, peers, calls, process, own, values, namespaces.
  *
  * These are always 0: `etcd_debugging_disk_backend_commit_{rebalance,spill}_duration_seconds` and
  * `etcd_debugging_snap_save_marshalling_duration_seconds`. So are `etcd_debugging_store_*` and `etcd_grpc_proxy_*`, as
@@ -19,6 +19,7 @@ import type { OperationsMetrics } from "../../http/mod.ts";
 import type { Method } from "../../transport/rpc/call/mod.ts";
 import type { Member } from "../../member/mod.ts";
 import type { PeerStatistics } from "../../cluster/peer/mod.ts";
+import { assumedMetrics } from "./assumed.ts";
 import { apiMetrics, callMetrics, operationsMetrics } from "./calls.ts";
 import { diskMetrics } from "./disk.ts";
 import { memberMetrics } from "./member.ts";
@@ -56,6 +57,7 @@ export function allMetrics(sources: MetricsSources): Metric[] {
     featureMetric(sources),
     ...storeMetrics(member),
     ...diskMetrics(member),
+    ...assumedMetrics(member),
     ...peerMetrics({ memberId: member.id, members: member.members, statistics: peers }),
     ...callMetrics(methods),
     ...apiMetrics(sources.api),

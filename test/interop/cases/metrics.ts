@@ -23,7 +23,7 @@ export const metrics: Case = {
       () => `metrics as in etcd:\n${unlike.join("\n")}`,
       { timeoutMs: 10_000, pollMs: 200 },
     );
-    const own = [...subject.keys()].filter((name) => name.startsWith("keelson_")).length;
+    const own = [...subject.keys()].filter((name) => isOwn(name, subject)).length;
     return `${subject.size - own} of etcd's ${etcd.size}, all but what only Go has, and ${own} of our own`;
   },
 };
@@ -111,6 +111,10 @@ async function scrape({ url }: Server): Promise<Page> {
   return page;
 }
 
+function isOwn(name: string, page: Page): boolean {
+  return name.startsWith("keelson_") || page.get(name)!.help.startsWith("Not in etcd.");
+}
+
 function differences(etcd: Page, subject: Page): string[] {
   const unlike: string[] = [];
   for (const [name, expected] of etcd) {
@@ -131,7 +135,7 @@ function differences(etcd: Page, subject: Page): string[] {
     }
   }
   for (const name of subject.keys()) {
-    if (!etcd.has(name) && !name.startsWith("keelson_")) unlike.push(`${name} is not known to etcd`);
+    if (!etcd.has(name) && !isOwn(name, subject)) unlike.push(`${name} is not known to etcd`);
   }
   return unlike;
 }
