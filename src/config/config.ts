@@ -68,10 +68,15 @@ const CHECKS: ((config: Config) => string | undefined)[] = [
     if (shared === undefined) return undefined;
     return `cannot bind both --listen-client-urls and --listen-client-http-urls on the same url ${shared.text}`;
   },
-  (config) =>
-    config.advertiseClientUrls.length > 0
-      ? undefined
-      : "--advertise-client-urls is required when --listen-client-urls is set explicitly",
+  ({ advertiseClientUrls, listenClientUrls, initialCluster, name }) => {
+    if (advertiseClientUrls.length > 0) return undefined;
+    // Each of these would otherwise be reported by a start of its own.
+    const isListed = initialCluster === "" || initialCluster.split(",").some((entry) => entry.startsWith(`${name}=`));
+    const example = listenClientUrls[0]?.text.replace(/\/\/(?:0\.0\.0\.0|\[::\]):/, "//HOST:");
+    return "--advertise-client-urls is required when --listen-client-urls is set explicitly: " +
+      `give the URL at which clients reach this member${example ? `, such as ${example}` : ""}` +
+      (isListed ? "" : ". Also set --name and --initial-advertise-peer-urls to its entry in --initial-cluster");
+  },
   ({ featureGates }) =>
     featureGates.get("LeaseCheckpointPersist") && !featureGates.get("LeaseCheckpoint")
       ? "enabling feature gate LeaseCheckpointPersist requires enabling feature gate LeaseCheckpoint"

@@ -25,7 +25,7 @@ import {
   Settings,
   withoutSecrets,
 } from "../config/mod.ts";
-import { namesNear, NOT_UTF8 } from "../terminal/command_line/mod.ts";
+import { flagAdvice, NOT_UTF8 } from "../terminal/command_line/mod.ts";
 import { faultText, print, stackOf } from "../terminal/mod.ts";
 import { JOURNAL, openLog, type ProcessLogger } from "../observability/log/mod.ts";
 import { awaitPlacement } from "./autopilot/mod.ts";
@@ -51,7 +51,8 @@ export async function run(argv: readonly string[], environment: Environment): Pr
     return 0;
   }
   if (parsed.kind === "error") {
-    print(2, `${parsed.message}\n${flagsNear(parsed.message)}Run "keelson help flags" for the flags.\n`);
+    const advice = parsed.unknownFlag ? flagAdvice(parsed.unknownFlag, FLAGS.map(({ name }) => name)) : "";
+    print(2, `${parsed.message}\n${advice}Run "keelson help flags" for the flags.\n`);
     return 2;
   }
 
@@ -98,13 +99,6 @@ export async function run(argv: readonly string[], environment: Environment): Pr
   const code = await serve(config, log, new LiveConfig({ start, log, readAgain }));
   await log.close();
   return code;
-}
-
-/** What an unknown flag may stand for, on a line. */
-function flagsNear(message: string): string {
-  const name = /^flag provided but not defined: -(.+)$/.exec(message)?.[1];
-  const near = name === undefined ? [] : namesNear(name, FLAGS.map((flag) => flag.name));
-  return near.length === 0 ? "" : `Did you mean ${near.map((text) => `--${text}`).join(" or ")}?\n`;
 }
 
 interface ReadSettings {

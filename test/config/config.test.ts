@@ -66,7 +66,14 @@ test("what etcd refuses is refused in its words", () => {
     ],
     [
       ["--listen-client-urls=http://127.0.0.1:1"],
-      "--advertise-client-urls is required when --listen-client-urls is set explicitly",
+      "--advertise-client-urls is required when --listen-client-urls is set explicitly: " +
+      "give the URL at which clients reach this member, such as http://127.0.0.1:1",
+    ],
+    [
+      ["--listen-client-urls=https://0.0.0.0:1", "--initial-cluster=a=https://10.0.0.1:2,b=https://10.0.0.2:2"],
+      "--advertise-client-urls is required when --listen-client-urls is set explicitly: " +
+      "give the URL at which clients reach this member, such as https://HOST:1. " +
+      "Also set --name and --initial-advertise-peer-urls to its entry in --initial-cluster",
     ],
     [
       ["--listen-client-urls=http://example.com:1", "--advertise-client-urls=http://x:1"],

@@ -42,6 +42,7 @@ test("an unknown flag is one clear line and exit code 2", () => {
   expect(code).toBe(2);
   expect(lines[0]).toBe("flag provided but not defined: -foo");
   expect(command(["--data-dri=x"]).lines[1]).toBe("Did you mean --data-dir?");
+  expect(command(["--lease-grant-timeout=5s"]).lines[1]).toContain("`lease grant TTL`");
 });
 
 test("what cannot be started with is one JSON line and exit code 1", () => {

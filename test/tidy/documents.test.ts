@@ -15,8 +15,9 @@ const ALL = [...PAGES, "ARCHITECTURE.md", "CONTRIBUTING.md", "test/README.md"];
 const ALERTS = "deploy/alerts.yml";
 const texts = new Map([...ALL, ALERTS].map((page) => [page, readFileSync(page, "utf8")]));
 
-/** Flags of other programs that examples call, and of our tests. */
+/** Flags of other programs that examples call, of our tests, and one that the manual says does not exist. */
 const FOREIGN_FLAGS = [
+  "lease-grant-timeout",
   "pid",
   "package",
   "template",

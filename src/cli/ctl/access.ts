@@ -5,6 +5,7 @@ import { EtcdError, prefixEnd } from "../../client/mod.ts";
 import { Auth, type HeaderResponse, type Init, type Method } from "../../client/messages/mod.ts";
 import {
   badArguments,
+  CommandError,
   type Console,
   ExitCode,
   type FlagValues,
@@ -17,6 +18,24 @@ import { openSession } from "../../connection/mod.ts";
 const ZERO = new Uint8Array(1);
 /** Numbers of etcd's protocol. */
 const PERMISSIONS: Readonly<Record<string, number>> = { READ: 0, WRITE: 1, READWRITE: 2 };
+/** Roles that tutorials describe as built in. */
+const ASSUMED_ROLES: ReadonlyMap<string, string> = new Map([
+  ["etcd-cluster", "Members need no role: they authenticate each other by TLS, with --peer-client-cert-auth."],
+  ["guest", "For reads without a login, run `role add guest`, and start the members with --auth-guest-role=guest."],
+]);
+
+/** Runs a command about `role`, and explains its absence if it is an assumed one. */
+async function aboutRole<Result>(role: string, command: Promise<Result>): Promise<Result> {
+  try {
+    return await command;
+  } catch (error) {
+    const advice = ASSUMED_ROLES.get(role);
+    if (advice === undefined || !(error instanceof CommandError)) throw error;
+    const { code, message, cause } = error;
+    if (!(cause instanceof EtcdError) || cause.reason !== "ROLE_NAME_NOT_FOUND") throw error;
+    throw new CommandError(code, `${message} Only root is built in.\n${advice}`, { cause });
+  }
+}
 
 /** A call that returns nothing but a header, and the sentence that says what was done. */
 async function change<Request>(
@@ -145,7 +164,8 @@ export async function changePassword(invocation: Invocation): Promise<number> {
 export async function grantRole(invocation: Invocation): Promise<number> {
   const usage = "user grant command requires user name and role name as its argument";
   const [user, role] = expectArguments(invocation, 2, usage);
-  return await change(invocation, Auth.userGrantRole, { user, role }, `Role ${role} is granted to user ${user}`);
+  const sentence = `Role ${role} is granted to user ${user}`;
+  return await aboutRole(role, change(invocation, Auth.userGrantRole, { user, role }, sentence));
 }
 
 export async function revokeRole(invocation: Invocation): Promise<number> {
@@ -161,13 +181,13 @@ export async function addRole(invocation: Invocation): Promise<number> {
 
 export async function deleteRole(invocation: Invocation): Promise<number> {
   const [role] = expectArguments(invocation, 1, "role delete command requires role name as its argument");
-  return await change(invocation, Auth.roleDelete, { role }, `Role ${role} deleted`);
+  return await aboutRole(role, change(invocation, Auth.roleDelete, { role }, `Role ${role} deleted`));
 }
 
 export async function getRole(invocation: Invocation): Promise<number> {
   const [role] = expectArguments(invocation, 1, "role get command requires role name as its argument");
   const session = await openSession(invocation);
-  session.show("roleGet", { response: await session.call(Auth.roleGet, { role }, {}), name: role });
+  session.show("roleGet", { response: await aboutRole(role, session.call(Auth.roleGet, { role }, {})), name: role });
   return ExitCode.SUCCESS;
 }
 
@@ -179,14 +199,20 @@ export async function listRoles(invocation: Invocation): Promise<number> {
 }
 
 export async function grantPermission(invocation: Invocation): Promise<number> {
-  const { arguments: [name, type, ...keys], flags } = invocation;
+  const { arguments: [name, type, ...keys], flags, console } = invocation;
   if (keys.length < 1) {
     throw badArguments("role grant command requires role name, permission type, and key [endkey] as its argument");
   }
   const permType = PERMISSIONS[type.toUpperCase()];
   if (permType === undefined) throw badArguments(`invalid permission type: ${type}`);
   const perm = { permType, ...permittedRange(keys, flags) };
-  return await change(invocation, Auth.roleGrantPermission, { name, perm }, `Role ${name} updated`);
+  await aboutRole(name, change(invocation, Auth.roleGrantPermission, { name, perm }, `Role ${name} updated`));
+  if (perm.range_end.length === 0 && !flags.isSet("prefix") && console.isTerminal) {
+    console.error(
+      `This covers only the key ${JSON.stringify(keys[0])}. For all keys that begin with it, add --prefix.\n`,
+    );
+  }
+  return ExitCode.SUCCESS;
 }
 
 export async function revokePermission(invocation: Invocation): Promise<number> {
@@ -198,7 +224,7 @@ export async function revokePermission(invocation: Invocation): Promise<number> 
   const end = rawText(range.range_end);
   const what = end === "" ? `key ${keys[0]}` : `range [${keys[0]}, ${end === "\0" ? "<open ended>" : `${end})`}`;
   const sentence = `Permission of ${what} is revoked from role ${role}`;
-  return await change(invocation, Auth.roleRevokePermission, { role, ...range }, sentence);
+  return await aboutRole(role, change(invocation, Auth.roleRevokePermission, { role, ...range }, sentence));
 }
 
 /** What a permission is for: an end of one byte 0 means all keys behind the first. */

@@ -28,7 +28,8 @@ export async function endpointHealth(invocation: Invocation): Promise<number> {
   // Each member is asked by itself, the login included: one that is ill must not hide the others.
   const session = await openSession(invocation, false);
   const endpoints = await endpointsOf(session, invocation.flags.boolean("cluster"));
-  const list = await Promise.all(endpoints.map((endpoint) => healthOf(endpoint, session.at(endpoint))));
+  const checks = await Promise.all(endpoints.map((endpoint) => healthOf(endpoint, session.at(endpoint))));
+  const list = checks.map(({ health }) => health);
   const ill = list.filter(({ error }) => error !== "");
   if (session.display.format === "simple") {
     for (const { endpoint, error } of ill) {
@@ -36,22 +37,31 @@ export async function endpointHealth(invocation: Invocation): Promise<number> {
     }
   }
   session.show("endpointHealth", list);
-  if (ill.length > 0) throw new CommandError(ExitCode.ERROR, "unhealthy cluster");
-  return ExitCode.SUCCESS;
+  if (ill.length === 0) return ExitCode.SUCCESS;
+  // Not for scripts: finding the cause takes time, which a probe with a deadline may not have.
+  const causes = invocation.console.isTerminal ? await Promise.all(checks.map(({ findCause }) => findCause())) : [];
+  throw new CommandError(ExitCode.ERROR, ["unhealthy cluster", ...new Set(causes.flat())].join("\n"));
+}
+
+interface HealthCheck {
+  readonly health: Health;
+  /** The lines that other commands print below such a failure. */
+  readonly findCause: () => Promise<string[]>;
 }
 
 /** A member that reads any key can commit; one that forbids it as well. */
-async function healthOf(endpoint: string, session: Session): Promise<Health> {
+async function healthOf(endpoint: string, session: Session): Promise<HealthCheck> {
   const beganMs = performance.now();
   const { caller } = session;
   const deadline = session.deadline();
-  let error = "";
+  let error = "", failure: EtcdError | undefined;
   try {
     await caller.call(KV.range, { key: new TextEncoder().encode("health") }, deadline);
   } catch (reason) {
     if (!(reason instanceof EtcdError)) throw reason;
-    if (reason.reason !== "PERMISSION_DENIED") error = await headline(reason);
+    if (reason.reason !== "PERMISSION_DENIED") failure = reason;
   }
+  if (failure !== undefined) error = await headline(failure);
   const took = formatDuration(performance.now() - beganMs);
   if (error === "") {
     try {
@@ -62,7 +72,10 @@ async function healthOf(endpoint: string, session: Session): Promise<Health> {
     }
   }
   caller.close();
-  return { endpoint, isHealthy: error === "", took, error };
+  return {
+    health: { endpoint, isHealthy: error === "", took, error },
+    findCause: async () => failure === undefined ? [] : (await explain(failure, session.settings)).split("\n").slice(1),
+  };
 }
 
 export async function endpointStatus(invocation: Invocation): Promise<number> {

@@ -12,7 +12,7 @@ export type ParseResult =
   /** `-h` or `--help` was given. */
   | { readonly kind: "help" }
   /** Go's text. */
-  | { readonly kind: "error"; readonly message: string };
+  | { readonly kind: "error"; readonly message: string; readonly unknownFlag?: string };
 
 /** The arguments as they may be logged. */
 export function withoutSecrets(args: readonly string[]): string[] {
@@ -49,7 +49,7 @@ export function parseArguments(args: readonly string[], settings: Settings): Par
     if (flag === undefined) {
       if (name === "help" || name === "h") return { kind: "help" };
       const message = withCause(`flag provided but not defined: -${name}`, invisibleCharacterIn("its name", name));
-      return { kind: "error", message };
+      return { kind: "error", message, unknownFlag: name };
     }
     const isBoolean = flag.kind === "bool" || flag.kind === "ignored";
     if (text === undefined) {

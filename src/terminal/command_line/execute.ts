@@ -22,7 +22,8 @@ export async function execute(root: Command, args: readonly string[], console: C
       return error.code;
     }
     if (!(error instanceof UsageError)) throw error;
-    const near = error instanceof UnknownFlagError ? flagsNear(error.flagName, found) : "";
+    const known = flagsOf(found.path).flags().map((flag) => flag.name);
+    const near = error instanceof UnknownFlagError ? flagAdvice(error.flagName, known) : "";
     console.error(
       `Error: ${withCause(error.message, invisibleCharacterInArguments(args))}\n${near}See '${name} --help'.\n`,
     );
@@ -88,8 +89,12 @@ function unknownCommand(path: readonly Command[], typed: string): UsageError {
   return new UsageError(`unknown command ${JSON.stringify(typed)} for "${name}"${suggestions}`);
 }
 
-function flagsNear(name: string, { path }: Found): string {
-  const near = namesNear(name, flagsOf(path).flags().map((flag) => flag.name)).map((text) => `--${text}`);
+/** What an unknown flag may stand for, as a line, or nothing. */
+export function flagAdvice(name: string, known: readonly string[]): string {
+  if (name === "lease-grant-timeout") {
+    return "etcd has no such flag either: a lease expires after its own TTL, which `lease grant TTL` sets.\n";
+  }
+  const near = namesNear(name, known).map((text) => `--${text}`);
   return near.length === 0 ? "" : `Did you mean ${near.join(" or ")}?\n`;
 }
 

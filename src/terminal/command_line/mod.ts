@@ -20,7 +20,7 @@ export {
   ExitCode,
   type Invocation,
 } from "./command.ts";
-export { execute, namesNear } from "./execute.ts";
+export { execute, flagAdvice, namesNear } from "./execute.ts";
 export { type Completed, type Flag, FlagError, readFlagValue } from "./flag.ts";
 export { FlagValues } from "./flag_values.ts";
 export { findCommand, flagsOf, parseFlags, UsageError } from "./parse.ts";

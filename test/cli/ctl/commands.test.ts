@@ -85,6 +85,9 @@ test("an error says which layer failed, and at once where that is known", async 
     1,
     "127.0.0.1:1 is unhealthy: failed to commit proposal: context deadline exceeded\nError: unhealthy cluster\n",
   ]);
+  expect((await ctl(["endpoint", "health"], { ...at("127.0.0.1:1"), isTerminal: true })).error).toContain(
+    "Error: unhealthy cluster\n127.0.0.1:1 refuses connections",
+  );
   expect(await runTool(["get", "x", "--endpoints", ""], { program: "keelson" })).toMatchObject({
     code: 2,
     error: "Error: etcdclient: no available endpoints\n",

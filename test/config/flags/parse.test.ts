@@ -86,7 +86,7 @@ test("what Go refuses is refused in its words", () => {
       'invalid value "http://127.0.0.1:1/x" for flag -listen-client-urls: URL must not contain a path: http://127.0.0.1:1/x',
     ],
   ];
-  for (const [args, message] of cases) expect(parse(...args).result).toEqual({ kind: "error", message });
+  for (const [args, message] of cases) expect(parse(...args).result).toMatchObject({ kind: "error", message });
 });
 
 test("integers are read in Go's bases, and beyond 2^53 they stay as large as a number can be", () => {
