@@ -3,6 +3,9 @@
  * flushed to a byte boundary. Such blocks form one ordinary deflate stream:
  *
  *     header | block ... | empty final block | CRC-32 | size
+ *
+ * A unary protobuf response begins with its size, so its compressed bytes are held in memory. Once those reach 1 MiB, or memory
+ * is short, the rest of the stream is not compressed.
  */
 
 import { Buffer } from "node:buffer";

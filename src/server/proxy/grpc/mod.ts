@@ -15,6 +15,10 @@
  * 5. Every watcher on the shared stream starts at the member's current revision, so no client's start
  *    revision stops the progress responses of others.
  *
+ * With several endpoints, each is checked with a linearizable read twice a second, and calls go in turn to those that pass.
+ * A client's running watch stream moves only after 15 silent seconds, because a move ends a watch whose last revision has been
+ * compacted.
+ *
  * Read in this order: routes, upstream_member, upstream, passed_on, admitted_call, forward, namespace, range_cache, written_keys,
  * leasing, kv, watch_message, feed_stream, watch_group, watch, lease, cluster, health, message_log, proxy.
  *
