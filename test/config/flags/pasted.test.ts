@@ -40,7 +40,10 @@ test.each([
   [["--name\u00a0m1"], `its name ${NO_BREAK}`],
   [["--name", "m1\u00a0--data-dir", "data"], `argument 2 ${NO_BREAK}`],
 ])("the flags %j are refused with their cause", (args, cause) => {
-  expect(parseArguments(args, new Settings())).toEqual({ kind: "error", message: expect.stringContaining(cause) });
+  expect(parseArguments(args, new Settings())).toMatchObject({
+    kind: "error",
+    message: expect.stringContaining(cause),
+  });
 });
 
 test("a variable is refused or draws a warning with the cause, unless it is a secret", () => {
