@@ -45,6 +45,10 @@ test("an unknown flag is one clear line and exit code 2", () => {
   expect(command(["--lease-grant-timeout=5s"]).lines[1]).toContain("`lease grant TTL`");
 });
 
+test.each(["keelson", "etcd"])("%s names a typographic dash in place of a flag's hyphens", (program) => {
+  expect(command(["\u2014name=a"], { program }).lines[0]).toContain("argument 1 begins with a typographic dash");
+});
+
 test("what cannot be started with is one JSON line and exit code 1", () => {
   for (
     const args of [["--name=a", "nonsense"], ["--discovery-token=x"], ["--log-format=xml"], [

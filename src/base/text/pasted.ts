@@ -3,6 +3,8 @@
 /** Unicode's spaces other than U+0020, and the characters without width. */
 const INVISIBLE = /[\u00a0\u00ad\u1680\u2000-\u200f\u2028-\u202f\u205f\u2060\u3000\ufeff]/;
 const NO_BREAK_SPACES = "\u00a0\u2007\u202f";
+/** Typesetting turns the two hyphens of a flag into an en or em dash. */
+const DASHED_FLAG = /^[\u2013\u2014]-?[a-z]/;
 const QUOTED = /^["'\u2018-\u201e].*["'\u2018-\u201e]$/;
 
 /** A sentence about the first such character of `text`, which is called `subject`. It does not repeat the text. */
@@ -14,9 +16,11 @@ export function invisibleCharacterIn(subject: string, text: string): string | un
   return `${subject} contains ${name} (U+${code}): remove it, or type a normal space`;
 }
 
-/** The same for a command line, whose arguments count from 1. */
-export function invisibleCharacterInArguments(args: readonly string[]): string | undefined {
-  return args.map((argument, at) => invisibleCharacterIn(`argument ${at + 1}`, argument)).find(Boolean);
+/** The same for a command line, whose arguments count from 1, or else about a flag that begins with a dash. */
+export function pastingMistakeInArguments(args: readonly string[]): string | undefined {
+  const dashed = args.findIndex((argument) => DASHED_FLAG.test(argument));
+  return args.map((argument, at) => invisibleCharacterIn(`argument ${at + 1}`, argument)).find(Boolean) ??
+    (dashed < 0 ? undefined : `argument ${dashed + 1} begins with a typographic dash: type two hyphens (--)`);
 }
 
 /** Docker's --env-file and a manifest's `args` remove no quotes, and no shell removes typographic ones. */

@@ -1,6 +1,6 @@
 /** The command line, read as Go's `flag` package reads it. */
 
-import { invisibleCharacterIn, invisibleCharacterInArguments, withCause } from "../../base/text/pasted.ts";
+import { invisibleCharacterIn, pastingMistakeInArguments, withCause } from "../../base/text/pasted.ts";
 import { HIDDEN } from "./environment.ts";
 import { findRetiredFlag } from "./retired.ts";
 import type { Settings } from "./settings.ts";
@@ -70,7 +70,7 @@ export function parseArguments(args: readonly string[], settings: Settings): Par
   }
   const rest = args.slice(index);
   // Such a character joins two arguments, so the one that is left over may be a later one.
-  const cause = rest.length === 0 ? undefined : invisibleCharacterInArguments(args);
+  const cause = rest.length === 0 ? undefined : pastingMistakeInArguments(args);
   if (cause === undefined) return { kind: "parsed", rest };
   return { kind: "error", message: withCause(`${JSON.stringify(rest[0])} is not a valid flag`, cause) };
 }

@@ -1,4 +1,4 @@
-import { invisibleCharacterInArguments, withCause } from "../../base/text/pasted.ts";
+import { pastingMistakeInArguments, withCause } from "../../base/text/pasted.ts";
 import { hasRawBytes } from "../../base/text/raw_text.ts";
 import { type Command, CommandError, type Console, ExitCode } from "./command.ts";
 import { NOT_UTF8 } from "./flag.ts";
@@ -25,7 +25,7 @@ export async function execute(root: Command, args: readonly string[], console: C
     const known = flagsOf(found.path).flags().map((flag) => flag.name);
     const near = error instanceof UnknownFlagError ? flagAdvice(error.flagName, known) : "";
     console.error(
-      `Error: ${withCause(error.message, invisibleCharacterInArguments(args))}\n${near}See '${name} --help'.\n`,
+      `Error: ${withCause(error.message, pastingMistakeInArguments(args))}\n${near}See '${name} --help'.\n`,
     );
     return ExitCode.ERROR;
   }
