@@ -3,7 +3,7 @@
  *
  * Several clusters may write to one backup, and one rule orders them: a cluster `follows` another only if that had ended before it
  * began. A disk is held if a descendant follows it. Empty members restore the only cluster that no relative follows, and so never
- * one that would be held. A cluster that has never held a key is no rival to one that has.
+ * one that would be held. A cluster that has never held a key is no rival to one that has, unless both ran at the same time.
  * Addresses select nothing: they change at every start of some containers, and a copy may have the same.
  *
  * The backup does not show that a cluster was replaced in these cases, so its disks and the new ones stop each other
@@ -66,12 +66,15 @@ export function chooseTimeline(
       idOf(other) !== idOf(one) && (areRelated(other, one) || mayDescend(other, one)) && follows(other, one, archived)
     )
   );
-  const used = unreplaced.filter(({ isKeyless }) => !isKeyless);
-  // If none has had a key, the last one may still have users and roles.
-  const current = used.length > 0 ? used : unreplaced.toSorted((a, b) => a.endMs - b.endMs).slice(-1);
+  // Of several without keys, the last one stays: it may have users and roles.
+  const yieldsTo = (one: ArchivedTimeline, other: ArchivedTimeline): boolean =>
+    one.isKeyless === true && (follows(other, one, archived) || (!other.isKeyless && follows(one, other, archived)));
+  const current = unreplaced.filter((one) => !unreplaced.some((other) => yieldsTo(one, other)));
   if (current.length !== 1) return current.map(idOf);
   // What has continued elsewhere may be production after a failover, or a copy that began while production was down.
-  const local = archived.filter((timeline) => !timeline.isKeyless && overlap(timeline.peerUrls ?? [], peerUrls));
+  const local = archived.filter((timeline) =>
+    overlap(timeline.peerUrls ?? [], peerUrls) && !(timeline.isKeyless && follows(current[0], timeline, archived))
+  );
   return local.length === 0 || isAt(current[0], peerUrls) ? current[0] : [...new Set([...current, ...local].map(idOf))];
 }
 

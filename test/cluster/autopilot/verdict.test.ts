@@ -315,6 +315,8 @@ test.each<[string, ArchivedTimeline[], string, string]>([
   ["an import after an empty start", [keyless(A), ran("B", "x", 30, 40, snapshotOf("Z"))], "", "B B B"],
   ["the same at other addresses", [keyless(A), ran("B", "y", 30, 40, snapshotOf("Z"))], "", "B B B"],
   ["an empty cluster that began later", [A, keyless(ran("B", "x", 30, 40))], "", "A A A"],
+  ["a later empty cluster at other addresses", [A, keyless(ran("B", "y", 30, 40))], "", "A AB? A"],
+  ["an empty cluster that ran at the same time", [until(A, 35), keyless(ran("B", "y", 30, 40))], "", "AB? AB? AB?"],
   ["two empty clusters", [keyless(A), keyless(ran("B", "x", 30, 40))], "", "B B B"],
   ["an empty cluster beside two others", [A, ran("B", "x", 30, 40), keyless(ran("C", "x", 1, 5))], "", "AB? AB? AB?"],
   ["an empty cluster beside a damaged one", [keyless(A), unreadable("B")], "", "B B B"],
