@@ -44,6 +44,7 @@ export class Provisioner {
   readonly #caller: Caller = { proof: "none", credential: undefined, identify: () => this.#auth.ownRequester };
   /** By user: a declared password, and a hash that is known to be of it. Finding that out again would cost a bcrypt. */
   #hashes = new Map<string, { readonly password: string; readonly hashed: string }>();
+  #outdated: AbortSignal | undefined;
 
   constructor(member: ProvisionedMember) {
     this.#member = member;
@@ -77,11 +78,23 @@ export class Provisioner {
     return report;
   }
 
-  async apply(declared: Declarations): Promise<ProvisioningReport> {
+  /**
+   * Proposes nothing more once `outdated` is aborted. The first pass may take minutes, in which an administrator may remove a
+   * user from the declarations and delete it. One call at a time.
+   */
+  async apply(declared: Declarations, outdated?: AbortSignal): Promise<ProvisioningReport> {
     const report: ProvisioningReport = { changes: [], problems: [], extras: [] };
-    await this.#catchUp();
-    await this.#apply(declared, report);
-    return report;
+    this.#outdated = outdated;
+    try {
+      await this.#catchUp();
+      await this.#apply(declared, report);
+      return report;
+    } catch (error) {
+      if (error !== outdated?.reason) throw error;
+      return { ...report, problems: [], extras: [] };
+    } finally {
+      this.#outdated = undefined;
+    }
   }
 
   /** Never kept: a snapshot replaces it. */
@@ -182,6 +195,7 @@ export class Provisioner {
 
   /** The stored hash if it is that of this password. */
   async #hash(name: string, password: string): Promise<string> {
+    this.#outdated?.throwIfAborted();
     const known = this.#hashes.get(name);
     if (known?.password === password && known.hashed === this.#storedHash(name)) return known.hashed;
     const result = await this.#member.facade.logins.hash(password, name);
@@ -197,6 +211,7 @@ export class Provisioner {
     request: MessageInitShape<Schema>,
   ): Promise<boolean> {
     return new Promise((resolve, reject) => {
+      this.#outdated?.throwIfAborted();
       const body = toBinary(schema, create(schema, request));
       this.#member.facade.propose(this.#caller, operation, body, (outcome, failure) => {
         const error = failure ?? outcome?.error;

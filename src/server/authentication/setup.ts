@@ -24,7 +24,10 @@ export class AuthenticationSetup {
   readonly #file: UsersFile | undefined;
   #lastRead: Declarations | undefined;
   #applied: Declarations | undefined;
-  #lastError = "";
+  /** The pass that applies the file. It is aborted when the file changes, or cannot be read. */
+  #pass: AbortController | undefined;
+  /** The messages of the errors that persist. */
+  readonly #errors = { read: "", apply: "" };
   #isPartlyApplied = false;
 
   private constructor(parts: AuthenticationParts, file: UsersFile | undefined) {
@@ -82,7 +85,7 @@ export class AuthenticationSetup {
 
   /** The users file, or a part of it, cannot be applied at present. Undefined without such a file. */
   get isFileFailing(): boolean | undefined {
-    return this.#file && (this.#lastError !== "" || this.#isPartlyApplied);
+    return this.#file && (this.#errors.read !== "" || this.#errors.apply !== "" || this.#isPartlyApplied);
   }
 
   /** With a secret, root is identified by a certificate. */
@@ -133,23 +136,38 @@ export class AuthenticationSetup {
   }
 
   async #poll(file: UsersFile, provisioner: Provisioner): Promise<void> {
-    const { tasks, log } = this.#parts;
+    const { tasks } = this.#parts;
     try {
       const previous = this.#lastRead;
       const declared = this.#lastRead = await file.readInSteps(() => tasks.sleep(0));
-      if (declared === previous && declared !== this.#applied) {
-        this.#report(await provisioner.apply(declared));
-        this.#applied = declared;
-      }
-      this.#lastError = "";
+      this.#errors.read = "";
+      if (declared !== previous) this.#pass?.abort();
+      else if (declared !== this.#applied && this.#pass === undefined) void this.#apply(declared, provisioner);
     } catch (error) {
-      const { message } = error as Error;
-      if (message !== this.#lastError && !tasks.isStopped) {
-        log.error("cannot apply --auth-users-file; will try again", { error });
-      }
-      this.#lastError = message;
+      this.#pass?.abort();
+      this.#fail("read", error as Error);
     }
     tasks.after(POLL_MS, () => void this.#poll(file, provisioner));
+  }
+
+  async #apply(declared: Declarations, provisioner: Provisioner): Promise<void> {
+    const { signal } = this.#pass = new AbortController();
+    try {
+      this.#report(await provisioner.apply(declared, signal));
+      if (!signal.aborted) this.#applied = declared;
+      this.#errors.apply = "";
+    } catch (error) {
+      this.#fail("apply", error as Error);
+    }
+    this.#pass = undefined;
+  }
+
+  #fail(stage: "read" | "apply", error: Error): void {
+    const { tasks, log } = this.#parts;
+    if (error.message !== this.#errors[stage] && !tasks.isStopped) {
+      log.error("cannot apply --auth-users-file; will try again", { error });
+    }
+    this.#errors[stage] = error.message;
   }
 
   #report({ changes, problems, extras }: ProvisioningReport): void {

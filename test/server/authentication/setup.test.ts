@@ -214,3 +214,18 @@ test("a large file is parsed on another thread and read in steps, with the same 
   declare(`${text}  - { name: user-7 }`);
   await expect(read()).rejects.toThrow(`--auth-users-file ${path}: line 302: users[300]: is declared twice`);
 }, 30_000);
+
+test("a slow pass does not add a user again who was removed from the file and deleted meanwhile", async () => {
+  const server = await startMember(), { auth } = server.member.keyspace;
+  const ann = "{ name: ann, password-file: ann }", hashing = Promise.withResolvers<string>();
+  await server.call(Auth.method.userAdd, { name: "bob", options: { noPassword: true } });
+  using _ = spyOn(passwords, "hash").mockReturnValueOnce(hashing.promise);
+  await run(server, declare(`users: [${ann}, { name: bob }]`));
+  await server.clock.advance(2500);
+  declare(`users: [${ann}]`);
+  await server.clock.advance(2500);
+  await server.call(Auth.method.userDelete, { name: "bob" });
+  hashing.resolve("$2a$10$0$outdated");
+  await server.clock.advance(2500);
+  expect(auth.userNames()).toEqual(["ann"]);
+});
