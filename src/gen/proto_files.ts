@@ -1883,6 +1883,8 @@ message NamespaceUsage {
   uint64 share_bytes = 8;
   // The member that responds refuses its puts and lease grants for that share. False in a sum over children.
   bool is_share_exceeded = 9;
+  // Leases of users who may also write other tenants, which are not among \`leases\`. 0 in a sum over children.
+  uint64 shared_leases = 10;
 }
 
 message Namespace {

@@ -171,8 +171,8 @@ test("a team's leases count neither for another team nor for the folder of a gro
   await enableAccess(server, Object.fromEntries(groups));
   const grantFor = (groups: string) =>
     server.errorOf(Lease.method.leaseGrant, { TTL: 60n }, withToken(`x.someone.${groups}`));
-  expect(await grantFor("all red")).toBe("no error");
-  expect(await grantFor("all red")).toContain('user "oidc-group:all, oidc-group:red" has 1 lease without a key');
+  expect([await grantFor("all red"), await grantFor("red all")]).toEqual(["no error", "no error"]);
+  expect(await grantFor("all red")).toContain('who may write "/all/", "/red/" is limited to 2 leases');
   expect([await grantFor("all blue"), await grantFor("all")]).toEqual(["no error", "no error"]);
 });
 

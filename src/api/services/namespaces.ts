@@ -230,7 +230,7 @@ function childOf(tenant: Tenant, measures: Measures): MessageInitShape<typeof Na
 /** The sum over `tenants`, with the share of `sharer`. */
 function usageOf(
   tenants: readonly Tenant[],
-  { nowMs, shareOf, isShareExceeded }: Measures,
+  { nowMs, shareOf, isShareExceeded, sharedLeaseCountOf }: Measures,
   sharer: Tenant | undefined,
 ): MessageInitShape<typeof NamespaceUsageSchema> {
   const sum = (valueOf: (tenant: Tenant) => number): bigint =>
@@ -246,6 +246,7 @@ function usageOf(
     storedBytes: sum(({ storedSize }) => storedSize),
     shareBytes: BigInt(share === Infinity ? 0 : share),
     isShareExceeded: sharer !== undefined && isShareExceeded(sharer),
+    sharedLeases: BigInt(sharer === undefined ? 0 : sharedLeaseCountOf(sharer)),
   };
 }
 

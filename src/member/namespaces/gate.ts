@@ -29,6 +29,8 @@ export interface Measures {
   readonly nowMs: number;
   readonly shareOf: (tenant: Tenant) => number;
   readonly isShareExceeded: (tenant: Tenant) => boolean;
+  /** The leases of the accounts that a tenant is part of. */
+  readonly sharedLeaseCountOf: (tenant: Tenant) => number;
 }
 
 /** A write in flight. It counts against its tenants until `end`, which is called once. */
@@ -115,11 +117,12 @@ export class NamespaceGate {
 
   measures(): Measures {
     const { namespaces } = this.directory, nowMs = this.#parts.clock.monotonicMs();
-    const survey = this.#shares.survey(namespaces, nowMs);
+    const survey = this.#shares.survey(namespaces, nowMs), sharedCounts = this.#leases.countShared();
     return {
       nowMs,
       shareOf: (tenant) => survey.shareOf(tenant),
       isShareExceeded: (tenant) => this.#shares.isExceeded(namespaces, tenant, nowMs),
+      sharedLeaseCountOf: ({ id }) => sharedCounts.get(id) ?? 0,
     };
   }
 
@@ -294,11 +297,7 @@ export class NamespaceGate {
 
   #open(): Directory {
     this.#directory?.close();
-    const leases = this.#leases = new LeaseOwners();
-    this.#keyspace.lessor.observe({
-      onFirstKey: (id, key) => leases.onFirstKey(id, key, directory),
-      onLastKey: (id) => leases.onLastKey(id),
-    });
+    this.#leases = new LeaseOwners();
     const directory = this.#directory = new Directory(this.#keyspace.store, this.#parts, () => {
       // Otherwise the end of the entry, or of the installation, refreshes.
       if (this.#parts.replica.phase === "whole") this.refresh();

@@ -1,34 +1,40 @@
 /**
  * Finds what a lease counts for when it is granted, since a grant names no key. That follows from the caller's permissions:
- * a caller with one tenant is charged to it, and one with several to an account of its own (`lease_owners.ts`).
+ * a caller with one tenant is charged to it, and one with several to an account of those tenants (`lease_owners.ts`).
  */
-import { equalBytes } from "../../base/bytes.ts";
+import { bytesFromLatin1, latin1 } from "../../base/bytes.ts";
 import type { AuthStore, KeySpan } from "../../state/auth/mod.ts";
-import { type Caller, clientNameOf, usersOf } from "../core/mod.ts";
+import { type Caller, usersOf } from "../core/mod.ts";
 import type { Directory } from "./directory.ts";
 import type { Namespace } from "./namespace.ts";
 import { spanReachesInto } from "./ranges.ts";
 
-export interface SeveralTenants {
-  /** The same for all callers that act as the same users. */
-  readonly name: string;
-  /** The largest limit on leases that one of the tenants has; 0 if none has one. */
+/** The tenants in which a caller's write permissions begin. */
+export class TenantSet {
+  /** Each tenant's limit on leases, by its ID. */
+  readonly limits: ReadonlyMap<string, number>;
+  /** The prefixes of the first tenants. */
+  readonly prefixes: readonly Uint8Array[];
+  /** The same for equal sets. */
+  readonly id: string;
+  /** What the tenants may hold together; 0 if one of them has no limit. */
   readonly leasesMax: number;
+
+  constructor(limits: ReadonlyMap<string, number>) {
+    const ids = [...limits.keys()].sort(), values = [...limits.values()];
+    this.limits = limits;
+    this.prefixes = ids.slice(0, NAMED_MAX).map(bytesFromLatin1);
+    this.id = JSON.stringify(ids);
+    this.leasesMax = values.includes(0) ? 0 : values.reduce((sum, limit) => sum + limit, 0);
+  }
 }
 
-/** The tenants in which write permissions begin. */
-interface Homes {
-  /** The prefix of one of them. */
-  readonly prefix: Uint8Array | undefined;
-  readonly areSeveral: boolean;
-  readonly leasesMax: number;
-}
-
-const NO_HOMES: Homes = { prefix: undefined, areSeveral: false, leasesMax: 0 };
+/** Tenants that a refusal names. */
+const NAMED_MAX = 3;
 
 export class Grantors {
   /** By a user's spans, which are replaced when its permissions change, as the list of namespaces is when one does. */
-  readonly #known = new WeakMap<readonly KeySpan[], { namespaces: readonly Namespace[]; homes: Homes }>();
+  readonly #known = new WeakMap<readonly KeySpan[], { namespaces: readonly Namespace[]; tenants: TenantSet }>();
 
   /** A tenant's prefix, if the caller has only that one. `usual` is the prefix of the connection's tenant. */
   find(
@@ -36,38 +42,30 @@ export class Grantors {
     directory: Directory,
     caller: Caller,
     usual: Uint8Array | undefined,
-  ): Uint8Array | SeveralTenants | undefined {
+  ): Uint8Array | TenantSet | undefined {
     const users = usersOf(caller);
     if (typeof users === "string") return undefined;
     const lists = users.map((user) => auth.permittedKeys(user, "write")).filter((spans) => typeof spans !== "string");
-    const { prefix, areSeveral, leasesMax } = lists.map((spans) => this.#homesOf(directory, spans))
-      .reduce(unite, NO_HOMES);
-    if (areSeveral) return { name: clientNameOf(caller), leasesMax };
+    const sets = lists.map((spans) => this.#tenantsOf(directory, spans));
+    const tenants = sets.length === 1 ? sets[0] : new TenantSet(new Map(sets.flatMap(({ limits }) => [...limits])));
+    if (tenants.limits.size > 1) return tenants;
     // Root, or a permission that spans tenants, names none of them. The requests of the connection do.
     const isUsualWritable = usual !== undefined && lists.flat().some((span) => spanReachesInto(span, usual));
-    return isUsualWritable ? usual : prefix;
+    return isUsualWritable ? usual : tenants.prefixes[0];
   }
 
-  #homesOf(directory: Directory, spans: readonly KeySpan[]): Homes {
+  #tenantsOf(directory: Directory, spans: readonly KeySpan[]): TenantSet {
     const { namespaces } = directory, known = this.#known.get(spans);
-    if (known?.namespaces === namespaces) return known.homes;
-    const homes = spans.map(({ start }) => homeAt(directory, start)).reduce(unite, NO_HOMES);
-    this.#known.set(spans, { namespaces, homes });
-    return homes;
+    if (known?.namespaces === namespaces) return known.tenants;
+    const limits = new Map<string, number>();
+    for (const { start } of spans) {
+      const namespace = directory.find(start);
+      if (namespace !== undefined) {
+        limits.set(latin1(namespace.tenantPrefix(start)), namespace.find(start).limits.leases);
+      }
+    }
+    const tenants = new TenantSet(limits);
+    this.#known.set(spans, { namespaces, tenants });
+    return tenants;
   }
-}
-
-function homeAt(directory: Directory, key: Uint8Array): Homes {
-  const namespace = directory.find(key);
-  if (namespace === undefined) return NO_HOMES;
-  return { prefix: namespace.tenantPrefix(key), areSeveral: false, leasesMax: namespace.find(key).limits.leases };
-}
-
-function unite(a: Homes, b: Homes): Homes {
-  if (a.prefix === undefined || b.prefix === undefined) return a.prefix === undefined ? b : a;
-  return {
-    prefix: a.prefix,
-    areSeveral: a.areSeveral || b.areSeveral || !equalBytes(a.prefix, b.prefix),
-    leasesMax: Math.max(a.leasesMax, b.leasesMax),
-  };
 }

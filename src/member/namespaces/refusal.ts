@@ -28,12 +28,11 @@ export function refuse(tenant: Tenant, cause: RefusalCause, waitMs = 0): Namespa
 }
 
 export function refusalText(tenant: Tenant, cause: RefusalCause): string {
-  const reason = tenant instanceof LeaseAccount ? accountReasonOf(tenant, cause) : reasonOf(tenant, cause);
-  return `${tenantText(tenant)} ${reason}`;
+  return `${tenantText(tenant)} ${reasonOf(tenant, cause)}`;
 }
 
 export function tenantText(tenant: Tenant): string {
-  if (tenant instanceof LeaseAccount) return `user ${JSON.stringify(tenant.user)}`;
+  if (tenant instanceof LeaseAccount) return accountText(tenant);
   const { owner, prefix } = tenant;
   return `namespace ${quoted(owner.name)}${prefix.length === owner.prefix.length ? "" : ` (prefix ${quoted(prefix)})`}`;
 }
@@ -45,8 +44,7 @@ function reasonOf({ limits, storedSize }: Tenant, cause: RefusalCause): string {
   return `is limited to ${limits[cause]} ${unit[limits[cause] === 1 ? 0 : 1]}`;
 }
 
-function accountReasonOf({ leaseCount }: LeaseAccount, cause: RefusalCause): string {
-  const leases = `${leaseCount} ${leaseCount === 1 ? "lease" : "leases"}`;
-  const remedy = cause === "share" ? "" : ", or raise --leases of one of its tenants";
-  return `has ${leases} without a key, or beyond a tenant's limit: revoke unused leases${remedy}`;
+function accountText({ tenants: { prefixes, limits } }: LeaseAccount): string {
+  const rest = limits.size > prefixes.length ? ` and ${limits.size - prefixes.length} more` : "";
+  return `the group of users who may write ${prefixes.map((prefix) => quoted(prefix)).join(", ")}${rest}`;
 }

@@ -47,12 +47,6 @@ export interface LeaseStatus {
   readonly keyCount: number;
 }
 
-/** Told when a lease gets its first key, and when it loses its last one other than by its revocation. */
-export interface AttachmentObserver {
-  onFirstKey(id: bigint, key: Uint8Array): void;
-  onLastKey(id: bigint): void;
-}
-
 /** With fewer keys, checking each is as fast as remembering the result. */
 const COVERED_KEYS_MIN = 8;
 
@@ -67,16 +61,11 @@ export class Lessor {
   #schedule: Schedule | undefined;
   /** Leases that the schedule does not hold yet. */
   #promotion: Promotion | undefined;
-  #observer: AttachmentObserver | undefined;
 
   constructor(options: LessorOptions) {
     this.#options = options;
     this.#leases = new LeaseTable(options.hashSeed ?? 0);
     this.#attachments = new Attachments(options.hashSeed ?? 0);
-  }
-
-  observe(observer: AttachmentObserver): void {
-    this.#observer = observer;
   }
 
   // --- replicated state
@@ -125,10 +114,9 @@ export class Lessor {
     if (lease === undefined) return false;
     const slot = this.#attachments.slotOf(key);
     if (slot === lease.slot) return true;
-    if (slot >= 0) this.#detach(key, this.#leases.at(slot)!);
+    if (slot >= 0) this.#attachments.detach(key, this.#leases.at(slot)!);
     this.#attachments.attach(key, lease);
     if (lease.cover?.keys.has(key) === false) lease.cover = undefined;
-    if (lease.entries.length === 1) this.#observer?.onFirstKey(id, key);
     return true;
   }
 
@@ -136,13 +124,8 @@ export class Lessor {
   detach(id: bigint, key: Uint8Array): boolean {
     const lease = this.#leases.find(id);
     if (lease === undefined || this.#attachments.slotOf(key) !== lease.slot) return false;
-    this.#detach(key, lease);
-    return true;
-  }
-
-  #detach(key: Uint8Array, lease: Lease): void {
     this.#attachments.detach(key, lease);
-    if (lease.entries.length === 0) this.#observer?.onLastKey(lease.id);
+    return true;
   }
 
   /**

@@ -28,57 +28,53 @@ async function start(options: Partial<MemberOptions> = {}): Promise<void> {
 const grant = async (user: Cluster) => (await world.run(user.call(Lease.grant, { TTL: 600n }))).ID;
 const put = (user: Cluster, key: string, lease: bigint) => world.run(user.call(KV.put, { key: utf8(key), lease }));
 
-async function counts(): Promise<Record<string, number>> {
+/** By tenant: its own leases, and the shared ones. */
+async function counts(): Promise<Record<string, number[]>> {
   const { tenants } = await world.call(Namespaces.usage, {});
-  return Object.fromEntries(
-    tenants.filter(({ usage }) => usage!.leases > 0n).map((
-      { prefix, usage },
-    ) => [utf8Text(prefix), Number(usage!.leases)]),
+  const all = tenants.map(({ prefix, usage }) =>
+    [utf8Text(prefix), [usage!.leases, usage!.shared_leases].map(Number)] as const
   );
+  return Object.fromEntries(all.filter(([, counts]) => counts.some(Boolean)));
 }
 
-test("the lease of a user with one tenant counts for it at once", async () => {
+test("the lease of a user with one tenant counts for it", async () => {
   await start();
   await world.call(Auth.userRevokeRole, { name: "ann", role: "common" });
   await grant(world.ann);
-  expect(await counts()).toEqual({ [RED]: 1 });
+  expect(await counts()).toEqual({ [RED]: [1, 0] });
 });
 
-test("that of a user with several counts for the tenant of its first key, until it has no key", async () => {
+test("a team that leaks locks in a common folder is refused, and the folder's other users are not", async () => {
   await start();
-  const [first, second] = [await grant(world.ann), await grant(world.ann)];
-  expect(await counts()).toEqual({});
-  await put(world.ann, `${RED}a`, first);
-  await put(world.ann, `${COMMON}a`, first);
-  await put(world.ann, `${COMMON}b`, second);
-  expect(await counts()).toEqual({ [RED]: 1, [COMMON]: 1 });
-  await put(world.ann, `${COMMON}b`, 0n);
-  expect(await counts()).toEqual({ [RED]: 1 });
-  await world.run(world.ann.call(Lease.revoke, { ID: first }));
-  expect(await counts()).toEqual({});
-});
-
-test("a team that leaks the leases of a common key is refused, and the others are not", async () => {
-  await start();
-  await world.limit({ leases: 3n });
-  for (let i = 0; i < 3; i++) await put(world.ann, `${COMMON}leader`, await grant(world.ann));
-  const last = await grant(world.ann);
-  await expect(grant(world.ann)).rejects.toThrow('user "ann" has 3 leases without a key');
-  await put(bob, `${COMMON}bob`, await grant(bob));
-  expect(await counts()).toEqual({ [COMMON]: 2 });
-  await world.run(world.ann.call(Lease.revoke, { ID: last }));
+  await world.limit({ leases: 2n });
+  const leases = [];
+  for (let i = 0; i < 4; i++) await put(world.ann, `${COMMON}lock/${i}`, leases[i] = await grant(world.ann));
+  await expect(grant(world.ann)).rejects.toThrow(`who may write "${COMMON}", "${RED}" is limited to 4 leases`);
+  await put(bob, `${BLUE}a`, await grant(bob));
+  await world.call(Auth.userRevokeRole, { name: "bob", role: "blue" });
+  await grant(bob);
+  expect(await counts()).toMatchObject({ [COMMON]: [1, 5], [BLUE]: [0, 1] });
+  await world.run(world.ann.call(Lease.revoke, { ID: leases[0] }));
   await grant(world.ann);
 });
 
-test("leases beyond a tenant's limit stay with their user, whose grants are then refused", async () => {
+test("users with the same tenants share one limit", async () => {
   await start();
-  await world.limit({ leases: 2n });
-  for (let i = 0; i < 4; i++) await put(world.ann, `${RED}${i}`, await grant(world.ann));
-  await expect(grant(world.ann)).rejects.toThrow("beyond a tenant's limit");
-  expect(await counts()).toEqual({ [RED]: 2 });
+  await world.limit({ leases: 1n });
+  await world.call(Auth.userRevokeRole, { name: "bob", role: "blue" });
+  await world.call(Auth.userGrantRole, { user: "bob", role: "ann" });
+  for (const user of [world.ann, bob]) await grant(user);
+  await expect(grant(bob)).rejects.toThrow("is limited to 2 leases");
 });
 
-test("without a limit, a leak ends at its user's share of the quota, and the others continue", async () => {
+test("a team without a limit does not get that of the common folder", async () => {
+  await start();
+  await world.call(Namespaces.updateChild, { update: { name: utf8("teams"), leases: 1n }, child: utf8("common") });
+  for (let i = 0; i < 3; i++) await put(world.ann, `${RED}${i}`, await grant(world.ann));
+  expect(await counts()).toEqual({ [RED]: [0, 3], [COMMON]: [0, 3] });
+});
+
+test("without a limit, a leak ends at the team's share of the quota, and the others continue", async () => {
   await start({ quotaBackendBytes: 64 << 10 });
   await put(bob, `${BLUE}a`, await grant(bob));
   const leak = async () => {
@@ -86,6 +82,6 @@ test("without a limit, a leak ends at its user's share of the quota, and the oth
       await Promise.all(Array.from({ length: 20 }, () => world.ann.call(Lease.grant, { TTL: 600n })));
     }
   };
-  await expect(world.run(leak())).rejects.toThrow(/share exceeded.*user "ann"/);
+  await expect(world.run(leak())).rejects.toThrow(/share exceeded.*teams.red/);
   await put(bob, `${COMMON}bob`, await grant(bob));
 });

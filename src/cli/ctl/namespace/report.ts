@@ -18,6 +18,7 @@ function measuredJson({ usage, limits }: Measured): object {
       ...limitsFrom((limit) => limit.usage && (usage?.[limit.usage] ?? 0)),
       storedBytes: Number(usage?.stored_bytes ?? 0),
       shareBytes: Number(usage?.share_bytes ?? 0),
+      ...usage?.shared_leases ? { sharedLeases: Number(usage.shared_leases) } : {},
     },
   };
 }
@@ -42,9 +43,10 @@ function usageCells({ usage, limits }: Measured, isSum: boolean): string[] {
   return MEASURED_LIMITS.map((row) => {
     const format = row.kind === "size" ? formatSize : String;
     const amount = Number(usage?.[row.usage] ?? 0), limit = Number(limits?.[row.field] ?? 0);
-    if (limit === 0) return format(amount);
+    const shared = row.name === "leases" && usage?.shared_leases ? `, and ${usage.shared_leases} shared` : "";
+    if (limit === 0) return format(amount) + shared;
     if (isSum) return `${format(amount)} (${format(limit)} each)`;
-    return `${format(amount)} of ${format(limit)} (${Math.floor(amount * 100 / limit)}%)`;
+    return `${format(amount)} of ${format(limit)} (${Math.floor(amount * 100 / limit)}%)${shared}`;
   });
 }
 

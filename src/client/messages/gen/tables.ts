@@ -877,6 +877,7 @@ export const NamespaceUsage = /* @__PURE__ */ schema("NamespaceUsage", () => ({
   stored_bytes: uint64(7),
   share_bytes: uint64(8),
   is_share_exceeded: bool(9),
+  shared_leases: uint64(10),
 }));
 export type NamespaceUsage = Of<typeof NamespaceUsage>;
 
