@@ -1,14 +1,4 @@
-/**
- * Libraries for Server-Sent Events, each following a watch. They print a line `event:NAME DATA` for every event.
- *
- * What each needs in production, beyond the defaults with which it is tested:
- * - eventsource, event-source-polyfill: open a new one if it gives up.
- * - @microsoft/fetch-event-source: throw in `onclose`, or it stops when a response ends normally.
- * - httpx-sse, sseclient-py: reconnect in a loop with the last ID. httpx's default timeout of 5 s ends an idle watch.
- * - r3labs/sse: call `Subscribe` again when it returns. For events above 64 KiB, set `ClientMaxBufferSize`.
- * - go-sse: for events above 64 KiB, call the connection's `Buffer`.
- * - Spring's WebClient: reconnect with `retryWhen` and `repeatWhen`. For events above 256 KiB, set `maxInMemorySize`.
- */
+/** Libraries for Server-Sent Events, each following a watch. They print a line `event:NAME DATA` for every event. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
