@@ -3,7 +3,7 @@
 import { Backoff } from "../../../base/backoff.ts";
 import { CLIENT_RETRY_MS } from "../../../base/limits.ts";
 import { WireError } from "../../../base/varint.ts";
-import { type CallListener, cancellationOf, EtcdError, type TransportCall } from "../../../client/mod.ts";
+import { type CallListener, EtcdError, type TransportCall } from "../../../client/mod.ts";
 import { type Init, Watch, type WatchCreateRequest, type WatchRequest } from "../../../client/messages/mod.ts";
 import type { Timer } from "../../../io/clock.ts";
 import type { HttpField } from "../../../io/net.ts";
@@ -19,13 +19,9 @@ const PROXY_PROGRESS_MS = 100, PROXY_PROGRESS_MS_MAX = 10_000;
  * move ends the watchers whose position is compacted, or whose token has expired, as a lost connection does.
  */
 const WATCH_PATIENCE_MS = 15_000;
-/** Milliseconds for which a lost stream looks for a member that has memory for all its feeds. */
-const RESUME_SEARCH_MS = 3000;
 
 /** The id of messages that are for no watcher alone. */
 const NO_WATCHER = -1;
-
-export const CONNECTION_LOST: EtcdError = new EtcdError("UNAVAILABLE", "the connection to the member was lost");
 
 export interface FeedStreamOptions {
   readonly upstream: Upstream;
@@ -37,15 +33,13 @@ export interface StreamFeed {
   readonly id: number;
   /** The member has confirmed it on the current call. Set by the stream. */
   isCreated: boolean;
-  /** The rest of a revision is still to come. */
-  readonly isCut: boolean;
 }
 
 export interface FeedListener<Feed> {
   /** Asked for each creation, also after a lost connection. */
   request(feed: Feed): WatchCreateRequest;
   created(feed: Feed, message: WatchMessage): void;
-  /** Events, or none: a sign of progress. */
+  /** Events, or none: a sign of progress. All fragments of a response come in one turn. */
   received(feed: Feed, message: WatchMessage): void;
   /** The member refuses it, or ends it. The listener must remove it. */
   ended(feed: Feed, message: WatchMessage): void;
@@ -65,10 +59,11 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
   #call: TransportCall | undefined;
   /** A member confirms creations in their order. */
   #unconfirmed: Feed[] = [];
-  /** Of those, the first so many were created with the call, after a lost one. */
-  #resumingCount = 0;
-  /** When a member first had no memory to resume them. */
-  #refusedMs: number | undefined;
+  /**
+   * Of the response that is arriving. Go's client silently drops whatever comes between two fragments, and a client's stream is
+   * fed by several of these. So fragments wait until the response is whole.
+   */
+  #fragments: WatchMessage[] = [];
   #retry: Timer | undefined;
   readonly #backoff = new Backoff(CLIENT_RETRY_MS, 40 * CLIENT_RETRY_MS);
   #progress: Timer | undefined;
@@ -130,9 +125,9 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
   }
 
   #open(member: UpstreamMember = this.#options.upstream.next()): void {
-    this.#resumingCount = this.#retry === undefined ? 0 : this.#feeds.size;
     this.#retry = undefined;
     this.#unconfirmed = [];
+    this.#fragments = [];
     this.patienceMs = CALL_PATIENCE_MS;
     this.member = member;
     this.#call = member.open(Watch.watch.path, this.#options.headers, this);
@@ -164,13 +159,11 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
     this.patienceMs = WATCH_PATIENCE_MS;
     this.header = message.header;
     if (!message.isCreated && message.watchId === NO_WATCHER) return this.#listener.progressed(message);
-    if (message.isCreated && this.#resumingCount > 0) {
-      if (this.#triesElsewhere(message)) {
-        this.#call?.cancel();
-        return this.onEnd(CONNECTION_LOST);
-      }
-      if (--this.#resumingCount === 0) this.#refusedMs = undefined;
-    }
+    if (message.isFragment) return void this.#fragments.push(message);
+    for (const part of [...this.#fragments.splice(0), message]) this.#dispatch(part);
+  }
+
+  #dispatch(message: WatchMessage): void {
     const id = message.isCreated ? this.#unconfirmed.shift()?.id : message.watchId;
     const feed = this.#feeds.get(id ?? NO_WATCHER);
     if (feed === undefined) return;
@@ -178,15 +171,6 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
     if (!message.isCreated) return this.#listener.received(feed, message);
     feed.isCreated = true;
     this.#listener.created(feed, message);
-  }
-
-  /** A member sends a client elsewhere if it has no memory for resumed watchers, but knows these only by a start revision. */
-  #triesElsewhere({ isCanceled, cancelReason }: WatchMessage): boolean {
-    const reason = isCanceled ? cancellationOf(cancelReason).reason : undefined;
-    if (reason !== "TOO_MANY_WATCHERS" && reason !== "TOO_MANY_STREAMS") return false;
-    const nowMs = this.#options.upstream.clock.monotonicMs();
-    this.#refusedMs ??= nowMs;
-    return nowMs - this.#refusedMs < RESUME_SEARCH_MS;
   }
 
   onEnd(error: EtcdError | undefined): void {
@@ -199,8 +183,7 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
     const isFinal = error !== undefined && !this.#canResume(error);
     for (const feed of [...this.#feeds.values()]) {
       feed.isCreated = false;
-      // A client that has half of a revision cannot be sent the rest of it alone.
-      if (isFinal || feed.isCut) this.#listener.failed(feed, error ?? CONNECTION_LOST);
+      if (isFinal) this.#listener.failed(feed, error);
     }
   }
 

@@ -12,8 +12,9 @@
  *    Responses and events wait for space in it, and never pause a stream that other clients share.
  * 4. With a namespace no key outside of it can be named, read or watched, by any service. Leases are the whole cluster's: who
  *    revokes one deletes all keys on it.
- * 5. Every watcher on the shared stream starts at the member's current revision, so no client's start
+ * 5. Every new watcher on the shared stream starts at the member's current revision, so no client's start
  *    revision stops the progress responses of others.
+ * 6. A client is sent nothing between the fragments of one response.
  *
  * With several endpoints, each is checked with a linearizable read twice a second, and calls go in turn to those that pass.
  * A client's running watch stream moves only after 15 silent seconds, because a move ends a watch whose last revision has been

@@ -22,8 +22,7 @@ const REPEATABLE: ReadonlySet<string> = new Set(
 
 /**
  * Milliseconds for which a write waits at a failing member: the request timeout, which a member that hangs cannot enforce.
- * Other calls that change something, such as a defragmentation, may themselves be why it fails its probes. With one
- * endpoint writes wait too: a new connection may have reached the same member, and only overtaken their upload.
+ * Other calls that change something, such as a defragmentation, may themselves be why it fails its probes.
  */
 const WRITE_PATIENCE_MS = 7000;
 const WRITES: ReadonlySet<string> = new Set(

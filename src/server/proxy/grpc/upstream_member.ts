@@ -14,7 +14,7 @@ import {
   type Transport,
   type TransportCall,
 } from "../../../client/mod.ts";
-import { Lease } from "../../../client/messages/mod.ts";
+import { Lease, Maintenance } from "../../../client/messages/mod.ts";
 import type { Logger } from "../../../io/log.ts";
 import { PROXY_METADATA } from "../../../transport/rpc/call/mod.ts";
 
@@ -24,6 +24,9 @@ export const PROBE_ROUND_MS = 500;
 export const CALL_PATIENCE_MS = 1000;
 /** After an election, a healthy member can miss one round by responding just after another. */
 const MISSED_ROUNDS_MAX = 1;
+
+/** These versions of etcd respond to a progress request at once, even while a watcher of the stream is unsynced. */
+const EARLY_PROGRESS_VERSIONS = /^3\.(?:[0-4]\.|5\.[0-7]\b)/;
 
 /** Calls go to the members with the lowest value. So without a quorum, those that respond still serve serializable reads. */
 export const Health = {
@@ -51,6 +54,8 @@ export class UpstreamMember {
   #missedCount = 0;
   #isLoggedAsFailing = false;
   #readCount: number | undefined;
+  /** Unknown again after an interruption, in which the member may have been replaced. */
+  #progress: "unknown" | "asked" | "early" | "reliable" = "unknown";
   /** A probe has succeeded in this round. */
   hasServed = false;
 
@@ -107,9 +112,32 @@ export class UpstreamMember {
     this.#movable.delete(listener);
     if (error?.status === "UNAVAILABLE") {
       this.#isServing = false;
+      this.#progress = "unknown";
       this.#onInterrupted();
     }
     listener.onEnd(error);
+  }
+
+  /** Whether its progress response proves that all earlier events were sent. False until `askVersion` has found out. */
+  get hasReliableProgress(): boolean {
+    return this.#progress === "reliable";
+  }
+
+  askVersion(): void {
+    if (this.#progress !== "unknown") return;
+    this.#progress = "asked";
+    let version = "";
+    const call = this.open(Maintenance.status.path, [], {
+      patienceMs: CALL_PATIENCE_MS,
+      onMessage: (message) => void ({ version } = Maintenance.status.response.decode(message)),
+      onEnd: (error) => {
+        // The old versions tell every caller. So one that requires a user is newer.
+        if (error?.status === "UNAVAILABLE" || error?.isUnsent) this.#progress = "unknown";
+        else this.#progress = EARLY_PROGRESS_VERSIONS.test(version) ? "early" : "reliable";
+      },
+    });
+    call.send(new Uint8Array(0));
+    call.end();
   }
 
   /** Probes a sole endpoint that has been quiet for seconds. Otherwise an idle proxy would lose a write to find a failure. */

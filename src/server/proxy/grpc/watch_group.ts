@@ -5,13 +5,22 @@
  * A member ignores the progress requests of a stream while one of its watchers is unsynced, compacted or not yet started. So
  * every shared feed starts at the member's current revision. A watcher of a future revision skips the events before it. A
  * watcher of a past revision reads them from a catch-up feed on another stream, until that has reached its shared feed.
+ * Only after a lost connection do shared feeds start in the past, since a second feed for each could exceed the member's limits.
  */
 
 import { latin1 } from "../../../base/bytes.ts";
-import type { EtcdError } from "../../../client/mod.ts";
+import { cancellationOf, type EtcdError } from "../../../client/mod.ts";
 import { WatchCreateRequest } from "../../../client/messages/mod.ts";
-import { CONNECTION_LOST, FeedStream, type FeedStreamOptions, type StreamFeed } from "./feed_stream.ts";
+import { FeedStream, type FeedStreamOptions, type StreamFeed } from "./feed_stream.ts";
 import { SharedResponse, type WatchMessage } from "./watch_message.ts";
+
+/** A catch-up feed that a limit refuses tries again after so many milliseconds, when others have finished, and so many times. */
+const CATCH_UP_RETRY_MS = 200, CATCH_UP_REFUSALS_MAX = 150;
+const WATCHER_LIMITS: readonly EtcdError["reason"][] = [
+  "TOO_MANY_WATCHERS",
+  "TOO_MANY_STREAMS",
+  "NAMESPACE_QUOTA_EXCEEDED",
+];
 
 /** What is watched, and how: equal for watchers that are sent the same events. */
 export interface WatchedRange {
@@ -59,7 +68,10 @@ interface Feed extends StreamFeed {
   target: Feed | undefined;
   /** The first revision that the member has not sent all of. */
   next: number;
+  /** The rest of a response is about to be delivered. */
   isCut: boolean;
+  /** Of a catch-up feed: how often its watchers were refused. */
+  refusalCount: number;
 }
 
 export class WatchGroup {
@@ -78,7 +90,8 @@ export class WatchGroup {
   constructor(options: FeedStreamOptions) {
     this.#options = options;
     this.#shared = new FeedStream<Feed>(options, {
-      request: ({ range }) => range.request,
+      // A revision earlier than needed, which the member has had already: it ignores progress requests before a watcher's start.
+      request: ({ range, next }) => ({ ...range.request, start_revision: BigInt(next > 1 ? next - 1 : next) }),
       created: (feed, message) => this.#created(feed, message),
       received: (feed, message) => this.#deliver(feed, message),
       ended: (feed, message) => this.#ended(feed, message),
@@ -141,7 +154,7 @@ export class WatchGroup {
   // --- Feeds and their watchers.
 
   #newFeed(stream: FeedStream<Feed>, range: WatchedRange): Feed {
-    const state = { target: undefined, next: 0, isCreated: false, isCut: false };
+    const state = { target: undefined, next: 0, isCreated: false, isCut: false, refusalCount: 0 };
     return { id: this.#nextId++, stream, range, watchers: new Set(), catchUps: new Set(), ...state };
   }
 
@@ -175,10 +188,7 @@ export class WatchGroup {
 
   /** Drops a feed that is over. Watchers that were catching up with it begin again. Returns its own watchers. */
   #dissolve(feed: Feed): ProxyWatcher[] {
-    for (const catchUp of [...feed.catchUps]) {
-      if (catchUp.isCut) this.#fail(catchUp, CONNECTION_LOST);
-      else for (const watcher of this.#dissolve(catchUp)) this.add(watcher);
-    }
+    for (const catchUp of [...feed.catchUps]) for (const watcher of this.#dissolve(catchUp)) this.add(watcher);
     const watchers = this.#takeWatchers(feed);
     this.#dropIfUnused(feed);
     return watchers;
@@ -191,14 +201,29 @@ export class WatchGroup {
   // --- Catching up.
 
   /** `watchers` all continue at the revision `next`, which `target` has passed. */
-  #catchUp(watchers: readonly ProxyWatcher[], next: number, target: Feed): void {
+  #catchUp(watchers: readonly ProxyWatcher[], next: number, target: Feed, refusalCount = 0): void {
     const feed = this.#newFeed(this.#openCatchUpStream(), target.range);
     feed.next = next;
     feed.target = target;
+    feed.refusalCount = refusalCount;
     target.catchUps.add(feed);
     for (const watcher of watchers) this.#move(watcher, feed);
     // Another member could stay behind the shared feed for as long as the range is written.
     feed.stream.add(feed, this.#shared.member);
+    feed.stream.member?.askVersion();
+  }
+
+  /** A catch-up feed needs a second watcher of the member for a moment. A confirmed watcher must not end for that. */
+  #retriesLater(feed: Feed, { cancelReason }: WatchMessage): boolean {
+    if (feed.target === undefined || feed.refusalCount >= CATCH_UP_REFUSALS_MAX) return false;
+    if (!WATCHER_LIMITS.includes(cancellationOf(cancelReason).reason)) return false;
+    this.#options.upstream.clock.after(CATCH_UP_RETRY_MS, () => {
+      // Its watchers may have left, or a new connection may have created it.
+      if (feed.watchers.size === 0 || feed.isCreated) return;
+      this.#catchUp([...feed.watchers], feed.next, feed.target!, feed.refusalCount + 1);
+      this.#dropIfUnused(feed);
+    });
+    return true;
   }
 
   /**
@@ -215,7 +240,10 @@ export class WatchGroup {
       received: (feed, message) => this.#deliver(feed, message),
       ended: (feed, message) => this.#ended(feed, message),
       failed: (feed, error) => this.#fail(feed, error),
-      progressed: (message) => this.#advance(stream, message),
+      progressed: (message) => {
+        if (stream.member?.hasReliableProgress) this.#advance(stream, message);
+        else stream.member?.askVersion();
+      },
       needsProgress: () => true,
     });
     stream.seekProgressLater();
@@ -226,7 +254,8 @@ export class WatchGroup {
 
   /** A shared feed is confirmed, perhaps again after a lost connection. */
   #created(feed: Feed, message: WatchMessage): void {
-    const start = message.revision + 1;
+    // A feed that is resumed continues at its position.
+    const start = feed.next || message.revision + 1;
     for (const watcher of feed.watchers) watcher.next = watcher.next === 0 ? start : Math.max(watcher.next, feed.next);
     feed.next = start;
     for (const watcher of feed.watchers) watcher.created(message);
@@ -236,6 +265,7 @@ export class WatchGroup {
   }
 
   #ended(feed: Feed, message: WatchMessage): void {
+    if (this.#retriesLater(feed, message)) return;
     // The feed's position may be compacted, and not that of a watcher which starts later.
     const isAhead = ({ next }: ProxyWatcher) => message.compactRevision > 0 && next >= message.compactRevision;
     const { ended = [], ahead = [] } = Object.groupBy(
@@ -264,7 +294,10 @@ export class WatchGroup {
     this.#join(feed);
   }
 
-  /** A response that a shared feed's confirmation has overtaken does no harm: the feed starts after its revision. */
+  /**
+   * A response that a shared feed's confirmation has overtaken does no harm: a new feed starts after its revision, and a resumed
+   * one is created before any progress request of its call.
+   */
   #advance(stream: FeedStream<Feed>, { revision }: WatchMessage): void {
     const feeds = [...stream.feeds.values()].filter(({ isCreated }) => isCreated);
     for (const feed of feeds) feed.next = Math.max(feed.next, revision + 1);

@@ -5,6 +5,7 @@ import { utf8 } from "../../../../src/base/bytes.ts";
 import { type CallListener, EtcdError, type Transport } from "../../../../src/client/mod.ts";
 import {
   type Init,
+  Maintenance,
   Watch,
   WatchCreateRequest,
   type WatchRequest,
@@ -63,12 +64,20 @@ class ScriptedMember extends ScriptedStream implements Transport {
   readonly mayRepeat = false;
   readonly streams: ScriptedStream[] = [];
   isSilent = false;
+  version = "3.7.5";
   prober: CallListener | undefined;
 
   open(...[path, , listener]: Parameters<Transport["open"]>) {
     if (path.includes("Health")) {
       this.prober = listener;
       const end = () => this.isSilent || listener.onEnd(new EtcdError("PERMISSION_DENIED", "any response passes"));
+      return { send() {}, end, cancel() {}, pause() {}, resume() {} };
+    }
+    if (path === Maintenance.status.path) {
+      const end = () => {
+        listener.onMessage(Maintenance.status.response.encode({ version: this.version }));
+        listener.onEnd(undefined);
+      };
       return { send() {}, end, cancel() {}, pause() {}, resume() {} };
     }
     const stream = this.streams.length === 0 ? this : new ScriptedStream();
@@ -238,33 +247,56 @@ test("after a lost connection it goes on with the first revision that was not se
   member.listener!.onEnd(new EtcdError("UNAVAILABLE", "gone"));
   await clock.advance(1000);
   member.streams[1].create(1n, 20);
+  member.streams[1].put(1n, [12, 15]);
   member.streams[1].put(1n, [21]);
-  const catchUp = member.streams[2];
-  expect(catchUp.startRevisions).toEqual([13n]);
-  catchUp.create(2n, 21);
-  catchUp.put(2n, [15, 21]);
-  member.streams[1].put(1n, [22]);
-  expect(watcher.seen).toEqual(["created", "11 12", "created", "15 21", "22"]);
+  expect(member.streams.map(({ startRevisions }) => startRevisions)).toEqual([[0n], [12n]]);
+  expect(watcher.seen).toEqual(["created", "11 12", "created", "15", "21"]);
+});
+
+test("a watcher outlasts a lost connection if just the revisions that it has had are compacted", async () => {
+  const { member, clock, group } = start(), watcher = new RecordingWatcher();
+  group.add(watcher);
+  member.create(1n, 10);
+  member.listener!.onEnd(new EtcdError("UNAVAILABLE", "gone"));
+  await clock.advance(1000);
+  member.streams[1].create(1n, 11);
+  member.streams[1].say({ watch_id: 1n, canceled: true, compact_revision: 11n }, 11);
+  member.streams[2].create(2n, 11);
+  expect([member.streams[3].startRevisions, watcher.seen.includes("ended: ")]).toEqual([[11n], false]);
 });
 
 test.each(
   [
     ["TOO_MANY_WATCHERS", "of this client"],
-    ["TOO_MANY_STREAMS", "--max-buffered-bytes"],
+    ["NAMESPACE_QUOTA_EXCEEDED", 'namespace "a" is limited to 2 watchers'],
   ] as const,
-)("a lost stream that meets %s tries again for seconds before its watcher ends", async (reason, detail) => {
-  const { member, clock, group } = start(), watcher = new RecordingWatcher();
-  const { message } = ownError(reason, { detail });
-  group.add(watcher);
-  member.create(1n, 10);
-  member.listener!.onEnd(new EtcdError("UNAVAILABLE", "gone"));
-  for (let second = 0; second <= 3; second++) {
-    expect(watcher.seen).toEqual(["created"]);
-    await clock.advance(1000);
+)("a confirmed watcher whose catching up meets %s tries again for 30 s", async (reason, detail) => {
+  const { member, clock, past } = startWithCatchUp(), { message } = ownError(reason, { detail });
+  for (let count = 0; count <= 150; count++) {
+    expect([past.seen, member.streams.at(-1)!.startRevisions]).toEqual([["created"], [3n]]);
+    if (count === 0) {
+      member.streams[1].listener!.onEnd(new EtcdError("UNAVAILABLE", "gone"));
+      await clock.advance(1000);
+    }
     member.streams.at(-1)!.say({ watch_id: -1n, created: true, canceled: true, cancel_reason: message }, 10);
+    await clock.advance(200);
   }
-  expect([member.streams.length, watcher.seen]).toEqual([5, ["created", `ended: ${message}`]]);
+  expect(past.seen).toEqual(["created", `ended: ${message}`]);
 });
+
+test.each([["3.4.23", false], ["3.5.7", false], ["3.5.8", true], ["3.5.21", true]])(
+  "whether a progress response of etcd %s ends the catching up: %p",
+  async (version, isReliable) => {
+    const { member, clock, group } = start(), past = new RecordingWatcher(3);
+    member.version = version;
+    group.add(past);
+    member.create(1n, 10);
+    member.streams[1].create(2n, 10);
+    await clock.advance(100);
+    member.streams[1].say({ watch_id: -1n }, 10);
+    expect([group.hasSent(past, 10), member.streams[1].listener === undefined]).toEqual([isReliable, isReliable]);
+  },
+);
 
 test("a client's watchers are confirmed or refused in its order, and get the ids that a member would give", async () => {
   const { member, clock, upstream } = start();
@@ -348,14 +380,18 @@ test("a request that is too large never enters the shared stream", () => {
   expect([large.seen, member.requests]).toEqual([["failed: trying to send message larger than max (102 vs. 100)"], []]);
 });
 
-test("who has half of a revision when the connection is lost is told so, instead of getting that half again", () => {
-  const { member, group } = start();
-  const watcher = new RecordingWatcher();
+test("fragments are delivered together, so a lost connection or another stream cannot come between them", async () => {
+  const { member, clock, group } = start(), watcher = new RecordingWatcher();
   group.add(watcher);
   member.create(1n, 10);
   member.put(1n, [11], { fragment: true });
   member.listener!.onEnd(undefined);
-  expect(watcher.seen).toEqual(["created", "11", "failed: the connection to the member was lost"]);
+  await clock.advance(1000);
+  member.streams[1].create(1n, 11);
+  member.streams[1].put(1n, [11], { fragment: true });
+  expect(watcher.seen).toEqual(["created", "created"]);
+  member.streams[1].put(1n, [11]);
+  expect(watcher.seen).toEqual(["created", "created", "11", "11"]);
 });
 
 test("without a leader only those end that have asked for one", () => {
