@@ -1,7 +1,7 @@
 /** What the archiver asks of a member, over gRPC. */
 
 import type { BackupSource } from "../../backup/mod.ts";
-import { Cluster, Maintenance, type Member } from "../../client/messages/mod.ts";
+import { Cluster, KV, Maintenance, type Member } from "../../client/messages/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { listsMembers, type Session } from "../../connection/mod.ts";
 import { DIGEST_SIZE, SnapshotFile } from "../snapshot_file.ts";
@@ -16,13 +16,18 @@ export function memberSource(session: Pick<Session, "caller" | "deadline">): Bac
     return `${moveCount} ${transport.connectionCount}`;
   };
   /** A linearizable read, and the connection on which it succeeded. */
-  const confirm = (waitMs: number): Promise<{ connection: string; members?: readonly Member[] } | undefined> =>
-    caller.call(Cluster.memberList, { linearizable: true }, { signal: AbortSignal.timeout(waitMs) })
-      .then((list) => ({ connection: connectionOf(), members: listsMembers(list) ? list.members : undefined }))
-      .catch(() => undefined);
+  const read = async (signal: AbortSignal): Promise<{ connection: string; members?: readonly Member[] }> => {
+    const list = await caller.call(Cluster.memberList, { linearizable: true }, { signal });
+    if (listsMembers(list)) return { connection: connectionOf(), members: list.members };
+    // A gRPC proxy has responded by itself, which proves nothing of the member. It always forwards a linearizable range.
+    await caller.call(KV.range, { key: Uint8Array.of(0), range_end: Uint8Array.of(0, 0), count_only: true }, {
+      signal,
+    });
+    return { connection: connectionOf() };
+  };
   return {
     async status(waitMs) {
-      const confirmed = await confirm(waitMs);
+      const confirmed = await read(AbortSignal.timeout(waitMs)).catch(() => undefined);
       const signal = confirmed === undefined ? AbortSignal.timeout(Math.max(waitMs, 1000)) : session.deadline().signal!;
       const response = await caller.call(Maintenance.status, {}, { signal });
       const { cluster_id: clusterId, member_id: memberId, revision } = response.header!;

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { memberSource } from "../../../src/cli/backup/member_source.ts";
 import { openTransports } from "../../../src/client/grpc/mod.ts";
 import { Caller } from "../../../src/client/mod.ts";
+import { Cluster, KV } from "../../../src/client/messages/mod.ts";
 import { CuttingProxy } from "../../client/cutting_proxy.ts";
 import { startServer } from "../../http/support.ts";
 
@@ -20,3 +21,16 @@ test("the archiver learns of a new connection, after which the member may have a
     await server.stop();
   }
 });
+
+test.each([true, false])(
+  "behind a gRPC proxy, the member is current only if a read succeeds: %p",
+  async (hasQuorum) => {
+    const call = async (method: unknown) => {
+      if (method === Cluster.memberList) return { members: [] };
+      if (method === KV.range && !hasQuorum) throw new Error("no leader");
+      return { header: { revision: 1n }, isLearner: false };
+    };
+    const source = memberSource({ caller: { call, transport: {} } as never, deadline: () => ({}) });
+    expect((await source.status(10_000)).isCurrent).toBe(hasQuorum);
+  },
+);
