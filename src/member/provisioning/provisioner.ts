@@ -44,6 +44,8 @@ export class Provisioner {
   readonly #caller: Caller = { proof: "none", credential: undefined, identify: () => this.#auth.ownRequester };
   /** By user: a declared password, and a hash that is known to be of it. Finding that out again would cost a bcrypt. */
   #hashes = new Map<string, { readonly password: string; readonly hashed: string }>();
+  /** The users of the last pass, by name. */
+  #declared = new Map<string, DeclaredUser>();
   #outdated: AbortSignal | undefined;
 
   constructor(member: ProvisionedMember) {
@@ -109,10 +111,16 @@ export class Provisioner {
   }
 
   async #apply({ roles, users }: Declarations, report: ProvisioningReport): Promise<void> {
-    const declaredNames = new Set(users.map(({ name }) => name));
-    this.#hashes = new Map([...this.#hashes].filter(([name]) => declaredNames.has(name)));
+    const before = this.#declared;
+    this.#declared = new Map(users.map((user) => [user.name, user]));
+    this.#hashes = new Map([...this.#hashes].filter(([name]) => this.#declared.has(name)));
     for (const role of roles) await this.#applyRole(role, report);
-    for (const user of users) {
+    // An edit must not wait while a member that has just started checks all other passwords.
+    const { edited = [], same = [] } = Object.groupBy(
+      users,
+      (user) => isSame(user, before.get(user.name)) ? "same" : "edited",
+    );
+    for (const user of [...edited, ...same]) {
       await this.#applyAccount(user, report);
       await this.#applyGrants(user, report);
     }
@@ -220,6 +228,10 @@ export class Provisioner {
       });
     });
   }
+}
+
+function isSame({ password, roles }: DeclaredUser, other: DeclaredUser | undefined): boolean {
+  return other !== undefined && other.password === password && JSON.stringify(other.roles) === JSON.stringify(roles);
 }
 
 function rangeId({ key, rangeEnd }: Permission): string {

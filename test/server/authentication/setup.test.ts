@@ -229,3 +229,18 @@ test("a slow pass does not add a user again who was removed from the file and de
   await server.clock.advance(2500);
   expect(auth.userNames()).toEqual(["ann"]);
 });
+
+test("an edit comes before the passwords that a new member has yet to check", async () => {
+  const server = await startMember(), hashing = Promise.withResolvers<string>();
+  const [ann, bob, eve] = ["ann", "bob", "eve"].map((name) => `{ name: ${name}, password-file: ann }`);
+  using _ = spyOn(passwords, "hash").mockReturnValueOnce(hashing.promise);
+  const log = await run(server, declare(`users: [${ann}, ${bob}]`));
+  await server.clock.advance(2500);
+  declare(`users: [${ann}, ${bob}, ${eve}]`);
+  await server.clock.advance(2500);
+  hashing.resolve("$2a$10$0$outdated");
+  await server.clock.advance(2500);
+  expect(log.with("provisioned").at(-1)!.fields).toEqual({
+    changes: ["eve", "ann", "bob"].map((name) => `added user ${name}`),
+  });
+});

@@ -47,3 +47,8 @@ test("a password is the one line of its file, however an editor saved it", () =>
   expect(() => passwordIn(utf8("ä".repeat(37)))).toThrow("longer than 72 bytes");
   expect(() => decodeText(Buffer.from("pä", "latin1"))).toThrow("not UTF-8");
 });
+
+test("any number of users may share an anchor", () => {
+  const others = Array.from({ length: 300 }, (_, i) => `  - { name: user-${i}, roles: *common }\n`).join("");
+  expect(parseUsers(`users:\n  - { name: first, roles: &common [app] }\n${others}`).users[300].roles).toEqual(["app"]);
+});
