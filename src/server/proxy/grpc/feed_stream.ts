@@ -110,9 +110,13 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
   /** Requests progress now, unless a request is due soon, and repeats that: a member ignores it until all feeds are synced. */
   seekProgress(delayMs: number = PROXY_PROGRESS_MS): void {
     if (this.#feeds.size === 0 || (this.#progress !== undefined && this.#progressDelayMs <= delayMs)) return;
+    this.requestProgress();
+    this.seekProgressLater(delayMs);
+  }
+
+  requestProgress(): void {
     this.hasRequestedProgress = true;
     this.#send({ progress_request: {} });
-    this.seekProgressLater(delayMs);
   }
 
   seekProgressLater(delayMs: number = PROXY_PROGRESS_MS): void {

@@ -169,6 +169,8 @@ class WatchSession implements ProgressListener {
   #cancel(id: bigint): void {
     const watcher = this.#watchers.get(id) ?? this.#compacted.get(id);
     if (watcher === undefined) {
+      // An unconfirmed watcher has the id 0 until it gets one, and only a stream's first gets 0. Go's client cancels twice.
+      if (id === 0n && this.#nextId > 0n) return;
       const unconfirmed = this.#unconfirmed.values().find((each) => each.id === id && !each.isUnwanted);
       if (unconfirmed !== undefined) unconfirmed.isUnwanted = true;
       return;

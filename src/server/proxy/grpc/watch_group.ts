@@ -2,10 +2,15 @@
  * All watchers whose calls carry the same headers share one stream to the cluster, and on it equal watchers share one
  * watcher of the cluster, a feed. Each begins with a feed of its own, so that the cluster itself judges and confirms it.
  *
- * A member ignores the progress requests of a stream while one of its watchers is unsynced, compacted or not yet started. So
- * every shared feed starts at the member's current revision. A watcher of a future revision skips the events before it. A
- * watcher of a past revision reads them from a catch-up feed on another stream, until that has reached its shared feed.
- * Only after a lost connection do shared feeds start in the past, since a second feed for each could exceed the member's limits.
+ * A member ignores the progress requests of a stream while one of its watchers is unsynced, compacted or not yet started. So a
+ * new shared feed starts at the member's current revision:
+ *
+ * - A watcher of a future revision skips the events before it.
+ * - A watcher of a past revision gives that feed up for a catch-up feed on another stream. Once that is synced, it joins a shared
+ *   feed of its range, which is created if there is none.
+ *
+ * Members limit watchers, so only a few have two feeds at a time. For the same reason, shared feeds resume in place after a lost
+ * connection.
  */
 
 import { latin1 } from "../../../base/bytes.ts";
@@ -14,7 +19,9 @@ import { WatchCreateRequest } from "../../../client/messages/mod.ts";
 import { FeedStream, type FeedStreamOptions, type StreamFeed } from "./feed_stream.ts";
 import { SharedResponse, type WatchMessage } from "./watch_message.ts";
 
-/** A catch-up feed that a limit refuses tries again after so many milliseconds, when others have finished, and so many times. */
+/** Catch-up feeds for which a shared feed has been created, and that have yet to join it. */
+const JOINING_MAX = 8;
+/** A catch-up feed that a limit refuses tries again after so many milliseconds, and so many times. */
 const CATCH_UP_RETRY_MS = 200, CATCH_UP_REFUSALS_MAX = 150;
 const WATCHER_LIMITS: readonly EtcdError["reason"][] = [
   "TOO_MANY_WATCHERS",
@@ -64,7 +71,7 @@ interface Feed extends StreamFeed {
   readonly watchers: Set<ProxyWatcher>;
   /** Of a shared feed: the catch-up feeds that will join it. */
   readonly catchUps: Set<Feed>;
-  /** Of a catch-up feed: the shared feed that it will join. */
+  /** Of a catch-up feed: the shared feed that was created for it. */
   target: Feed | undefined;
   /** The first revision that the member has not sent all of. */
   next: number;
@@ -83,6 +90,9 @@ export class WatchGroup {
   /** By range: the shared feed that others join. */
   readonly #heads = new Map<string, Feed>();
   readonly #waiting = new Set<ProgressListener>();
+  /** Catch-up feeds that are synced and await a `target`, and those that have one. */
+  readonly #synced = new Set<Feed>();
+  readonly #joining = new Set<Feed>();
   #nextId = 1;
   /** Events that were not asked for once more, since a feed had several watchers. */
   sharedEventCount = 0;
@@ -183,12 +193,18 @@ export class WatchGroup {
     if (feed.watchers.size > 0 || feed.catchUps.size > 0) return;
     if (this.#heads.get(feed.range.id) === feed) this.#heads.delete(feed.range.id);
     feed.stream.remove(feed);
+    this.#synced.delete(feed);
+    this.#joining.delete(feed);
     if (feed.target?.catchUps.delete(feed)) this.#dropIfUnused(feed.target);
   }
 
-  /** Drops a feed that is over. Watchers that were catching up with it begin again. Returns its own watchers. */
+  /** Drops a feed that is over, and returns its watchers. Catch-up feeds that were to join it continue, and try again. */
   #dissolve(feed: Feed): ProxyWatcher[] {
-    for (const catchUp of [...feed.catchUps]) for (const watcher of this.#dissolve(catchUp)) this.add(watcher);
+    for (const catchUp of feed.catchUps) {
+      catchUp.target = undefined;
+      this.#joining.delete(catchUp);
+    }
+    feed.catchUps.clear();
     const watchers = this.#takeWatchers(feed);
     this.#dropIfUnused(feed);
     return watchers;
@@ -200,30 +216,44 @@ export class WatchGroup {
 
   // --- Catching up.
 
-  /** `watchers` all continue at the revision `next`, which `target` has passed. */
-  #catchUp(watchers: readonly ProxyWatcher[], next: number, target: Feed, refusalCount = 0): void {
-    const feed = this.#newFeed(this.#openCatchUpStream(), target.range);
-    feed.next = next;
-    feed.target = target;
-    feed.refusalCount = refusalCount;
-    target.catchUps.add(feed);
-    for (const watcher of watchers) this.#move(watcher, feed);
+  /** Moves watchers of `from` to a new catch-up feed, on which they all continue at the revision `next`. */
+  #catchUp(from: Feed, watchers: readonly ProxyWatcher[], next: number, refusalCount: number): void {
     // Another member could stay behind the shared feed for as long as the range is written.
-    feed.stream.add(feed, this.#shared.member);
+    const { member } = this.#shared;
+    for (const watcher of watchers) this.#forget(watcher);
+    this.#dropIfUnused(from);
+    const feed = { ...this.#newFeed(this.#openCatchUpStream(), from.range), next, refusalCount };
+    for (const watcher of watchers) this.#move(watcher, feed);
+    feed.stream.add(feed, member);
     feed.stream.member?.askVersion();
   }
 
-  /** A catch-up feed needs a second watcher of the member for a moment. A confirmed watcher must not end for that. */
+  /** The member may not have released the watcher's earlier feed yet. A confirmed watcher must not end for that. */
   #retriesLater(feed: Feed, { cancelReason }: WatchMessage): boolean {
-    if (feed.target === undefined || feed.refusalCount >= CATCH_UP_REFUSALS_MAX) return false;
+    if (feed.stream === this.#shared || feed.refusalCount >= CATCH_UP_REFUSALS_MAX) return false;
     if (!WATCHER_LIMITS.includes(cancellationOf(cancelReason).reason)) return false;
     this.#options.upstream.clock.after(CATCH_UP_RETRY_MS, () => {
       // Its watchers may have left, or a new connection may have created it.
       if (feed.watchers.size === 0 || feed.isCreated) return;
-      this.#catchUp([...feed.watchers], feed.next, feed.target!, feed.refusalCount + 1);
-      this.#dropIfUnused(feed);
+      this.#catchUp(feed, [...feed.watchers], feed.next, feed.refusalCount + 1);
     });
     return true;
+  }
+
+  /** Creates the shared feeds that synced catch-up feeds will join. */
+  #createTargets(): void {
+    for (const catchUp of this.#synced) {
+      if (this.#joining.size >= JOINING_MAX) return;
+      this.#synced.delete(catchUp);
+      if (this.#heads.has(catchUp.range.id)) {
+        this.#join(catchUp);
+        continue;
+      }
+      const target = catchUp.target = this.#newFeed(this.#shared, catchUp.range);
+      target.catchUps.add(catchUp);
+      this.#joining.add(catchUp);
+      this.#shared.add(target, catchUp.stream.member);
+    }
   }
 
   /**
@@ -241,8 +271,10 @@ export class WatchGroup {
       ended: (feed, message) => this.#ended(feed, message),
       failed: (feed, error) => this.#fail(feed, error),
       progressed: (message) => {
-        if (stream.member?.hasReliableProgress) this.#advance(stream, message);
-        else stream.member?.askVersion();
+        if (!stream.member?.hasReliableProgress) return stream.member?.askVersion();
+        this.#advance(stream, message);
+        for (const feed of stream.feeds.values()) if (feed.isCreated && !feed.target) this.#synced.add(feed);
+        this.#createTargets();
       },
       needsProgress: () => true,
     });
@@ -260,8 +292,13 @@ export class WatchGroup {
     feed.next = start;
     for (const watcher of feed.watchers) watcher.created(message);
     const behind = feed.watchers.values().filter(({ next }) => next < start);
-    for (const [next, watchers] of Map.groupBy(behind, ({ next }) => next)) this.#catchUp(watchers, next, feed);
-    this.#join(feed);
+    for (const [next, watchers] of Map.groupBy(behind, ({ next }) => next)) this.#catchUp(feed, watchers, next, 0);
+    const catchUps = [...feed.catchUps];
+    for (const each of [feed, ...catchUps]) this.#join(each);
+    this.#createTargets();
+    // Writes have passed them since they were synced.
+    if (catchUps.length === 0 || this.#joining.values().some(({ target }) => !target!.isCreated)) return;
+    for (const stream of new Set(this.#joining.values().map(({ stream }) => stream))) stream.requestProgress();
   }
 
   #ended(feed: Feed, message: WatchMessage): void {
@@ -309,8 +346,10 @@ export class WatchGroup {
     // Its watchers may have left just now.
     if (!feed.stream.feeds.has(feed.id)) return;
     const head = feed.target ?? this.#heads.get(feed.range.id);
-    if (head === undefined) return void this.#heads.set(feed.range.id, feed);
-    if (head === feed || !head.isCreated || head.next > feed.next || head.isCut || feed.isCut) return;
+    if (head === undefined && feed.stream === this.#shared) this.#heads.set(feed.range.id, feed);
+    if (head === undefined || head === feed || !head.isCreated || head.next > feed.next || head.isCut || feed.isCut) {
+      return;
+    }
     for (const watcher of this.#takeWatchers(feed)) this.#move(watcher, head);
     for (const catchUp of feed.catchUps) {
       catchUp.target = head;

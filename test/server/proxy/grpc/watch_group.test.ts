@@ -221,13 +221,62 @@ test("a watcher of a future revision starts at the present on the member, and sk
   expect([member.startRevisions, member.streams.length, future.seen]).toEqual([[0n], 1, ["created", "13"]]);
 });
 
-test("a watcher that is catching up begins again when the feed that it would join ends", () => {
-  const { member, present, past, catchUp } = startWithCatchUp();
-  catchUp.put(3n, [4]);
+test("a watcher that is catching up continues while the shared stream ends or refuses its range", () => {
+  const { member, group, present, past, catchUp } = startWithCatchUp();
   member.say({ watch_id: 1n, canceled: true, compact_revision: 16n }, 20);
-  expect([present.seen, past.seen]).toEqual([["created", "ended: "], ["created", "4"]]);
-  member.create(4n, 20);
-  expect(member.streams[2].startRevisions).toEqual([5n]);
+  catchUp.say({ watch_id: -1n }, 20);
+  member.streams[2].say({ watch_id: -1n, created: true, canceled: true, cancel_reason: "too many" }, 20);
+  catchUp.put(3n, [21]);
+  catchUp.say({ watch_id: -1n }, 21);
+  member.streams[3].create(5n, 22);
+  expect(group.hasSent(past, 22)).toBe(false);
+  catchUp.put(3n, [22]);
+  member.streams[3].put(5n, [23]);
+  expect([present.seen, past.seen]).toEqual([["created", "ended: "], ["created", "21", "22", "23"]]);
+  expect(catchUp.listener).toBeUndefined();
+});
+
+test("of a crowd that resumes, only a few watchers at a time hold two of the member's", () => {
+  const { member, group } = start(), crowd = Array.from({ length: 70 }, (_, i) => new RecordingWatcher(3, `k${i}`));
+  group.add(new RecordingWatcher());
+  const confirmed = new Set<bigint>();
+  let openMax = 0;
+  const confirmAll = () => {
+    for (;;) {
+      const open = member.streams.flatMap((stream) => stream.openIds.map((id) => ({ stream, id })));
+      openMax = Math.max(openMax, open.length);
+      const next = open.find(({ id }) => !confirmed.has(id));
+      if (next === undefined) return;
+      confirmed.add(next.id);
+      next.stream.create(next.id, 10);
+    }
+  };
+  for (const watcher of crowd) group.add(watcher);
+  confirmAll();
+  member.streams[1].say({ watch_id: -1n }, 10);
+  confirmAll();
+  expect([openMax, member.openIds.length, crowd.every((each) => group.hasSent(each, 10))]).toEqual([79, 71, true]);
+});
+
+test("a repeated cancellation of a stream's first watcher leaves the next one alone", async () => {
+  const { member, clock, upstream } = start(), seen: unknown[] = [];
+  const call = startStream(new WatchService(upstream).method() as StreamMethod, undefined);
+  call.deliverTo({
+    take(message) {
+      const { watch_id, canceled } = WatchResponse.decode(message as Uint8Array);
+      return seen.push([watch_id, canceled]) > 0;
+    },
+    end() {},
+  });
+  for (const id of [1n, 2n]) {
+    for (const request of [{ create_request: {} }, { cancel_request: {} }]) {
+      call.write(Watch.watch.request.encode(request));
+    }
+    await clock.settle();
+    member.streams.at(-1)!.create(id, 10);
+  }
+  await clock.settle();
+  expect(seen).toEqual([[0n, false], [0n, true], [1n, false]]);
 });
 
 test("a lost stream for catching up is resumed alone", async () => {
@@ -294,6 +343,7 @@ test.each([["3.4.23", false], ["3.5.7", false], ["3.5.8", true], ["3.5.21", true
     member.streams[1].create(2n, 10);
     await clock.advance(100);
     member.streams[1].say({ watch_id: -1n }, 10);
+    member.streams[2]?.create(3n, 10);
     expect([group.hasSent(past, 10), member.streams[1].listener === undefined]).toEqual([isReliable, isReliable]);
   },
 );
