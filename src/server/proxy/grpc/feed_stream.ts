@@ -49,6 +49,8 @@ export interface FeedListener<Feed> {
   progressed(message: WatchMessage): void;
   /** Whether to repeat the progress request. */
   needsProgress(): boolean;
+  /** Whether another stream will end the calls that require a leader, if the member stays without one. */
+  leavesNoLeaderToOther?(): boolean;
 }
 
 export class FeedStream<Feed extends StreamFeed> implements CallListener {
@@ -192,7 +194,8 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
   }
 
   #canResume({ reason, status }: EtcdError): boolean {
-    const needsLeader = this.#options.headers.some(([name]) => name === "hasleader");
+    const needsLeader = this.#options.headers.some(([name]) => name === "hasleader") &&
+      !this.#listener.leavesNoLeaderToOther?.();
     if (needsLeader && (reason === "NO_LEADER" || this.#options.upstream.isCutOff)) return false;
     return status === "UNAVAILABLE" || status === "INTERNAL";
   }

@@ -277,6 +277,8 @@ export class WatchGroup {
         this.#createTargets();
       },
       needsProgress: () => true,
+      // A member refuses a new stream during an election, which an established one outlasts.
+      leavesNoLeaderToOther: () => this.#shared.feeds.size > 0,
     });
     stream.seekProgressLater();
     return this.#catchUpStream = stream;

@@ -498,3 +498,17 @@ test("a watcher that leaves before it was created is cancelled", () => {
   expect(member.openIds).toEqual([2n]);
   expect([gone.seen, stays.seen]).toEqual([[], ["created"]]);
 });
+
+test("a watcher that catches up during an election lasts as long as the shared stream does", async () => {
+  const { member, clock, group } = start([["hasleader", "true"]]), past = new RecordingWatcher(3);
+  const noLeader = new EtcdError("UNAVAILABLE", "etcdserver: no leader");
+  group.add(new RecordingWatcher());
+  member.create(1n, 10);
+  group.add(past);
+  member.create(2n, 10);
+  member.streams[1].listener!.onEnd(noLeader);
+  await clock.advance(1000);
+  expect([past.seen, member.streams[2].startRevisions]).toEqual([["created"], [3n]]);
+  for (const stream of [member, member.streams[2]]) stream.listener!.onEnd(noLeader);
+  expect(past.seen).toEqual(["created", "failed: etcdserver: no leader"]);
+});
