@@ -94,7 +94,7 @@ export class NamespaceAdministration {
     const { directory, permissions } = this.#parts.gate;
     const mayRead = (prefix: Uint8Array): boolean => permissions.may(caller, "read", prefix, prefixEnd(prefix));
     const spans = permissions.spansOf(caller, "read");
-    for (const key of [prefix, ...spans.map(({ start }) => start)]) {
+    for (const key of [prefix, ...spans.map(({ start }) => start), ...this.#parts.gate.sharingPrefixes()]) {
       const namespace = directory.find(key);
       if (namespace !== undefined && mayRead(namespace.tenantPrefix(key))) namespace.release(namespace.obtain(key));
     }

@@ -1,5 +1,5 @@
 import { assert } from "../../base/assert.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { bytesFromLatin1, EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { Clock } from "../../io/clock.ts";
 import { putCost } from "../../state/apply/mod.ts";
@@ -9,7 +9,7 @@ import type { DeleteRangeRequest, PutRequest, TxnRequest } from "../../transport
 import type { Caller, MemberOptions, Replica, WaitingCall } from "../core/mod.ts";
 import { Directory, type DirectoryParts } from "./directory.ts";
 import { type KeyedLoad, TenantForecast } from "./forecast.ts";
-import { Grantors } from "./grantors.ts";
+import { Grantors, TenantSet } from "./grantors.ts";
 import { LeaseAccount, LeaseOwners } from "./lease_owners.ts";
 import { Permissions } from "./permissions.ts";
 import { type NamespaceRefusal, refuse, RESERVED, tenantText } from "./refusal.ts";
@@ -124,6 +124,11 @@ export class NamespaceGate {
       isShareExceeded: (tenant) => this.#shares.isExceeded(namespaces, tenant, nowMs),
       sharedLeaseCountOf: ({ id }) => sharedCounts.get(id) ?? 0,
     };
+  }
+
+  /** Of the tenants that have shared leases, which may be all that they have. */
+  sharingPrefixes(): Uint8Array[] {
+    return [...this.#leases.countShared().keys()].map(bytesFromLatin1);
   }
 
   forecast(loads: readonly KeyedLoad[]): TenantForecast {
@@ -273,9 +278,9 @@ export class NamespaceGate {
     const charged = isForPut
       ? key
       : this.#grantors.find(this.#keyspace.auth, directory, caller, tenantOf(call)?.prefix);
-    const tenant = charged instanceof Uint8Array
-      ? directory.find(charged)?.obtain(charged)
-      : charged && leases.obtainAccount(charged);
+    const tenant = charged instanceof TenantSet
+      ? leases.obtainAccount(charged)
+      : charged && directory.find(charged)?.obtain(charged);
     if (tenant === undefined) return undefined;
     if (!(tenant instanceof LeaseAccount)) assign(call, tenant);
     // The key's present lease is revoked only after the put, and that can fail. So each lease may have one successor.

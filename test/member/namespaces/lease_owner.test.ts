@@ -53,7 +53,7 @@ test("a team that leaks locks in a common folder is refused, and the folder's ot
   await put(bob, `${BLUE}a`, await grant(bob));
   await world.call(Auth.userRevokeRole, { name: "bob", role: "blue" });
   await grant(bob);
-  expect(await counts()).toMatchObject({ [COMMON]: [1, 5], [BLUE]: [0, 1] });
+  expect(await counts()).toEqual({ [COMMON]: [1, 5], [BLUE]: [0, 1], [RED]: [0, 4] });
   await world.run(world.ann.call(Lease.revoke, { ID: leases[0] }));
   await grant(world.ann);
 });

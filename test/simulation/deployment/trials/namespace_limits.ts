@@ -174,6 +174,11 @@ class Model {
     if (await this.#expect(`a read of ${tenant.prefix}`, response, verdict) && !isRepair) this.#spend(tenant, 1);
   }
 
+  /** Its user may write the common tenant too, so its leases count for both together. */
+  #isSharing({ prefix }: Tenant): boolean {
+    return this.#hasUsers && prefix !== "/common/";
+  }
+
   async #grant(tenant: Tenant): Promise<void> {
     const rig = this.#rig, { connection, leases, limits } = tenant;
     if (leases.length > 0 && rig.random.chance(0.3)) {
@@ -182,7 +187,9 @@ class Model {
       return;
     }
     const ID = ++this.#leaseId, isTooLong = rig.random.chance(0.1);
-    const must = [...limits.leases > 0 && leases.length >= limits.leases ? ["lease"] : [], ...isTooLong ? ["TTL"] : []];
+    const all = this.#isSharing(tenant) ? [limits.leases, this.#tenants.at(-1)!.limits.leases] : [limits.leases];
+    const isFull = !all.includes(0) && leases.length >= all.reduce((sum, limit) => sum + limit);
+    const must = [...isFull ? ["lease"] : [], ...isTooLong ? ["TTL"] : []];
     const response = connection.call(Lease.grant, { ID, TTL: isTooLong ? 1n << 40n : 600n });
     if (await this.#expect(`a grant for ${tenant.prefix}`, response, { must, may: [] })) leases.push(ID);
   }
@@ -253,11 +260,20 @@ class Model {
     for (const tenant of this.#tenants) {
       const usage: Partial<NamespaceUsage> = tenants.find(({ prefix }) => latin1(prefix) === tenant.prefix)?.usage ??
         {};
-      const shown = [usage.live_bytes, usage.keys, usage.leases, usage.watchers].map((count) => count ?? 0).join();
-      const truth = [liveSizeOf(tenant), tenant.sizes.size, tenant.leases.length, tenant.watches.length].join();
+      const sharing = this.#tenants.filter((one) =>
+        this.#isSharing(one) && (one === tenant || !this.#isSharing(tenant))
+      );
+      const leases = [
+        this.#isSharing(tenant) ? 0 : tenant.leases.length,
+        sharing.flatMap(({ leases }) => leases).length,
+      ];
+      const shown = [usage.live_bytes, usage.keys, usage.leases, usage.shared_leases, usage.watchers].map((count) =>
+        count ?? 0
+      ).join();
+      const truth = [liveSizeOf(tenant), tenant.sizes.size, ...leases, tenant.watches.length].join();
       rig.check(
         shown === truth,
-        `${tenant.prefix} shows the bytes, keys, leases and watchers ${shown}, and has ${truth}`,
+        `${tenant.prefix} shows the bytes, keys, leases, shared leases and watchers ${shown}, and has ${truth}`,
       );
       tenant.historySize = Number(usage.history_bytes ?? 0);
     }
