@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -123,6 +125,10 @@ func (r *run) keepLease(n int) {
 			_, err = r.retry(func(ctx context.Context) (int64, error) {
 				sent = time.Now()
 				_, err := r.client.KeepAliveOnce(ctx, id)
+				// etcd's client moves a unary call away from a learner, but not this stream.
+				if errors.Is(err, rpctypes.Error(rpctypes.ErrGRPCNotSupportedForLearner)) {
+					err = status.Error(codes.Unavailable, err.Error())
+				}
 				return 0, err
 			})
 			if err != nil {
