@@ -36,7 +36,7 @@ func main() {
 	operations := flag.Int("ops", 1000, "how many")
 	leaveEnabled := flag.Bool("leave-enabled", false, "access control stays on at the end")
 	downgradeTo := flag.String("downgrade-to", "", "a version that the cluster sets out for, and comes back from")
-	separateAlarms := flag.Bool("separate-alarms", false, "no alarms while access control is on: etcd 3.5 forgets it meanwhile")
+	separateAlarms := flag.Bool("separate-alarms", false, "one kind of alarm, and none while access control is on: etcd 3.5 enforces one of them at a time")
 	flag.Parse()
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints: []string{*endpoint}, DialTimeout: 10 * time.Second, Logger: zap.NewNop(),
@@ -231,6 +231,9 @@ func (w *worker) alarm(ctx context.Context) {
 		Action:   pick(w.random, []pb.AlarmRequest_AlarmAction{pb.AlarmRequest_GET, pb.AlarmRequest_ACTIVATE, pb.AlarmRequest_ACTIVATE}),
 		MemberID: uint64(w.random.IntN(3)) * 0x123456789abcdef1,
 		Alarm:    pick(w.random, []pb.AlarmType{pb.AlarmType_NONE, pb.AlarmType_NOSPACE, pb.AlarmType_NOSPACE, pb.AlarmType_CORRUPT}),
+	}
+	if w.separateAlarms && request.Alarm == pb.AlarmType_CORRUPT {
+		request.Alarm = pb.AlarmType_NOSPACE
 	}
 	w.count(pb.NewMaintenanceClient(w.client.ActiveConnection()).Alarm(ctx, request))
 	// Alarms refuse most of what comes after them; they are few, and short.

@@ -17,7 +17,8 @@ interface Origin {
 const ORIGINS: readonly Origin[] = [
   { server: "server", downgradeTo: "3.6.0", flags: [] },
   { server: "etcd-3.6", downgradeTo: "3.5.0", flags: [] },
-  // It lets everybody delete while an alarm is raised; later versions, and this one, do not.
+  // It lets everybody delete while an alarm is raised, and disarming one kind of alarm lifts the other kind too.
+  // Later versions, and Keelson, do neither.
   { server: "etcd-3.5", downgradeTo: "3.4.0", flags: ["--separate-alarms"] },
 ];
 
