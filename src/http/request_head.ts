@@ -46,7 +46,9 @@ export function hasKnownFraming({ headers }: IncomingMessage): boolean {
 
 /** The URL for the application. A URL parser would take a backslash for a slash and cut off a fragment; Go does neither. */
 export function applicationUrl(rawPath: string): string {
-  return URL_ORIGIN + rawPath.replace(/[\\#]/g, encodeURIComponent);
+  const url = URL_ORIGIN + rawPath.replace(/[\\#]/g, encodeURIComponent);
+  // Hono's adapter refuses an encoded dot segment without a reason. Routes judge the raw path, and give one.
+  return /\/\.?%2e/i.test(rawPath) ? URL.parse(url)?.href ?? url : url;
 }
 
 /**
