@@ -165,7 +165,7 @@ export class Outbox<R extends Recipient> {
   #isLoading = false;
   /** Its client has made space for watchers that found it full. */
   #isWide = false;
-  /** The items that were queued when events were last withheld. Progress notifications among them are untrue. */
+  /** The items that were queued when events were last dropped. Progress notifications among them are untrue. */
   #staleCount = 0;
 
   constructor(output: Output, options: OutboxOptions, events: OutboxEvents<R>) {
@@ -245,7 +245,7 @@ export class Outbox<R extends Recipient> {
       if (item === undefined) return undefined;
       if (item instanceof Block && item.copy?.isComplete === false) return this.#await(item.copy.wait);
       const recipient = this.#recipients.peek();
-      const message = recipient !== undefined && recipient.isAborted ? this.#take() : this.#give(item, recipient);
+      const message = recipient !== undefined && recipient.isAborted ? this.#drop() : this.#give(item, recipient);
       if (message !== undefined) return message;
     }
   }
@@ -288,15 +288,20 @@ export class Outbox<R extends Recipient> {
   }
 
   #withhold(item: Block | LargeResponse | Uint8Array, recipient: R): undefined {
+    this.#drop();
+    if (!(item instanceof Uint8Array)) this.#events.onWithheld(recipient, item.firstRevision);
+  }
+
+  /** Takes the oldest item without sending it. A client that then saw progress would resume behind its events. */
+  #drop(): undefined {
+    const hasEvents = !(this.#items.peek() instanceof Uint8Array);
     this.#take();
-    if (item instanceof Uint8Array) return;
-    this.#staleCount = this.#items.size;
-    this.#events.onWithheld(recipient, item.firstRevision);
+    if (hasEvents) this.#staleCount = this.#items.size;
   }
 
   #giveLarge(large: LargeResponse, recipient: R): Uint8Array | WatchBody | undefined {
     if (!large.checkIntact()) {
-      this.#take();
+      this.#drop();
       // Later responses to this watcher are dropped, because an earlier one is missing.
       recipient.isAborted = true;
       return this.#events.onCompacted(recipient);

@@ -776,6 +776,17 @@ test("progress that is queued behind a withheld event is dropped, and later prog
   expect(client.take()).toEqual(["0@1 created", "0@2 a=v:2", "-1@2"]);
 });
 
+test("progress that is queued behind an event of a watcher that loses its permission is dropped", () => {
+  const { world, client } = start();
+  client.watch("a");
+  client.room = 0;
+  world.put("a");
+  client.requestProgress();
+  Array.from(client.stream.review(() => ({ cancelReason: "denied" }), 0));
+  client.resume();
+  expect(client.take()).toEqual(["0@1 created", expect.stringMatching(/^0@2 canceled/)]);
+});
+
 test("progress counts revisions from before the first watcher, which were never published", () => {
   const { world, client } = start();
   const transaction = world.store.beginWrite();
