@@ -2,19 +2,18 @@
 
 import { EntryType } from "../cluster/raft/mod.ts";
 import { mayCreateKeys } from "../member/mod.ts";
+import { FIRST_REVISION } from "../state/mvcc/mod.ts";
 import type { Manifest } from "./format.ts";
 import type { Timeline } from "./timeline.ts";
 import { walkLog } from "./walk.ts";
 
-/** The revision of a database until its first key. */
-export const EMPTY_REVISION = 1;
 /** A longer log is not read, and so its contents are unknown. */
 const CHUNKS_MAX = 200;
 const LOG_SIZE_MAX = 16 * 1024 * 1024;
 
 /** `bases`: all of the timeline's, oldest first. False if any entry that an object's name mentions cannot be read. */
 export async function isProvenKeyless(timeline: Timeline, bases: readonly Manifest[]): Promise<boolean> {
-  if (bases.length === 0 || bases.some(({ revision }) => revision > EMPTY_REVISION)) return false;
+  if (bases.length === 0 || bases.some(({ revision }) => revision > FIRST_REVISION)) return false;
   // A folder of format 1 may hold several incarnations, so its last base says nothing of the entries before it.
   const base = timeline.isFormat1 ? bases[0] : bases.at(-1)!;
   const { chunks, heartbeats } = await timeline.log(base.index);

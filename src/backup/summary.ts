@@ -4,8 +4,9 @@ import type { ArchivedTimeline } from "../cluster/autopilot/mod.ts";
 import { endRangesAt, type Incarnation } from "../cluster/membership/mod.ts";
 import type { Archive } from "./archive.ts";
 import { unlessDamaged } from "./error.ts";
+import { FIRST_REVISION } from "../state/mvcc/mod.ts";
 import { endOf, type Manifest } from "./format.ts";
-import { EMPTY_REVISION, isProvenKeyless } from "./keyless.ts";
+import { isProvenKeyless } from "./keyless.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** In the order in which they began within each cluster. A timeline whose first base was never completed is left out. */
@@ -30,7 +31,7 @@ export async function summarizeTimelines(archive: Archive): Promise<ArchivedTime
     const history = incarnationOf(timeline, base);
     const memberIds = [...new Set([...bases, head].flatMap((one) => one?.memberIds ?? []))];
     const revision = Math.max(base?.revision ?? 0, ...notes.map(([, revision]) => revision));
-    if (revision > EMPTY_REVISION || !await isProvenKeyless(timeline, bases)) used.add(timeline.name.cluster);
+    if (revision > FIRST_REVISION || !await isProvenKeyless(timeline, bases)) used.add(timeline.name.cluster);
     summaries.push({
       id: timeline.name.id,
       history,

@@ -11,6 +11,7 @@ import {
   AuthUserGrantRoleRequestSchema,
 } from "../../gen/etcdserverpb/auth_pb.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
+import { FIRST_REVISION } from "../../state/mvcc/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { Caller, Read } from "../core/mod.ts";
 import type { StateFacade } from "../facade/mod.ts";
@@ -31,9 +32,6 @@ export interface ProvisioningReport {
   /** Grants that declared users and roles have in addition. */
   readonly extras: string[];
 }
-
-/** The revision of a store that has never held a key. */
-const FIRST_REVISION = 1;
 
 /** Another member took the same step first. */
 const ALREADY_DONE: readonly string[] = ["user_exists", "role_exists", "permission_not_granted"];

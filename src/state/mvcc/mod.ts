@@ -57,6 +57,7 @@ export { RowNumbers } from "./restore/row_numbers.ts";
 export type { RowWalk } from "./row_walk.ts";
 export { RevisionCursor } from "./revision_cursor.ts";
 export {
+  FIRST_REVISION,
   isRevisionKey,
   mainOfKey,
   REVISION_KEY_SIZE,

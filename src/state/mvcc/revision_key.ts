@@ -64,3 +64,6 @@ function writeUint32(target: Uint8Array, offset: number, value: number): void {
 function readUint32(bytes: Uint8Array, start: number): number {
   return (bytes[start] << 24 | bytes[start + 1] << 16 | bytes[start + 2] << 8 | bytes[start + 3]) >>> 0;
 }
+
+/** The revision of a store that has never held a key. */
+export const FIRST_REVISION = 1;
