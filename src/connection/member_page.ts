@@ -44,8 +44,8 @@ export async function readPage(settings: ClientSettings, endpoint: string, path:
     rejectUnauthorized: !skipsVerification,
     timeout: MEMBER_PAGE_MS_MAX,
   };
-  return await new Promise((resolve) => {
-    const fail = (reason: string) => resolve({ problem: `fetch error: ${reason}` });
+  return await new Promise<Page | Unread>((resolve, reject) => {
+    // This throws if the client's certificate or key is unusable.
     const request = get(`${isSecure ? "https" : "http"}://${target.authority}${path}`, options, (response) => {
       let text = "";
       response.setEncoding("utf8");
@@ -61,6 +61,6 @@ export async function readPage(settings: ClientSettings, endpoint: string, path:
       });
     });
     request.on("timeout", () => request.destroy(new Error("no response")));
-    request.on("error", (error) => fail(error.message));
-  });
+    request.on("error", reject);
+  }).catch((error: Error) => ({ problem: `fetch error: ${error.message}` }));
 }

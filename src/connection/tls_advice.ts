@@ -6,6 +6,8 @@ const UNKNOWN_CA =
 
 /** What to do about a connection that TLS has kept from coming about, by the runtime's names for the reasons. */
 const ADVICE: readonly (readonly [RegExp, string])[] = [
+  [/KEY_VALUES_MISMATCH/, "the private key in --key does not match the certificate in --cert"],
+  [/PEM routines|BAD_DECRYPT/, "--cert must hold a certificate, and --key its unencrypted private key, both in PEM"],
   [/CERTIFICATE_REQUIRED/, "the server requires a client certificate (mTLS): pass --cert and --key"],
   [
     REJECTED,
@@ -51,8 +53,8 @@ export function tlsAdvice(text: string, isSecure: boolean, secret?: TlsSettings[
   if (found !== undefined) return found[1];
   const isCutOff = /ECONNRESET|connection was lost|socket hang up/.test(text);
   if (isSecure && isCutOff) {
-    return "the server closed the connection after the handshake: " +
-      "if it requires a client certificate, its log says why this one was rejected";
+    return "the connection was closed: a load balancer may have no member to forward it to, " +
+      "or the member rejected the client certificate, and its log says why";
   }
   // A TLS server may respond with an alert, which is no HTTP/2.
   const isNonsense = /\bCANCEL\b|PROTOCOL_ERROR/.test(text);

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import * as nodeTls from "node:tls";
+import { diagnose } from "../../src/connection/diagnosis.ts";
 import { errorText } from "../../src/connection/error_text.ts";
 import { openCaller } from "../../src/connection/open_caller.ts";
 import type { EtcdError } from "../../src/client/mod.ts";
@@ -50,4 +51,13 @@ test("a call that TLS keeps from coming about says what to do", async () => {
   expect(await failure(demanding, "https", ca)).toMatch(/pass --cert and --key|its log says why/);
   expect(await failure(undefined, "https", ca)).toContain("use http://");
   expect(await failure(shows(identity), "http", ca)).toContain("use https:// and --cacert");
+});
+
+test.each([
+  ["another certificate's key", identity.certificate, expired.key, "--key does not match the certificate in --cert"],
+  ["swapped files", identity.key, identity.certificate, "--cert must hold a certificate"],
+  ["a certificate for a key", identity.certificate, identity.certificate, "--key its unencrypted private key"],
+])("the diagnosis names an unusable client certificate: %s", async (_, cert, key, advice) => {
+  const settings = { endpoints: ["https://127.0.0.1:1"], tls: { cert, key } } as unknown as ClientSettings;
+  expect((await diagnose(settings))[0].text).toContain(advice);
 });
