@@ -38,7 +38,7 @@ export interface ByteStream {
   keepCopy?(): number | undefined;
   /** Sends the end of the stream after everything written; reading continues. */
   end(): void;
-  /** Drops the stream and everything unsent. `onClose` follows. */
+  /** Drops the stream and everything unsent. After `end`, what was taken is still sent. `onClose` follows. */
   destroy(): void;
   /** Stops and restarts `onData`. */
   pause(): void;

@@ -1,8 +1,13 @@
 /** A byte stream on a socket of Bun's, with or without TLS. */
 
 import { TCP_KEEP_ALIVE_MS } from "./limits.ts";
+import type { Timer } from "../../clock.ts";
 import type { ByteStream, ByteStreamListener, StreamAcceptor, StreamSecurity } from "../../net.ts";
+import { systemClock } from "../clock.ts";
 import { formatAddress } from "./address.ts";
+
+/** Milliseconds in which the other side must make space for the last TLS record of a stream that is destroyed. */
+const TLS_LINGER_MS = 10_000;
 
 /** Receives the events of a socket, as the socket's `data`. */
 export interface SocketOwner {
@@ -30,6 +35,8 @@ export class BunStream implements ByteStream, SocketOwner {
   #restStart = 0;
   #isEnding = false;
   #isClosed = false;
+  /** Set while the stream is destroyed, and its socket is still open. */
+  #lingering: Timer | undefined = undefined;
 
   // Receiving.
   #isPaused = false;
@@ -62,11 +69,13 @@ export class BunStream implements ByteStream, SocketOwner {
   }
 
   receive(bytes: Uint8Array): void {
+    if (this.#lingering !== undefined) return;
     if (this.#mayDeliver) this.#listener!.onData(bytes);
     else this.#held.push(bytes);
   }
 
   receiveEnd(): void {
+    if (this.#lingering !== undefined) return;
     if (this.#mayDeliver) this.#listener!.onEnd();
     else this.#isEndHeld = true;
   }
@@ -93,6 +102,7 @@ export class BunStream implements ByteStream, SocketOwner {
   /** Called from inside `destroy`, too. */
   closed(error: Error | undefined): void {
     this.#isClosed = true;
+    this.#lingering?.cancel();
     this.#closeError ??= error;
     this.#rest = undefined;
     this.#held = [];
@@ -138,11 +148,16 @@ export class BunStream implements ByteStream, SocketOwner {
   }
 
   destroy(): void {
-    if (this.#isClosed) return;
+    if (this.#isClosed || this.#lingering !== undefined) return;
+    const isComplete = this.#isEnding && this.#rest === undefined;
     this.#rest = undefined;
-    // With TLS, `end` waits for the other side: a client that has stopped reading would keep its descriptor open.
-    if (this.security === undefined) this.#socket.end();
-    else this.#socket.terminate();
+    // `terminate` resets the connection, so the other side loses what the system has not sent yet.
+    if (this.security !== undefined && !isComplete) return this.#socket.terminate();
+    this.#socket.end();
+    // With TLS, `end` waits until the system has taken the last record. A client that has stopped reading prevents that.
+    if (this.#isClosed || this.security === undefined) return;
+    this.#held = [];
+    this.#lingering = systemClock.after(TLS_LINGER_MS, () => this.#socket.terminate());
   }
 
   pause(): void {

@@ -1,4 +1,5 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { systemClock } from "../../../../src/io/system/clock.ts";
 import { BunStream, type Socket } from "../../../../src/io/system/net/bun_stream.ts";
 
 /** A socket of which a write finds that the other side is gone, and which says nothing more while reading is paused. */
@@ -31,4 +32,29 @@ test.each([
   else stream.drain();
   await Promise.resolve();
   expect(closes).toBe(1);
+});
+
+test("a TLS stream that is destroyed after its end is reset only if its last record cannot be sent in time", () => {
+  const calls: string[] = [];
+  let onTimeout = () => {};
+  using _after = spyOn(systemClock, "after").mockImplementation((_ms, callback) => {
+    onTimeout = callback;
+    return { cancel() {} };
+  });
+  const socket = {
+    ...lostSocket(0),
+    shutdown() {},
+    end: () => calls.push("end"),
+    terminate: () => calls.push("reset"),
+  };
+  const security = { protocol: "", serverName: "", certificates: [] };
+  const stream = new BunStream(socket as unknown as Socket, { onStream() {}, onStreamClosed() {} }, security);
+  stream.listen({ onData: () => calls.push("data"), onEnd() {}, onDrain() {}, onClose() {} });
+  stream.end();
+  stream.destroy();
+  stream.destroy();
+  stream.receive(Uint8Array.of(1));
+  expect(calls).toEqual(["end"]);
+  onTimeout();
+  expect(calls).toEqual(["end", "reset"]);
 });

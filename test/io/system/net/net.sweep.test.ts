@@ -171,6 +171,22 @@ describe.each(PAIRS)("%s", (_name, open) => {
     expect(received).toBe(size);
   });
 
+  test("a stream that is destroyed after its end closes at once, and a slow client still gets everything", async () => {
+    const { client, stream } = await open();
+    const recorder = listen(stream);
+    // More than the client's buffers take, and less than the system keeps for the sender.
+    const sent = 1_000_000;
+    let received = 0, isEnded = false;
+    client.on("data", (bytes: Uint8Array) => received += bytes.length).on("end", () => isEnded = true).pause();
+    if (!stream.write(new Uint8Array(sent))) await until(() => recorder.events.includes("drain"));
+    stream.end();
+    stream.destroy();
+    await until(() => recorder.events.includes("close"));
+    client.resume();
+    await until(() => isEnded || client.destroyed);
+    expect(received).toBe(sent);
+  });
+
   test("a destroyed stream closes once, outside of the call, and nothing of it does harm after", async () => {
     const { client, stream } = await open();
     const recorder = listen(stream);
