@@ -298,3 +298,11 @@ test("on Bun, the acceptor hears once of the end of each handshake that it has s
   await until(() => greeter.closedCount === 2, "both connections are closed");
   expect(greeter.handshakeEndCount).toBe(2);
 });
+
+// Verification tries every path, as Go does. Bun 1.5.0 shows only the first; its `getSession` still has all.
+test("on Bun, a stream has every certificate that the client sent, and not only one path", async () => {
+  const greeter = await Greeter.start(bunNetwork);
+  const cert = `${client.certificate}\n${server.certificate}`;
+  expect(await hearFrom(greeter, { cert, key: client.key })).toBe("hello");
+  expect(greeter.streams[0].security!.certificates).toHaveLength(2);
+});
