@@ -1,6 +1,6 @@
 /** The executables of a release that this machine cannot start by itself. */
 import { match, strictEqual } from "node:assert/strict";
-import { cpSync, mkdirSync, realpathSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildExecutable } from "../../../src/build/executable.ts";
 import { fetchRuntime, TARGETS } from "../../../src/build/release/runtimes.ts";
@@ -29,7 +29,10 @@ export const platformWindows: Case = {
     const runtime = await fetchRuntime("bun-windows-x64"), bin = join(directory, "@oven/bun-windows-x64/bin");
     mkdirSync(bin, { recursive: true });
     writeFileSync(join(bin, "bun.exe"), runtime);
-    cpSync(COMPILER_FOLDER, join(directory, COMPILER), { recursive: true });
+    // TypeScript ignores NODE_PATH.
+    const compiler = join(PROJECT_DIRECTORY, "node_modules", COMPILER);
+    cpSync(COMPILER_FOLDER, compiler, { recursive: true });
+    using _installed = { [Symbol.dispose]: () => rmSync(compiler, { recursive: true }) };
     await buildExecutable(runtime, executable, undefined, "bun-windows-x64");
 
     const flags = [`--port=${context.settings.port}`, "--keep", windowsPath(directory)];
