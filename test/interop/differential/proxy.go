@@ -1,6 +1,9 @@
 package main
 
 import (
+	"time"
+
+	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -8,6 +11,9 @@ import (
 
 // cacheableCount is how many serializable reads the generator keeps to repeat them.
 const cacheableCount = 16
+
+// cacheTTL is how long the proxy serves a response without asking the member again.
+const cacheTTL = 2 * time.Second
 
 // startProxy starts the proxy once: it outlasts the restarts of the member behind it.
 func (p *pair) startProxy() error {
@@ -33,7 +39,8 @@ func (g *generator) repeatedForProxy(q *pb.RangeRequest) *pb.RangeRequest {
 	return q
 }
 
-// allowForProxy changes the subject's answer where a proxy differs on purpose (docs/differences.md). This is the whole list:
+// allowForProxy changes the subject's answer where a proxy differs on purpose (docs/differences.md). With
+// allowCachedAccess, this is the whole list:
 //
 //   - A cached response to a serializable read has the header of its time, and does not reflect a lease revoked since.
 //   - The response to a watcher's cancellation has the last header that the proxy has seen.
@@ -57,6 +64,34 @@ func (e *executor) allowForProxy(request proto.Message, answers [2]answer) {
 		got, ok := answers[SUBJECT].message.(*pb.WatchResponse)
 		if ok && !got.Created && got.Header != nil && got.Header.Revision < expected.Header.Revision {
 			got.Header.Revision = expected.Header.Revision
+		}
+	}
+}
+
+// grantedRead is a read that both servers have served for a token.
+type grantedRead struct {
+	token   any
+	request string
+}
+
+// allowCachedAccess lets the proxy serve a serializable read that etcd refuses, if it may still have the response to the
+// same read with the same token in its cache.
+func (e *executor) allowCachedAccess(s *step, began time.Time, answers *[2]answer) {
+	request, isRange := s.message.(*pb.RangeRequest)
+	if e.options.proxy == "" || !isRange || answers[SUBJECT].message == nil {
+		return
+	}
+	// A linearizable read renews the entry too.
+	query := proto.CloneOf(request)
+	query.Serializable = true
+	token, _ := e.pair.servers[SUBJECT].tokens.Load(s.Session)
+	read := grantedRead{token, query.String()}
+	switch codes.Code(answers[REFERENCE].code) {
+	case codes.OK:
+		e.granted.Store(read, time.Now())
+	case codes.Unauthenticated, codes.PermissionDenied, codes.InvalidArgument:
+		if at, ok := e.granted.Load(read); ok && request.Serializable && began.Sub(at.(time.Time)) < cacheTTL {
+			answers[SUBJECT] = answers[REFERENCE]
 		}
 	}
 }

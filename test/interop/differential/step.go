@@ -190,6 +190,7 @@ type executor struct {
 	tainted     map[int64]bool // revisions whose kept hash covers what differs by design
 	drained     int64          // the revision of the last drain's sentinel
 	revoked     atomic.Int64   // the revision after the last revocation of a lease
+	granted     sync.Map       // when each grantedRead was last served
 	nextStream  int
 	discarding  bool // watch logs are compared by length alone, after a scenario whose keys or leases differ by design
 
@@ -305,7 +306,9 @@ func (e *executor) compareCall(s *step, number int) answer {
 
 // compareBoth makes the same request to both servers at once, reports where the answers differ, and returns etcd's.
 func (e *executor) compareBoth(s *step, number int, do func(i int) answer) answer {
+	began := time.Now()
 	answers := e.answers(do)
+	e.allowCachedAccess(s, began, &answers)
 	if answers[REFERENCE].message == nil {
 		e.mutex.Lock()
 		e.failures[fmt.Sprintf("%d %s", answers[REFERENCE].code, answers[REFERENCE].text)]++
