@@ -8,7 +8,7 @@ import type { Logger } from "../io/log.ts";
 import { Code, type Method, RpcError } from "../transport/rpc/call/mod.ts";
 import { connectErrorResponse, connectRoutes } from "./connect/mod.ts";
 import { AccessControl, type AccessOptions, foreignOriginText, type RequestOrigin } from "./access.ts";
-import { cleanPath, redirect, textError } from "./responses.ts";
+import { redirect, redirectToClean, textError } from "./responses.ts";
 import type { Availability } from "./availability.ts";
 import type { Central } from "./central.ts";
 import { type ConsoleOptions, consoleRoutes } from "./console/mod.ts";
@@ -74,10 +74,8 @@ export function createHttpApp(options: HttpAppOptions): HttpApp {
 
   const keys = createKeysHandler({ ...options, access });
 
-  // A key is any bytes, so its route is chosen by the path as it was sent, and takes the key from there.
-  const app = new Hono<Environment>({
-    getPath: (request, given) => isKeysTarget(given!.env!.rawPath) ? KEYS_PATH : pathOf(request),
-  });
+  // Routes are chosen by the path as it was sent, which a proxy's rules have seen. The URL has its dot segments resolved.
+  const app = new Hono<Environment>({ getPath: (_request, given) => routeOf(given!.env!.rawPath) });
 
   if (console !== undefined) {
     // Only for a browser: programs that probe the root get etcd's 404.
@@ -107,11 +105,11 @@ export function createHttpApp(options: HttpAppOptions): HttpApp {
     const kind = path === KEYS_PATH ? "keys" : rpcPaths.has(path) ? "rpc" : "etcd";
     if (method === "OPTIONS") {
       context.res = new Response(null, { status: 200, headers: { "content-length": "0" } });
+    } else if (rawPath.length > HTTP_PATH_SIZE_MAX) {
+      context.res = textError(414, "414 URI Too Long");
     } else {
-      const dirty = rawPath.split("?", 1)[0];
-      const clean = path === KEYS_PATH ? dirty : cleanPath(dirty);
-      if (rawPath.length > HTTP_PATH_SIZE_MAX) context.res = textError(414, "414 URI Too Long");
-      else if (clean !== dirty) context.res = redirect(method, clean + rawPath.slice(dirty.length));
+      const moved = kind === "keys" ? undefined : redirectToClean(method, rawPath);
+      if (moved !== undefined) context.res = moved;
       else await (kind === "etcd" ? next() : options.availability.guard(context, next));
     }
     access.addHeaders(context.res.headers, context.req.raw.headers, kind);
@@ -146,9 +144,10 @@ export function createHttpApp(options: HttpAppOptions): HttpApp {
   };
 }
 
-/** The decoded path, with etcd's old name of the gateway replaced. */
-function pathOf(request: Request): string {
-  const { pathname } = new URL(request.url);
+/** The decoded path, with etcd's old name of the gateway replaced. A key is any bytes, so all keys have one route. */
+function routeOf(rawPath: string): string {
+  if (isKeysTarget(rawPath)) return KEYS_PATH;
+  const pathname = rawPath.startsWith("/") ? rawPath.split("?", 1)[0] : "/";
   let path = pathname;
   try {
     path = decodeURIComponent(pathname);

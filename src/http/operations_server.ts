@@ -4,7 +4,7 @@ import { type Condition } from "../base/conditions/condition.ts";
 import { Budget } from "../transport/admission/mod.ts";
 import type { Logger } from "../io/log.ts";
 import type { ByteStream, Network } from "../io/net.ts";
-import { notFound } from "./responses.ts";
+import { notFound, redirectToClean } from "./responses.ts";
 import { Http1Server } from "./http1.ts";
 import type { ConnectionCounter, Listener, ListenerSecurity, ListenUrl } from "./listener.ts";
 import { openListeners } from "./listeners.ts";
@@ -82,7 +82,9 @@ export class OperationsServer {
     const http1 = new Http1Server(
       {
         admits: () => false,
-        fetch: async (request) => await operationsResponse(new URL(request.url).pathname, request, pages) ?? notFound(),
+        fetch: async (request, { rawPath }) =>
+          redirectToClean(request.method, rawPath) ??
+            await operationsResponse(rawPath.split("?", 1)[0], request, pages) ?? notFound(),
       },
       new Budget(),
       options.clock,

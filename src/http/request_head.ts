@@ -47,7 +47,7 @@ export function hasKnownFraming({ headers }: IncomingMessage): boolean {
 /** The URL for the application. A URL parser would take a backslash for a slash and cut off a fragment; Go does neither. */
 export function applicationUrl(rawPath: string): string {
   const url = URL_ORIGIN + rawPath.replace(/[\\#]/g, encodeURIComponent);
-  // Hono's adapter refuses an encoded dot segment without a reason. Routes judge the raw path, and give one.
+  // Hono's adapter refuses an encoded dot segment without a reason. No route is chosen by this URL.
   return /\/\.?%2e/i.test(rawPath) ? URL.parse(url)?.href ?? url : url;
 }
 

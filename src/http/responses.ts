@@ -50,6 +50,12 @@ export function cleanPath(path: string): string {
   return path.endsWith("/") && clean !== "/" ? `${clean}/` : clean;
 }
 
+/** Undefined if the path is clean already. `rawPath` may have a query. */
+export function redirectToClean(method: string, rawPath: string): Response | undefined {
+  const dirty = rawPath.split("?", 1)[0], clean = cleanPath(dirty);
+  return clean === dirty ? undefined : redirect(method, clean + rawPath.slice(dirty.length));
+}
+
 function htmlEscaped(text: string): string {
   const escapes: Record<string, string> = { "&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&#34;", "'": "&#39;" };
   return text.replace(/[&<>"']/g, (character) => escapes[character]);

@@ -244,6 +244,24 @@ test("what is not there is not found, and a path is served in its clean form onl
   expect((await ask(server.url, `/${"x".repeat(20_000)}`)).status).toBe(414);
 });
 
+test("a path with encoded dot segments leads nowhere, since a proxy's rules would not match it", async () => {
+  const paths = ["/a/%2e%2e/health", "/%2E/health", "/a/.%2e/health", "/a/b%2fc/%2e%2e/%2e%2e/health"];
+  const monitoring = await OperationsServer.open({ network: systemNetwork, urls: [tcpUrl(0)] });
+  monitoring.start({
+    status,
+    statistics,
+    clock: systemClock,
+    log: silentLogger,
+    metrics: () => Promise.resolve(new Uint8Array(0)),
+  });
+  for (const url of [server.url, `http://${monitoring.addresses[0]}`]) {
+    for (const path of paths) expect([path, (await ask(url, path)).status]).toEqual([path, 404]);
+    expect((await ask(url, "/a/../health")).status).toBe(307);
+    expect((await ask(url, "/health?exclude=NOSPACE")).status).toBe(200);
+  }
+  await monitoring.stop(100);
+});
+
 test("/debug/vars has a line for each, and profiles are packed for pprof", async () => {
   expect(await get("/debug/vars")).toEqual([200, '{\n"cmdline": ["keelson"],\n"limit": 3\n}\n']);
   expect(await get("/debug/pprof/cmdline")).toEqual([200, "keelson"]);
