@@ -6,7 +6,7 @@ const UNKNOWN_CA =
 
 /** What to do about a connection that TLS has kept from coming about, by the runtime's names for the reasons. */
 const ADVICE: readonly (readonly [RegExp, string])[] = [
-  [/KEY_VALUES_MISMATCH/, "the private key in --key does not match the certificate in --cert"],
+  [/KEY_(?:VALUES|TYPE)_MISMATCH/, "the private key in --key does not match the certificate in --cert"],
   [/PEM routines|BAD_DECRYPT/, "--cert must hold a certificate, and --key its unencrypted private key, both in PEM"],
   [/CERTIFICATE_REQUIRED/, "the server requires a client certificate (mTLS): pass --cert and --key"],
   [
