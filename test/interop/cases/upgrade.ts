@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
-import { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4 } from "../cluster/releases.ts";
+import { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, RELEASE_0_5 } from "../cluster/releases.ts";
 import { Traffic } from "../cluster/traffic.ts";
 import { Trio } from "../cluster/trio.ts";
 import type { Case, Context } from "../context.ts";
@@ -42,6 +42,14 @@ export const upgradeFromFourthRelease: Case = {
   nightly: TIER_REASON,
   needs: [RELEASE_0_4],
   run: (context) => upgradeFrom(context, [RELEASE_0_4.path]),
+};
+
+export const upgradeFromFifthRelease: Case = {
+  name: "upgrade_0_5",
+  about: "the same from 0.5.0",
+  nightly: TIER_REASON,
+  needs: [RELEASE_0_5],
+  run: (context) => upgradeFrom(context, [RELEASE_0_5.path]),
 };
 
 async function upgradeFrom(context: Context, released: string[]): Promise<string> {

@@ -7,6 +7,7 @@ export const RELEASE_0_1: InstalledProgram = releaseAt("e9063c1a");
 export const RELEASE_0_2: InstalledProgram = releaseAt("39dba083");
 export const RELEASE_0_3: InstalledProgram = releaseAt("0a9b5ff9");
 export const RELEASE_0_4: InstalledProgram = releaseAt("25816405");
+export const RELEASE_0_5: InstalledProgram = releaseAt("efcd7e03");
 
 function releaseAt(commit: string): InstalledProgram {
   return {
