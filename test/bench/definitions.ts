@@ -35,6 +35,8 @@ export interface Scale {
   readonly callsPerKind: number;
   /** Seconds of each warm-up and measurement in the rows threads-*. */
   readonly threadSeconds: number;
+  /** Seconds of each measurement in the rows protocols-*. Their warm-ups are proportional to it. */
+  readonly protocolSeconds: number;
   /** Tenants of the row fleet-tenants, which adds more for so many seconds. */
   readonly tenants: number;
   readonly addingSeconds: number;
@@ -66,6 +68,7 @@ export const FULL: Scale = {
   leases: 50_000,
   callsPerKind: 600,
   threadSeconds: 3.5,
+  protocolSeconds: 2,
   tenants: 2000,
   addingSeconds: 15,
   browsers: 15_000,
@@ -94,6 +97,7 @@ export const SMOKE: Scale = {
   leases: 2000,
   callsPerKind: 30,
   threadSeconds: 0.5,
+  protocolSeconds: 0.5,
   tenants: 50,
   addingSeconds: 1,
   browsers: 300,

@@ -11,6 +11,7 @@ import { MEMBER_GROUPS, MEMBER_ROWS } from "./member_rows.ts";
 import { MEMORY_GROUPS, MEMORY_ROWS } from "./memory_rows.ts";
 import { NAMESPACE_GROUPS, NAMESPACE_ROWS } from "./namespace_rows.ts";
 import { PAGE_GROUPS, PAGE_ROWS } from "./page_rows.ts";
+import { PROTOCOL_GROUPS, PROTOCOL_ROWS } from "./protocol_rows.ts";
 import { RELEASE_GROUPS, RELEASE_ROWS } from "./release_rows.ts";
 import { SMALL_VALUE_GROUPS, SMALL_VALUE_ROWS } from "./small_value_rows.ts";
 import { START_GROUPS, START_ROWS } from "./start_rows.ts";
@@ -23,6 +24,7 @@ export const ROWS: Row[] = [
   ...RELEASE_ROWS,
   ...START_ROWS,
   ...HTTP_KEYS_ROWS,
+  ...PROTOCOL_ROWS,
   ...BROWSER_ROWS,
   ...PAGE_ROWS,
   ...MEMORY_ROWS,
@@ -42,6 +44,7 @@ export const GROUPS: (Group | ClusterGroup)[] = [
   ...RELEASE_GROUPS,
   ...START_GROUPS,
   ...HTTP_KEYS_GROUPS,
+  ...PROTOCOL_GROUPS,
   ...BROWSER_GROUPS,
   ...PAGE_GROUPS,
   ...MEMORY_GROUPS,
