@@ -51,3 +51,8 @@ export const serviceDescriptors: readonly DescService[] = SERVICES.map(({ descri
 export const declaredMethods: ReadonlyMap<string, DeclaredMethod> = new Map(
   SERVICES.flatMap(({ declarations }) => declarations).map((method) => [method.path, method]),
 );
+
+/** The paths of the methods that are declared `isDirect`. */
+export const DIRECT_PATHS: ReadonlySet<string> = new Set(
+  [...declaredMethods.values()].filter(({ isDirect }) => isDirect).map(({ path }) => path),
+);

@@ -47,6 +47,11 @@ export interface Declaration<Request, Response> {
   readonly isExemptFromLimits?: true;
   /** A call may wait for other clients without a time limit. Its handler must count the memory of the request itself. */
   readonly mayBlock?: true;
+  /**
+   * Over Connect and gRPC-Web it bypasses Connect's router, which would triple its cost. Every `encoded` method does, and so
+   * may a frequent one that only forwards to such a method.
+   */
+  readonly isDirect?: true;
   /** A learner serves it. */
   readonly onLearner?: true | ((request: Request) => boolean);
   /** A member in quarantine serves it. It must not disclose that member's data. */

@@ -130,7 +130,7 @@ function fromEncoded(rpc: DescMethod, { decode, method }: EncodedMethod<Kind, ob
       },
     };
   };
-  return { declaration: declare(rpc, declaration, read), handlerWith };
+  return { declaration: declare(rpc, { ...declaration, isDirect: true }, read), handlerWith };
 }
 
 /** grpc-go has different errors for a malformed unary request and a malformed message of a stream. */

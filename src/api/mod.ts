@@ -18,7 +18,7 @@
  */
 export { ApiMetrics } from "./api_metrics.ts";
 export { services, withBuiltOnServices } from "./assemble.ts";
-export { declaredMethods, serviceDescriptors } from "./catalog.ts";
+export { declaredMethods, DIRECT_PATHS, serviceDescriptors } from "./catalog.ts";
 export { allErrors, ApiError } from "./errors.ts";
 export { implement } from "./implement.ts";
 export { ClusterEvents, type ConsoleSetting } from "./inspect/mod.ts";

@@ -78,6 +78,11 @@ export function bytesFromLatin1(text: string): Uint8Array {
   return bytes;
 }
 
+/** Copies Latin-1 text. A slice of a string keeps the whole string in memory. */
+export function copyOfText(text: string): string {
+  return latin1(bytesFromLatin1(text));
+}
+
 export function hex(bytes: Uint8Array): string {
   let text = "";
   for (const byte of bytes) text += byte.toString(16).padStart(2, "0");

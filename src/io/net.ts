@@ -40,6 +40,8 @@ export interface ByteStream {
   end(): void;
   /** Drops the stream and everything unsent. After `end`, what was taken is still sent. `onClose` follows. */
   destroy(): void;
+  /** Before `destroy`: makes the peer see an error in place of an orderly end, where the stream can do that (TCP). */
+  reset?(): void;
   /** Stops and restarts `onData`. */
   pause(): void;
   resume(): void;

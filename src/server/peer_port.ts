@@ -20,11 +20,7 @@ export class PeerPort {
     this.#listeners = listeners;
     this.transport = transport;
     for (const listener of listeners) {
-      listener.accept({
-        http1: (stream, head) => transport.serve(stream, head),
-        // No member speaks it.
-        http2: (stream) => stream.destroy(),
-      });
+      listener.accept({ serve: (_, stream, head) => transport.serve(stream, head) });
     }
   }
 

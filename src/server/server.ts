@@ -6,7 +6,14 @@ import { type Condition, conditionOf } from "../base/conditions/condition.ts";
 import { ApiMetrics, ClusterEvents, serviceDescriptors, services, withoutChanges } from "../api/mod.ts";
 import { Budget } from "../transport/admission/mod.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../base/limits.ts";
-import { ClientServer, type DebugOptions, type OperationsOptions, OperationsServer, OwnCentral } from "../http/mod.ts";
+import {
+  ClientServer,
+  type ClientSettings,
+  type DebugOptions,
+  type OperationsOptions,
+  OperationsServer,
+  OwnCentral,
+} from "../http/mod.ts";
 import { sleep } from "../io/clock.ts";
 import { TaskGroup } from "../io/tasks.ts";
 import type { Method } from "../transport/rpc/call/mod.ts";
@@ -403,6 +410,23 @@ function serve({ config, log, member, front }: Running, { methods, operations, d
     methods,
     descriptors: serviceDescriptors,
     clock: systemClock,
+    settings: clientSettings(config, member),
+    console: {
+      isOn: () => consoleSetting(config, member) !== "off",
+      methods: withoutChanges(methods, () => consoleSetting(config, member) === "read-only"),
+      files: consoleFiles,
+      cookie: `keelson-${idText(member.clusterId)}`,
+    },
+  });
+  for (const { address, traffic, isSecure, allowsCleartext } of front.addresses) {
+    const fields = { traffic, address };
+    if (allowsCleartext) log.info("serving client traffic insecurely; this is strongly discouraged!", fields);
+    if (isSecure) log.info("serving client traffic securely", fields);
+  }
+}
+
+function clientSettings(config: Config, member: Member): ClientSettings {
+  return {
     maxRequestSize: config.maxRequestBytes + WATCH_FRAGMENT_OVERHEAD,
     txnOperationsMax: config.maxTxnOps,
     hasGateway: config.enableGrpcGateway,
@@ -411,12 +435,6 @@ function serve({ config, log, member, front }: Running, { methods, operations, d
       : undefined,
     cors: config.cors,
     hostWhitelist: config.hostWhitelist,
-    console: {
-      isOn: () => consoleSetting(config, member) !== "off",
-      methods: withoutChanges(methods, () => consoleSetting(config, member) === "read-only"),
-      files: consoleFiles,
-      cookie: `keelson-${idText(member.clusterId)}`,
-    },
     ownHosts: [hostname(), ...[...config.advertiseClientUrls, ...config.listenClientUrls].map(({ host }) => host)],
     http2: {
       concurrentStreamsMax: config.maxConcurrentStreams,
@@ -424,10 +442,5 @@ function serve({ config, log, member, front }: Running, { methods, operations, d
       keepaliveTimeoutMs: config.grpcKeepaliveTimeoutMs,
       pingIntervalMinMs: config.grpcKeepaliveMinTimeMs,
     },
-  });
-  for (const { address, traffic, isSecure, allowsCleartext } of front.addresses) {
-    const fields = { traffic, address };
-    if (allowsCleartext) log.info("serving client traffic insecurely; this is strongly discouraged!", fields);
-    if (isSecure) log.info("serving client traffic securely", fields);
-  }
+  };
 }

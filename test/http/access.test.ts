@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { connect } from "node:http2";
 import { ask, type RawAnswer, RawConnection, startDoors } from "./support.ts";
-import { AccessControl } from "../../src/http/access.ts";
+import { AccessControl } from "../../src/http/app/access.ts";
 import type { Method } from "../../src/transport/rpc/call/call.ts";
 
 const METHODS: readonly Method[] = [{
@@ -68,7 +68,7 @@ test("Connect and gRPC-Web get their request headers allowed and their response 
   await server.stop();
 });
 
-test("every allowed page may send tracing headers, and only one that is named may send credentials", async () => {
+test("every allowed page may send the headers that it asks for, and only one that is named may send credentials", async () => {
   for (const pattern of ["*", "localhost"]) {
     const server = await startDoors(METHODS, { cors: [pattern, "http://page.example"] });
     for (const path of ["/v3/kv/put", "/etcdserverpb.KV/Put", "/kv/a"]) {
@@ -79,7 +79,7 @@ test("every allowed page may send tracing headers, and only one that is named ma
         return corsOf(response);
       };
       const matched = await preflight("http://localhost:3000");
-      expect(matched["access-control-allow-headers"]).toEndWith(", b3, sentry-trace, traceparent");
+      expect(matched["access-control-allow-headers"]).toEndWith(", b3, sentry-trace, traceparent, x-user");
       expect(matched["access-control-allow-credentials"]).toBeUndefined();
       expect(await preflight("http://page.example")).toEqual({
         ...matched,
@@ -215,7 +215,7 @@ test("over the network any name will do, but a page stands only on one of ours",
   const caller = { host: "rebound.example:2379", peer: "192.0.2.1:5000", isSecure: false, isBrowser: true };
   expect(access.allowsHost(caller)).toBe(true);
   expect(access.allowsHost({ ...caller, peer: "[::ffff:127.0.0.1]:5000" })).toBe(false);
-  expect(access.allowsOrigin(null, caller)).toBe(true);
+  expect(access.allowsOrigin(undefined, caller)).toBe(true);
   expect(access.allowsOrigin("http://rebound.example:2379", caller)).toBe(false);
   expect(access.allowsOrigin("http://etcd.example:2379", { ...caller, host: "etcd.example:2379" })).toBe(true);
 });

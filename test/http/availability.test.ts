@@ -3,7 +3,7 @@ import { Buffer } from "node:buffer";
 import { once } from "node:events";
 import { connect } from "node:http2";
 import { ApiError } from "../../src/api/mod.ts";
-import { Availability } from "../../src/http/availability.ts";
+import { Availability } from "../../src/http/app/availability.ts";
 import { SimulatedClock } from "../harness/simulated_clock.ts";
 import { until } from "../harness/until.ts";
 import { ask, RawConnection, startServer, type TestServer } from "./support.ts";
@@ -93,9 +93,10 @@ test("a client that retries 40 times a second reconnects 9 times in an outage of
   availability.setOutage(OUTAGE);
   const closedAtMs = [];
   for (let ms = 0, budget = {}; ms < 60_000; ms += 25, await clock.advance(25)) {
-    const context = { req: { header() {} }, res: new Response(null, { status: 503 }), env: { budget } };
-    await availability.guard(context as never, async () => {});
-    if (context.res.headers.get("connection") !== "close") continue;
+    let isRetired = false;
+    const env = { budget, headers: new Map(), outlet: { retireConnection: () => isRetired = true } };
+    await availability.guard({ res: new Response(null, { status: 503 }), env } as never, async () => {});
+    if (!isRetired) continue;
     closedAtMs.push(ms);
     budget = {};
   }

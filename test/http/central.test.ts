@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Budget } from "../../src/transport/admission/mod.ts";
-import { type CentralOptions, OwnCentral } from "../../src/http/central.ts";
+import { type CentralOptions, OwnCentral } from "../../src/http/routes/central/central.ts";
 import { Code, type Method, RpcError } from "../../src/transport/rpc/call/mod.ts";
 import { ManualClock } from "../transport/rpc/clock.ts";
 

@@ -6,7 +6,7 @@ import { connect } from "node:net";
 import { gunzipSync } from "node:zlib";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV, RangeRequestSchema, RangeResponseSchema } from "../../src/gen/etcdserverpb/kv_pb.ts";
-import { statePageOf } from "../../src/http/keys/state_pages.ts";
+import { statePageOf } from "../../src/http/routes/keys/state_pages.ts";
 import { Budget, BUFFERED_BYTES_MIN, Reservation, Use } from "../../src/transport/admission/mod.ts";
 import { type Method, pathOf, type UnaryCall } from "../../src/transport/rpc/call/mod.ts";
 import { until } from "../harness/until.ts";

@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { bytesFromLatin1, hex, latin1 } from "../../src/base/bytes.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../src/gen/etcdserverpb/lease_pb.ts";
-import { cleanPath } from "../../src/http/responses.ts";
+import { cleanPath } from "../../src/http/exchange/mod.ts";
 import { Budget } from "../../src/transport/admission/budget.ts";
 import { until } from "../harness/until.ts";
 import { bytes, Client } from "../processes/client.ts";

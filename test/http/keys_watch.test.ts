@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { Buffer } from "node:buffer";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
-import { encodeResponse, Positions } from "../../src/http/keys/events.ts";
+import { encodeResponse, Positions } from "../../src/http/routes/keys/events.ts";
 import { Code, RpcError, tryLater } from "../../src/transport/rpc/call/mod.ts";
 import { WatchResponseSchema } from "../../src/gen/keelson/v1/watch_pb.ts";
 import { until } from "../harness/until.ts";

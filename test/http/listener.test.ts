@@ -8,14 +8,14 @@ import { connect as connectTls } from "node:tls";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Budget } from "../../src/transport/admission/budget.ts";
-import { HTTP_REQUEST_COST } from "../../src/http/limits.ts";
+import { HTTP_REQUEST_COST } from "../../src/http/exchange/mod.ts";
 import { ClientServer, ConnectionLimit, Listener, ListenError } from "../../src/http/mod.ts";
-import { type Http1Patience, Http1Server } from "../../src/http/http1.ts";
+import type { Http1Rules } from "../../src/transport/http1/mod.ts";
 import type { Method } from "../../src/transport/rpc/call/call.ts";
 import { systemClock, systemNetwork } from "../../src/io/system/mod.ts";
 import { Authority } from "../harness/certificates.ts";
 import { unsentLimit } from "../io/system/net/socket_options.ts";
-import { ask, RawConnection, startDoors, tcpUrl } from "./support.ts";
+import { appOf, ask, http1Of, RawConnection, startDoors, tcpUrl } from "./support.ts";
 import { until } from "../harness/until.ts";
 import { LINUX } from "../runner/requirement.ts";
 import { testWith } from "../runner/test_with.ts";
@@ -23,15 +23,10 @@ import { testWith } from "../runner/test_with.ts";
 /** HTTP/1.1 alone, on a port of its own. */
 async function startHttp1(
   answer: (request: Request) => Response,
-  patience: Http1Patience,
+  rules: Partial<Http1Rules>,
   clock = systemClock,
 ): Promise<{ port: number; stop: () => Promise<void> }> {
-  const http1 = new Http1Server(
-    { admits: () => true, fetch: (request) => Promise.resolve(answer(request)) },
-    new Budget(),
-    clock,
-    patience,
-  );
+  const http1 = http1Of(appOf(({ req }) => answer(req.raw)), rules, clock);
   const sockets = await systemNetwork.listen({ host: "127.0.0.1", port: 0 }, {
     onStream: (stream) => http1.serve(stream, new Uint8Array(0)),
     onStreamClosed: () => {},
@@ -109,7 +104,7 @@ test("what requests count in the budget is given back, also of those that were n
   const put = "POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n{}";
   const connection = new RawConnection(doors.port);
   connection.send(put + put + put);
-  while (doors.budget.used < 2 * HTTP_REQUEST_COST) await new Promise((resolve) => setTimeout(resolve, 5));
+  while (doors.budget.used < HTTP_REQUEST_COST) await new Promise((resolve) => setTimeout(resolve, 5));
   connection.socket.resetAndDestroy();
   while (doors.budget.used > 0) await new Promise((resolve) => setTimeout(resolve, 5));
   await doors.stop();
@@ -137,7 +132,7 @@ test("a client whose handshake is under way when the listener closes is not serv
     },
   });
   let served = 0;
-  listener.accept({ http1: () => void served++, http2: () => void served++ });
+  listener.accept({ serve: () => void served++ });
   const socket = connectTls({ port: Number(listener.address.split(":")[1]), rejectUnauthorized: false });
   const closed = new Promise<void>((resolve) => socket.on("close", () => resolve()));
   socket.on("error", () => {});
@@ -236,7 +231,7 @@ test("what is not HTTP, and a header block without end, are refused and closed",
 test("a connection that does not finish its header block is closed in time, and an idle one is not", async () => {
   let nowMs = 0;
   const clock = { ...systemClock, monotonicMs: () => nowMs };
-  const { port, stop } = await startHttp1(() => new Response("yes"), { headerTimeoutMs: 100 }, clock);
+  const { port, stop } = await startHttp1(() => new Response("yes"), { headMs: 100 }, clock);
   const passTimeUntilClosed = (connection: RawConnection) =>
     until(() => {
       nowMs += 50;
@@ -269,7 +264,7 @@ test("a client that does not read is dropped in time, unless it has nothing to r
       }),
       { headers: url.endsWith("/watch") ? {} : { "content-length": String(2 ** 40) } },
     );
-  }, { writeStallMs: 200 });
+  }, { stallMs: 200 });
   const watching = new RawConnection(port);
   watching.send("GET /watch HTTP/1.1\r\nHost: x\r\n\r\n");
   await watching.until((text) => text.length > 0);

@@ -1,6 +1,5 @@
 import { expect, test } from "bun:test";
-import { utf8, utf8Text } from "../../src/base/bytes.ts";
-import { withStrictLineEnds } from "../../src/http/request_head.ts";
+import { utf8Text } from "../../src/base/bytes.ts";
 import { RawConnection, startDoors } from "./support.ts";
 
 test("a request is served whatever its Host header and the form of its target, as by Go", async () => {
@@ -8,6 +7,14 @@ test("a request is served whatever its Host header and the form of its target, a
   const requests = {
     "GET /version HTTP/1.0\r\n\r\n": "200",
     "GET /version HTTP/1.0\n\n": "200",
+    "GET /version HTTP/1.0\r\n\n": "200",
+    "\r\nGET /version HTTP/1.1\nHost: a\r\n\n": "200",
+    "GET /version?\xc3\xbc HTTP/1.0\r\n\r\n": "200",
+    "constructor /version HTTP/1.0\r\n\r\n": "405",
+    "TRACE /version HTTP/1.0\r\n\r\n": "405",
+    "GET * HTTP/1.0\r\n\r\n": "400",
+    "nonsense\n": "400",
+    "\x16\x03\x01": "400",
     "GET /version HTTP/1.1\r\nHost: \r\n\r\n": "200",
     "GET /version HTTP/1.1\r\nHost: etcd:http\r\n\r\n": "200",
     "GET http://etcd:2379/version HTTP/1.1\r\nHost: a\r\n\r\n": "200",
@@ -43,16 +50,4 @@ test("head and body of a short response leave in one write", async () => {
   expect(writes).toEqual([response]);
   connection.socket.destroy();
   await server.stop();
-});
-
-test("line ends are changed in the head alone, and only whole lines of a head are waited for", () => {
-  const strict = (text: string): string | undefined => {
-    const bytes = withStrictLineEnds(utf8(text));
-    return bytes && utf8Text(bytes);
-  };
-  expect(strict("POST / HTTP/1.0\nA: b\r\n\nbody\n\n")).toBe("POST / HTTP/1.0\r\nA: b\r\n\r\nbody\n\n");
-  expect(strict("GET / HTTP/1.0\nA: b\n")).toBeUndefined();
-  for (const other of ["GET / HT", "nonsense\n", `GET / HTTP/1.1\r\n${"A: b\r\n".repeat(200)}`]) {
-    expect(strict(other)).toBe(other);
-  }
 });

@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { SEEN_REQUESTS_MAX, SeenRequests } from "../../src/http/seen_requests.ts";
+import { SEEN_REQUESTS_MAX, SeenRequests } from "../../src/http/routes/central/seen_requests.ts";
 import { startServer } from "./support.ts";
 
 const server = await startServer();

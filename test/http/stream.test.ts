@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
-import type { StreamFormat } from "../../src/http/stream/format.ts";
-import { sharedEncoding } from "../../src/http/stream/shared_encoding.ts";
+import type { StreamFormat } from "../../src/http/call/stream_format.ts";
+import { sharedEncoding } from "../../src/http/call/shared_encoding.ts";
 import { Budget } from "../../src/transport/admission/mod.ts";
 import type { StreamCall } from "../../src/transport/rpc/call/mod.ts";
 import { until } from "../harness/until.ts";

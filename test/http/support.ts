@@ -1,21 +1,36 @@
 /** The client port in front of a real member on a simulated disk, on a free port of loopback. */
 
 import { create, type DescMessage, type DescMethodUnary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import type { Handler } from "hono";
 import { request as httpRequest } from "node:http";
 import { connect, type Socket } from "node:net";
 import { gzipSync } from "node:zlib";
 import { Budget } from "../../src/transport/admission/budget.ts";
 import { type ConsoleSetting, serviceDescriptors, services, withoutChanges } from "../../src/api/mod.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
-import { ClientServer, type ClientServerOptions, type ListenUrl, OperationsMetrics } from "../../src/http/mod.ts";
+import {
+  ClientServer,
+  type ClientServerOptions,
+  type ClientSettings,
+  type ListenUrl,
+  OperationsMetrics,
+} from "../../src/http/mod.ts";
+import {
+  createApp,
+  type HttpApp,
+  type HttpEnvironment,
+  requestOfHttp1,
+  serveRequest,
+} from "../../src/http/exchange/mod.ts";
+import { CLIENT_RULES, type Http1Rules, Http1Server } from "../../src/transport/http1/mod.ts";
 import { silentLogger } from "../../src/io/log.ts";
 import type { Method } from "../../src/transport/rpc/call/call.ts";
 import { callUnary, type UnaryMethod } from "../../src/transport/rpc/call/local.ts";
 import { systemClock, systemCrypto, systemEntropy, systemNetwork } from "../../src/io/system/mod.ts";
 import { Member } from "../../src/member/mod.ts";
 import { plainPasswords } from "../harness/passwords.ts";
-import { type CentralOptions, OwnCentral } from "../../src/http/central.ts";
-import { divide, frontOptions } from "../../src/http/relayed.ts";
+import { type CentralOptions, OwnCentral } from "../../src/http/routes/central/central.ts";
+import { divide, frontOptions } from "../../src/http/server/relayed.ts";
 import { relayTo, RING_SIZE } from "../harness/relay.ts";
 import { SimulatedDisk } from "../harness/simulated_disk.ts";
 
@@ -33,7 +48,7 @@ export function tcpUrl(port: number, host = "127.0.0.1"): ListenUrl {
   return { scheme: "http", text: `http://${host}:${port}`, host, port: String(port), path: "" };
 }
 
-export interface DoorOptions extends Partial<ClientServerOptions & CentralOptions> {
+export interface DoorOptions extends Partial<Omit<ClientServerOptions, "settings"> & ClientSettings & CentralOptions> {
   readonly budget?: Budget;
 }
 
@@ -69,10 +84,37 @@ export async function startDoors(
     status: HEALTHY,
     ...options,
   };
-  const direct = { ...all, central: new OwnCentral(all) };
+  const { maxRequestSize, txnOperationsMax, hasGateway, keys, directPaths, cors, hostWhitelist, ownHosts, http2 } = all;
+  const settings = {
+    maxRequestSize,
+    txnOperationsMax,
+    hasGateway,
+    keys,
+    directPaths,
+    cors,
+    hostWhitelist,
+    ownHosts,
+    http2,
+  };
+  const direct = { central: new OwnCentral(all), ...all, settings };
   server.start(RING_SIZE === undefined ? direct : relayed(direct, server.budget, RING_SIZE));
   const port = Number(server.addresses[0].address.split(":")[1]);
   return { port, url: `http://127.0.0.1:${port}`, budget: server.budget, server, stop: () => server.stop(100) };
+}
+
+/** An app with one route for every request. */
+export function appOf(route: Handler<HttpEnvironment>): HttpApp {
+  return createApp().all("*", route);
+}
+
+/** The engine of HTTP/1.1 in front of `app`, with the rules for clients. */
+export function http1Of(app: HttpApp, rules: Partial<Http1Rules> = {}, clock = systemClock): Http1Server {
+  return new Http1Server({
+    clock,
+    budget: new Budget(),
+    rules: { ...CLIENT_RULES, ...rules },
+    handler: (exchange, share) => void serveRequest(app, requestOfHttp1(exchange, share!, clock)),
+  });
 }
 
 function relayed(options: ClientServerOptions, budget: Budget, ringSize: number): ClientServerOptions {

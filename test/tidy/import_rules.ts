@@ -42,6 +42,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   base: { imports: [] },
   io: { imports: ["base"] },
   "transport/admission": { imports: ["base", "io"] },
+  "transport/http1": { imports: ["base", "io", "transport/admission"], packages: ["node:buffer"] },
   "transport/wire": { imports: ["base", "gen", "transport/admission"] },
   "io/outbound": { imports: [], isAtEdge: true },
   "io/stores": {
@@ -74,7 +75,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
 
   storage: { imports: ["base", "io", "gen", "transport/wire", "cluster/raft"], packages: [...PROTOBUF, "node:buffer"] },
   "cluster/peer": {
-    imports: ["base", "io", "gen", "transport/wire", "cluster/raft", "cluster/membership"],
+    imports: ["base", "io", "gen", "transport/wire", "transport/http1", "cluster/raft", "cluster/membership"],
     packages: PROTOBUF,
   },
   "member/core": memberPart(),
@@ -130,27 +131,28 @@ export const RULES: Readonly<Record<string, Rule>> = {
   "transport/rpc/http2": { imports: ["base", "io", ...RPC, "transport/rpc/common"], isAtEdge: true },
   "transport/rpc/grpc": { imports: ["base", "io", ...RPC, "transport/rpc/http2"], isAtEdge: true },
   "transport/rpc/relay": { imports: ["base", "io", ...RPC] },
-  "http/stream": { imports: ["base", "io", ...RPC, "gen"], isAtEdge: true },
-  "http/connect": {
-    imports: ["base", "io", ...RPC, "gen", "transport/wire", "api", "http/stream"],
+  "http/exchange": {
+    imports: ["base", "io", ...RPC, "transport/http1", "transport/rpc/http2"],
+    packages: ["hono"],
+    isAtEdge: true,
+  },
+  "http/call": { imports: ["base", "io", ...RPC, "gen", "http/exchange"], isAtEdge: true },
+  "http/routes": {
+    imports: ["base", "io", ...RPC, "gen", "transport/http1", "api", "http/exchange", "http/call"],
+    packages: "any",
+    isAtEdge: true,
+  },
+  "http/app": {
+    imports: ["base", "io", ...RPC, "http/exchange", "http/call", "http/routes"],
     packages: "any",
     isAtEdge: true,
   },
   http: {
     imports: [
-      "base",
-      "io",
-      ...RPC,
-      "gen",
-      "transport/wire",
-      "api",
-      "transport/rpc/http2",
-      "transport/rpc/grpc",
-      "http/connect",
-      "http/stream",
-      "transport/rpc/relay",
+      ...["base", "io", "io/system", ...RPC, "transport/http1", "transport/rpc/http2", "transport/rpc/grpc"],
+      ...["transport/rpc/relay", "http/exchange", "http/call", "http/routes", "http/app"],
     ],
-    packages: "any",
+    packages: ["hono"],
     isAtEdge: true,
   },
   // A page: a client like any other, and nothing of the server.

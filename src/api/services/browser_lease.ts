@@ -12,6 +12,7 @@ export const browserLeaseService = implement(Lease, ({ local }: DerivedHost) => 
     effect: "renewal",
     audit: aboutLease,
     isExemptFromLimits: true,
+    isDirect: true,
     handle: (request, context) => new LocalClient(context).exchange(EtcdLease.method.leaseKeepAlive, request),
   },
 });

@@ -19,7 +19,7 @@ import {
   ForwardedStreamCall,
   type MessageBody,
   type RpcError,
-  statusOf,
+  statusOfFault,
   type StreamCall,
   type StreamMethod,
 } from "../../transport/rpc/call/mod.ts";
@@ -287,7 +287,7 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
     try {
       this.#onRequest?.(request);
     } catch (reason) {
-      this.abort(statusOf(reason));
+      this.abort(statusOfFault(reason));
     }
   }
 

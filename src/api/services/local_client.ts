@@ -23,7 +23,7 @@ import {
   type LocalStreamCall,
   RpcError,
   startStream,
-  statusOf,
+  statusOfFault,
   tryLater,
 } from "../../transport/rpc/call/mod.ts";
 import { ApiError } from "../errors.ts";
@@ -177,7 +177,7 @@ export function withLocalClient<Request, Response>(
     try {
       return await handle(request, new LocalClient(context));
     } catch (reason) {
-      const { code, message, details } = statusOf(reason);
+      const { code, message, details } = statusOfFault(reason);
       throw new RpcError(isEtcdText(message) ? Code.UNKNOWN : code, message, details);
     } finally {
       release();

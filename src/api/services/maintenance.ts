@@ -13,7 +13,7 @@ import {
   type StatusResponseSchema,
 } from "../../gen/etcdserverpb/maintenance_pb.ts";
 import { type Member, shortVersion } from "../../member/mod.ts";
-import { statusOf } from "../../transport/rpc/call/mod.ts";
+import { statusOfFault } from "../../transport/rpc/call/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import { ApiError, completion, fromApply, fromDowngrade, fromTransfer } from "../errors.ts";
 import type { MemberHost } from "../host.ts";
@@ -60,7 +60,7 @@ export const maintenanceService = implement(Maintenance, setUp, {
       try {
         await member.defragment();
       } catch (reason) {
-        const error = statusOf(reason);
+        const error = statusOfFault(reason);
         log.warn("failed to defragment", { error: error.message });
         throw error;
       } finally {

@@ -1,9 +1,8 @@
-import { AssertionError } from "../../base/assert.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Steps } from "../../base/steps.ts";
 import { NamespaceRefusal } from "../../member/mod.ts";
 import { Reservation, Use } from "../../transport/admission/mod.ts";
-import { RESULT_TOO_LARGE, retryWithRoom, type RpcError, statusOf } from "../../transport/rpc/call/mod.ts";
+import { RESULT_TOO_LARGE, retryWithRoom, type RpcError, statusOfFault } from "../../transport/rpc/call/mod.ts";
 import { ApiError, fromRefusal } from "../errors.ts";
 import { Admission } from "./admission.ts";
 import type { Demand, Write, WriteContext } from "./demand.ts";
@@ -50,11 +49,7 @@ class PendingWrite<Request, Subject, Context extends WriteContext> {
     // The steps have their own copy, and a view would keep the transport's buffer in memory.
     const { facade, call } = this.#context = { ...this.#context, bytes: EMPTY_BYTES };
     LongRequests.of(facade).run(call, steps, (assessed) => this.#admit(assessed, granted))
-      .catch((reason) => {
-        // A broken invariant must end the process, and not become a response.
-        if (reason instanceof AssertionError) throw reason;
-        this.#refuse(statusOf(reason), granted);
-      });
+      .catch((reason) => this.#refuse(statusOfFault(reason), granted));
   }
 
   #admit(demand: Demand<Subject>, granted: Reservation | undefined): void {

@@ -1,7 +1,8 @@
+import { Hono } from "hono";
 import { serviceDescriptors, withoutChanges } from "../../api/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { Inspect } from "../../client/messages/mod.ts";
-import { type Central, ClientServer, ListenError, SeenRequests, textError } from "../../http/mod.ts";
+import { type Central, ClientServer, ListenError, SeenRequests } from "../../http/mod.ts";
 import { systemClock, systemNetwork } from "../../io/system/mod.ts";
 import { ownError } from "../../transport/rpc/call/mod.ts";
 import { consoleFiles } from "../../server/mod.ts";
@@ -31,11 +32,13 @@ export async function serveConsole(invocation: Invocation): Promise<number> {
     clock: systemClock,
     methods: [],
     descriptors: serviceDescriptors,
-    maxRequestSize: REQUEST_SIZE_MAX,
-    hasGateway: false,
-    cors: ["own"],
-    hostWhitelist: ["own"],
-    ownHosts: [],
+    settings: {
+      maxRequestSize: REQUEST_SIZE_MAX,
+      hasGateway: false,
+      cors: ["own"],
+      hostWhitelist: ["own"],
+      ownHosts: [],
+    },
     console: {
       isOn: () => true,
       methods: withoutChanges(forwardedMethods({ caller: session.caller, links, isReadOnly }), () => isReadOnly),
@@ -87,7 +90,7 @@ async function listen(port: number): Promise<ClientServer> {
 function centralOf(links: Links, onRedeemed: () => void): Central {
   const seen = new SeenRequests();
   return {
-    page: async () => textError(404, "404 page not found"),
+    pages: new Hono(),
     claimRequest: async (key) => seen.claim(key),
     async logIn({ name, password }) {
       if (name !== "") {

@@ -105,10 +105,12 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
       scheme: toMembers.isAsked ? "https" : "http",
       log,
     }),
+    log,
+  };
+  const settings = {
     cors: readOrigins(flags.string("cors")),
     hostWhitelist: ["own"],
     ownHosts: [addressOf(withoutScheme(flags.string("advertise-client-url")))?.host ?? ""],
-    log,
     maxRequestSize: PROXY_REQUEST_SIZE_MAX,
   };
   front.start({
@@ -116,12 +118,15 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
     central: new OwnCentral({ ...operations, debug }),
     methods: proxy.methods,
     descriptors: serviceDescriptors,
-    hasGateway: true,
-    http2: {
-      concurrentStreamsMax: Number(flags.integer("max-concurrent-streams")),
-      keepaliveIntervalMs: flags.duration("grpc-keepalive-interval"),
-      keepaliveTimeoutMs: flags.duration("grpc-keepalive-timeout"),
-      pingIntervalMinMs: flags.duration("grpc-keepalive-min-time"),
+    settings: {
+      ...settings,
+      hasGateway: true,
+      http2: {
+        concurrentStreamsMax: Number(flags.integer("max-concurrent-streams")),
+        keepaliveIntervalMs: flags.duration("grpc-keepalive-interval"),
+        keepaliveTimeoutMs: flags.duration("grpc-keepalive-timeout"),
+        pingIntervalMinMs: flags.duration("grpc-keepalive-min-time"),
+      },
     },
   });
   metricsFront?.start({
@@ -129,7 +134,7 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
     central: new OwnCentral(operations),
     methods: [],
     descriptors: [],
-    hasGateway: false,
+    settings: { ...settings, hasGateway: false },
   });
   const endSync = followMembers(upstream, client, flags.duration("endpoints-auto-sync-interval"), transportTo, log);
   return {

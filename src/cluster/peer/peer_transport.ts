@@ -3,13 +3,14 @@ import { WireWriter } from "../../base/varint.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { BackgroundCompression } from "../../io/compression.ts";
 import type { Logger } from "../../io/log.ts";
-import type { ByteStream, HttpExchange, Network, TlsClient } from "../../io/net.ts";
+import type { ByteStream, Network, TlsClient } from "../../io/net.ts";
+import { type Http1Exchange, Http1Server, PEER_RULES } from "../../transport/http1/mod.ts";
 import { idText } from "../membership/mod.ts";
 import { type Message, NO_MEMBER } from "../raft/mod.ts";
 import { Complaints } from "./complaints.ts";
 import type { PeerContext } from "./context.ts";
 import { HandlerGate } from "./handler_gate.ts";
-import { HttpClient, HttpServer } from "./http/mod.ts";
+import { HttpClient } from "./http/mod.ts";
 import { identityFields } from "./identity.ts";
 import { Peer } from "./peer.ts";
 import { PeerStatistics } from "./peer_statistics.ts";
@@ -53,7 +54,7 @@ interface Running {
 export class PeerTransport implements Transport {
   readonly #parts: PeerTransportParts;
   readonly #client: HttpClient;
-  readonly #server: HttpServer;
+  readonly #server: Http1Server;
   readonly #peers = new Map<bigint, Peer>();
   /** From `start` to `stop`. */
   #running: Running | undefined;
@@ -66,10 +67,10 @@ export class PeerTransport implements Transport {
     const { network, tls, clock, writeTimeoutMs } = parts;
     this.#parts = parts;
     this.#client = new HttpClient({ network, clock, tls });
-    this.#server = new HttpServer({
+    this.#server = new Http1Server({
       clock,
       handler: (exchange) => this.#handle(exchange),
-      stallMs: writeTimeoutMs,
+      rules: { ...PEER_RULES, stallMs: writeTimeoutMs, streamStallMs: writeTimeoutMs },
     });
   }
 
@@ -176,7 +177,8 @@ export class PeerTransport implements Transport {
     return this.#peers.get(id)?.status.version;
   }
 
-  #handle(exchange: HttpExchange): void {
+  #handle(exchange: Http1Exchange): void {
+    exchange.path = withUnreservedDecoded(exchange.path);
     if (this.#reports !== undefined && serveReport(exchange, this.#reports)) return;
     const running = this.#running;
     if (running === undefined) replyText(exchange, 503, "the member is not running");
@@ -187,4 +189,9 @@ export class PeerTransport implements Transport {
     const fields = { "local-member-id": idText(context.identity.id), "remote-peer-id": idText(id) };
     return urls === undefined ? fields : { ...fields, "remote-peer-urls": urls };
   }
+}
+
+/** A letter, a digit or one of "-._~" means the same when it is percent-encoded (RFC 9110, section 4.2.3). */
+function withUnreservedDecoded(target: string): string {
+  return target.replace(/%[0-7][0-9a-f]/gi, (code) => /[\w.~-]/.exec(decodeURIComponent(code))?.[0] ?? code);
 }

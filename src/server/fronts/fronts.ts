@@ -3,7 +3,7 @@ import { type Condition } from "../../base/conditions/condition.ts";
 import { assert } from "../../base/assert.ts";
 import { Budget } from "../../transport/admission/mod.ts";
 import { newTally } from "../../base/tally.ts";
-import { type ClientAddress, type ClientServerOptions, divide, logRefusedBytes, type Outage } from "../../http/mod.ts";
+import { type ClientAddress, type ClientServerOptions, divide, logProblems, type Outage } from "../../http/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import { systemClock, systemEntropy, systemWaker, threadUrl } from "../../io/system/mod.ts";
 import { CoreRelay, type LinkEnd, linkEnds } from "../../transport/rpc/relay/mod.ts";
@@ -63,7 +63,7 @@ export class Fronts {
   start(options: ClientServerOptions): void {
     const { clock, isServing = () => true } = options;
     const { plan, methods } = divide(options);
-    logRefusedBytes(this.budget, options.log);
+    logProblems(this.budget, options.log);
     this.#isServing = isServing;
     this.#tellServing();
     for (const front of this.#fronts) {

@@ -2,7 +2,7 @@
 
 import { EMPTY_BYTES, utf8Text } from "../../../src/base/bytes.ts";
 import type { ByteStream, HttpExchange } from "../../../src/io/net.ts";
-import { HttpServer } from "../../../src/cluster/peer/http/mod.ts";
+import { Http1Server, PEER_RULES } from "../../../src/transport/http1/mod.ts";
 import {
   type PeerRequest,
   type PeerResponse,
@@ -160,7 +160,7 @@ export class World {
     handle: (exchange: HttpExchange) => void,
   ): { readonly url: string; readonly host: SimulatedHost } {
     const host = this.host(name);
-    const server = new HttpServer({ clock: this.clock, handler: handle });
+    const server = new Http1Server({ rules: PEER_RULES, clock: this.clock, handler: handle });
     void host.listen({ host: name, port: PEER_PORT }, {
       onStream: (stream) => server.serve(stream),
       onStreamClosed() {},

@@ -6,7 +6,7 @@ import { concatBytes, utf8 } from "../../../src/base/bytes.ts";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV, type TxnRequest } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { WatchCreateRequestSchema } from "../../../src/gen/etcdserverpb/watch_pb.ts";
-import { DECODED_FIELDS_MAX, isDecodable } from "../../../src/http/connect/binary_bounds.ts";
+import { DECODED_FIELDS_MAX, isDecodable } from "../../../src/http/routes/connect/binary_bounds.ts";
 import { pathOf } from "../../../src/transport/rpc/call/mod.ts";
 import { startServer } from "../support.ts";
 

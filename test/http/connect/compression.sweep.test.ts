@@ -8,9 +8,10 @@ import { encodeEnvelope } from "@connectrpc/connect/protocol";
 import { concatBytes, utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Watch } from "../../../src/gen/keelson/v1/watch_pb.ts";
-import { envelopeFormat } from "../../../src/http/connect/envelope_format.ts";
-import { ConversionRoom, gzipPieces, gzipWithSize, messagePieces } from "../../../src/http/stream/mod.ts";
-import { sharedPieces } from "../../../src/http/stream/shared_pieces.ts";
+import { protocolOf } from "../../../src/http/routes/connect/protocols.ts";
+import { envelopeFormat } from "../../../src/http/routes/connect/stream_format.ts";
+import { ConversionRoom, gzipPieces, gzipWithSize, messagePieces } from "../../../src/http/call/mod.ts";
+import { sharedPieces } from "../../../src/http/call/shared_pieces.ts";
 import { Budget, Reservation } from "../../../src/transport/admission/mod.ts";
 import { type MessageBody, pathOf } from "../../../src/transport/rpc/call/mod.ts";
 import { until } from "../../harness/until.ts";
@@ -146,10 +147,10 @@ test("large protobuf is compressed for gRPC-Web without being held whole", async
 test("compressing for slow readers leaves most of the memory in transit to other calls", async () => {
   const budget = new Budget(32 << 20),
     message = randomBytes(2 << 20),
-    pacing = { wait: async () => {}, pace: () => undefined };
+    request = { wait: async () => {}, isOver: false };
   for (let i = 0; i < 15; i++) {
     const room = new ConversionRoom(budget.share(`10.0.0.${i}:1`), pathOf(range));
-    await gzipWithSize(message, room, pacing, new AbortController().signal);
+    await gzipWithSize(message, room, request);
   }
   expect(budget.used).toBeWithin(1 << 20, budget.transitPool.limit / 3);
 });
@@ -164,7 +165,11 @@ test.each([0, 1, 999, 1000, 3000, 3001])("gzip of %d bytes does not depend on wh
 });
 
 describe.each([false, true])("a large compressed event (JSON: %p)", (isJson) => {
-  const format = envelopeFormat(watch.output, { isWeb: false, isJson, isText: false, hasEnvelopes: true }, true);
+  const format = envelopeFormat(
+    watch.output,
+    protocolOf(`application/connect+${isJson ? "json" : "proto"}`, true)!,
+    true,
+  );
 
   test("is read a little in each step, however well it compresses", () => {
     const event = bodyWith(watch, new Uint8Array(1 << 20));

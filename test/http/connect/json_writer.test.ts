@@ -18,7 +18,7 @@ import {
 import { StatusResponseSchema } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { WatchCreateRequestSchema, WatchResponseSchema } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import type { MessageBody } from "../../../src/transport/rpc/call/call.ts";
-import { jsonPieces, messageToJson } from "../../../src/http/connect/json_writer.ts";
+import { jsonPieces, messageToJson } from "../../../src/http/routes/json/writer.ts";
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 const wholeText = (...args: Parameters<typeof messageToJson>) => utf8Text(messageToJson(...args));

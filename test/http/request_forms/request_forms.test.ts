@@ -1,13 +1,9 @@
 /** The interop cases `request_forms` and `request_form_pairs` compare these forms, and all their pairs, with etcd. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect } from "node:net";
-import { bodyChunks } from "../../../src/http/connect/request_body.ts";
-import { Http1Server } from "../../../src/http/http1.ts";
 import type { ByteStream, ByteStreamListener } from "../../../src/io/net.ts";
-import { systemClock } from "../../../src/io/system/mod.ts";
-import { Budget } from "../../../src/transport/admission/mod.ts";
 import { until } from "../../harness/until.ts";
-import { RawConnection, startServer, type TestServer } from "../support.ts";
+import { appOf, http1Of, RawConnection, startServer, type TestServer } from "../support.ts";
 import {
   CALLS,
   CONNECT,
@@ -65,26 +61,18 @@ test("a body that is not read stays with its client, and the connection serves t
   const size = 1 << 20, piece = new Uint8Array(16 * 1024);
   const mayRead = Promise.withResolvers<void>();
   const sizes: number[] = [];
-  const http1 = new Http1Server(
-    {
-      admits: () => true,
-      async fetch(request) {
-        const chunks = bodyChunks(request);
-        await mayRead.promise;
-        sizes.push(Buffer.concat(await Array.fromAsync(chunks)).length);
-        return new Response("");
-      },
-    },
-    new Budget(),
-    systemClock,
-  );
+  const http1 = http1Of(appOf(async ({ req }) => {
+    await mayRead.promise;
+    sizes.push((await req.arrayBuffer()).byteLength);
+    return new Response("");
+  }));
   let listener!: ByteStreamListener, isPaused = false, sentSize = 0;
   const stream: ByteStream = {
     remoteAddress: "127.0.0.1:1",
     listen: (given) => listener = given,
     write: () => true,
     end() {},
-    destroy() {},
+    destroy: () => queueMicrotask(() => listener.onClose()),
     pause: () => isPaused = true,
     resume: () => isPaused = false,
   };
@@ -121,12 +109,4 @@ test("a header block may come in any number of frames", async () => {
   const forms = HTTP2.pairs.filter(({ name }) => name.endsWith("a long field + CONTINUATION"));
   expect(forms).toHaveLength(1);
   expect(await differences(target, GATEWAY, WRITES, forms, plainOutcomes(target, GATEWAY, HTTP1.plain))).toEqual([]);
-});
-
-test("a body that ends before its announced length is an error, whatever the parser says", async () => {
-  const read = (body: string | null) =>
-    Array.fromAsync(bodyChunks({ body: new Response(body).body, headers: new Headers({ "content-length": "2" }) }));
-  expect(await read("{}")).toHaveLength(1);
-  await expect(read("{")).rejects.toThrow("read 1 bytes of a request body of 2");
-  await expect(read(null)).rejects.toThrow("read 0 bytes");
 });

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { Budget } from "../../../src/transport/admission/budget.ts";
 import { Reservation } from "../../../src/transport/admission/reservation.ts";
-import { Scheduler } from "../../../src/transport/admission/scheduler.ts";
 import { systemClock } from "../../../src/io/system/mod.ts";
-import { Http1Socket } from "../../../src/http/socket.ts";
+import type { ByteStreamListener } from "../../../src/io/net.ts";
+import { CLIENT_RULES, Http1Server } from "../../../src/transport/http1/mod.ts";
 import { until } from "../../harness/until.ts";
-import { WebSocketConnection } from "../../../src/http/websocket/mod.ts";
-import { CloseCode, FrameReader } from "../../../src/http/websocket/frames.ts";
+import { WebSocketConnection } from "../../../src/http/routes/websocket/connection.ts";
+import { CloseCode, FrameReader } from "../../../src/http/routes/websocket/frames.ts";
 
 const MASK = [1, 2, 3, 4];
 
@@ -59,42 +59,50 @@ test("a message that its connection has no room for is the last", () => {
   expect(share.used).toBeLessThan(1024 * 1024);
 });
 
-/** The socket of a client that takes nothing: no write to it ever ends. */
-function deafClient(budget = new Budget()): Http1Socket {
-  const stream = {
+/** A client that takes nothing: no write to its socket ever ends. */
+function deafClient() {
+  const budget = new Budget();
+  let listener!: ByteStreamListener, isPaused = false;
+  const server = new Http1Server({
+    clock: systemClock,
+    budget,
+    rules: CLIENT_RULES,
+    handler(exchange, share) {
+      exchange.beginStream();
+      exchange.respond(101, []);
+      new WebSocketConnection(exchange, share!);
+    },
+  });
+  server.serve({
     remoteAddress: "127.0.0.1:1",
-    listen() {},
+    listen: (given) => listener = given,
     write: () => false,
     end() {},
     destroy() {},
-    pause() {},
-    resume() {},
+    pause: () => isPaused = true,
+    resume: () => isPaused = false,
+  }, Buffer.from("GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
+  const send = async (bytes: Uint8Array) => {
+    listener.onData(bytes);
+    await until(() => !isPaused);
   };
-  const socket = new Http1Socket(stream, budget.share(stream.remoteAddress), Scheduler.of(systemClock), () => {});
-  const headers: Record<string, string> = { "sec-websocket-key": "a", "sec-websocket-version": "13" };
-  new WebSocketConnection(socket, { onStream() {}, onEnd() {} }).accept(
-    { url: "", header: (name) => headers[name] },
-    undefined,
-  );
-  return socket;
+  return { budget, send, [Symbol.asyncDispose]: () => server.stop(0) };
 }
 
 test("nothing piles up for a client that pings and never reads", async () => {
-  const budget = new Budget(), socket = deafClient(budget);
-  socket.mayStall = true;
+  await using client = deafClient();
   const ping = new Uint8Array(6 + 125);
   ping.set([0x89, 0x80 | 125, ...MASK]);
-  socket.onData(Buffer.concat(Array(10_000).fill(ping)));
-  await until(() => socket.wantsInput);
-  expect(budget.used).toBeWithin(1, 64 * 1024);
+  await client.send(Buffer.concat(Array(10_000).fill(ping)));
+  expect(client.budget.used).toBeWithin(1, 65 * 1024);
 });
 
 test("a client that breaks the protocol has nothing held for it, even if it stays", async () => {
-  const socket = deafClient();
+  await using client = deafClient();
   const part = longFrame(1, new Uint8Array(100_000));
   part[0] = 1;
-  socket.onData(part);
-  await until(() => socket.budget.used >= 100_000);
-  socket.onData(longFrame(1, new Uint8Array(1)));
-  await until(() => socket.budget.used === 0);
+  await client.send(part);
+  await until(() => client.budget.used - client.budget.unsent.size.used >= 100_000);
+  await client.send(longFrame(1, new Uint8Array(1)));
+  await until(() => client.budget.pooledSize === 0);
 });

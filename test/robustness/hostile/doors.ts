@@ -1,7 +1,7 @@
 /** How a request travels through each door of the client port, as the bytes that a client sends. */
 import { toBinary, toJson } from "@bufbuild/protobuf";
 import { concatBytes } from "../../../src/base/bytes.ts";
-import { GATEWAY_ROUTES } from "../../../src/http/gateway/routes.ts";
+import { GATEWAY_ROUTES } from "../../../src/http/mod.ts";
 import { CLIENT_PREFACE, Flag, FrameType, Setting } from "../../../src/transport/rpc/common/mod.ts";
 import { bytes, pathOf } from "../../processes/client.ts";
 import { type Fields, frame, headerBlock, requestFields, setting, uint32 } from "../../processes/connection.ts";

@@ -2,7 +2,6 @@
 
 import * as crypto from "node:crypto";
 import { EventEmitter } from "node:events";
-import { createServer, IncomingMessage, ServerResponse, STATUS_CODES } from "node:http";
 import { BlockList, isIP } from "node:net";
 import { constants } from "node:os";
 import real from "node:process";
@@ -84,7 +83,7 @@ const MODULES: Readonly<Record<string, object>> = {
   "crypto": { ...crypto, randomBytes, randomUUID },
   "fs": fs,
   "fs/promises": fsPromises,
-  "http": { createServer, IncomingMessage, ServerResponse, STATUS_CODES, get },
+  "http": { get },
   "net": { BlockList, isIP },
   "os": {
     constants,

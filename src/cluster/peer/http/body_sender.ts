@@ -1,5 +1,5 @@
+import type { Output } from "../../../transport/http1/mod.ts";
 import type { HttpBodySource } from "./call.ts";
-import type { Output } from "./output.ts";
 
 /** Bytes of a request's body that are read at once; two such blocks take turns. */
 export const PEER_HTTP_BLOCK_SIZE = 512 * 1024;
@@ -31,7 +31,7 @@ export class BodySender {
       const count = await this.#source.read(block, this.#position);
       if (this.#isStopped) return false;
       if (isChunked && count === 0) {
-        this.#output.lastChunk([]);
+        this.#output.text("0\r\n\r\n");
         return true;
       }
       if (!(count >= 1 && count <= block.length)) {

@@ -3,6 +3,7 @@ import { PEER_HTTP_IDLE_CONNECTIONS_MAX } from "./limits.ts";
 import type { Clock } from "../../../io/clock.ts";
 import type { ByteStream, HttpField, Network, TlsClient } from "../../../io/net.ts";
 import { dialErrorText } from "../../../io/net_error_text.ts";
+import { OutputGroup } from "../../../transport/http1/mod.ts";
 import { type HttpCall, type HttpCallListener, HttpError, type HttpRequest, type HttpResponse } from "./call.ts";
 import { ClientCall } from "./client_call.ts";
 import { ClientConnection, type ConnectionClient } from "./client_connection.ts";
@@ -19,6 +20,7 @@ export interface HttpClientOptions {
 export class HttpClient {
   readonly #network: Network;
   readonly #clock: Clock;
+  readonly #outputs: OutputGroup;
   readonly #tls: TlsClient | undefined;
   /** Calls whose connection is being opened. */
   readonly #connecting = new Set<ClientCall>();
@@ -30,6 +32,7 @@ export class HttpClient {
   constructor({ network, clock, tls }: HttpClientOptions) {
     this.#network = network;
     this.#clock = clock;
+    this.#outputs = new OutputGroup(clock);
     this.#tls = tls;
   }
 
@@ -88,6 +91,7 @@ export class HttpClient {
   #forConnection(key: string): ConnectionClient {
     return {
       clock: this.#clock,
+      outputs: this.#outputs,
       keep: (connection) => this.#keep(key, connection),
       connectionClosed: (connection) => {
         this.#connections.delete(connection);

@@ -4,17 +4,25 @@ import { PEER_HTTP_IDLE_CONNECTION_MS } from "./limits.ts";
 import type { Clock } from "../../../io/clock.ts";
 import { type ByteStream, type ByteStreamListener, TlsError } from "../../../io/net.ts";
 import { refusalText } from "../../../io/net_error_text.ts";
-import { BodyReader } from "./body.ts";
+import {
+  BodyReader,
+  HeadReader,
+  Input,
+  type InputReader,
+  MalformedError,
+  Output,
+  type OutputGroup,
+  type OutputListener,
+  parseResponseHead,
+  Watchdog,
+} from "../../../transport/http1/mod.ts";
 import { BodySender } from "./body_sender.ts";
 import type { CallCarrier, ClientCall } from "./client_call.ts";
-import { HeadReader, MalformedError, parseResponseHead } from "./head.ts";
-import { Input, type InputReader } from "./input.ts";
-import { fieldLines, Output, type OutputListener } from "./output.ts";
-import { Watchdog } from "./watchdog.ts";
 
 /** What a connection needs of its client. */
 export interface ConnectionClient {
   readonly clock: Clock;
+  readonly outputs: OutputGroup;
   /** Offers a connection for later calls. Returns false if the client does not want it. */
   keep(connection: ClientConnection): boolean;
   connectionClosed(connection: ClientConnection): void;
@@ -50,7 +58,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
   constructor(client: ConnectionClient, stream: ByteStream) {
     this.#client = client;
     this.#stream = stream;
-    this.#output = new Output(stream, client.clock, Infinity, this);
+    this.#output = new Output(stream, client.outputs, this);
     this.#input = new Input(stream, this);
     this.#patience = new Watchdog(client.clock, () => this.#onSilence());
     stream.listen(this);
@@ -70,7 +78,9 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
     let length = "";
     if (size === undefined) length = "Transfer-Encoding: chunked\r\n";
     else if (method === "POST" || size > 0) length = `Content-Length: ${size}\r\n`;
-    output.text(`${method} ${path} HTTP/1.1\r\nHost: ${host}\r\n${fieldLines(headers)}${length}\r\n`);
+    output.text(`${method} ${path} HTTP/1.1\r\nHost: ${host}\r\n`);
+    output.fields(headers);
+    output.text(`${length}\r\n`);
     if (body === undefined || body instanceof Uint8Array) {
       if (size !== 0) output.give(body!);
       output.awaitDrain(0);
@@ -168,7 +178,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
     this.#hasResponded = true;
     const end = this.#headReader.read(bytes, at);
     if (end < 0) return bytes.length;
-    const head = parseResponseHead(this.#headReader.text);
+    const head = parseResponseHead(this.#headReader.take(bytes, at, end));
     if (head.status === SWITCHING_PROTOCOLS) throw new MalformedError("unexpected protocol upgrade");
     // An interim response such as "100 Continue": the real one follows.
     if (head.status < 200) return end;

@@ -160,6 +160,10 @@ export class BunStream implements ByteStream, SocketOwner {
     this.#lingering = systemClock.after(TLS_LINGER_MS, () => this.#socket.terminate());
   }
 
+  reset(): void {
+    if (!this.#isClosed) this.#socket.terminate();
+  }
+
   pause(): void {
     if (this.#isPaused || this.#isClosed) return;
     this.#isPaused = true;

@@ -70,6 +70,11 @@ export class SocketStream implements ByteStream {
     this.#socket.destroy();
   }
 
+  reset(): void {
+    // It throws for TLS and for Unix sockets.
+    if (this.security === undefined && this.#socket.remotePort !== undefined) this.#socket.resetAndDestroy();
+  }
+
   pause(): void {
     this.#socket.pause();
   }

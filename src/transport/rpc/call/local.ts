@@ -24,6 +24,7 @@ import {
   type UnaryCall,
 } from "./call.ts";
 import { type CallMetrics, UNCOUNTED } from "./call_metrics.ts";
+import { statusOfFault } from "./faults.ts";
 
 /** Bytes a handler may queue on a streaming call from code; above it `send` returns false until the caller has taken enough. */
 export const LOCAL_STREAM_HIGH_WATER = 128 * 1024;
@@ -107,12 +108,6 @@ export function metadataFromPairs(pairs: Iterable<readonly [string, string]>): M
     if (!first.has(lower)) first.set(lower, value);
   }
   return { get: (name) => first.get(name), entries: () => list };
-}
-
-/** The gRPC status for an exception of a handler. */
-export function statusOf(reason: unknown): RpcError {
-  if (reason instanceof RpcError) return reason;
-  return new RpcError(Code.UNKNOWN, reason instanceof Error ? reason.message : String(reason));
 }
 
 abstract class LocalCall implements Call {
@@ -428,7 +423,7 @@ export class LocalStreamCall extends LocalCall implements StreamCall {
         this.#messageListener(message);
       } catch (reason) {
         // The handler is told, because it may keep state for the call, such as watchers in the store.
-        this.abort(statusOf(reason));
+        this.abort(statusOfFault(reason));
       }
     }
     if (this.#requests.length > 0) return;
@@ -488,7 +483,7 @@ export function startStream(
 
 function run(call: LocalUnaryCall | LocalStreamCall, handle: () => void | Promise<void>): void {
   const failed = (reason: unknown) => {
-    const status = statusOf(reason);
+    const status = statusOfFault(reason);
     call.fail(status.code, status.message, status.details);
   };
   try {

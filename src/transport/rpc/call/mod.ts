@@ -3,7 +3,7 @@
  *
  * It knows nothing of HTTP or of etcd.
  *
- * Read: call, paths, call_metrics, errors, room, forward, local, tracing.
+ * Read: call, paths, call_metrics, errors, faults, room, forward, local, tracing.
  */
 
 export {
@@ -30,6 +30,7 @@ export {
   retryAfterMs,
   tryLater,
 } from "./errors.ts";
+export { logFaultsTo, statusOf, statusOfFault } from "./faults.ts";
 export { ForwardedStreamCall, ForwardedUnaryCall } from "./forward.ts";
 export {
   callUnary,
@@ -42,7 +43,6 @@ export {
   NO_METADATA,
   startStream,
   startUnary,
-  statusOf,
   type StreamMethod,
   type StreamReceiver,
   type UnaryMethod,

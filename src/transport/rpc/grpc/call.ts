@@ -1,4 +1,3 @@
-import { AssertionError } from "../../../base/assert.ts";
 import { type MemoryBudget, Reservation, Use } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import {
@@ -10,7 +9,7 @@ import {
   NO_BUFFER_SPACE,
   OUT_OF_TIME,
   RpcError,
-  statusOf,
+  statusOfFault,
 } from "../call/mod.ts";
 import {
   type AbortCause,
@@ -361,8 +360,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
 
   /** Ends the call with the exception of a handler. */
   protected threw(error: unknown): void {
-    if (error instanceof AssertionError) throw error;
-    this.fault(statusOf(error));
+    this.fault(statusOfFault(error));
   }
 
   /** Ends the call with what a handler threw. */

@@ -278,12 +278,14 @@ export class Http2Connection implements ByteStreamListener {
     for (const stream of this.#streams.values()) {
       const isUnread = stream.hasQueue && !stream.isAwaitingBody && !(stream.isInTurn && isSending);
       const isIncomplete = canSend && stream.isReceiving && !stream.isRemoteEnded && !stream.isPaused;
-      const waitsForClient = isUnread || isIncomplete;
+      const waitsForClient = isUnread || isIncomplete || stream.isResponseSent;
       const movedSize = stream.sentSize + (isUnread ? 0 : stream.receivedSize);
       if (!waitsForClient) stream.movedMs = NaN;
       else if (Number.isNaN(stream.movedMs) || Math.abs(movedSize - stream.movedSize) >= STALL_PROGRESS_MIN) {
         stream.movedMs = nowMs;
         stream.movedSize = movedSize;
+      } else if (stream.isResponseSent) {
+        if (nowMs - stream.movedMs >= STALL_MS) stream.reset(ErrorCode.NO_ERROR);
       } else if (isStuck && nowMs - stream.movedMs >= STALL_MS && this.#isInTheWay(stream)) {
         this.#budget.noteRefusal();
         // etcd's clients resume their watches after this code.
@@ -331,6 +333,7 @@ export class Http2Connection implements ByteStreamListener {
   #endOpenEnded(): void {
     for (const stream of this.#streams.values()) {
       if (stream.endsAtDrain) stream.handler!.onAbort("stopping");
+      else if (stream.isResponseSent) stream.reset(ErrorCode.NO_ERROR);
     }
   }
 

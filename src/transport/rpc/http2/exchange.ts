@@ -1,8 +1,7 @@
-import { AssertionError } from "../../../base/assert.ts";
 import type { MemoryBudget } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { HttpExchange, HttpField, StreamSecurity } from "../../../io/net.ts";
-import type { MessageBody } from "../call/mod.ts";
+import { type MessageBody, statusOfFault } from "../call/mod.ts";
 import { HeaderList } from "./field.ts";
 import { HTTP2_STREAM_WINDOW_SIZE } from "./limits.ts";
 import { ErrorCode } from "../common/mod.ts";
@@ -31,7 +30,7 @@ export function exchangeApplication(onRequest: OnExchange): Application {
         try {
           onRequest(exchange, stream.budget);
         } catch (error) {
-          if (error instanceof AssertionError) throw error;
+          statusOfFault(error);
           exchange.abort();
         }
       }
@@ -69,7 +68,7 @@ export class Http2Exchange implements HttpExchange {
   constructor(stream: Http2Stream) {
     const { headers } = stream;
     this.#stream = stream;
-    stream.isReceiving = stream.isUnbuffered = true;
+    stream.isReceiving = stream.isUnbuffered = stream.awaitsRequestEnd = true;
     this.method = headers.method!;
     this.scheme = headers.scheme ?? "http";
     this.path = headers.path ?? "";
@@ -96,7 +95,7 @@ export class Http2Exchange implements HttpExchange {
   }
 
   /** As `Http2Stream.drainConnection`. */
-  drainConnection(): void {
+  retireConnection(): void {
     this.#stream.drainConnection();
   }
 
@@ -113,9 +112,10 @@ export class Http2Exchange implements HttpExchange {
    * For a response that may last for days: the stream no longer counts among the memory that is kept for short calls. Returns
    * what the caller has to count for the request's fields, which are dropped if the request is complete.
    */
-  releaseRequest(): number {
+  beginStream(): number {
     const stream = this.#stream, { cost } = stream;
     this.headers = [];
+    stream.awaitsRequestEnd = false;
     if (stream.isClosed) return 0;
     stream.cost = 0;
     stream.budget.release(cost);
@@ -184,9 +184,9 @@ export class Http2Exchange implements HttpExchange {
     if (this.isClosed) return;
     this.isEnded = true;
     this.#stream.mayStall = false;
-    this.#stream.end(trailers);
     // The response may wait for its client for long. Nothing that made it has to wait too.
     this.#stream.handler = RESPONDED;
+    this.#stream.end(trailers);
   }
 
   abort(): void {

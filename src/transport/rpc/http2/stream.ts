@@ -1,3 +1,9 @@
+/**
+ * The streams of a connection.
+ *
+ * The file is long because a stream and its table refer to each other.
+ */
+
 import type { BudgetShare, Scheduler } from "../../admission/mod.ts";
 import type { BufferPool } from "../../../base/buffer_pool.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
@@ -89,6 +95,13 @@ export class Http2Stream extends SendQueue {
   mayStall = false;
   /** Its client keeps it open for as long as it can: a drain tells the handler that the server stops, and does not wait. */
   endsAtDrain = false;
+  /**
+   * After an early response, the rest of the request is read and dropped. Some clients, such as httpx, send all of it before they
+   * look at the response, and do not notice a reset while they wait for window.
+   */
+  awaitsRequestEnd = false;
+  /** The response is complete, and only that rest is awaited. */
+  isResponseSent = false;
 
   readonly #table: StreamTable;
   #needsDrain = false;
@@ -217,8 +230,14 @@ export class Http2Stream extends SendQueue {
     const { writer } = this.#table;
     if (this.#trailers === undefined) writer.endOfData(this.id);
     else writer.headers(this.id, this.#trailers, true);
-    // RFC 9113, section 8.1: a response may come before the request is complete; NO_ERROR asks the client to stop sending.
     const isAhead = !this.isRemoteEnded;
+    if (isAhead && this.awaitsRequestEnd) {
+      this.isEnding = false;
+      this.isResponseSent = true;
+      this.resume();
+      return this.widen();
+    }
+    // RFC 9113, section 8.1: a response may come before the request is complete; NO_ERROR asks the client to stop sending.
     if (isAhead) writer.reset(this.id, ErrorCode.NO_ERROR);
     this.#table.close(this, isAhead);
   }
@@ -295,7 +314,8 @@ export class Http2Stream extends SendQueue {
 
   /** For the connection: END_STREAM arrived. */
   deliverEnd(): void {
-    if (this.#isPaused || this.#held.length > 0) this.#isEndHeld = true;
+    if (this.isResponseSent) this.#table.close(this, false);
+    else if (this.#isPaused || this.#held.length > 0) this.#isEndHeld = true;
     else this.handler!.onEnd();
   }
 

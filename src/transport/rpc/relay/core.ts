@@ -15,9 +15,10 @@ import {
   NO_METADATA,
   type RequestPart,
   RpcError,
+  statusOfFault,
 } from "../call/mod.ts";
 import type { Waker } from "../../../io/threads.ts";
-import { type CallLane, type CoreCall, CoreStreamCall, CoreUnaryCall, statusOfFault } from "./core_calls.ts";
+import { type CallLane, type CoreCall, CoreStreamCall, CoreUnaryCall } from "./core_calls.ts";
 import { Lane } from "./lane.ts";
 import { Link, type LinkEnd } from "./link.ts";
 import {

@@ -1,5 +1,4 @@
 /** The calls of a front's clients, as handlers on the core thread see them. */
-import { AssertionError } from "../../../base/assert.ts";
 import type { BudgetShare } from "../../admission/mod.ts";
 import type { IdMap } from "../../../base/id_map.ts";
 import { RELAY_REQUEST_WINDOW_SIZE, RELAY_RESPONSE_WINDOW_SIZE } from "./limits.ts";
@@ -13,7 +12,7 @@ import {
   NO_BUFFER_SPACE,
   type RequestPart,
   type RpcError,
-  statusOf,
+  statusOfFault,
   type StreamCall,
   type StreamMethod,
   type UnaryCall,
@@ -33,12 +32,6 @@ export interface CallLane extends Lane, Pick<Call, "peer" | "metadata" | "certif
   sendBody(callId: number, body: MessageBody, isCall: boolean): void;
   /** As `StreamCall.deferIfCrowded`. */
   deferIfCrowded(call: CoreStreamCall): boolean;
-}
-
-/** What a client is told of an exception. An assertion is thrown again: it ends the process. */
-export function statusOfFault(fault: unknown): RpcError {
-  if (fault instanceof AssertionError) throw fault;
-  return statusOf(fault);
 }
 
 export abstract class CoreCall implements Call {

@@ -6,10 +6,10 @@ import {
   type HttpCallListener,
   HttpClient,
   type HttpError,
-  HttpServer,
   parsePeerUrl,
   type PeerUrl,
 } from "../../../../src/cluster/peer/http/mod.ts";
+import { Http1Server, PEER_RULES } from "../../../../src/transport/http1/mod.ts";
 import { type SimulatedHost, SimulatedNetwork } from "../../../harness/simulated_network.ts";
 import { MachineTime, ProcessTime } from "../../../simulation/world/clock.ts";
 import { Random } from "../../../simulation/world/random.ts";
@@ -85,8 +85,8 @@ export class HttpWorld {
     this.scheduler.runUntil(this.scheduler.nowMs + ms);
   }
 
-  serve(handler: (exchange: HttpExchange) => void): HttpServer {
-    const server = new HttpServer({ clock: this.serverTime, handler });
+  serve(handler: (exchange: HttpExchange) => void): Http1Server {
+    const server = new Http1Server({ rules: PEER_RULES, clock: this.serverTime, handler });
     void this.serverHost.listen({ host: "server", port: 2380 }, {
       onStream: (stream) => server.serve(stream),
       onStreamClosed() {},

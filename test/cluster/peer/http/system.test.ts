@@ -8,13 +8,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { HttpExchange, ListenAddress } from "../../../../src/io/net.ts";
 import { bunNetwork, nodeNetwork, systemClock } from "../../../../src/io/system/mod.ts";
-import {
-  HttpClient,
-  type HttpRequest,
-  HttpServer,
-  parsePeerUrl,
-  type PeerUrl,
-} from "../../../../src/cluster/peer/http/mod.ts";
+import { HttpClient, type HttpRequest, parsePeerUrl, type PeerUrl } from "../../../../src/cluster/peer/http/mod.ts";
+import { Http1Server, PEER_RULES } from "../../../../src/transport/http1/mod.ts";
 import { until } from "../../../harness/until.ts";
 
 const PATIENCE = { connectMs: 1000, responseMs: 2000, idleMs: 2000, stallMs: 2000 };
@@ -47,7 +42,7 @@ describe.each([["Bun's sockets", bunNetwork], ["node:net", nodeNetwork]])("on %s
     handler: (exchange: HttpExchange) => void,
     at: ListenAddress = { host: "127.0.0.1", port: 0 },
   ): Promise<PeerUrl> {
-    const server = new HttpServer({ clock: systemClock, handler });
+    const server = new Http1Server({ rules: PEER_RULES, clock: systemClock, handler });
     const listening = await network.listen(at, {
       onStream: (stream) => server.serve(stream),
       onStreamClosed() {},

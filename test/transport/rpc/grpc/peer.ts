@@ -1,6 +1,6 @@
 import { Budget } from "../../../../src/transport/admission/budget.ts";
 import { concatBytes, utf8 } from "../../../../src/base/bytes.ts";
-import { withLane } from "../../../../src/http/held_stream.ts";
+import { withLane } from "../../../../src/http/server/held_stream.ts";
 import type { ByteStream } from "../../../../src/io/net.ts";
 import type { Method } from "../../../../src/transport/rpc/call/call.ts";
 import { Http2Server } from "../../../../src/transport/rpc/http2/mod.ts";

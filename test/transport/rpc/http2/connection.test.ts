@@ -1,5 +1,6 @@
 import { Buffer } from "node:buffer";
 import { describe, expect, test } from "bun:test";
+import type { Http2Exchange } from "../../../../src/transport/rpc/http2/mod.ts";
 import { concatBytes, utf8Text } from "../../../../src/base/bytes.ts";
 import { HTTP2_FIELD_COST } from "../../../../src/transport/rpc/http2/frame_handler.ts";
 import {
@@ -94,12 +95,32 @@ describe("a request", () => {
     expect(server.budget.used).toBeGreaterThan(20_000);
   });
 
-  test("answered before it is complete ends with NO_ERROR, and what still comes is ignored", async () => {
+  test("answered before it is complete gets window for the rest, which is dropped", async () => {
     const { server, exchanges } = makePlain();
     const peer = new RawPeer(server);
     peer.request(1, requestFields("/"));
+    exchanges[0].pause();
+    peer.data(1, new Uint8Array(1000));
     exchanges[0].respond(413, []);
     exchanges[0].end();
+    const frames = await peer.settled();
+    expect(frames.some(({ type, id }) => type === FrameType.WINDOW_UPDATE && id === 1)).toBe(true);
+    for (let i = 0; i < 20; i++) peer.data(1, new Uint8Array(16_000), i === 19);
+    frames.push(...await peer.settled());
+    expect([resetCode(frames, 1), goaway(frames), server.streamCount]).toEqual([undefined, undefined, 0]);
+  });
+
+  test("answered before it is complete ends with NO_ERROR if its client stops sending, or it is a stream", async () => {
+    const { server, exchanges, clock } = makePlain();
+    const peer = new RawPeer(server);
+    for (const id of [1, 3]) peer.request(id, requestFields("/"));
+    (exchanges[1] as Http2Exchange).beginStream();
+    for (const exchange of exchanges) {
+      exchange.respond(413, []);
+      exchange.end();
+    }
+    expect(resetCode(await peer.settled(), 3)).toBe(ErrorCode.NO_ERROR);
+    await clock.advance(31_000);
     expect(resetCode(await peer.settled(), 1)).toBe(ErrorCode.NO_ERROR);
     peer.data(1, new Uint8Array(1000));
     peer.send(frame(FrameType.HEADERS, 5, 1, headerBlock([["t", "u"]])));

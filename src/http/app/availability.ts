@@ -1,0 +1,96 @@
+/**
+ * Moves the clients of Connect, gRPC-Web and /kv away from a member that cannot serve. A browser cannot leave a connection by
+ * itself, so a load balancer could never move it. Native gRPC and the gateway behave as in etcd.
+ *
+ * When the outage begins, their connections are retired and their watches end. A client may come back before the balancer has
+ * noticed, so a response that fails during the outage closes its connection too.
+ *
+ * A member cannot tell a partition from a lost quorum, in which no other member serves either. So it closes sparingly:
+ *
+ * - A connection that has been served without a quorum stays, since a load balancer may refuse a new one.
+ * - The longer the outage, the longer a new connection is kept. Otherwise each retry of a client would cost a TLS handshake.
+ */
+
+import type { MiddlewareHandler } from "hono";
+import type { Clock } from "../../io/clock.ts";
+import type { MemoryBudget } from "../../transport/admission/mod.ts";
+import { Code, RpcError } from "../../transport/rpc/call/mod.ts";
+import { StreamResponse } from "../call/mod.ts";
+import { type HttpEnvironment, type HttpRequest, KEYS_PATH, wholeResponse } from "../exchange/mod.ts";
+import { problemContent } from "../routes/mod.ts";
+
+/** A connection that begins during an outage is kept for as long as that had lasted, within these limits. */
+const KEPT_MS_MIN = 500, KEPT_MS_MAX = 10_000;
+
+/** The error that tells clients why the member cannot serve, in a form that can cross threads. */
+export interface Outage extends Pick<RpcError, "message" | "details"> {
+  /** For how long the member had been unable to serve when that counted as an outage. */
+  readonly unableMs: number;
+}
+
+/** A connection that has carried a request of Connect, gRPC-Web or /kv. Times are monotonic. */
+interface Movable {
+  readonly keptUntilMs: number;
+  servedMs: number;
+}
+
+export class Availability {
+  readonly #stopSignal: AbortSignal;
+  readonly #clock: Clock;
+  /** A connection is known by its share of the budget. */
+  readonly #movable = new WeakMap<MemoryBudget, Movable>();
+  /** Aborted during an outage, and when the server stops. */
+  #serving = new AbortController();
+  #error: RpcError | undefined;
+  #outageSinceMs = 0;
+
+  constructor(stopSignal: AbortSignal, clock: Clock) {
+    this.#stopSignal = stopSignal;
+    this.#clock = clock;
+    stopSignal.addEventListener("abort", () => this.#serving.abort(stopSignal.reason));
+  }
+
+  /** Whether a connection is retired when this outage begins. */
+  isRetiredBy({ unableMs }: Outage, connection: MemoryBudget): boolean {
+    const servedMs = this.#movable.get(connection)?.servedMs ?? Infinity;
+    return servedMs <= this.#clock.monotonicMs() - unableMs;
+  }
+
+  setOutage(outage: Outage | undefined): void {
+    if (this.#stopSignal.aborted) return;
+    if (this.#error === undefined) this.#outageSinceMs = this.#clock.monotonicMs();
+    else this.#serving = new AbortController();
+    this.#error = outage && new RpcError(Code.UNAVAILABLE, outage.message, outage.details);
+    if (this.#error !== undefined) this.#serving.abort(this.#error);
+  }
+
+  /** Runs around each request of those protocols. */
+  readonly guard: MiddlewareHandler<HttpEnvironment> = async (context, next) => {
+    const request = context.env;
+    const isKeys = request.path === KEYS_PATH, wantsLeader = request.headers.get("hasleader") === "true";
+    const connection = this.#movable.get(request.budget) ?? this.#add(request.budget);
+    // Even a watch gets 503. An `EventSource` cannot send the header, and the proxy that has added it tries another member.
+    if (this.#error !== undefined && isKeys && wantsLeader) {
+      context.res = wholeResponse(request, problemContent(this.#error, request.method));
+    } else await next();
+    const response = context.res;
+    if (response instanceof StreamResponse && (isKeys || wantsLeader)) response.endWatchAt(this.#serving.signal);
+    const nowMs = this.#clock.monotonicMs();
+    if (isServed(response, request)) connection.servedMs = nowMs;
+    else if (this.#error !== undefined && nowMs >= connection.keptUntilMs) request.outlet.retireConnection();
+  };
+
+  #add(budget: MemoryBudget): Movable {
+    const nowMs = this.#clock.monotonicMs();
+    const keptMs = this.#error === undefined ? 0 : Math.min(KEPT_MS_MIN + nowMs - this.#outageSinceMs, KEPT_MS_MAX);
+    const connection = { keptUntilMs: nowMs + keptMs, servedMs: -Infinity };
+    this.#movable.set(budget, connection);
+    return connection;
+  }
+}
+
+/** Serializable reads need no quorum, and must not cost a handshake each. The outcome of a stream is not known yet. */
+function isServed(response: Response, { failureCode }: HttpRequest): boolean {
+  if (response instanceof StreamResponse || response.status >= 500) return false;
+  return failureCode !== Code.UNAVAILABLE && failureCode !== Code.DEADLINE_EXCEEDED;
+}

@@ -1,0 +1,90 @@
+/** The middleware that applies `AccessControl`, and the headers that pages may send and read. */
+
+import { cors } from "@connectrpc/connect";
+import type { MiddlewareHandler } from "hono";
+import type { Logger } from "../../io/log.ts";
+import type { HttpField } from "../../io/net.ts";
+import { type HttpEnvironment, type HttpRequest, KEYS_PATH, textError } from "../exchange/mod.ts";
+import { type AccessControl, foreignOriginText } from "./access.ts";
+
+/** etcd sends these on every HTTP response. */
+const ETCD_METHODS: HttpField = ["access-control-allow-methods", "POST, GET, OPTIONS, PUT, DELETE"];
+const ETCD_HEADERS = ["accept", "content-type", "authorization"];
+
+/** Seconds for which a browser remembers the response to its preflight request. Browsers cap it at 2 h or less. */
+const PREFLIGHT_LIFETIME: HttpField = ["access-control-max-age", "7200"];
+
+/** The same URL may be served to the next page, or after a restart with other flags. */
+const REFUSAL_HEADERS = { "cache-control": "no-store" };
+
+/** Connect and gRPC-Web, keys over plain HTTP, or a path that etcd serves too. */
+export type RouteKind = "rpc" | "keys" | "etcd";
+
+/** A preflight allows these beside those that it asks for, so that a page needs no other when it adds a token or a timeout. */
+const USUAL_HEADERS: Readonly<Record<RouteKind, readonly string[]>> = {
+  rpc: [
+    ...ETCD_HEADERS,
+    ...cors.allowedHeaders.map((name) => name.toLowerCase()),
+    "token",
+    "hasleader",
+    "idempotency-key",
+  ],
+  keys: [...ETCD_HEADERS, "if-match", "if-none-match", "last-event-id", "cache-control"],
+  etcd: ETCD_HEADERS,
+};
+
+const EXPOSED_HEADERS: Readonly<Record<RouteKind, readonly HttpField[]>> = {
+  rpc: exposing(
+    ...cors.exposedHeaders,
+    "grpc-encoding",
+    "grpc-accept-encoding",
+    "connect-accept-encoding",
+    "accept-encoding",
+  ),
+  keys: exposing("etag"),
+  etcd: [],
+};
+
+function exposing(...names: string[]): HttpField[] {
+  return [["access-control-expose-headers", [...names, "retry-after"].join(", ").toLowerCase()]];
+}
+
+/** Refuses foreign hosts and origins, responds to preflight requests, and adds the CORS headers to all other responses. */
+export function checkOrigin(
+  access: AccessControl,
+  rpcPaths: ReadonlySet<string>,
+  log: Logger,
+): MiddlewareHandler<HttpEnvironment> {
+  return async ({ env: request }, next) => {
+    const { host, path } = request, origin = request.headers.get("origin");
+    if (!access.allowsHost(request)) {
+      log.warn("rejecting HTTP request to prevent DNS rebinding attacks", { host });
+      return textError(421, access.misdirectedText(host), REFUSAL_HEADERS);
+    }
+    if (!access.allowsOrigin(origin, request)) {
+      log.warn("rejecting cross-origin HTTP request", { origin, host });
+      return textError(403, foreignOriginText(origin!), REFUSAL_HEADERS);
+    }
+    request.responseFields = corsFields(
+      access,
+      request,
+      path === KEYS_PATH ? "keys" : rpcPaths.has(path) ? "rpc" : "etcd",
+    );
+    if (request.method === "OPTIONS") return new Response(null);
+    return await next();
+  };
+}
+
+/** For a request whose origin is allowed. */
+export function corsFields(access: AccessControl, { method, headers }: HttpRequest, kind: RouteKind): HttpField[] {
+  const fields = access.originFields(headers.get("origin"));
+  if (fields.length === 0) return fields;
+  fields.push(...EXPOSED_HEADERS[kind]);
+  if (method !== "OPTIONS" && kind !== "etcd") return fields;
+  const asked = headers.get("access-control-request-headers")?.toLowerCase().match(/[^\s,]+/g) ?? [];
+  fields.push(ETCD_METHODS, [
+    "access-control-allow-headers",
+    [...new Set([...USUAL_HEADERS[kind], ...asked])].join(", "),
+  ]);
+  return kind === "etcd" ? fields : [...fields, PREFLIGHT_LIFETIME];
+}

@@ -1,0 +1,128 @@
+/**
+ * gzip (RFC 1952) in pieces. A zlib stream would keep 256 KiB for each paused client, so every block is compressed by itself and
+ * flushed to a byte boundary. Such blocks form one ordinary deflate stream:
+ *
+ *     header | block ... | empty final block | CRC-32 | size
+ *
+ * A unary protobuf response begins with its size, so its compressed bytes are held in memory. Once those reach 1 MiB, or memory
+ * is short, the rest of the stream is not compressed.
+ */
+
+import { Buffer } from "node:buffer";
+import { constants, crc32, deflateRawSync, gzipSync } from "node:zlib";
+import { concatBytes, EMPTY_BYTES } from "../../base/bytes.ts";
+import { CANCELED, type LocalMessage } from "../../transport/rpc/call/mod.ts";
+import type { HttpRequest, Piece } from "../exchange/mod.ts";
+import { messagePieces, sizeOf } from "./pieces.ts";
+import type { ConversionRoom } from "./room.ts";
+import { sharedEncoding } from "./shared_encoding.ts";
+
+/** Compression runs on the thread that serves requests, so speed counts more than the last percent. */
+const GZIP_LEVEL = 2;
+
+const HEADER = Uint8Array.of(0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff);
+const FINAL_BLOCK = Uint8Array.of(3, 0);
+const STORED_HEAD_SIZE = 5, TRAILER_SIZE = 8;
+
+/** For `gzipWithSize`: its blocks, of which a stored one must be below 64 KiB, and the compressed bytes that it may hold. */
+const SIZED_BLOCK_SIZE = 48 * 1024;
+const HELD_SIZE_MAX = 1024 * 1024;
+/** The room of a response that is sent in pieces already covers so many of them. */
+const COVERED_SIZE = 96 * 1024;
+
+export function gzipWhole(bytes: Uint8Array): Uint8Array {
+  return gzipSync(bytes, { level: GZIP_LEVEL });
+}
+
+/** The result does not depend on where `pieces` are cut, so a second pass over a message has the size of the first. */
+export function* gzipPieces(
+  pieces: Iterable<Piece>,
+  blockSize: number,
+  encodeBlock: (bytes: Uint8Array) => Uint8Array = deflateBlock,
+): Generator<Piece> {
+  const block = new Uint8Array(blockSize);
+  let filled = 0, size = 0, checksum = 0;
+  function takeBlock(): Uint8Array {
+    const bytes = block.subarray(0, filled), head = size === 0 ? HEADER : EMPTY_BYTES;
+    if (filled === 0) return head;
+    checksum = crc32(bytes, checksum);
+    size += filled;
+    filled = 0;
+    return concatBytes([head, encodeBlock(bytes)]);
+  }
+  for (const piece of pieces) {
+    if (!(piece instanceof Uint8Array)) {
+      yield piece;
+      continue;
+    }
+    for (let at = 0; at < piece.length;) {
+      const part = piece.subarray(at, at + blockSize - filled);
+      block.set(part, filled);
+      at += part.length;
+      filled += part.length;
+      if (filled === blockSize) yield takeBlock();
+    }
+  }
+  const last = takeBlock();
+  yield concatBytes([last, FINAL_BLOCK, trailerOf(checksum, size)]);
+}
+
+/**
+ * gzip whose size is known before its first byte is sent, of a message that can be read only once. It is compressed ahead while
+ * the result fits into HELD_SIZE_MAX and into spare memory. The rest follows in stored blocks, whose size is predictable, while the
+ * client reads. Rejects once the request is over.
+ */
+export async function gzipWithSize(
+  message: LocalMessage,
+  room: ConversionRoom,
+  request: Pick<HttpRequest, "wait" | "isOver">,
+): Promise<{ readonly size: number; readonly pieces: IterableIterator<Piece> }> {
+  let size = 0, restSize = sizeOf(message), isFull = false;
+  const held: Uint8Array[] = [];
+  const rest = gzipPieces(messagePieces(message, SIZED_BLOCK_SIZE), SIZED_BLOCK_SIZE, (block) => {
+    restSize -= block.length;
+    return isFull ? concatBytes([storedHead(block.length), block]) : deflateBlock(block);
+  });
+  while (!isFull) {
+    await request.wait();
+    if (request.isOver) throw CANCELED;
+    const next = rest.next();
+    if (next.done) return { size, pieces: held.values() };
+    if (next.value instanceof Uint8Array) {
+      held.push(next.value);
+      size += next.value.length;
+      const isHeld = size <= COVERED_SIZE || room.tryHoldSpare(next.value.length);
+      isFull = restSize > 0 && (size >= HELD_SIZE_MAX || !isHeld);
+    } else await next.value;
+  }
+  size += restSize + STORED_HEAD_SIZE * Math.ceil(restSize / SIZED_BLOCK_SIZE) + FINAL_BLOCK.length + TRAILER_SIZE;
+  return { size, pieces: [held, rest].values().flatMap<Piece>((pieces) => pieces) };
+}
+
+/** `own`, which is short, and then `shared`, which is compressed once for all clients that get the same bytes. */
+export function gzipShared(own: Uint8Array, shared: Uint8Array): Uint8Array {
+  const trailer = trailerOf(crc32(shared, crc32(own)), own.length + shared.length);
+  return concatBytes([HEADER, storedHead(own.length), own, sharedEncoding(DEFLATE, shared), FINAL_BLOCK, trailer]);
+}
+
+/** zlib returns a view of a larger buffer, which the cache would not count. */
+const DEFLATE = { encode: (bytes: Uint8Array): Uint8Array => new Uint8Array(deflateBlock(bytes)) };
+
+function deflateBlock(bytes: Uint8Array): Uint8Array {
+  return deflateRawSync(bytes, { level: GZIP_LEVEL, finishFlush: constants.Z_SYNC_FLUSH });
+}
+
+/** Begins a block that is not compressed (RFC 1951, section 3.2.4). */
+function storedHead(size: number): Uint8Array {
+  const head = Buffer.alloc(STORED_HEAD_SIZE);
+  head.writeUInt16LE(size, 1);
+  head.writeUInt16LE(size ^ 0xffff, 3);
+  return head;
+}
+
+function trailerOf(checksum: number, size: number): Uint8Array {
+  const trailer = Buffer.alloc(TRAILER_SIZE);
+  trailer.writeUInt32LE(checksum);
+  trailer.writeUInt32LE(size >>> 0, 4);
+  return trailer;
+}

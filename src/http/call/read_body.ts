@@ -1,0 +1,48 @@
+/** Reads the body of a request that is executed only once all of it has arrived. */
+
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import type { HttpRequest } from "../exchange/mod.ts";
+import type { RequestRoom } from "./room.ts";
+
+/** Gives `take` each chunk once `room` has space for it. Rejects with what `take` throws, or with an RpcError. */
+export function readBody(request: HttpRequest, room: RequestRoom, take: (chunk: Uint8Array) => void): Promise<void> {
+  return request.body.read((chunk) => room.add(chunk.length)?.then(() => take(chunk)) ?? take(chunk));
+}
+
+/** The whole body. Rejects with `tooLarge` as soon as it is known to exceed the limit of its room. */
+export async function readBytes(request: HttpRequest, room: RequestRoom, tooLarge: () => Error): Promise<Uint8Array> {
+  const { announcedSize, limit } = room, bytes = new GrowingBytes(announcedSize || limit);
+  if (announcedSize > limit) throw tooLarge();
+  await readBody(request, room, (chunk) => {
+    if (bytes.size + chunk.length > limit) throw tooLarge();
+    bytes.add(chunk);
+  });
+  return bytes.view();
+}
+
+/** Joins chunks in a buffer that grows only as they arrive, whatever size a client has announced. One chunk is not copied. */
+export class GrowingBytes {
+  size = 0;
+  readonly #sizeMax: number;
+  #buffer = EMPTY_BYTES;
+
+  constructor(sizeMax: number) {
+    this.#sizeMax = sizeMax;
+  }
+
+  add(chunk: Uint8Array): void {
+    const start = this.size;
+    this.size += chunk.length;
+    if (start === 0) return void (this.#buffer = chunk);
+    if (this.size > this.#buffer.length) {
+      const larger = new Uint8Array(Math.max(this.size, Math.min(this.#sizeMax, start + this.size)));
+      larger.set(this.#buffer);
+      this.#buffer = larger;
+    }
+    this.#buffer.set(chunk, start);
+  }
+
+  view(): Uint8Array {
+    return this.size < this.#buffer.length ? this.#buffer.subarray(0, this.size) : this.#buffer;
+  }
+}

@@ -1,0 +1,73 @@
+/** The steps of a unary call that follow `readBody`. */
+
+import {
+  gatherMessage,
+  type LocalMessage,
+  type RpcError,
+  startUnary,
+  type UnaryMethod,
+} from "../../transport/rpc/call/mod.ts";
+import { HTTP_REQUEST_COST, type HttpRequest, piecedResponse, wholeResponse } from "../exchange/mod.ts";
+import { awaitResponse, type CallContext, callOptions } from "./calls.ts";
+import { sizeOf } from "./pieces.ts";
+import { ConversionRoom, type RequestRoom } from "./room.ts";
+import { AT_ONCE_SIZE_MAX, type UnaryFormat, WHOLE_RESPONSE_SIZE_MAX } from "./unary_format.ts";
+
+/** The cost of its request covers a response up to this size. */
+const UNCOUNTED_SIZE_MAX = HTTP_REQUEST_COST / 2;
+
+/** Calls `method`, and ends the `room` of its message. Rejects with an RpcError. */
+export function call(
+  request: HttpRequest,
+  method: UnaryMethod,
+  message: Uint8Array,
+  room: RequestRoom,
+  context: CallContext,
+): Promise<LocalMessage> {
+  const started = startUnary(method, message, callOptions(request, context));
+  if (method.mayBlock) room.end();
+  return awaitResponse(started, request, request.clock).then((response) => {
+    room.end();
+    return response;
+  }, (error: RpcError) => {
+    room.end();
+    request.failureCode = error.code;
+    throw error;
+  });
+}
+
+/** The HTTP response with `message`, which the method at `path` has returned. Rejects with an RpcError. */
+export async function respond(
+  request: HttpRequest,
+  path: string,
+  message: LocalMessage,
+  format: UnaryFormat,
+): Promise<Response> {
+  const size = sizeOf(message);
+  if (message instanceof Uint8Array && size <= UNCOUNTED_SIZE_MAX) {
+    return wholeResponse(request, format.encode(message));
+  }
+  const room = new ConversionRoom(request.budget, path, request);
+  if (size <= WHOLE_RESPONSE_SIZE_MAX) {
+    const bytes = await gatherResponse(request, message, room);
+    if (size <= (format.atOnceSizeMax ?? AT_ONCE_SIZE_MAX)) return wholeResponse(request, format.encode(bytes));
+    return piecedResponse(await format.pieces(bytes, { request, room, isWhole: true }));
+  }
+  const isWhole = format.isSentWhole === true;
+  await (isWhole || message instanceof Uint8Array ? room.holdWhole(message) : room.holdPieces(message));
+  if (!(message instanceof Uint8Array)) room.keep(message);
+  return piecedResponse(await format.pieces(message, { request, room, isWhole }));
+}
+
+/** The bytes of `message`, once `room` has space to convert them in one step. That then counts as this client's time. */
+export async function gatherResponse(
+  request: HttpRequest,
+  message: LocalMessage,
+  room: ConversionRoom,
+): Promise<Uint8Array> {
+  if (sizeOf(message) <= UNCOUNTED_SIZE_MAX) return await gatherMessage(message);
+  await room.holdWhole(message);
+  const bytes = await gatherMessage(message);
+  await request.pace();
+  return bytes;
+}

@@ -1,0 +1,150 @@
+import type { Clock } from "../../io/clock.ts";
+import type { HttpField } from "../../io/net.ts";
+import { type MemoryBudget, type Pacing, Reservation, Scheduler } from "../../transport/admission/mod.ts";
+import type { Http1Exchange } from "../../transport/http1/mod.ts";
+import type { Outlet, OutletListener } from "./outlet.ts";
+import { routeOf } from "./paths.ts";
+import type { RequestBody } from "./request_body.ts";
+
+/** What a request counts in its connection's share of the budget. That covers ordinary header fields and a small response. */
+export const HTTP_REQUEST_COST = 4 * 1024;
+/** What each header field counts beside its text, where all of them exceed that. */
+const FIELD_COST = 64;
+
+/** Something that ends, and then closes what it was given to keep. */
+export type Lifetime = Pick<Reservation, "isOver" | "keep">;
+
+/** What a transport knows of a request. */
+export interface RequestSource {
+  readonly method: string;
+  /** Path and query as the client sent them. */
+  readonly target: string;
+  /** The Host header or :authority; empty where there is none, as no browser sends it. */
+  readonly host: string;
+  readonly fields: readonly HttpField[];
+  readonly version: "1.1" | "2";
+  /** As `Call.peer`. */
+  readonly peer: string;
+  /** Whether the connection is encrypted, whatever the request says. */
+  readonly isSecure: boolean;
+  /** Memory held for the request counts here: the share of its connection. */
+  readonly budget: MemoryBudget;
+  readonly clock: Clock;
+  readonly body: RequestBody;
+  readonly outlet: Outlet;
+  /** Present if the request may become a WebSocket. */
+  readonly upgradable?: Http1Exchange;
+  /** Default: as its header fields show. */
+  readonly isBrowser?: boolean;
+}
+
+/** One request, from its head until its response has been taken or its stream has begun. Routes get it as `c.env`. */
+export class HttpRequest implements Lifetime, OutletListener, Pacing {
+  readonly method: string;
+  readonly target: string;
+  /** `target` without its query. */
+  readonly sentPath: string;
+  /** The decoded path, by which routes are chosen. */
+  readonly path: string;
+  readonly host: string;
+  /** By names in lower case. The values of a repeated name are joined. */
+  readonly headers: Map<string, string> = new Map();
+  readonly version: "1.1" | "2";
+  readonly peer: string;
+  readonly isSecure: boolean;
+  readonly isBrowser: boolean;
+  readonly budget: MemoryBudget;
+  readonly clock: Clock;
+  readonly body: RequestBody;
+  readonly outlet: Outlet;
+  readonly upgradable: Http1Exchange | undefined;
+  /** Middleware sets the fields that any response to this request has, beside its own. */
+  responseFields: readonly HttpField[] = [];
+  /** The code with which its unary call has failed, since a response of gRPC-Web has status 200 even then. */
+  failureCode: number | undefined = undefined;
+  readonly #held: Reservation;
+  readonly #cost: number;
+  #onDrain: (() => void) | undefined = undefined;
+
+  constructor(source: RequestSource) {
+    const { target, host } = source, queryStart = target.indexOf("?"), { headers } = this;
+    let fieldsCost = target.length;
+    for (const [name, value] of source.fields) {
+      const earlier = headers.get(name);
+      headers.set(name, earlier === undefined ? value : earlier + (name === "cookie" ? "; " : ", ") + value);
+      fieldsCost += FIELD_COST + name.length + value.length;
+    }
+    if (host !== "") headers.set("host", host);
+    this.method = source.method;
+    this.target = target;
+    this.sentPath = queryStart < 0 ? target : target.slice(0, queryStart);
+    this.path = routeOf(this.sentPath);
+    this.host = host;
+    this.version = source.version;
+    this.peer = source.peer;
+    this.isSecure = source.isSecure;
+    this.isBrowser = source.isBrowser ?? isFromBrowser(headers);
+    this.budget = source.budget;
+    this.clock = source.clock;
+    this.body = source.body;
+    this.outlet = source.outlet;
+    this.upgradable = source.upgradable;
+    this.#held = new Reservation(source.budget);
+    this.#cost = Math.max(HTTP_REQUEST_COST, fieldsCost);
+  }
+
+  /** Counts the request in the budget. False: there is no space for it. */
+  tryAdmit(): boolean {
+    return this.#held.tryHold(this.#cost);
+  }
+
+  /** The response is complete or has become a stream, or the client has left. */
+  get isOver(): boolean {
+    return this.#held.isOver;
+  }
+
+  keep(resource: { close(): void }): void {
+    this.#held.keep(resource);
+  }
+
+  end(): void {
+    this.#held.end();
+  }
+
+  /** As `Scheduler.wait`, for this client. */
+  wait(): Promise<void> {
+    return Scheduler.of(this.clock).wait(this.budget.time);
+  }
+
+  /** As `Scheduler.pace`, for this client. */
+  pace(): Promise<void> | undefined {
+    return Scheduler.of(this.clock).pace(this.budget.time);
+  }
+
+  /** After a write that the outlet has held back: resolves when it takes more, or the client has left. */
+  drained(): Promise<void> {
+    return this.isOver ? Promise.resolve() : new Promise((resolve) => this.#onDrain = resolve);
+  }
+
+  onDrain(): void {
+    this.#onDrain?.();
+    this.#onDrain = undefined;
+  }
+
+  onGone(): void {
+    this.body.cancel?.();
+    this.end();
+    this.onDrain();
+  }
+}
+
+/**
+ * Whether a browser may have sent a request with these headers. A page cannot remove Origin from a request that writes.
+ * On a GET it can suppress Referer and, in some browsers, replace User-Agent, but Accept-Language stays. Node's fetch sends
+ * that too, together with a lone Sec-Fetch-Mode, which no page can produce.
+ */
+function isFromBrowser(headers: ReadonlyMap<string, string>): boolean {
+  return headers.has("origin") || headers.has("referer") || headers.has("sec-fetch-site") ||
+    headers.get("user-agent")?.startsWith("Mozilla/") === true ||
+    headers.has("accept-language") && !headers.has("sec-fetch-mode");
+}

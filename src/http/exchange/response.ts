@@ -1,0 +1,118 @@
+/** What routes return, and how it reaches the outlet. */
+
+import { within } from "../../io/clock.ts";
+import type { HttpField } from "../../io/net.ts";
+import type { HttpRequest } from "./request.ts";
+
+/** Bytes that are given to an outlet at once. HTTP/2 copies what it cannot send yet. */
+const WRITE_SIZE = 64 * 1024;
+/**
+ * Milliseconds in which the client takes nothing of a unary response without a length, after which it is given up and its rows
+ * are released. The transports limit the others.
+ */
+const UNSIZED_STALL_MS = 5 * 60 * 1000;
+
+/** Bytes of a response, or a promise that says when there are more. */
+export type Piece = Uint8Array | Promise<void>;
+
+/** A response whose bytes are at hand. Its length is added to the fields. */
+export interface Content {
+  /** Default: 200. */
+  readonly status?: number;
+  readonly fields: readonly HttpField[];
+  /** Undefined: it has none, and no length, as a response of status 204 or 304. */
+  readonly body?: Uint8Array;
+}
+
+/** A response of status 200 whose pieces are made while the client reads. */
+export interface PiecedContent {
+  readonly fields: readonly HttpField[];
+  readonly pieces: Iterable<Piece>;
+  /** Undefined: it is not known before the last piece. */
+  readonly size?: number;
+}
+
+/** A response that writes to the outlet itself. Nothing starts before `send`, so middleware may also drop it. */
+export class DirectResponse extends Response {
+  readonly send: (request: HttpRequest) => void | Promise<void>;
+
+  constructor(status: number, send: DirectResponse["send"]) {
+    super(null, { status });
+    this.send = send;
+  }
+}
+
+export function wholeResponse({ method }: HttpRequest, { status = 200, fields, body }: Content): Response {
+  // Hono copies the response to HEAD, so that has to be an ordinary one.
+  if (method === "HEAD") {
+    return new Response(null, { status, headers: withSize(fields, body?.length) as [string, string][] });
+  }
+  return new DirectResponse(status, (request) => {
+    respond(request, status, fields, body?.length);
+    return sendBytes(request, body)?.then(() => end(request)) ?? end(request);
+  });
+}
+
+export function piecedResponse({ fields, pieces, size }: PiecedContent): Response {
+  return new DirectResponse(200, async (request) => {
+    respond(request, 200, fields, size);
+    await request.pace();
+    // What the pieces are made of is released with the request.
+    if (request.isOver) return;
+    for (const piece of pieces) {
+      if (piece instanceof Promise) await piece;
+      else await sendBytes(request, piece, size === undefined ? UNSIZED_STALL_MS : Infinity);
+      await request.wait();
+      if (request.isOver) return;
+    }
+    end(request);
+  });
+}
+
+/** Resolves when the client has taken the response or has left, or a stream has begun. Rejects if its body fails. */
+export function sendResponse(request: HttpRequest, response: Response): void | Promise<void> {
+  return response instanceof DirectResponse ? response.send(request) : sendOrdinary(request, response);
+}
+
+/**
+ * The head waits for the first bytes, so a short response leaves in one write, as in Go. Health checks and scripts read once, or
+ * cancel the request as soon as they have the head, and would lose the body.
+ */
+async function sendOrdinary(request: HttpRequest, { status, headers, body }: Response): Promise<void> {
+  const reader = body?.getReader();
+  request.keep({ close: () => void reader?.cancel().catch(() => {}) });
+  const isEmpty = reader === undefined && request.method !== "HEAD" && status !== 204 && status !== 304;
+  let next = await reader?.read();
+  respond(request, status, [...headers], isEmpty && !headers.has("content-length") ? 0 : undefined);
+  for (; next?.done === false; next = await reader!.read()) await sendBytes(request, next.value);
+  end(request);
+}
+
+function withSize(fields: readonly HttpField[], size: number | undefined): readonly HttpField[] {
+  return size === undefined ? fields : [...fields, ["content-length", String(size)]];
+}
+
+function respond(request: HttpRequest, status: number, fields: readonly HttpField[], size: number | undefined): void {
+  request.outlet.respond(status, withSize(fields.concat(request.responseFields), size));
+}
+
+/** Returns a promise only if the outlet holds the bytes back. */
+function sendBytes(request: HttpRequest, bytes: Uint8Array | undefined, stallMs = Infinity): Promise<void> | undefined {
+  while (bytes !== undefined && bytes.length > 0 && !request.isOver) {
+    const part = bytes.length <= WRITE_SIZE ? bytes : bytes.subarray(0, WRITE_SIZE);
+    const rest: Uint8Array | undefined = bytes = part === bytes ? undefined : bytes.subarray(WRITE_SIZE);
+    if (!request.outlet.write(part)) return drained(request, stallMs).then(() => sendBytes(request, rest, stallMs));
+  }
+  return undefined;
+}
+
+async function drained(request: HttpRequest, stallMs: number): Promise<void> {
+  const isDrained = request.drained().then(() => true);
+  if (await (stallMs === Infinity ? isDrained : within(request.clock, stallMs, isDrained))) return;
+  request.outlet.abort();
+  request.end();
+}
+
+function end(request: HttpRequest): void {
+  if (!request.isOver) request.outlet.end();
+}

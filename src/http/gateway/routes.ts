@@ -1,5 +1,0 @@
-export { GATEWAY_ROUTES } from "../../gen/gateway_routes.ts";
-
-export function isGatewayTarget(rawPath: string): boolean {
-  return /^\/v3(?:beta)?\//.test(rawPath);
-}

@@ -1,0 +1,103 @@
+/**
+ * What the HTTP application needs that a process has only once: the member's health and metrics, the requests that have come
+ * before, the logins that have failed. A front thread asks the core thread for these (`relayed`). If each front had its own,
+ * a client would get around them with a new connection.
+ */
+import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { Hono } from "hono";
+import { find } from "../../../base/conditions/condition.ts";
+import { Auth, AuthenticateRequestSchema, AuthenticateResponseSchema } from "../../../gen/etcdserverpb/auth_pb.ts";
+import { clientAddress, LoginAttempts } from "../../../transport/admission/mod.ts";
+import {
+  type Call,
+  callUnary,
+  Code,
+  factsOf,
+  type Method,
+  ownError,
+  pathOf,
+  RpcError,
+  statusOfFault,
+  tryLater,
+  type UnaryMethod,
+} from "../../../transport/rpc/call/mod.ts";
+import {
+  type DebugOptions,
+  debugRoutes,
+  type OperationsOptions,
+  operationsRoutes,
+  versionResponse,
+} from "../operations/mod.ts";
+import { SeenRequests } from "./seen_requests.ts";
+
+export type CentralClient = Pick<Call, "peer" | "budget">;
+
+export interface Credentials {
+  readonly name: string;
+  readonly password: string;
+}
+
+export interface Central {
+  /** The routes of the pages about the member and the process. */
+  readonly pages: Hono;
+  /** Records the `idempotency-key` of a request. False: an earlier request has claimed it. */
+  claimRequest(key: string, client: CentralClient): Promise<boolean>;
+  /** Resolves with etcd's token for a user of the console. Rejects with an RpcError. */
+  logIn(credentials: Credentials, client: CentralClient): Promise<string>;
+}
+
+export interface CentralOptions extends OperationsOptions {
+  /** Pages about the process. Default: none. */
+  readonly debug?: DebugOptions;
+  readonly methods: readonly Method[];
+}
+
+/** On the thread that has the member. */
+export class OwnCentral implements Central {
+  readonly pages: Hono;
+  readonly #options: CentralOptions;
+  readonly #seen = new SeenRequests();
+  readonly #attempts: LoginAttempts;
+  readonly #authenticate: UnaryMethod;
+
+  constructor(options: CentralOptions) {
+    this.pages = operationsRoutes(options).all("/version", ({ req }) => versionResponse(req.method, options.status));
+    if (options.debug !== undefined) this.pages.route("/", debugRoutes(options.debug));
+    this.#options = options;
+    this.#attempts = new LoginAttempts(options.clock);
+    this.#authenticate = options.methods.find(({ path }) => path === pathOf(Auth.method.authenticate)) as UnaryMethod;
+  }
+
+  claimRequest(key: string): Promise<boolean> {
+    return Promise.resolve(this.#seen.claim(key));
+  }
+
+  async logIn({ name, password }: Credentials, { peer, budget }: CentralClient): Promise<string> {
+    const { status } = this.#options;
+    const keys = [`from ${clientAddress(peer)}`, `as ${name}`];
+    const waitMs = this.#attempts.waitMs(keys);
+    if (waitMs > 0) {
+      throw tryLater("TOO_MANY_FAILED_LOGINS", { detail: Math.ceil(waitMs / 1000), waitMs });
+    }
+    const conditions = status.conditions();
+    if (find(conditions, "NO_LEADER")) {
+      const lost = find(conditions, "QUORUM_LOST");
+      throw ownError("LOGIN_NEEDS_LEADER", { detail: lost && `; ${lost.text}` });
+    }
+    // Counts until it is known to be right: many at once are no way around.
+    this.#attempts.failed(keys);
+    const request = toBinary(AuthenticateRequestSchema, create(AuthenticateRequestSchema, { name, password }));
+    let response: Uint8Array;
+    try {
+      response = await callUnary(this.#authenticate, request, { peer, budget });
+    } catch (reason) {
+      const error = statusOfFault(reason);
+      // etcd's status for a wrong password is that of any bad request.
+      const isWrong = factsOf(error).reason === "AUTHENTICATION_FAILED";
+      if (!isWrong) this.#attempts.withdraw(keys);
+      throw isWrong ? new RpcError(Code.UNAUTHENTICATED, error.message) : error;
+    }
+    this.#attempts.succeeded(keys);
+    return fromBinary(AuthenticateResponseSchema, response).token;
+  }
+}

@@ -1,0 +1,4 @@
+/** Read: seen_requests, central. */
+
+export { type Central, type CentralClient, type Credentials, OwnCentral } from "./central.ts";
+export { SeenRequests } from "./seen_requests.ts";

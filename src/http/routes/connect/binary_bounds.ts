@@ -1,0 +1,64 @@
+/** Which protobuf messages the library may decode. It does so in one step, and takes 0.6 s for two megabytes of tiny fields. */
+
+import { isUtf8 } from "node:buffer";
+import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
+import {
+  varintSize,
+  WIRE_BYTES,
+  WIRE_FIXED32,
+  WIRE_FIXED64,
+  WIRE_VARINT,
+  WireError,
+  WireReader,
+} from "../../../base/varint.ts";
+
+/** Each field becomes an object that lasts as long as its call. A transaction of 128 puts has half as many. */
+export const DECODED_FIELDS_MAX = 1024;
+/** The library refuses more than 100 levels, but a valid transaction can have more. */
+const DECODED_DEPTH_MAX = 64;
+
+/**
+ * Whether a message is within the limits and well-formed. The library ignores wire types, so in a malformed message it could
+ * find other fields than were counted here.
+ */
+export function isDecodable(descriptor: DescMessage, bytes: Uint8Array): boolean {
+  try {
+    return countFields(descriptor, new WireReader(bytes), 0, 0) <= DECODED_FIELDS_MAX;
+  } catch (reason) {
+    if (reason instanceof WireError) return false;
+    throw reason;
+  }
+}
+
+/** Adds the fields of a message to `count`, and stops beyond the limit. Infinity: the library would not read it as etcd does. */
+function countFields({ fields }: DescMessage, reader: WireReader, count: number, depth: number): number {
+  if (depth > DECODED_DEPTH_MAX) return Infinity;
+  while (reader.position < reader.end && ++count <= DECODED_FIELDS_MAX) {
+    const start = reader.position, tag = reader.nextTag(), wireType = tag & 7;
+    if (reader.position - start !== varintSize(tag)) return Infinity;
+    const field = fields.find(({ number }) => number === tag >>> 3);
+    if (field === undefined) {
+      if (wireType !== WIRE_VARINT && wireType !== WIRE_BYTES) return Infinity;
+      reader.skip(tag);
+    } else if (wireType !== wireTypeOf(field)) {
+      if (field.fieldKind !== "list" || wireType !== WIRE_BYTES) return Infinity;
+      const packed = reader.message();
+      while (packed.position < packed.end && ++count <= DECODED_FIELDS_MAX) packed.skip(wireTypeOf(field));
+    } else if (field.fieldKind === "map") return Infinity;
+    else if (field.message !== undefined) count = countFields(field.message, reader.message(), count, depth + 1);
+    else if (field.scalar !== ScalarType.STRING) reader.skip(tag);
+    else if (!isUtf8(reader.view())) return Infinity;
+  }
+  return count;
+}
+
+function wireTypeOf({ message, scalar }: DescField): number {
+  if (message !== undefined || scalar === ScalarType.STRING || scalar === ScalarType.BYTES) return WIRE_BYTES;
+  if (scalar === ScalarType.DOUBLE || scalar === ScalarType.FIXED64 || scalar === ScalarType.SFIXED64) {
+    return WIRE_FIXED64;
+  }
+  if (scalar === ScalarType.FLOAT || scalar === ScalarType.FIXED32 || scalar === ScalarType.SFIXED32) {
+    return WIRE_FIXED32;
+  }
+  return WIRE_VARINT;
+}

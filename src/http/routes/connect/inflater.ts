@@ -1,0 +1,38 @@
+import { Code, ConnectError } from "@connectrpc/connect";
+import { compressionGzip } from "@connectrpc/connect-node";
+
+/** Counts bytes in the budget. Returns a promise if they have to wait for memory. */
+export type Hold = (size: number) => Promise<void> | undefined;
+
+/** Decompresses one request at a time, because each may grow a thousandfold before its size is known and can be counted. */
+export class Inflater {
+  #last: Promise<void> = Promise.resolve();
+
+  /** `hold` counts the result. If it has to wait for memory, the result is dropped meanwhile, and made again afterwards. */
+  async inflate(compressed: Uint8Array, sizeMax: number, hold: Hold): Promise<Uint8Array> {
+    const { bytes, wait } = await this.#enqueue(compressed, sizeMax, (bytes) => {
+      const wait = hold(bytes.length);
+      return { wait, bytes: wait === undefined ? bytes : undefined };
+    });
+    await wait;
+    return bytes ?? await this.#enqueue(compressed, sizeMax, (bytes) => bytes);
+  }
+
+  #enqueue<Result>(compressed: Uint8Array, sizeMax: number, use: (bytes: Uint8Array) => Result): Promise<Result> {
+    const result = this.#last.then(() => decompress(compressed, sizeMax)).then(use);
+    this.#last = result.then(() => {}, () => {});
+    return result;
+  }
+}
+
+async function decompress(compressed: Uint8Array, sizeMax: number): Promise<Uint8Array> {
+  try {
+    const { buffer, byteOffset, length } = await compressionGzip.decompress(compressed, sizeMax);
+    // Handlers rely on `slice` making a copy, which that of node's Buffer does not.
+    return new Uint8Array(buffer, byteOffset, length);
+  } catch (reason) {
+    // The library takes data that ends too early for a fault of the server.
+    const { code, rawMessage } = ConnectError.from(reason);
+    throw code === Code.Internal ? new ConnectError(rawMessage, Code.InvalidArgument) : reason;
+  }
+}

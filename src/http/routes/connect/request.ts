@@ -1,0 +1,130 @@
+/** Reads the messages of a request within the client's memory budget. The library could not wait for memory. */
+
+import { type DescMethod, fromJsonString, type Message, toBinary } from "@bufbuild/protobuf";
+import { Code, ConnectError } from "@connectrpc/connect";
+import { compressedFlag, type EnvelopedMessage } from "@connectrpc/connect/protocol";
+import type { Reservation } from "../../../transport/admission/mod.ts";
+import { NO_BUFFER_SPACE } from "../../../transport/rpc/call/mod.ts";
+import { type CallContext, readBody, readBytes, RequestRoom } from "../../call/mod.ts";
+import type { HttpRequest } from "../../exchange/mod.ts";
+import { checkJsonBounds, type JsonLimits } from "../json/mod.ts";
+import { ENVELOPE_HEAD_SIZE, EnvelopeReader, tooLarge } from "./envelopes.ts";
+import type { Hold, Inflater } from "./inflater.ts";
+import { negotiate, type Negotiated, type Protocol } from "./protocols.ts";
+import { Base64Reader } from "./web_text.ts";
+
+/** As the library's, it drops a byte order mark. */
+const decoder = new TextDecoder();
+
+export interface ReadOptions {
+  /** Largest request message, decompressed; a larger one is rejected with RESOURCE_EXHAUSTED. */
+  readonly maxRequestSize: number;
+  readonly jsonLimits: JsonLimits;
+  readonly inflater: Inflater;
+}
+
+/** Its methods fail with a ConnectError or an RpcError. */
+export class RpcRequest {
+  readonly descriptor: DescMethod;
+  readonly protocol: Protocol;
+  readonly http: HttpRequest;
+  readonly negotiated: Negotiated;
+  readonly context: CallContext;
+  readonly #options: ReadOptions;
+  /** The largest message in the request's encoding, decompressed. */
+  readonly #sizeMax: number;
+
+  constructor(descriptor: DescMethod, protocol: Protocol, http: HttpRequest, options: ReadOptions) {
+    this.descriptor = descriptor;
+    this.protocol = protocol;
+    this.http = http;
+    this.negotiated = negotiate(protocol, http.headers);
+    this.context = { metadata: http.headers, timeoutMs: this.negotiated.timeoutMs };
+    this.#options = options;
+    this.#sizeMax = protocol.isJson ? options.jsonLimits.sizeMax : options.maxRequestSize;
+  }
+
+  /** For `readMessage`. The limit of an envelope is checked apart, since base64 makes a body larger than its message. */
+  openRoom(): RequestRoom {
+    return new RequestRoom(this.http, this.protocol.hasEnvelopes ? this.#options.jsonLimits.sizeMax : this.#sizeMax);
+  }
+
+  /** Reads the request of a method that takes exactly one, decompressed. */
+  async readMessage(room: RequestRoom): Promise<Uint8Array> {
+    const { error, isRequestGzip } = this.negotiated, hold = (size: number) => room.add(size);
+    if (error !== undefined) throw error;
+    if (this.protocol.hasEnvelopes) return await this.#open(await this.#readOnlyEnvelope(room), hold);
+    const bytes = await readBytes(this.http, room, () => tooLarge(this.#sizeMax));
+    return this.#checked(isRequestGzip ? await this.#options.inflater.inflate(bytes, this.#sizeMax, hold) : bytes);
+  }
+
+  /** Reads a stream of requests. Each counts in `reservation` until it is taken, and is refused if it finds no memory. */
+  async readMessages(reservation: Reservation, take: (message: Uint8Array) => Promise<void>): Promise<void> {
+    const envelopes = new EnvelopeReader(this.#sizeMax), text = this.protocol.isText ? new Base64Reader() : undefined;
+    const hold = (size: number): undefined => {
+      if (!reservation.tryHold(size)) throw NO_BUFFER_SPACE;
+    };
+    await this.http.body.read(async (chunk) => {
+      const bytes = text?.read(chunk) ?? chunk;
+      hold(bytes.length);
+      for (const envelope of envelopes.read(bytes)) {
+        const message = await this.#open(envelope, hold);
+        await take(message);
+        reservation.give(ENVELOPE_HEAD_SIZE + envelope.data.length + (envelope.flags === 0 ? 0 : message.length));
+        await this.http.pace();
+      }
+    });
+    text?.end();
+    envelopes.end();
+  }
+
+  /** A message that was read, as its method takes it. */
+  asProtobuf(message: Uint8Array): Uint8Array {
+    if (!this.protocol.isJson) return message;
+    try {
+      return this.encode(fromJsonString(this.descriptor.input, decoder.decode(message), { ignoreUnknownFields: true }));
+    } catch (reason) {
+      throw ConnectError.from(reason, Code.InvalidArgument);
+    }
+  }
+
+  /** Encodes a message that was sent as JSON. Throws if it exceeds the limit for protobuf. */
+  encode(message: Message): Uint8Array {
+    const bytes = toBinary(this.descriptor.input, message), { maxRequestSize } = this.#options;
+    if (bytes.length > maxRequestSize) throw tooLarge(maxRequestSize, bytes.length);
+    return bytes;
+  }
+
+  async #readOnlyEnvelope(room: RequestRoom): Promise<EnvelopedMessage> {
+    const envelopes = new EnvelopeReader(this.#sizeMax), text = this.protocol.isText ? new Base64Reader() : undefined;
+    let only: EnvelopedMessage | undefined;
+    await readBody(this.http, room, (chunk) => {
+      for (const envelope of envelopes.read(text?.read(chunk) ?? chunk)) {
+        if (only !== undefined) throw this.#notOneMessage("received extra");
+        only = envelope;
+      }
+    });
+    text?.end();
+    envelopes.end();
+    if (only === undefined) throw this.#notOneMessage("missing");
+    return only;
+  }
+
+  #notOneMessage(fault: string): ConnectError {
+    const kind = this.descriptor.methodKind.replace("_", "-");
+    return new ConnectError(`protocol error: ${fault} input message for ${kind} method`, Code.Unimplemented);
+  }
+
+  #open({ flags, data }: EnvelopedMessage, hold: Hold): Uint8Array | Promise<Uint8Array> {
+    if (flags === 0) return this.#checked(data);
+    if (flags !== compressedFlag || !this.negotiated.isRequestGzip) {
+      throw new ConnectError(`protocol error: a message has the flags ${flags}`, Code.Internal);
+    }
+    return this.#options.inflater.inflate(data, this.#sizeMax, hold).then((message) => this.#checked(message));
+  }
+
+  #checked(message: Uint8Array): Uint8Array {
+    if (this.protocol.isJson) checkJsonBounds(this.descriptor.input, message, this.#options.jsonLimits.valuesMax);
+    return message;
+  }
+}

@@ -1,0 +1,69 @@
+/**
+ * A unary method on Connect's router, which decodes the request, calls the method, and encodes its response or error. That
+ * takes about twice the CPU time of all the rest of a get.
+ */
+
+import { type DescMethod, type DescMethodUnary, fromBinary, type Message } from "@bufbuild/protobuf";
+import { createConnectRouter, createContextKey, createContextValues } from "@connectrpc/connect";
+import { compressionGzip } from "@connectrpc/connect-node";
+import { createAsyncIterable, encodeEnvelope, type UniversalServerRequest } from "@connectrpc/connect/protocol";
+import { concatBytes, EMPTY_BYTES } from "../../../base/bytes.ts";
+import type { UnaryMethod } from "../../../transport/rpc/call/mod.ts";
+import { call, ConversionRoom, gatherResponse, type RequestRoom } from "../../call/mod.ts";
+import { wholeResponse } from "../../exchange/mod.ts";
+import { isDecodable } from "./binary_bounds.ts";
+import { connectErrorOf } from "./errors.ts";
+import { COMPRESSED_SIZE_MIN, encodingHeaders } from "./protocols.ts";
+import type { RpcRequest } from "./request.ts";
+import { toText } from "./web_text.ts";
+
+/** Calls the method for one HTTP request, with that request's peer, budget and deadline. */
+const INVOKE = createContextKey<((request: Message) => Promise<Message>) | undefined>(undefined);
+
+/** The result rejects if the request cannot be read. */
+export function throughRouter(method: UnaryMethod, descriptor: DescMethod): (request: RpcRequest) => Promise<Response> {
+  const options = { grpc: false, acceptCompression: [compressionGzip], compressMinBytes: COMPRESSED_SIZE_MIN };
+  const [handler] = createConnectRouter(options)
+    .rpc(descriptor as DescMethodUnary, (message, { values }) => values.get(INVOKE)!(message)).handlers;
+  return async (request) => {
+    const { http, protocol } = request, room = request.openRoom(), bytes = await request.readMessage(room);
+    // A method takes protobuf, so a request that was sent as such is not encoded again.
+    const contextValues = createContextValues()
+      .set(INVOKE, (message) => invoke(request, method, protocol.isJson ? request.encode(message) : bytes, room));
+    // The method decodes or rejects any protobuf as for native gRPC, so the router need not see what would harm it.
+    const isShown = protocol.isJson || isDecodable(descriptor.input, bytes);
+    const response = await handler({ ...routerRequest(request, isShown ? bytes : EMPTY_BYTES), contextValues });
+    const { status, header = new Headers() } = response, body = concatBytes(await Array.fromAsync(response.body ?? []));
+    header.delete("content-length");
+    if (protocol.isText) header.set("content-type", protocol.contentType);
+    return wholeResponse(http, { status, fields: [...header], body: protocol.isText ? toText(body) : body });
+  };
+}
+
+async function invoke(
+  request: RpcRequest,
+  method: UnaryMethod,
+  bytes: Uint8Array,
+  room: RequestRoom,
+): Promise<Message> {
+  const { http, descriptor, context } = request;
+  try {
+    const response = await call(http, method, bytes, room, context);
+    const conversion = new ConversionRoom(http.budget, method.path, http);
+    return fromBinary(descriptor.output, await gatherResponse(http, response, conversion));
+  } catch (reason) {
+    throw connectErrorOf(reason);
+  }
+}
+
+/**
+ * The request with its body as it was read: neither compressed nor in base64. `call` enforces its deadline, and cancels it
+ * when the client leaves.
+ */
+function routerRequest({ protocol, negotiated, http }: RpcRequest, message: Uint8Array): UniversalServerRequest {
+  const header = new Headers({ "content-type": protocol.isText ? "application/grpc-web" : protocol.contentType });
+  if (negotiated.isResponseGzip) header.set(encodingHeaders(protocol)[1], compressionGzip.name);
+  const body = createAsyncIterable([protocol.hasEnvelopes ? encodeEnvelope(0, message) : message]);
+  const url = `http://localhost${http.path}`, { signal } = new AbortController();
+  return { httpVersion: http.version, method: http.method, url, header, body, signal };
+}

@@ -1,0 +1,38 @@
+/**
+ * gRPC-Web's text form, the default of the gRPC project's browser client. A body is a sequence of base64 texts, each with its
+ * own padding, so that a sender can flush at any byte.
+ */
+
+import { Buffer } from "node:buffer";
+import { Code, ConnectError } from "@connectrpc/connect";
+import { base64, concatBytes, utf8 } from "../../../base/bytes.ts";
+
+export function toText(bytes: Uint8Array): Uint8Array {
+  return utf8(base64(bytes));
+}
+
+/** Its methods throw a ConnectError for what is not base64. Line breaks are skipped, as tools such as `base64` add them. */
+export class Base64Reader {
+  #rest = "";
+
+  /** The bytes that `chunk` completes. */
+  read(chunk: Uint8Array): Uint8Array {
+    const text = this.#rest + Buffer.from(chunk).toString("latin1").replace(/[\r\n]/g, "");
+    const end = text.length - text.length % 4;
+    this.#rest = text.slice(end);
+    return concatBytes(text.slice(0, end).split(/(?<==)(?!=)/).map(decoded));
+  }
+
+  end(): void {
+    if (this.#rest !== "") throw notBase64();
+  }
+}
+
+function decoded(text: string): Uint8Array {
+  if (text.length % 4 !== 0 || !/^[A-Za-z0-9+/]*={0,2}$/.test(text)) throw notBase64();
+  return Buffer.from(text, "base64");
+}
+
+function notBase64(): ConnectError {
+  return new ConnectError("protocol error: the body of application/grpc-web-text is not base64", Code.InvalidArgument);
+}

@@ -1,0 +1,93 @@
+import { createHash } from "node:crypto";
+import { gunzipSync } from "node:zlib";
+import type { HttpField } from "../../../io/net.ts";
+import { methodNotAllowed, notFound, textError } from "../../exchange/mod.ts";
+
+/** A file of the page, as the build makes it. */
+export interface ConsoleFile {
+  /** "index.html", or a name with a hash of its contents. */
+  readonly name: string;
+  readonly type: string;
+  readonly gzip: Uint8Array;
+}
+
+/** All of them, or why there are none. */
+export type ConsoleFiles = readonly ConsoleFile[] | string;
+
+const PAGE = "index.html";
+
+/** What the page may do in a browser: run its own files and ask its own server, nothing else. */
+const POLICY = [
+  "default-src 'none'",
+  "script-src 'self'",
+  "style-src 'self'",
+  "img-src 'self' data:",
+  "connect-src 'self'",
+  "base-uri 'none'",
+  "form-action 'none'",
+  "frame-ancestors 'none'",
+  "require-trusted-types-for 'script'",
+  "trusted-types 'none'",
+].join("; ");
+
+/** On every response below /console/. Older browsers do not know the policy's word on frames. */
+export const CONSOLE_FIELDS: readonly HttpField[] = Object.entries({
+  "content-security-policy": POLICY,
+  "cross-origin-opener-policy": "same-origin",
+  "cross-origin-resource-policy": "same-origin",
+  "referrer-policy": "no-referrer",
+  "x-content-type-options": "nosniff",
+  "x-frame-options": "DENY",
+});
+
+interface Served extends ConsoleFile {
+  readonly tag: string;
+}
+
+/** Hands out the files. They are loaded for the first request. */
+export class StaticFiles {
+  readonly #load: () => Promise<ConsoleFiles>;
+  #files: Promise<ReadonlyMap<string, Served> | string> | undefined;
+
+  constructor(load: () => Promise<ConsoleFiles>) {
+    this.#load = load;
+  }
+
+  async respond(name: string, { method, headers }: Request): Promise<Response> {
+    if (method !== "GET" && method !== "HEAD") return methodNotAllowed();
+    const files = await (this.#files ??= this.#read());
+    if (typeof files === "string") return textError(404, files);
+    const file = files.get(name === "" ? PAGE : name);
+    if (file === undefined) return notFound();
+    const fields = new Headers({
+      "content-type": file.type,
+      // A name with a hash never gets other contents. The page itself is asked for each time.
+      "cache-control": file.name === PAGE ? "no-cache" : "public, max-age=31536000, immutable",
+      etag: file.tag,
+      vary: "accept-encoding",
+    });
+    if (headers.get("if-none-match")?.includes(file.tag) === true) {
+      return new Response(null, { status: 304, headers: fields });
+    }
+    const isCompressed = /\bgzip\b(?!;\s*q=0(?:\.0+)?(?:\s|,|$))/.test(headers.get("accept-encoding") ?? "");
+    const body = isCompressed ? file.gzip : gunzipSync(file.gzip);
+    if (isCompressed) fields.set("content-encoding", "gzip");
+    fields.set("content-length", String(body.length));
+    return new Response(method === "HEAD" ? null : body as Uint8Array<ArrayBuffer>, { headers: fields });
+  }
+
+  /** A failure is not kept: a developer may be editing the sources. */
+  async #read(): Promise<ReadonlyMap<string, Served> | string> {
+    try {
+      const files = await this.#load();
+      if (typeof files === "string") return files;
+      return new Map(files.map((file) => {
+        const digest = createHash("sha256").update(file.gzip).digest("base64url");
+        return [file.name, { ...file, tag: `"${digest.slice(0, 22)}"` }];
+      }));
+    } catch (error) {
+      this.#files = undefined;
+      return `keelson: the console cannot be built: ${(error as Error).message}`;
+    }
+  }
+}

@@ -1,0 +1,75 @@
+import { utf8, utf8Text } from "../../../base/bytes.ts";
+import { LOGIN_NAME_SIZE_MAX } from "../../../base/limits.ts";
+import { parseObject } from "../../../base/text/json_text.ts";
+import { ownError, type RpcError } from "../../../transport/rpc/call/mod.ts";
+import { readBytes, RequestRoom } from "../../call/mod.ts";
+import type { HttpRequest } from "../../exchange/mod.ts";
+import type { Central, Credentials } from "../central/mod.ts";
+import { connectErrorResponse } from "../connect/mod.ts";
+
+/** Maximum size of a login request. */
+const LOGIN_REQUEST_SIZE_MAX = 4096;
+
+const JSON_TYPE = "application/json";
+
+export interface SessionOptions {
+  readonly central: Central;
+  /** Cookies do not know ports: clusters on one machine are told apart by the name. */
+  readonly cookie: string;
+}
+
+/** Turns a name and a password into a cookie with etcd's token, and takes the cookie away again. */
+export class Sessions {
+  readonly #cookie: string;
+  readonly #central: Central;
+
+  constructor({ central, cookie }: SessionOptions) {
+    this.#cookie = cookie;
+    this.#central = central;
+  }
+
+  /** The token that a request's cookies hold. */
+  tokenOf({ headers }: HttpRequest): string | undefined {
+    for (const cookie of (headers.get("cookie") ?? "").split(";")) {
+      const [name, value] = cookie.trim().split("=", 2);
+      if (name === this.#cookie && value !== "") return value;
+    }
+    return undefined;
+  }
+
+  async respond(request: HttpRequest): Promise<Response> {
+    if (request.headers.get("content-type")?.split(";")[0].trim() !== JSON_TYPE) {
+      return connectErrorResponse(
+        request,
+        ownError("INVALID_REQUEST", { detail: `the content type has to be ${JSON_TYPE}` }),
+      );
+    }
+    if (request.method === "DELETE") return this.#withCookie("", request, "; Max-Age=0");
+    if (request.method !== "POST") return new Response(null, { status: 405, headers: { allow: "POST, DELETE" } });
+    try {
+      return this.#withCookie(await this.#central.logIn(await credentialsOf(request), request), request);
+    } catch (reason) {
+      return connectErrorResponse(request, reason);
+    }
+  }
+
+  #withCookie(token: string, { isSecure }: HttpRequest, rest = ""): Response {
+    const secure = isSecure ? "; Secure" : "";
+    const cookie = `${this.#cookie}=${token}; HttpOnly; SameSite=Strict; Path=/console/${secure}${rest}`;
+    return new Response(null, { status: 204, headers: { "set-cookie": cookie } });
+  }
+}
+
+/** Throws an RpcError for what is none. */
+async function credentialsOf(request: HttpRequest): Promise<Credentials> {
+  const body = await readBytes(request, new RequestRoom(request, LOGIN_REQUEST_SIZE_MAX), notLogin);
+  const { name, password } = parseObject(utf8Text(body)) ?? {};
+  if (typeof name === "string" && typeof password === "string" && utf8(name).length <= LOGIN_NAME_SIZE_MAX) {
+    return { name, password };
+  }
+  throw notLogin();
+}
+
+function notLogin(): RpcError {
+  return ownError("INVALID_REQUEST", { detail: 'a login is {"name": "...", "password": "..."}' });
+}

@@ -1,0 +1,97 @@
+/** Mounts each route of the gateway on Hono. */
+
+import type { DescMethod } from "@bufbuild/protobuf";
+import { Hono } from "hono";
+import { GATEWAY_ROUTES } from "../../../gen/gateway_routes.ts";
+import { Reservation } from "../../../transport/admission/mod.ts";
+import {
+  Code,
+  type Method,
+  OUT_OF_TIME,
+  pathOf,
+  RpcError,
+  type StreamMethod,
+  type UnaryMethod,
+} from "../../../transport/rpc/call/mod.ts";
+import { call, type CallContext, RequestRoom, respond, StreamResponse } from "../../call/mod.ts";
+import {
+  GATEWAY_PATH,
+  type HttpApp,
+  type HttpEnvironment,
+  type HttpRequest,
+  redirect,
+  wholeResponse,
+} from "../../exchange/mod.ts";
+import { jsonLimits } from "../json/mod.ts";
+import type { ServiceOptions } from "../service_options.ts";
+import { gatewayErrorContent, METHOD_NOT_ALLOWED, NOT_FOUND } from "./errors.ts";
+import { gatewayContext } from "./metadata.ts";
+import { forwardMessages, type MessageType, readMessage } from "./request.ts";
+import { lineFormat } from "./stream_format.ts";
+import { jsonFormat } from "./unary_format.ts";
+
+type Route = (request: HttpRequest, context: CallContext) => Promise<Response>;
+
+/** Throws where a method has no descriptor. A path whose method is not among `methods` is rejected with UNIMPLEMENTED. */
+export function gatewayRoutes(options: ServiceOptions): HttpApp {
+  const descriptors = new Map(options.descriptors.flatMap(({ methods }) => methods).map((rpc) => [pathOf(rpc), rpc]));
+  const methods = new Map(options.methods.map((method) => [method.path, method]));
+  const routes = new Hono<HttpEnvironment>();
+  for (const [path, target] of Object.entries(GATEWAY_ROUTES)) {
+    const method = methods.get(target), descriptor = descriptors.get(target);
+    if (method !== undefined && descriptor === undefined) throw new Error(`no descriptor for ${target}`);
+    const route = method && routeOf(method, descriptor!, options);
+    routes.all(path, ({ env }) => serve(env, route));
+  }
+  routes.all(GATEWAY_PATH, ({ req }) => redirect(req.method, `${GATEWAY_PATH}/`));
+  routes.all(`${GATEWAY_PATH}/*`, ({ env }) => wholeResponse(env, gatewayErrorContent(NOT_FOUND)));
+  return routes;
+}
+
+async function serve(request: HttpRequest, route: Route | undefined): Promise<Response> {
+  try {
+    if (request.method !== "POST") throw METHOD_NOT_ALLOWED;
+    if (route === undefined) throw new RpcError(Code.UNIMPLEMENTED, `unknown method for ${request.path}`);
+    const context = gatewayContext(request.headers, request.peer);
+    // A timer cannot measure less than 1 ms, so the time is over already.
+    if (context.timeoutMs < 1) throw OUT_OF_TIME;
+    return await route(request, context);
+  } catch (reason) {
+    return wholeResponse(request, gatewayErrorContent(reason));
+  }
+}
+
+function routeOf(method: Method, descriptor: DescMethod, options: ServiceOptions): Route {
+  const type = { descriptor: descriptor.input, maxRequestSize: options.maxRequestSize, ...jsonLimits(options) };
+  return method.kind === "unary"
+    ? unaryRoute(method, descriptor, type)
+    : streamRoute(method, descriptor, type, options.stopSignal);
+}
+
+function unaryRoute(method: UnaryMethod, { output }: DescMethod, type: MessageType): Route {
+  const format = jsonFormat(output);
+  return async (request, context) => {
+    const room = new RequestRoom(request, type.sizeMax);
+    const response = await readMessage(request, room, type).then((message) =>
+      call(request, method, message, room, context)
+    );
+    return await respond(request, method.path, response, format);
+  };
+}
+
+function streamRoute(method: StreamMethod, { output }: DescMethod, type: MessageType, stopSignal: AbortSignal): Route {
+  const format = lineFormat(output);
+  return async (request, context) => {
+    const options = { path: method.path, format, stopSignal };
+    if (method.kind === "server_streaming") {
+      const message = await readMessage(request, new RequestRoom(request, type.sizeMax), type);
+      return new StreamResponse(options, (stream) => void stream.call(method, message, context));
+    }
+    return new StreamResponse(options, (stream) => {
+      const { body, budget, clock } = request;
+      const call = stream.call(method, undefined, context), reservation = new Reservation(budget);
+      stream.keep(reservation);
+      void forwardMessages(body, call, reservation, type, clock);
+    });
+  };
+}

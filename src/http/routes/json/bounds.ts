@@ -1,0 +1,71 @@
+/** What a request in JSON may hold. The library reads it in one turn, so it is refused before if that would take long. */
+import { type DescMessage, ScalarType } from "@bufbuild/protobuf";
+import { parseJson } from "../../../base/text/json_text.ts";
+import { AT_ONCE_SIZE_MAX } from "../../call/mod.ts";
+import { ownError, type RpcError } from "../../../transport/rpc/call/mod.ts";
+
+/** Values that any request in JSON may have. It is parsed in one turn, which takes 30 ms for so many. */
+const JSON_VALUES_MIN = 100_000;
+/** Values for each of `--max-txn-ops`: a comparison and two operations with all of their fields. */
+const JSON_VALUES_PER_OPERATION = 40;
+/** Size that the body of any request in JSON may have, and the bytes of names and punctuation for each value. */
+const JSON_SIZE_MIN = 16 * 1024 * 1024;
+const JSON_VALUE_SIZE = 32;
+/** Characters of a number in a large request in JSON over Connect. */
+const JSON_NUMBER_SIZE_MAX = 100;
+
+/** Size of one message in a stream of JSON requests, which only names keys and leases. A larger one ends the client's half. */
+export const STREAMED_JSON_SIZE_MAX = 16 * 1024 * 1024;
+
+export interface JsonLimits {
+  readonly valuesMax: number;
+  readonly sizeMax: number;
+}
+
+/** Limits within which every request fits that `--max-request-bytes` and `--max-txn-ops` allow. */
+export function jsonLimits(
+  options: { readonly maxRequestSize: number; readonly txnOperationsMax?: number },
+): JsonLimits {
+  const { maxRequestSize, txnOperationsMax = 0 } = options;
+  // An operation takes at least four bytes of protobuf.
+  const operationsMax = Math.min(txnOperationsMax, maxRequestSize / 4);
+  const valuesMax = Math.max(JSON_VALUES_MIN, Math.ceil(JSON_VALUES_PER_OPERATION * operationsMax));
+  const base64Size = Math.ceil(maxRequestSize / 3) * 4;
+  return { valuesMax, sizeMax: Math.max(JSON_SIZE_MIN, base64Size + JSON_VALUE_SIZE * valuesMax) };
+}
+
+export function tooManyValues(valuesMax: number): RpcError {
+  return ownError("TOO_MANY_JSON_VALUES", { detail: valuesMax });
+}
+
+const COMMA = 0x2c, BRACKET = 0x5b, BRACE = 0x7b;
+const decoder = new TextDecoder();
+
+/** Throws an RpcError if `json` exceeds a limit. Other faults are left to the library. */
+export function checkJsonBounds(descriptor: DescMessage, json: Uint8Array, valuesMax: number): void {
+  if (json.length <= AT_ONCE_SIZE_MAX) return;
+  // One of these stands before each value. Keys and values are base64, which has none of them.
+  let count = 0;
+  for (let i = 0; i < json.length; i++) if (json[i] === COMMA || json[i] === BRACKET || json[i] === BRACE) count++;
+  if (count > valuesMax) throw tooManyValues(valuesMax);
+  const parsed = parseJson(decoder.decode(json));
+  if (parsed !== undefined) checkNumbers(descriptor, parsed);
+}
+
+/** The library takes 0.3 s to find that two million digits are no 64-bit integer. */
+function checkNumbers(descriptor: DescMessage, parsed: unknown): void {
+  const due: [DescMessage, unknown][] = [[descriptor, parsed]];
+  for (const [{ fields }, object] of due) {
+    if (typeof object !== "object" || object === null) continue;
+    for (const [key, values] of Object.entries(object)) {
+      const field = fields.find(({ name, jsonName }) => key === name || key === jsonName);
+      if (field === undefined || field.scalar === ScalarType.BYTES || field.scalar === ScalarType.STRING) continue;
+      for (const value of Array.isArray(values) ? values : [values]) {
+        if (field.message !== undefined) due.push([field.message, value]);
+        else if (typeof value === "string" && value.length > JSON_NUMBER_SIZE_MAX) {
+          throw ownError("INVALID_REQUEST", { detail: `the value of ${key} is too long for a number` });
+        }
+      }
+    }
+  }
+}

@@ -1,0 +1,113 @@
+/** The calls of one request: who makes them, and the memory for their responses. */
+
+import { create, type DescMessage, type DescMethodUnary, fromBinary, toBinary } from "@bufbuild/protobuf";
+import type { MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import { PAGE_METADATA } from "../../../base/range_request.ts";
+import {
+  type Call,
+  CANCELED,
+  factsOf,
+  type LocalMessage,
+  type Method,
+  pathOf,
+  type RequestPart,
+  startUnary,
+  statusOf,
+  type UnaryMethod,
+} from "../../../transport/rpc/call/mod.ts";
+import { awaitResponse, ConversionRoom, gatherResponse } from "../../call/mod.ts";
+import type { HttpRequest, Lifetime } from "../../exchange/mod.ts";
+
+/** A call is refused if any user or role changes while it runs. gRPC's clients repeat it; plain HTTP's would take it for a 401. */
+const ATTEMPTS_MAX = 5;
+
+/** What all requests share. */
+export interface Services {
+  readonly methods: ReadonlyMap<string, Method>;
+  readonly clusterId: string;
+}
+
+export class Calls {
+  readonly services: Services;
+  readonly peer: string;
+  readonly budget: Call["budget"];
+  /** It must not change after the first call. */
+  readonly metadata: Map<string, string> = new Map([[PAGE_METADATA, "true"]]);
+  /** That of the next call; undefined for a first call without a lease. */
+  part: RequestPart | undefined = undefined;
+  readonly #request: HttpRequest;
+  /** For the last response. */
+  #room: ConversionRoom | undefined;
+
+  constructor(services: Services, request: HttpRequest) {
+    const { headers, peer, budget } = request;
+    this.services = services;
+    this.peer = peer;
+    this.budget = budget;
+    this.#request = request;
+    const token = headers.get("authorization"), trace = headers.get("traceparent");
+    // In HTTP, the case of a scheme does not matter.
+    if (token !== undefined) this.metadata.set("authorization", token.replace(/^bearer +/i, "Bearer "));
+    if (trace !== undefined) this.metadata.set("traceparent", trace);
+    if (headers.get("hasleader") === "true") this.metadata.set("hasleader", "true");
+  }
+
+  get isAbandoned(): boolean {
+    return this.#request.isOver;
+  }
+
+  /** The call is canceled if the client leaves. Rejects with an RpcError. */
+  call<In extends DescMessage, Out extends DescMessage>(
+    method: DescMethodUnary<In, Out>,
+    request: MessageInitShape<In>,
+  ): Promise<MessageShape<Out>> {
+    return this.#invoke(method, request, this.#request);
+  }
+
+  /** For a call whose outcome decides what must be undone: it is never canceled. */
+  complete<In extends DescMessage, Out extends DescMessage>(
+    method: DescMethodUnary<In, Out>,
+    request: MessageInitShape<In>,
+  ): Promise<MessageShape<Out>> {
+    return this.#invoke(method, request);
+  }
+
+  /** The next call grants a lease for a put of `key`. */
+  setLeaseKey(key: Uint8Array): void {
+    this.part = { isFollowUp: this.part !== undefined, leaseKey: key };
+  }
+
+  /** Returns the encoded response, whose memory the caller has to count. The call is canceled when `lifetime` ends. */
+  async callEncoded<In extends DescMessage>(
+    rpc: DescMethodUnary<In>,
+    request: MessageInitShape<In>,
+    lifetime?: Lifetime,
+  ): Promise<LocalMessage> {
+    if (lifetime?.isOver) throw CANCELED;
+    const method = this.services.methods.get(pathOf(rpc)) as UnaryMethod;
+    const bytes = toBinary(rpc.input, create(rpc.input, request));
+    const attempt = (count: number): Promise<LocalMessage> => {
+      const call = startUnary(method, bytes, this);
+      // If a limit refuses this call, the request makes no other.
+      this.part = { ...this.part, isFollowUp: true };
+      return awaitResponse(call, lifetime).catch((reason) => {
+        if (count === ATTEMPTS_MAX || factsOf(statusOf(reason)).reason !== "REVISION_OF_AUTH_STORE_IS_OLD") {
+          throw reason;
+        }
+        return attempt(count + 1);
+      });
+    };
+    return await attempt(1);
+  }
+
+  async #invoke<In extends DescMessage, Out extends DescMessage>(
+    rpc: DescMethodUnary<In, Out>,
+    request: MessageInitShape<In>,
+    lifetime?: Lifetime,
+  ): Promise<MessageShape<Out>> {
+    this.#room?.end();
+    const message = await this.callEncoded(rpc, request, lifetime);
+    this.#room = new ConversionRoom(this.budget, pathOf(rpc), this.#request);
+    return fromBinary(rpc.output, await gatherResponse(this.#request, message, this.#room));
+  }
+}

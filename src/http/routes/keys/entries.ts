@@ -1,0 +1,30 @@
+/** Records as JSON, with the fields that the TypeScript client prints. */
+
+import { isUtf8 } from "node:buffer";
+import { base64 } from "../../../base/bytes.ts";
+import type { KeyValue } from "../../../gen/mvccpb/kv_pb.ts";
+
+/** A byte order mark is a part of the value. */
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+
+/** `"name":"text"`, or `"nameBase64":"..."` for bytes that are not UTF-8. */
+export function bytesJson(name: string, bytes: Uint8Array): string {
+  return isUtf8(bytes) ? `"${name}":${JSON.stringify(decoder.decode(bytes))}` : `"${name}Base64":"${base64(bytes)}"`;
+}
+
+export function entryJson(entry: KeyValue): string {
+  return `{${bytesJson("key", entry.key)},${bytesJson("value", entry.value)},${numbersJson(entry)}}`;
+}
+
+/** A range of keys only has no leases either. */
+export function keyJson(entry: KeyValue): string {
+  return `{${bytesJson("key", entry.key)},${revisionsJson(entry)}}`;
+}
+
+export function numbersJson(entry: KeyValue): string {
+  return `${revisionsJson(entry)},"lease":"${entry.lease}"`;
+}
+
+function revisionsJson({ createRevision, modRevision, version }: KeyValue): string {
+  return `"createRevision":${createRevision},"modRevision":${modRevision},"version":${version}`;
+}

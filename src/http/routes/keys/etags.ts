@@ -1,0 +1,46 @@
+/**
+ * ETags, and the conditional headers of RFC 9110, section 13.
+ *
+ * An ETag is `"CLUSTER-REVISION-CHECKSUM"`. A cluster that is wiped or restored repeats its ID and its revisions, so the CRC-32C
+ * of the value is needed too.
+ */
+
+import { updateCrc32c } from "../../../base/crc32c.ts";
+import type { KeyValue } from "../../../gen/mvccpb/kv_pb.ts";
+import type { HttpRequest } from "../../exchange/mod.ts";
+import { badRequest } from "./errors.ts";
+
+const CONDITIONS = ["if-match", "if-none-match", "if-modified-since", "if-unmodified-since"] as const;
+type Condition = typeof CONDITIONS[number];
+
+const ETAG = /^(?:W\/)?("[^"]*")$/;
+/** Proxies that compress weaken an ETag or append to it, as Apache does with `-gzip`. The value is still the same. */
+const FIELDS = /^"([0-9a-f]+-\d+-[0-9a-f]+)\W/;
+
+export function etagOf(clusterId: string, { modRevision, value }: Pick<KeyValue, "modRevision" | "value">): string {
+  return `"${clusterId}-${modRevision}-${updateCrc32c(0, value).toString(16)}"`;
+}
+
+/** Undefined for an ETag that this cluster has not made. */
+export function modRevisionOf(clusterId: string, etag: string): bigint | undefined {
+  const [, cluster, revision] = /^"(\w+)-([1-9]\d{0,14})-\w+"$/.exec(etag) ?? [];
+  return cluster === clusterId ? BigInt(revision) : undefined;
+}
+
+/** Throws an RpcError if a write has a precondition other than these. */
+export function allowConditions({ headers }: HttpRequest, ...supported: Condition[]): void {
+  const name = CONDITIONS.find((name) => headers.has(name) && !supported.includes(name));
+  if (name !== undefined) throw badRequest(`this request does not support the header ${name}`);
+}
+
+/** The ETags that a conditional header lists, as `etagOf` made them; undefined without that header. Throws an RpcError. */
+export function conditionOf({ headers }: HttpRequest, name: Condition): string[] | "*" | undefined {
+  const value = headers.get(name);
+  if (value === undefined || value === "*") return value;
+  return value.split(",").map((text) => {
+    const etag = ETAG.exec(text.trim())?.[1];
+    if (etag === undefined) throw badRequest(`the header ${name} must be * or an ETag, with its quotes`);
+    const fields = FIELDS.exec(etag)?.[1];
+    return fields === undefined ? etag : `"${fields}"`;
+  });
+}

@@ -1,0 +1,137 @@
+/**
+ * A large response of a watch, converted piece by piece while the client reads, so that a paused client holds one piece.
+ *
+ * The name of a field says whether its bytes are UTF-8, and an entry's revision decides what precedes it. Both are known only
+ * after its bytes, so the response is read twice.
+ */
+
+import { fromBinary } from "@bufbuild/protobuf";
+import { base64, EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
+import { WatchResponseSchema } from "../../../gen/etcdserverpb/watch_pb.ts";
+import { EventSchema, type KeyValue, KeyValueSchema } from "../../../gen/mvccpb/kv_pb.ts";
+import type { LocalMessage } from "../../../transport/rpc/call/mod.ts";
+import { BodyWindow, FIELD_HEAD_SIZE_MAX } from "../json/mod.ts";
+import { sizeOf, whenReadable } from "../../call/mod.ts";
+import type { Piece } from "../../exchange/mod.ts";
+import { numbersJson } from "./entries.ts";
+import { deletionJson, type Positions, Revisions } from "./events.ts";
+
+/** A multiple of three, so that base64 needs no padding between pieces. A smaller event is converted whole. */
+const PIECE_SIZE = 12 * 1024;
+
+type Pieces<Result = void> = Generator<Piece, Result>;
+
+/** What the first reading learns of an event that is larger than a piece. */
+interface LargeEvent {
+  readonly isDelete: boolean;
+  /** Without key and value. */
+  readonly entry: KeyValue;
+  readonly texts: Partial<Record<"key" | "value", { start: number; size: number; isUtf8: boolean }>>;
+}
+
+export function* responsePieces(positions: Positions, message: LocalMessage): Pieces {
+  const largeEvents: LargeEvent[] = [];
+  let cursor = new Cursor(message);
+  for (let size; (size = yield* nextEvent(cursor)) > 0;) {
+    if (size > PIECE_SIZE) largeEvents.push(yield* survey(cursor, cursor.position + size));
+    else yield* cursor.take(size);
+  }
+  if (!(message instanceof Uint8Array)) message.rewind!();
+
+  cursor = new Cursor(message);
+  const revisions = new Revisions(positions);
+  let text = "";
+  for (let size; (size = yield* nextEvent(cursor)) > 0;) {
+    const event = size > PIECE_SIZE ? largeEvents.shift() : undefined;
+    text += event
+      ? revisions.before(event.entry.modRevision)
+      : revisions.change(fromBinary(EventSchema, yield* cursor.take(size)));
+    if (event === undefined && text.length < PIECE_SIZE) continue;
+    yield utf8(text);
+    text = "";
+    if (event !== undefined) yield* largeEntry(cursor, cursor.position + size, event);
+  }
+  yield utf8(text + revisions.end());
+}
+
+/** Moves to the contents of the next event, and returns their size; 0 at the end. The only outer field is etcd's response. */
+function* nextEvent(cursor: Cursor): Pieces<number> {
+  if (cursor.position === 0) yield* cursor.field();
+  while (cursor.position < cursor.size) {
+    const { field, size } = yield* cursor.field();
+    if (field === WatchResponseSchema.field.events.number) return size;
+    yield* cursor.take(size);
+  }
+  return 0;
+}
+
+/** An event is its type, if it is a delete, and then one KeyValue. */
+function* survey(cursor: Cursor, end: number): Pieces<LargeEvent> {
+  const isDelete = (yield* cursor.field()).field === EventSchema.field.type.number;
+  if (isDelete) yield* cursor.field();
+  const numbers: number[] = [], texts: LargeEvent["texts"] = {};
+  while (cursor.position < end) {
+    const { field, size, head } = yield* cursor.field();
+    const name = field === KeyValueSchema.field.key.number ? "key" : "value";
+    if (size === 0) numbers.push(...head);
+    else texts[name] = { start: cursor.position, size, isUtf8: yield* isText(cursor, size) };
+  }
+  return { isDelete, entry: fromBinary(KeyValueSchema, Uint8Array.from(numbers)), texts };
+}
+
+function* isText(cursor: Cursor, size: number): Pieces<boolean> {
+  const decoder = new TextDecoder("utf-8", { fatal: true });
+  let isValid = true;
+  for (let left = size; left > 0; left -= PIECE_SIZE) {
+    const bytes = yield* cursor.take(Math.min(left, PIECE_SIZE));
+    try {
+      if (isValid) decoder.decode(bytes, { stream: left > PIECE_SIZE });
+    } catch {
+      isValid = false;
+    }
+  }
+  return isValid;
+}
+
+function* largeEntry(cursor: Cursor, end: number, { isDelete, entry, texts }: LargeEvent): Pieces {
+  for (const [name, { start, size, isUtf8 }] of Object.entries(texts)) {
+    yield* cursor.take(start - cursor.position);
+    const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+    yield utf8(`${name === "key" ? "{" : '",'}"${name}${isUtf8 ? "" : "Base64"}":"`);
+    for (let left = size; left > 0; left -= PIECE_SIZE) {
+      const bytes = yield* cursor.take(Math.min(left, PIECE_SIZE));
+      yield utf8(isUtf8 ? JSON.stringify(decoder.decode(bytes, { stream: true })).slice(1, -1) : base64(bytes));
+    }
+  }
+  yield* cursor.take(end - cursor.position);
+  yield utf8(`",${isDelete ? deletionJson(entry) : (texts.value ? "" : '"value":"",') + numbersJson(entry)}}`);
+}
+
+/** Reads a message from its first byte. It yields after each piece, so that other clients get their turns. */
+class Cursor {
+  readonly size: number;
+  position = 0;
+  readonly #window: BodyWindow;
+
+  constructor(message: LocalMessage) {
+    this.#window = new BodyWindow(message, PIECE_SIZE);
+    this.size = sizeOf(message);
+  }
+
+  /** Reads a tag and the varint behind it. `size` is that of the contents which follow; a number has none. */
+  *field(): Pieces<{ field: number; size: number; head: Uint8Array }> {
+    const window = this.#window;
+    while (!window.fill(Math.min(FIELD_HEAD_SIZE_MAX, this.size - this.position))) yield whenReadable(window.body);
+    const { tag, headSize, fieldSize } = window.nextField();
+    return { field: tag >>> 3, size: fieldSize - headSize, head: yield* this.take(headSize) };
+  }
+
+  /** At most a piece. The bytes are valid until the next read. */
+  *take(size: number): Pieces<Uint8Array> {
+    const window = this.#window;
+    while (!window.fill(size)) yield whenReadable(window.body);
+    if (this.position % PIECE_SIZE + size >= PIECE_SIZE) yield EMPTY_BYTES;
+    this.position += size;
+    return window.buffer.subarray(window.start, window.start += size);
+  }
+}

@@ -1,0 +1,43 @@
+/** A watch as Server-Sent Events. `events` has their text. */
+
+import { EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
+import type { HttpField } from "../../../io/net.ts";
+import { retryAfterMs, type RpcError } from "../../../transport/rpc/call/mod.ts";
+import { STREAM_FIELDS, type StreamFormat } from "../../call/mod.ts";
+import type { Content } from "../../exchange/mod.ts";
+import { problemContent, problemOf } from "./errors.ts";
+import { encodeResponse, endText, isTransient, type Positions } from "./events.ts";
+import { responsePieces } from "./large_events.ts";
+import { INERT_FIELDS } from "./unary_format.ts";
+
+/** A client reconnects after one to two times this, so that those of a failed member do not all arrive at once. */
+const RETRY_MS = 1000;
+/** The same for a refused guest. It is one of a crowd, and each attempt may cost a TLS handshake. */
+const GUEST_RETRY_MS = 10_000;
+
+const FIELDS: readonly HttpField[] = [...INERT_FIELDS, ["content-type", "text/event-stream; charset=utf-8"]];
+
+export function eventFormat(positions: Positions): StreamFormat {
+  return {
+    fields: FIELDS,
+    // fetch-event-source and r3labs/sse do not reconnect after a complete response.
+    abortsAtStop: true,
+    encode: (message) => encodeResponse(positions, message),
+    pieces: (message) => responsePieces(positions, message),
+    end: (error) => error === undefined ? EMPTY_BYTES : utf8(endText(error)),
+    empty: (error) => error && refusalOf(error),
+  };
+}
+
+/** A field of the event that must follow it. */
+export function retryText(waitMs = 0, retryMs: number = RETRY_MS): string {
+  return `retry: ${Math.round(waitMs + retryMs * (1 + Math.random()))}\n`;
+}
+
+/** Any status but 200 ends an `EventSource` for good, so only a permanent failure gets one. */
+function refusalOf(error: RpcError): Content {
+  if (!isTransient(error)) return problemContent(error, "GET");
+  const retryMs = problemOf(error).reason === "GUEST_LIMIT_EXCEEDED" ? GUEST_RETRY_MS : RETRY_MS;
+  const body = utf8(retryText(retryAfterMs(error.details), retryMs) + endText(error));
+  return { fields: [...FIELDS, ...STREAM_FIELDS], body };
+}

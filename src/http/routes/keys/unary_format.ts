@@ -1,0 +1,48 @@
+/** The successful responses that are no watch: a value, a page of a list, or only a status. */
+
+import { isUtf8 } from "node:buffer";
+import { bytesFromLatin1, latin1, utf8 } from "../../../base/bytes.ts";
+import { urlText } from "../../../base/text/key_text.ts";
+import type { HttpField } from "../../../io/net.ts";
+import { type Content, TEXT_TYPE } from "../../exchange/mod.ts";
+
+/** A value is not executed, or embedded by another site. */
+export const INERT_FIELDS: readonly HttpField[] = [
+  ["x-content-type-options", "nosniff"],
+  ["content-security-policy", "sandbox; default-src 'none'"],
+  ["cross-origin-resource-policy", "same-origin"],
+];
+/** Nor is it kept by a shared cache, or served again without a permission check. */
+export const SAFE_FIELDS: readonly HttpField[] = [...INERT_FIELDS, [
+  "cache-control",
+  "private, no-cache, no-transform",
+]];
+
+const PAGE_FIELDS: readonly HttpField[] = [...SAFE_FIELDS, ["content-type", "application/json"]];
+
+export function emptyContent(status: 204 | 304, etag?: string): Content {
+  return { status, fields: etag === undefined ? SAFE_FIELDS : [...SAFE_FIELDS, ["etag", etag]] };
+}
+
+export function valueContent(value: Uint8Array, etag: string): Content {
+  const type = isUtf8(value) ? TEXT_TYPE : "application/octet-stream";
+  return { fields: [...SAFE_FIELDS, ["etag", etag], ["content-type", type]], body: value };
+}
+
+/**
+ * `last` is the name of the last item, if more follow. `next` is only a query, so it also holds behind a proxy that serves these
+ * routes under another path.
+ */
+export function pageContent(
+  query: Readonly<Record<string, string>>,
+  revision: bigint,
+  items: string,
+  last: Uint8Array | undefined,
+): Content {
+  const next = last && Object.entries({ ...query, revision: String(revision), after: latin1(last) })
+    .map(([name, value]) => `${name}=${urlText(bytesFromLatin1(value))}`);
+  return {
+    fields: PAGE_FIELDS,
+    body: utf8(`{"revision":${revision},${items}${next ? `,"next":"?${next.join("&")}"` : ""}}\n`),
+  };
+}

@@ -1,0 +1,209 @@
+/** /health, /livez, /readyz and /version, as etcd serves them. */
+
+import { type Condition, type ConditionCode, fill, find, headOf } from "../../../base/conditions/condition.ts";
+import type { Logger } from "../../../io/log.ts";
+import type { OperationsMetrics } from "./metrics.ts";
+import { methodNotAllowed, notFound, TEXT_TYPE, textError, textResponse } from "../../exchange/mod.ts";
+
+/** The state of the member that the operations endpoints report. */
+export interface ServerStatus {
+  /** Hexadecimal. A proxy has none. */
+  readonly memberId?: string;
+  conditions(): readonly Condition[];
+  /** A range of one key, as root, of this member's state. Rejects with what went wrong. */
+  serializableRead(): Promise<void>;
+  /** The same, agreed on by a quorum. */
+  linearizableRead(): Promise<void>;
+  /** Undefined: not decided (cluster), unknown (storage). */
+  versions(): { readonly server: string; readonly cluster: string | undefined; readonly storage: string | undefined };
+}
+
+/** What is looked at, and where that is counted and written down. */
+export interface HealthOptions {
+  readonly status: ServerStatus;
+  readonly statistics: OperationsMetrics;
+  readonly log: Logger;
+}
+
+const QUARANTINED = "this member's data differs from that of the majority";
+
+/** The checks that fail for a condition, and their texts. */
+const CHECKS: Readonly<Record<string, readonly [ConditionCode, string]>> = {
+  data_corruption: ["ALARM_CORRUPT", "alarm activated: CORRUPT"],
+  non_learner: ["LEARNER", "not supported for learner"],
+  disk: ["DISK_STALLED", "a WAL write has been stalled for {stalledMs}"],
+  capacity: ["FALLING_BEHIND", "this member has no space for the leader's puts"],
+  quarantine: ["QUARANTINED", QUARANTINED],
+};
+
+/** Checks that etcd does not have: they show in a report only when they fail. */
+const OWN_CHECKS: ReadonlySet<string> = new Set(["disk", "capacity", "quarantine"]);
+
+/** The reasons of /health. */
+const ALARMS: Partial<Record<ConditionCode, string>> = { ALARM_NOSPACE: "NOSPACE", ALARM_CORRUPT: "CORRUPT" };
+const SHORTAGES: Partial<Record<ConditionCode, string>> = {
+  DISK_FULL: "DISK FULL",
+  MEMORY_FULL: "MEMORY FULL",
+  NO_QUORUM_SPACE: "NO QUORUM HAS SPACE",
+  BACKLOG_FULL: "BACKLOG FULL",
+};
+
+const CHECKS_OF_PATH: Readonly<Record<string, readonly string[]>> = {
+  "/livez": ["serializable_read"],
+  "/readyz": ["data_corruption", "serializable_read", "linearizable_read", "non_learner", ...OWN_CHECKS],
+};
+
+export const CHECK_ROOTS: readonly string[] = Object.keys(CHECKS_OF_PATH);
+
+/** Serves /health. It checks alarms, then the leader, then a read. */
+export function healthResponse(
+  method: string,
+  query: URLSearchParams,
+  { status, statistics, log }: HealthOptions,
+): Promise<Response> {
+  return serveHealth(method, async () => {
+    const problem = await healthProblem(query, status, log);
+    if (problem === "") statistics.healthyCount++;
+    else statistics.unhealthyCount++;
+    return problem;
+  }, log);
+}
+
+/** Responds in the form of /health. `problem` says what is wrong, and is empty where nothing is. */
+export async function serveHealth(method: string, problem: () => Promise<string>, log: Logger): Promise<Response> {
+  if (method !== "GET") {
+    log.warn("/health error", { "status-code": 405 });
+    return methodNotAllowed();
+  }
+  const reason = await problem();
+  const body = JSON.stringify({ health: reason === "" ? "true" : "false", reason });
+  if (reason !== "") {
+    log.warn("/health error", { output: body, "status-code": 503 });
+    return textError(503, body);
+  }
+  return textResponse(body, { "content-type": TEXT_TYPE });
+}
+
+async function healthProblem(query: URLSearchParams, status: ServerStatus, log: Logger): Promise<string> {
+  const excluded = query.getAll("exclude");
+  const conditions = status.conditions();
+  const alarm = conditions.flatMap(({ code }) => ALARMS[code] ?? []).find((name) => !excluded.includes(name));
+  if (alarm !== undefined) {
+    log.warn("serving /health false due to an alarm", { alarm });
+    return `ALARM ${alarm}`;
+  }
+  const isSerializable = query.get("serializable") === "true";
+  // Such a client wants to know whether to start this process again (kubeadm up to 1.30). That would begin the repair again, and
+  // take a vote from the cluster.
+  if (!isSerializable && find(conditions, "QUARANTINED")) {
+    log.warn("serving /health false; this member is in quarantine");
+    return `QUARANTINE: ${QUARANTINED}`;
+  }
+  const [shortage] = conditions.flatMap(({ code, facts }) => SHORTAGES[facts.shortage as ConditionCode ?? code] ?? []);
+  if (shortage !== undefined && !isSerializable && !excluded.includes("NOSPACE")) {
+    log.warn("serving /health false; puts are refused", { reason: shortage });
+    return shortage;
+  }
+  if (!isSerializable && find(conditions, "NO_LEADER")) {
+    log.warn("serving /health false; no leader");
+    return "RAFT NO LEADER";
+  }
+  try {
+    await (isSerializable ? status.serializableRead() : status.linearizableRead());
+    return "";
+  } catch (error) {
+    log.warn("serving /health false; Range fails", { error });
+    return `RANGE ERROR:${textOf(error)}`;
+  }
+}
+
+/** Serves one of CHECK_ROOTS, or a single check below it. */
+export function checkResponse(
+  method: string,
+  root: string,
+  path: string,
+  query: URLSearchParams,
+  options: HealthOptions,
+): Promise<Response> {
+  if (path === root) {
+    const excluded = new Set(query.getAll("exclude").filter((name) => name !== ""));
+    const names = CHECKS_OF_PATH[root].filter((name) => !excluded.delete(name));
+    if (excluded.size > 0) {
+      const missing = [...excluded].map((name) => JSON.stringify(name)).join(",");
+      options.log.warn("some health checks cannot be excluded", { "missing-health-checks": missing });
+    }
+    return runChecks(method, path, names, query, options);
+  }
+  const name = path.slice(root.length + 1);
+  if (!CHECKS_OF_PATH[root].includes(name)) return Promise.resolve(notFound());
+  return runChecks(method, path, [name], query, options);
+}
+
+async function runChecks(
+  method: string,
+  path: string,
+  names: readonly string[],
+  query: URLSearchParams,
+  { status, statistics, log }: HealthOptions,
+): Promise<Response> {
+  if (method !== "GET") {
+    log.warn("Health request error", { path, "status-code": 405 });
+    return methodNotAllowed();
+  }
+  const type = path.startsWith("/livez") ? "livez" : "readyz";
+  let report = "";
+  let isHealthy = true;
+  // The reads come first, since they may wait. One list of conditions then serves all other checks.
+  const readProblems: Record<string, string | undefined> = {};
+  for (const name of names) if (!(name in CHECKS)) readProblems[name] = await readProblemOf(name, status);
+  const known = names.some((name) => name in CHECKS) ? status.conditions() : undefined;
+  for (const name of names) {
+    const problem = name in CHECKS ? problemOf(name, known!) : readProblems[name];
+    statistics.checked(type, name, problem === undefined);
+    isHealthy &&= problem === undefined;
+    if (problem !== undefined) report += `[-]${name} failed: ${problem}\n`;
+    else if (!OWN_CHECKS.has(name)) report += `[+]${name} ok\n`;
+  }
+  const isJson = query.get("format") === "json";
+  const conditions = !isHealthy || isJson || (path === "/readyz" && query.has("verbose"))
+    ? known ?? status.conditions()
+    : [];
+  const advice = conditions.map((one) => `${isHealthy ? "[+]" : "[>]"}${lineOf(one)}\n`).join("");
+  if (!isHealthy) log.error("Health check error", { path, reason: report, advice, "status-code": 503 });
+  if (isJson) return Response.json({ memberId: status.memberId, conditions }, { status: isHealthy ? 200 : 503 });
+  if (!isHealthy) return textError(503, query.has("verbose") ? report + advice : report);
+  return textResponse(`${query.has("verbose") ? report + advice : ""}ok\n`, {
+    "content-type": TEXT_TYPE,
+    "x-content-type-options": "nosniff",
+  });
+}
+
+/** Commands of release 0.3.0 look for the line that begins with "quorum lost". */
+function lineOf(one: Condition): string {
+  return `${headOf(one)}${one.remedy ? `; ${one.remedy}` : ""} (${one.code})`;
+}
+
+function problemOf(check: string, conditions: readonly Condition[]): string | undefined {
+  const [code, text] = CHECKS[check], failure = find(conditions, code);
+  return failure && fill(text, failure.facts);
+}
+
+function readProblemOf(check: string, status: ServerStatus): Promise<string | undefined> {
+  const read = check === "serializable_read" ? status.serializableRead() : status.linearizableRead();
+  return read.then(() => undefined, textOf);
+}
+
+export function versionResponse(method: string, status: ServerStatus): Response {
+  if (method !== "GET") return methodNotAllowed();
+  const { server, cluster, storage } = status.versions();
+  const body = JSON.stringify({
+    etcdserver: server,
+    etcdcluster: cluster ?? "not_decided",
+    storage: storage ?? "unknown",
+  });
+  return textResponse(body, { "content-type": "application/json" });
+}
+
+function textOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

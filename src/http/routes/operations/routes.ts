@@ -1,0 +1,72 @@
+/** Pages for operators: metrics and health. They are served on the client port and on ports of their own. */
+
+import { gzip } from "node:zlib";
+import { promisify } from "node:util";
+import { Hono, type HonoRequest } from "hono";
+import type { Clock } from "../../../io/clock.ts";
+import type { Logger } from "../../../io/log.ts";
+import { CHECK_ROOTS, checkResponse, healthResponse, type ServerStatus } from "./health.ts";
+import type { OperationsMetrics } from "./metrics.ts";
+
+export interface OperationsOptions {
+  readonly clock: Clock;
+  readonly status: ServerStatus;
+  /** The page of /metrics, in Prometheus' text format. */
+  metrics(): Promise<Uint8Array<ArrayBuffer>>;
+  /** The same for `--listen-metrics-urls`, with what clients must not see. Default: `metrics`. */
+  readonly operatorMetrics?: () => Promise<Uint8Array<ArrayBuffer>>;
+  /** Counters of these pages, which the metrics show. */
+  readonly statistics: OperationsMetrics;
+  readonly log: Logger;
+}
+
+const METRICS_TYPE = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores";
+
+const packed = promisify(gzip);
+
+export function operationsRoutes(options: OperationsOptions): Hono {
+  const routes = new Hono();
+  routes.all("/metrics", ({ req }) => metricsResponse(req.raw, options));
+  routes.all("/health", ({ req }) => healthResponse(req.method, queryOf(req), options));
+  for (const root of CHECK_ROOTS) {
+    routes.all(`${root}/*`, ({ req }) => checkResponse(req.method, root, req.path, queryOf(req), options));
+  }
+  return routes;
+}
+
+function queryOf({ url }: HonoRequest): URLSearchParams {
+  return new URL(url).searchParams;
+}
+
+/** Served for any method, as by etcd. */
+async function metricsResponse(
+  { headers }: Request,
+  { metrics, statistics }: OperationsOptions,
+): Promise<Response> {
+  statistics.scrapesInFlight++;
+  let status: 200 | 500 = 500;
+  try {
+    const text = await metrics();
+    const isPacked = acceptsGzip(headers.get("accept-encoding") ?? "");
+    const body = isPacked ? await packed(text) : text;
+    status = 200;
+    return new Response(body, {
+      headers: {
+        "content-type": METRICS_TYPE,
+        "content-length": String(body.length),
+        ...(isPacked && { "content-encoding": "gzip" }),
+      },
+    });
+  } finally {
+    statistics.scrapesInFlight--;
+    statistics.scraped(status);
+  }
+}
+
+/** `header` is an Accept-Encoding: RFC 9110, section 12.5.3. */
+function acceptsGzip(header: string): boolean {
+  return header.split(",").some((part) => {
+    const [name, ...parameters] = part.split(";").map((text) => text.trim().toLowerCase());
+    return (name === "gzip" || name === "*") && !parameters.some((text) => /^q=0(?:\.0*)?$/.test(text));
+  });
+}

@@ -1,0 +1,153 @@
+/** Messages in both directions, on an exchange that has been upgraded. */
+
+import type { HttpField } from "../../../io/net.ts";
+import { type MemoryBudget, Reservation } from "../../../transport/admission/mod.ts";
+import type { Http1Exchange } from "../../../transport/http1/mod.ts";
+import { CANCELED } from "../../../transport/rpc/call/mod.ts";
+import type { ChunkReader, Outlet, OutletListener, RequestBody } from "../../exchange/mod.ts";
+import { CloseCode, closeFrame, frame, frameHead, type FrameListener, FrameReader, Opcode } from "./frames.ts";
+
+/** What a WebSocket keeps for a stream. */
+const WEBSOCKET_STREAM_COST = 3 * 1024;
+
+export class WebSocketConnection implements FrameListener, RequestBody {
+  readonly #exchange: Http1Exchange;
+  /** It holds the client's messages, and ends when either side has closed. */
+  readonly #reservation: Reservation;
+  #listener: OutletListener | undefined = undefined;
+  /** Messages that were not taken yet, the bytes that are held for them, and who waits for one. */
+  #messages: Uint8Array[] = [];
+  #heldSize = 0;
+  #onMessage: (() => void) | undefined = undefined;
+  /** Bytes that the frame being sent still lacks. No other frame can be sent before them. */
+  #frameLeftSize = 0;
+  /** The response to the last ping, until it can be sent. RFC 6455, section 5.5.3: earlier pings need none. */
+  #pong: Uint8Array | undefined = undefined;
+
+  constructor(exchange: Http1Exchange, budget: MemoryBudget) {
+    this.#exchange = exchange;
+    this.#reservation = new Reservation(budget);
+    const frames = new FrameReader(this, this.#reservation);
+    exchange.onData((bytes) => frames.feed(bytes));
+    exchange.onDrain(() => {
+      this.#sendPong();
+      this.#listener?.onDrain();
+    });
+    exchange.onAbort(() => this.#end());
+    if (exchange.isClosed) this.#end();
+  }
+
+  /** Set by its user while the request or response cannot continue without a message from the client. */
+  set awaitsClient(isAwaited: boolean) {
+    this.#exchange.awaitsClient = isAwaited;
+  }
+
+  /** As `Outlet.listen`. */
+  listen(listener: OutletListener): void {
+    this.#listener = listener;
+    if (this.#reservation.isOver) listener.onGone();
+  }
+
+  /** The client's next message. Undefined: either side has closed. The socket is read only while messages are taken. */
+  async next(): Promise<Uint8Array | undefined> {
+    if (this.#messages.length === 0 && !this.#reservation.isOver) {
+      this.#reservation.give(this.#heldSize);
+      this.#heldSize = 0;
+      this.#exchange.resume();
+      await new Promise<void>((resolve) => this.#onMessage = resolve);
+    }
+    return this.#messages.shift();
+  }
+
+  /** Each message is a chunk. It never resolves: the end of a socket completes no request. */
+  async read(take: ChunkReader): Promise<void> {
+    for (let message; (message = await this.next()) !== undefined; message = undefined) await take(message);
+    throw CANCELED;
+  }
+
+  /** Bytes that the message being sent still lacks. */
+  get frameLeftSize(): number {
+    return this.#frameLeftSize;
+  }
+
+  /** Begins a message of one frame, whose `size` bytes follow by `write`. */
+  beginFrame(opcode: number, size: number): void {
+    this.#frameLeftSize = size;
+    this.#exchange.share(frameHead(opcode, size));
+  }
+
+  /** As `Outlet.write`. */
+  write(part: Uint8Array): boolean {
+    this.#frameLeftSize -= part.length;
+    const isFlowing = this.#exchange.share(part);
+    this.#sendPong();
+    return isFlowing;
+  }
+
+  /** A frame that has begun cannot be followed by a close frame, so its client sees a failure. */
+  close(code: number = CloseCode.NORMAL): void {
+    if (this.#frameLeftSize === 0) this.#exchange.share(closeFrame(code));
+    this.#exchange.end();
+    this.#end();
+  }
+
+  // --- From the frames.
+
+  message(payload: Uint8Array, heldSize: number): void {
+    if (this.#reservation.isOver) return;
+    this.#messages.push(payload);
+    this.#heldSize += heldSize;
+    this.#exchange.pause();
+    this.#onMessage?.();
+  }
+
+  ping(payload: Uint8Array): void {
+    this.#pong = frame(Opcode.PONG, payload);
+    this.#sendPong();
+  }
+
+  #end(): void {
+    if (this.#reservation.isOver) return;
+    this.#reservation.end();
+    this.#messages = [];
+    this.#onMessage?.();
+    this.#listener?.onGone();
+  }
+
+  /** A client that sends pings and never reads has one pong waiting for it. */
+  #sendPong(): void {
+    if (this.#pong === undefined || this.#frameLeftSize > 0 || !this.#exchange.continueOrAwaitDrain()) return;
+    this.#exchange.share(this.#pong);
+    this.#pong = undefined;
+  }
+}
+
+/** The response to the request that a WebSocket carries. It ends with the socket. */
+export abstract class WebSocketOutlet implements Outlet {
+  protected readonly connection: WebSocketConnection;
+
+  constructor(connection: WebSocketConnection) {
+    this.connection = connection;
+  }
+
+  abstract respond(status: number, fields: readonly HttpField[]): void;
+  abstract write(bytes: Uint8Array): boolean;
+
+  listen(listener: OutletListener): void {
+    this.connection.listen(listener);
+  }
+
+  beginStream(): number {
+    return WEBSOCKET_STREAM_COST;
+  }
+
+  retireConnection(): void {}
+
+  end(): void {
+    this.connection.close();
+  }
+
+  abort(): void {
+    this.end();
+  }
+}

@@ -1,0 +1,115 @@
+/** The server's side of `base/tunnel`: a response stream that does not use up one of a browser's six connections. */
+
+import type { MiddlewareHandler } from "hono";
+import { utf8, utf8Text } from "../../../base/bytes.ts";
+import { TUNNEL_PROTOCOL, TUNNEL_WINDOW_SIZE } from "../../../base/tunnel.ts";
+import type { Clock } from "../../../io/clock.ts";
+import type { HttpField } from "../../../io/net.ts";
+import {
+  type ChunkReader,
+  type HttpApp,
+  type HttpEnvironment,
+  type HttpRequest,
+  type OutletListener,
+  serveRequest,
+} from "../../exchange/mod.ts";
+import { type WebSocketConnection, WebSocketOutlet } from "./connection.ts";
+import { CloseCode, Opcode } from "./frames.ts";
+import { isWebSocket, postOf, upgradeResponse } from "./upgrade.ts";
+
+const PATH = /^(?:\/console\/api)?\/keelson\.v1\./;
+/** What a page may say for itself, as with `fetch`. */
+const PAGE_HEADERS = ["content-type", "connect-protocol-version", "token", "hasleader"];
+/** What only the browser may say. */
+const BROWSER_HEADERS = ["origin", "cookie"];
+const HEADERS_SIZE_MAX = 16 * 1024;
+/** Milliseconds in which the client has to send a part of its request. */
+const MESSAGE_MS_MAX = 60_000;
+
+/** Accepts a tunnel from any origin, and gives `app` its request. A page can then read a refusal too. */
+export function tunnel(app: HttpApp): MiddlewareHandler<HttpEnvironment> {
+  return ({ env: request }, next) => {
+    const isTunnel = isWebSocket(request) && request.headers.get("sec-websocket-protocol") === TUNNEL_PROTOCOL &&
+      PATH.test(request.sentPath);
+    if (!isTunnel) return next();
+    return Promise.resolve(upgradeResponse(request, TUNNEL_PROTOCOL, (connection) => serve(app, request, connection)));
+  };
+}
+
+async function serve(app: HttpApp, handshake: HttpRequest, connection: WebSocketConnection): Promise<void> {
+  const fields = fieldsOf(handshake, await receive(connection, handshake.clock));
+  const message = fields && await receive(connection, handshake.clock);
+  if (fields === undefined || message === undefined) return connection.close(CloseCode.PROTOCOL_ERROR);
+  const body = { read: async (take: ChunkReader) => await take(message) };
+  await serveRequest(app, postOf(handshake, fields, body, new TunnelOutlet(connection)));
+}
+
+/** Undefined: the client has left, or was too slow, which closes the connection. */
+function receive(connection: WebSocketConnection, clock: Clock): Promise<Uint8Array | undefined> {
+  const timer = clock.after(MESSAGE_MS_MAX, () => connection.close(CloseCode.PROTOCOL_ERROR));
+  return connection.next().finally(() => timer.cancel());
+}
+
+class TunnelOutlet extends WebSocketOutlet implements OutletListener {
+  #listener: OutletListener | undefined = undefined;
+  #unacknowledgedSize = 0;
+
+  constructor(connection: WebSocketConnection) {
+    super(connection);
+    void this.#takeAcknowledgements();
+  }
+
+  override listen(listener: OutletListener): void {
+    this.#listener = listener;
+    super.listen(this);
+  }
+
+  respond(status: number): void {
+    const text = utf8(String(status));
+    this.connection.beginFrame(Opcode.TEXT, text.length);
+    this.connection.write(text);
+  }
+
+  write(bytes: Uint8Array): boolean {
+    this.connection.beginFrame(Opcode.BINARY, bytes.length);
+    const isFlowing = this.connection.write(bytes);
+    this.#unacknowledgedSize += bytes.length;
+    this.connection.awaitsClient = !this.#isWindowOpen;
+    return isFlowing && this.#isWindowOpen;
+  }
+
+  onDrain(): void {
+    if (this.#isWindowOpen) this.#listener?.onDrain();
+  }
+
+  onGone(): void {
+    this.#listener?.onGone();
+  }
+
+  get #isWindowOpen(): boolean {
+    return this.#unacknowledgedSize < TUNNEL_WINDOW_SIZE;
+  }
+
+  /** Also while the window is open: a socket that is not read shows no ping and no close. */
+  async #takeAcknowledgements(): Promise<void> {
+    while (await this.connection.next() !== undefined) {
+      if (this.#isWindowOpen) continue;
+      this.#unacknowledgedSize = 0;
+      this.connection.awaitsClient = false;
+      this.onDrain();
+    }
+  }
+}
+
+/** Undefined: the message is missing or malformed. */
+function fieldsOf(handshake: HttpRequest, message: Uint8Array | undefined): HttpField[] | undefined {
+  if (message === undefined || message.length > HEADERS_SIZE_MAX) return undefined;
+  try {
+    return [
+      ...[...new Headers(JSON.parse(utf8Text(message)))].filter(([name]) => PAGE_HEADERS.includes(name)),
+      ...[...handshake.headers].filter(([name]) => BROWSER_HEADERS.includes(name)),
+    ];
+  } catch {
+    return undefined;
+  }
+}

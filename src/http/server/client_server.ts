@@ -1,0 +1,198 @@
+/** The client port: listeners in front, native gRPC and the HTTP application behind. */
+
+import type { Condition } from "../../base/conditions/condition.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/log.ts";
+import type { ByteStream, Network } from "../../io/net.ts";
+import { systemClock } from "../../io/system/mod.ts";
+import { ArrivalQueue, Budget, type BudgetShare, Scheduler } from "../../transport/admission/mod.ts";
+import type { Http1Server } from "../../transport/http1/mod.ts";
+import { Code, logFaultsTo, RpcError, tryLater } from "../../transport/rpc/call/mod.ts";
+import { GrpcRouter } from "../../transport/rpc/grpc/mod.ts";
+import { Http2Server, type Http2ServerOptions } from "../../transport/rpc/http2/mod.ts";
+import {
+  AccessControl,
+  Availability,
+  type ClientAppParts,
+  type ClientAppSettings,
+  createClientApp,
+  createRefusalApp,
+  type Outage,
+} from "../app/mod.ts";
+import type { HttpApp } from "../exchange/mod.ts";
+import { EarlyConnections } from "./early_connections.ts";
+import { type AppOf, createHttp1Server, http2Handler } from "./engines.ts";
+import type { Acceptor, Listener, ListenerSecurity, ListenUrl } from "./listener.ts";
+import { openListeners } from "./listeners.ts";
+
+/** Opens sockets early, so that a port in use is found before the data directory is touched. */
+export interface ClientUrls {
+  readonly network: Network;
+  /** `--listen-client-urls` */
+  readonly urls: readonly ListenUrl[];
+  /** `--listen-client-http-urls` */
+  readonly httpUrls: readonly ListenUrl[];
+  /** `urls` serve gRPC only. Default: where there are `httpUrls`. */
+  readonly isGrpcApart?: boolean;
+  /** For `https` and `unixs`. */
+  readonly security?: ListenerSecurity;
+  /** What clients may take; connections beyond it are refused. Default: one with nothing but a limit on bytes. */
+  readonly budget?: Budget;
+  /** Called when a connection was closed because there were too many. */
+  readonly onConnectionRefused?: () => void;
+}
+
+/** Plain data, which front threads get as it is. */
+export interface ClientSettings extends ClientAppSettings {
+  readonly http2?: Omit<Http2ServerOptions, "application" | "clock" | "budget">;
+}
+
+export interface ClientServerOptions extends ClientAppParts {
+  readonly settings: ClientSettings;
+  readonly clock: Clock;
+  /**
+   * While it is false, native gRPC is not served: an error would fail its clients' writes, which they do not repeat. So calls
+   * are refused unseen. Cleartext connections of HTTP/2, which only gRPC clients make, are closed as they come: clients then keep to
+   * other members, as when this process had ended. Default: always true.
+   */
+  readonly isServing?: () => boolean;
+  /** Sees each connection before it is served, and returns the stream to serve in its place. Default: the same one. */
+  readonly adopt?: (stream: ByteStream, share: BudgetShare) => ByteStream;
+  /** On a front thread: as `FrontRelay.afterCoreTurn`. */
+  readonly afterCoreTurn?: (share: BudgetShare, onDone: () => void) => void;
+}
+
+export type ClientAddress = Pick<Listener, "url" | "address" | "traffic" | "isSecure" | "allowsCleartext">;
+
+const STOPPED = new RpcError(Code.UNAVAILABLE, "etcdserver: server stopped");
+
+/** Has this thread log the memory that it refuses, and the unexpected exceptions of its calls. */
+export function logProblems(budget: Budget, log: Logger): void {
+  logFaultsTo(log);
+  budget.onBytesRefused = (address) =>
+    log.warn("refused a client, since it or all clients hold too much memory; see --max-buffered-bytes", {
+      "remote-addr": address,
+      "buffered-bytes": budget.used,
+      "max-buffered-bytes": budget.limit,
+    });
+}
+
+export class ClientServer {
+  /** Shared by all transports. */
+  readonly budget: Budget;
+  readonly #early = new EarlyConnections(systemClock);
+  readonly #stop = new AbortController();
+  #listeners: readonly Listener[] = [];
+  #availability: Availability | undefined;
+  #http1: Http1Server | undefined;
+  #http2: Http2Server | undefined;
+
+  private constructor(budget: Budget) {
+    this.budget = budget;
+  }
+
+  /** Opens every socket; connections wait until `start`. Throws ListenError, with nothing left open. */
+  static async open(options: ClientUrls): Promise<ClientServer> {
+    const { urls, httpUrls, network, security, isGrpcApart = httpUrls.length > 0, budget = new Budget() } = options;
+    const limit = {
+      tryConnect: (remoteAddress: string) => {
+        const isTaken = budget.tryConnect(remoteAddress);
+        if (!isTaken) options.onConnectionRefused?.();
+        return isTaken;
+      },
+      disconnect: (remoteAddress: string) => budget.disconnect(remoteAddress),
+      // Well within the descriptors that the limit leaves for the member's own use.
+      refusedMax: Math.min(Math.max(4, budget.connections.limit / 200), 256),
+      handshakesOf: budget.handshakesOf.bind(budget),
+    };
+    const server = new ClientServer(budget), early = server.#early;
+    server.#listeners = await openListeners(
+      [[urls, isGrpcApart ? "grpc" : "grpc+http"], [httpUrls, "http"]],
+      { network, limit, security },
+      { serve: early.serve.bind(early), refuse: connectionRefuser(undefined, systemClock) },
+    );
+    return server;
+  }
+
+  /** All listeners, with the ports that the system chose. */
+  get addresses(): ClientAddress[] {
+    return this.#listeners.map(({ url, address, traffic, isSecure, allowsCleartext }) => {
+      return { url, address, traffic, isSecure, allowsCleartext };
+    });
+  }
+
+  start(options: ClientServerOptions): void {
+    const { budget } = this, { settings, clock, isServing = () => true, adopt = (stream) => stream } = options;
+    logProblems(budget, options.log);
+    const stopSignal = this.#stop.signal, access = new AccessControl(settings);
+    const availability = this.#availability = new Availability(stopSignal, clock);
+    const app = createClientApp({ ...settings, ...options, stopSignal, access, availability });
+    let refusal: HttpApp | undefined;
+    const appOf: AppOf = (request) =>
+      request.tryAdmit() ? app : refusal ??= createRefusalApp(tryLater("TOO_MANY_HTTP_REQUESTS"), access);
+    const application = new GrpcRouter(options.methods, {
+      clock,
+      receiveMessageSizeMax: settings.maxRequestSize,
+      isServing,
+      onRequest: http2Handler(appOf, clock),
+    });
+    const engines = {
+      http1: this.#http1 = createHttp1Server(appOf, budget, clock),
+      http2: this.#http2 = new Http2Server({ ...settings.http2, application, clock, budget }),
+    };
+    const arrivals = new ArrivalQueue(Scheduler.of(clock));
+    const acceptor: Acceptor = {
+      arrivals,
+      refuse: connectionRefuser(access, clock),
+      serve(version, stream, head) {
+        if (version === "http2" && stream.security === undefined && !isServing()) return stream.destroy();
+        const share = budget.share(stream.remoteAddress);
+        engines[version].serve(adopt(stream, share), head, share);
+        arrivals.noteBegun(share.time, options.afterCoreTurn?.bind(undefined, share));
+      },
+    };
+    for (const listener of this.#listeners) listener.accept(acceptor);
+    this.#early.release(acceptor);
+  }
+
+  /** Until `start`, tells probes what the member waits for: see `StartReport`. */
+  reportWaiting(conditions: readonly Condition[], metrics?: string): void {
+    this.#early.report({ conditions, metrics });
+  }
+
+  /** Clients of native gRPC that are connected go elsewhere, once what is in progress is done. */
+  sendAway(): void {
+    this.#http2?.sendAway();
+  }
+
+  /** See `Availability`. Undefined: the member serves again. */
+  setOutage(outage: Outage | undefined): void {
+    // Connections first, so that a client does not open its next watch on the same one.
+    if (outage !== undefined) {
+      const isRetired = (share: BudgetShare): boolean => this.#availability!.isRetiredBy(outage, share);
+      this.#http1?.retire(isRetired);
+      this.#http2?.retire(isRetired);
+    }
+    this.#availability?.setOutage(outage);
+  }
+
+  /** Takes no more connections, ends open streams, and gives calls in progress `deadlineMs` to complete. */
+  async stop(deadlineMs: number): Promise<void> {
+    for (const listener of this.#listeners) listener.close();
+    this.#early.close();
+    this.#stop.abort(STOPPED);
+    await Promise.all([this.#http1?.stop(deadlineMs), this.#http2?.drain(deadlineMs)]);
+  }
+}
+
+/** Tells the connections beyond the limit why. They are outside the clients' budget, and the listener bounds their number. */
+function connectionRefuser(access: AccessControl | undefined, clock: Clock): NonNullable<Acceptor["refuse"]> {
+  let server: Http1Server | undefined;
+  return (stream, head) => {
+    if (server === undefined) {
+      const app = createRefusalApp(tryLater("TOO_MANY_CONNECTIONS"), access);
+      server = createHttp1Server(() => app, new Budget(), clock);
+    }
+    server.serve(stream, head);
+  };
+}

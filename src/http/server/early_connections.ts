@@ -1,0 +1,179 @@
+/**
+ * Connections that arrive before the member serves. They wait, as with etcd, so that their clients prefer other members: a gRPC
+ * client must not even see the server's settings.
+ *
+ * Some probes must not wait, and only an engine can tell which connection has one. So each is served by `StartingApp` on trial:
+ * its input is recorded and its output withheld. If that app responds, the output is sent and the connection ends. Otherwise
+ * the real server gets the connection at the start, with all its input.
+ */
+
+import { concatBytes } from "../../base/bytes.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { ByteStream, ByteStreamListener, StreamSecurity } from "../../io/net.ts";
+import { Budget, type MemoryBudget } from "../../transport/admission/mod.ts";
+import type { Http1Server } from "../../transport/http1/mod.ts";
+import { exchangeApplication, Http2Server } from "../../transport/rpc/http2/mod.ts";
+import { StartingApp, type StartReport } from "../app/mod.ts";
+import { createHttp1Server, http2Handler } from "./engines.ts";
+import type { Acceptor, HttpVersion } from "./listener.ts";
+
+/** Connections held before the member is ready to serve; more are dropped. */
+const EARLY_CONNECTIONS_MAX = 1024;
+/** Bytes of a connection's input that are tried, and after which it is paused. Any probe is shorter. */
+const TRIAL_SIZE_MAX = 4096;
+/** Milliseconds after a probe's response, in which its client can read it. Other requests on its connection then fail. */
+const RESPONDED_MS = 1000;
+
+export class EarlyConnections implements Acceptor {
+  readonly #clock: Clock;
+  readonly #trials = new Map<MemoryBudget, TrialStream>();
+  #report: StartReport | undefined;
+  /** Made for the first connection, since most starts have none. */
+  #engines: Engines | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  report(report: StartReport): void {
+    this.#report = report;
+    this.#engines?.starting.report(report);
+  }
+
+  serve(version: HttpVersion, stream: ByteStream, head: Uint8Array): void {
+    if (this.#trials.size >= EARLY_CONNECTIONS_MAX) return stream.destroy();
+    const engines = this.#engines ??= this.#createEngines(), share = engines.budget.share(stream.remoteAddress);
+    const trial = new TrialStream(version, stream, () => this.#trials.delete(share));
+    this.#trials.set(share, trial);
+    engines[version].serve(trial, undefined, share);
+    trial.onData(head);
+  }
+
+  /** Passes the waiting connections on. */
+  release(acceptor: Acceptor): void {
+    for (const trial of this.#trials.values()) acceptor.serve(trial.version, trial.stream, trial.withdraw());
+    this.#trials.clear();
+    this.#engines = undefined;
+  }
+
+  close(): void {
+    for (const { stream } of this.#trials.values()) stream.destroy();
+  }
+
+  #createEngines(): Engines {
+    const clock = this.#clock, budget = new Budget();
+    const starting = new StartingApp((request) => {
+      const trial = this.#trials.get(request.budget);
+      if (trial === undefined) return;
+      this.#trials.delete(request.budget);
+      trial.commit();
+      request.outlet.retireConnection();
+      clock.after(RESPONDED_MS, () => trial.stream.destroy());
+    });
+    if (this.#report !== undefined) starting.report(this.#report);
+    const appOf = () => starting.app, application = exchangeApplication(http2Handler(appOf, clock));
+    return {
+      budget,
+      starting,
+      http1: createHttp1Server(appOf, budget, clock),
+      http2: new Http2Server({ application, clock, budget }),
+    };
+  }
+}
+
+interface Engines {
+  readonly budget: Budget;
+  readonly starting: StartingApp;
+  readonly http1: Http1Server;
+  readonly http2: Http2Server;
+}
+
+/** Stands between a connection and an engine, whose acts have no effect before `commit`. */
+class TrialStream implements ByteStream, ByteStreamListener {
+  readonly version: HttpVersion;
+  readonly stream: ByteStream;
+  readonly remoteAddress: string;
+  readonly security: StreamSecurity | undefined;
+  readonly #onClosed: () => void;
+  /** Undefined once the engine has given up, or the trial is over. */
+  #engine: ByteStreamListener | undefined;
+  #input: Uint8Array = new Uint8Array(0);
+  /** Undefined after `commit`. */
+  #output: Uint8Array[] | undefined = [];
+
+  constructor(version: HttpVersion, stream: ByteStream, onClosed: () => void) {
+    this.version = version;
+    this.stream = stream;
+    this.remoteAddress = stream.remoteAddress;
+    this.security = stream.security;
+    this.#onClosed = onClosed;
+    stream.listen(this);
+  }
+
+  /** Sends what the engine has written, which is no more than the settings of HTTP/2, and lets it have the connection. */
+  commit(): void {
+    const output = concatBytes(this.#output!);
+    this.#output = undefined;
+    if (output.length > 0) this.stream.write(output);
+  }
+
+  /** Ends the trial, and returns all input. The caller has to listen to `stream`. */
+  withdraw(): Uint8Array {
+    this.#dismissEngine();
+    this.stream.resume();
+    return this.#input;
+  }
+
+  #dismissEngine(): void {
+    const engine = this.#engine;
+    this.#engine = undefined;
+    if (engine !== undefined) queueMicrotask(() => engine.onClose());
+  }
+
+  // --- From the connection.
+
+  onData(bytes: Uint8Array): void {
+    const tried = bytes.subarray(0, Math.max(0, TRIAL_SIZE_MAX - this.#input.length));
+    this.#input = concatBytes([this.#input, bytes]);
+    if (this.#input.length >= TRIAL_SIZE_MAX) this.stream.pause();
+    this.#engine?.onData(tried);
+  }
+
+  onEnd(): void {
+    if (this.#output !== undefined) this.stream.destroy();
+  }
+
+  onDrain(): void {
+    this.#engine?.onDrain();
+  }
+
+  onClose(): void {
+    this.#dismissEngine();
+    this.#onClosed();
+  }
+
+  // --- From the engine.
+
+  listen(listener: ByteStreamListener): void {
+    this.#engine = listener;
+  }
+
+  write(bytes: Uint8Array): boolean {
+    if (this.#output === undefined) return this.stream.write(bytes);
+    this.#output.push(bytes.slice());
+    return true;
+  }
+
+  end(): void {
+    if (this.#output === undefined) this.stream.end();
+  }
+
+  destroy(): void {
+    if (this.#output === undefined) this.stream.destroy();
+    else this.#dismissEngine();
+  }
+
+  pause(): void {}
+
+  resume(): void {}
+}

@@ -1,0 +1,303 @@
+/** Listening sockets of the client port, and the sniffing that tells HTTP/2 from HTTP/1.1. */
+
+import { rmSync } from "node:fs";
+import { type ArrivalQueue, HandshakeQueue } from "../../transport/admission/mod.ts";
+import { assert } from "../../base/assert.ts";
+import { concatBytes, EMPTY_BYTES } from "../../base/bytes.ts";
+import { HTTP_HEADER_TIMEOUT_MS } from "../../base/limits.ts";
+import type { Clock } from "../../io/clock.ts";
+import {
+  type ByteStream,
+  type ByteStreamListener,
+  type Handshake,
+  isSecureScheme,
+  type Network,
+  type StreamAcceptor,
+  type StreamServer,
+  type TlsServer,
+} from "../../io/net.ts";
+import { CLIENT_PREFACE } from "../../transport/rpc/http2/mod.ts";
+
+/** Where to listen. */
+export interface ListenUrl {
+  readonly scheme: "http" | "https" | "unix" | "unixs";
+  /** The URL as the operator wrote it, for messages. */
+  readonly text: string;
+  readonly host: string;
+  readonly port: string;
+  /** Path of a Unix socket; empty for others. */
+  readonly path: string;
+}
+
+/** The protocols that a listener accepts. */
+export type Traffic = "grpc+http" | "grpc" | "http";
+
+export type HttpVersion = "http1" | "http2";
+
+/** Takes over sniffed connections; `head` was read from them already and is valid until these return. */
+export interface Acceptor {
+  /** Default: every connection is handed over at once. */
+  readonly arrivals?: ArrivalQueue;
+  serve(version: HttpVersion, stream: ByteStream, head: Uint8Array): void;
+  /** Tells a connection of HTTP/1.1 that it is beyond the limit. Default: it is closed. */
+  refuse?(stream: ByteStream, head: Uint8Array): void;
+}
+
+const CLOSES_ALL: Acceptor = { serve: (_, stream) => stream.destroy() };
+
+/** A socket could not be opened. The text is one line with URL and reason. */
+export class ListenError extends Error {
+  readonly code: string;
+
+  constructor(url: ListenUrl, code: string) {
+    super(`cannot listen on ${url.text}: ${REASONS[code] ?? code}`);
+    this.name = "ListenError";
+    this.code = code;
+  }
+}
+
+const REASONS: Readonly<Record<string, string>> = {
+  EADDRINUSE: "address already in use (is another etcd or keelson running?)",
+  EACCES: "permission denied",
+  EPERM: "permission denied",
+  EADDRNOTAVAIL: "this machine has no such address",
+  ENOTFOUND: "no such host",
+  EAI_AGAIN: "no such host",
+  ENOENT: "the socket's directory does not exist",
+  EINVAL: "the address or socket path is not valid",
+  ENAMETOOLONG: "the socket path is too long",
+};
+
+/** Without a host the server listens on all addresses, IPv4 and IPv6. */
+const ALL_ADDRESSES = "::";
+const DEFAULT_PORTS = { http: 80, https: 443 };
+
+/** How a listener speaks TLS; the protocols follow from what it lets in. */
+export interface ListenerSecurity {
+  server(settings: Pick<TlsServer, "protocols" | "allowsCleartext">): TlsServer;
+}
+
+/** Limits the connections of all listeners that share it: a Budget, or a ConnectionLimit. */
+export interface ConnectionCounter {
+  /** Counts a connection until `disconnect`. False: it is one too many, is not counted, and must be closed. */
+  tryConnect(remoteAddress: string): boolean;
+  disconnect(remoteAddress: string): void;
+  /** Connections beyond the limit that a listener may keep for a moment, to tell their clients why. Default: 0. */
+  readonly refusedMax?: number;
+  /** A counted connection has completed its handshake, if it has one. */
+  onStream?(stream: ByteStream): void;
+  /** The queue for the TLS handshake of a counted connection; undefined: refuse it. Default: one for the whole listener. */
+  handshakesOf?(remoteAddress: string, clock: Clock, mayBeBrowser: () => boolean): HandshakeQueue | undefined;
+}
+
+/** Options of a listener besides its URL. */
+export interface ListenerOptions {
+  readonly traffic: Traffic;
+  readonly limit: ConnectionCounter;
+  readonly network: Network;
+  /** Undefined: it serves cleartext only. */
+  readonly security?: ListenerSecurity;
+  /** With `security`: clients may speak cleartext as well. Default: false. */
+  readonly allowsCleartext?: boolean;
+}
+
+const PROTOCOLS: Readonly<Record<Traffic, readonly string[]>> = {
+  "grpc+http": ["h2", "http/1.1"],
+  grpc: ["h2"],
+  http: ["http/1.1"],
+};
+
+/** On a gRPC connection, watch events wait behind what the kernel has taken of large responses: 2 ms at 1 Gbit/s. */
+const GRPC_UNSENT_SIZE_MAX = 256 * 1024;
+
+/** Milliseconds for which a connection beyond the limit waits for its request. */
+const REFUSED_WAIT_MS = 500;
+
+export class Listener implements StreamAcceptor {
+  readonly url: ListenUrl;
+  readonly traffic: Traffic;
+  readonly isSecure: boolean;
+  readonly allowsCleartext: boolean;
+  readonly unsentSizeMax: number | undefined;
+  readonly #limit: ConnectionCounter;
+  #handshakes: HandshakeQueue | undefined;
+  readonly #sniffers = new Set<Sniffer>();
+  /** The remote addresses of the connections beyond the limit. */
+  readonly #refused = new Set<string>();
+  #server: StreamServer | undefined;
+  #acceptor = CLOSES_ALL;
+  #isClosed = false;
+
+  private constructor(url: ListenUrl, { traffic, limit, security, allowsCleartext }: ListenerOptions) {
+    this.url = url;
+    this.traffic = traffic;
+    this.unsentSizeMax = traffic === "http" ? undefined : GRPC_UNSENT_SIZE_MAX;
+    this.isSecure = security !== undefined;
+    this.allowsCleartext = security === undefined || (allowsCleartext ?? false);
+    this.#limit = limit;
+  }
+
+  /** Opens the socket. Connections are closed until `accept`. Throws ListenError. */
+  static async open(url: ListenUrl, options: ListenerOptions): Promise<Listener> {
+    const { traffic, network, security } = options;
+    const listener = new Listener(url, options);
+    assert(!isSecureScheme(url.scheme) || listener.isSecure, "no cleartext is served where TLS was asked for");
+    // Removes the socket that an earlier process left behind, as etcd does. It would block the path for ever.
+    if (url.path !== "") rmSync(url.path, { force: true });
+    const at = url.scheme === "http" || url.scheme === "https"
+      ? { host: url.host || ALL_ADDRESSES, port: url.port === "" ? DEFAULT_PORTS[url.scheme] : Number(url.port) }
+      : { path: url.path };
+    try {
+      const tls = security?.server({ protocols: PROTOCOLS[traffic], allowsCleartext: listener.allowsCleartext });
+      listener.#server = await network.listen(at, listener, tls);
+    } catch (error) {
+      const { code, message } = error as Error & { code?: string };
+      throw new ListenError(url, code ?? message);
+    }
+    return listener;
+  }
+
+  /** "127.0.0.1:2379", or the path of a Unix socket. */
+  get address(): string {
+    return this.#server!.address;
+  }
+
+  /** Hands connections to `acceptor` from now on. */
+  accept(acceptor: Acceptor): void {
+    this.#acceptor = acceptor;
+  }
+
+  /** Accepts no new connections. Those handed over continue. */
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#server!.close();
+    for (const sniffer of this.#sniffers) sniffer.stream.destroy();
+  }
+
+  admitsConnection(remoteAddress: string): boolean {
+    return this.#limit.tryConnect(remoteAddress) || this.#tryKeepRefused(remoteAddress);
+  }
+
+  /** Whether a connection beyond the limit is kept, to tell its client why. */
+  #tryKeepRefused(remoteAddress: string): boolean {
+    // The clients of a Unix socket cannot be told apart.
+    const isTold = this.traffic !== "grpc" && this.url.path === "" && !this.#refused.has(remoteAddress) &&
+      this.#refused.size < (this.#limit.refusedMax ?? 0);
+    if (isTold) this.#refused.add(remoteAddress);
+    return isTold;
+  }
+
+  /** A signature takes 0.5 ms with P-256 and 9 ms with RSA-4096, and all clients of a failed member arrive at once. */
+  scheduleHandshake(remoteAddress: string, clock: Clock, begin: Handshake, mayBeBrowser: () => boolean): boolean {
+    let own: HandshakeQueue | undefined;
+    if (this.#limit.handshakesOf !== undefined && !this.#refused.has(remoteAddress)) {
+      own = this.#limit.handshakesOf(remoteAddress, clock, mayBeBrowser);
+      if (own === undefined) {
+        if (!this.#tryKeepRefused(remoteAddress)) return false;
+        this.#limit.disconnect(remoteAddress);
+      }
+    }
+    (own ?? (this.#handshakes ??= new HandshakeQueue(clock))).add(begin);
+    return true;
+  }
+
+  /** A browser beyond the limit gets HTTP/1.1, on which it can be told why. A gRPC client offers only HTTP/2. */
+  protocolsOf(remoteAddress: string): readonly string[] | undefined {
+    return this.#refused.has(remoteAddress) ? PROTOCOLS[this.traffic].toReversed() : undefined;
+  }
+
+  onStream(stream: ByteStream): void {
+    if (this.#isClosed) {
+      // Its handshake was under way. The owner of this listener expects no more connections.
+      stream.destroy();
+    } else if (this.#refused.has(stream.remoteAddress)) {
+      setTimeout(() => stream.destroy(), REFUSED_WAIT_MS).unref();
+      // A gRPC client tries another member only if it has not seen the server's settings.
+      this.#sniff(stream, () => ({
+        serve: (version, _, head) =>
+          version === "http1" && this.#acceptor.refuse ? this.#acceptor.refuse(stream, head) : stream.destroy(),
+      }));
+    } else {
+      this.#limit.onStream?.(stream);
+      this.#sniff(stream, () => this.#acceptor);
+    }
+  }
+
+  onStreamClosed(remoteAddress: string): void {
+    if (!this.#refused.delete(remoteAddress)) this.#limit.disconnect(remoteAddress);
+  }
+
+  #sniff(stream: ByteStream, acceptor: () => Acceptor): void {
+    const sniffer = new Sniffer(stream, this.traffic, acceptor, () => this.#sniffers.delete(sniffer));
+    this.#sniffers.add(sniffer);
+    stream.listen(sniffer);
+  }
+}
+
+/** Looks at the first bytes of one connection and hands it over, or ends it where its protocol is not served. */
+class Sniffer implements ByteStreamListener {
+  readonly stream: ByteStream;
+  readonly #traffic: Traffic;
+  /** The member may start before the first bytes arrive. */
+  readonly #acceptor: () => Acceptor;
+  readonly #onDone: () => void;
+  readonly #timer: ReturnType<typeof setTimeout>;
+  #head: Uint8Array = EMPTY_BYTES;
+  #leaveQueue: (() => void) | undefined = undefined;
+
+  constructor(stream: ByteStream, traffic: Traffic, acceptor: () => Acceptor, onDone: () => void) {
+    this.stream = stream;
+    this.#traffic = traffic;
+    this.#acceptor = acceptor;
+    this.#onDone = onDone;
+    this.#timer = setTimeout(() => stream.destroy(), HTTP_HEADER_TIMEOUT_MS);
+  }
+
+  onData(bytes: Uint8Array): void {
+    const head = this.#head.length === 0 ? bytes : concatBytes([this.#head, bytes]);
+    const isHttp2 = isPreface(head);
+    if (isHttp2 && head.length < CLIENT_PREFACE.length) {
+      this.#head = head.slice();
+      return;
+    }
+    const { arrivals } = this.#acceptor();
+    if (arrivals === undefined || arrivals.isOpen) return this.#handOver(head, isHttp2);
+    clearTimeout(this.#timer);
+    this.stream.pause();
+    this.#head = head.slice();
+    this.#leaveQueue = arrivals.add(this.stream.remoteAddress, () => {
+      this.stream.resume();
+      this.#handOver(this.#head, isHttp2);
+    });
+  }
+
+  onEnd(): void {
+    this.stream.destroy();
+  }
+
+  onDrain(): void {}
+
+  onClose(): void {
+    this.#done();
+  }
+
+  #handOver(head: Uint8Array, isHttp2: boolean): void {
+    this.#done();
+    if (this.#traffic === (isHttp2 ? "http" : "grpc")) this.stream.destroy();
+    else this.#acceptor().serve(isHttp2 ? "http2" : "http1", this.stream, head);
+  }
+
+  #done(): void {
+    this.#leaveQueue?.();
+    clearTimeout(this.#timer);
+    this.#onDone();
+  }
+}
+
+/** Whether `head` is the beginning of HTTP/2's preface, or starts with it. */
+function isPreface(head: Uint8Array): boolean {
+  const size = Math.min(head.length, CLIENT_PREFACE.length);
+  for (let i = 0; i < size; i++) if (head[i] !== CLIENT_PREFACE[i]) return false;
+  return true;
+}

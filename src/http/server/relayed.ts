@@ -1,0 +1,136 @@
+/**
+ * A ClientServer on a front thread. `divide` cuts its options into plain data for the front and methods that stay on the
+ * core thread; `frontOptions` puts them together again around a relay.
+ *
+ * `Central` crosses as three more methods. No transport knows of them, and they travel in the lane of the client that causes
+ * them, so they are bounded and held back as that client's calls are.
+ */
+import { Hono } from "hono";
+import { concatBytes, utf8, utf8Text } from "../../base/bytes.ts";
+import {
+  gatherMessage,
+  type Method,
+  startUnary,
+  type UnaryCall,
+  type UnaryMethod,
+} from "../../transport/rpc/call/mod.ts";
+import type { FrontRelay, MethodShape } from "../../transport/rpc/relay/mod.ts";
+import { awaitResponse } from "../call/mod.ts";
+import { createApp, type HttpRequest, type Lifetime, wholeResponse } from "../exchange/mod.ts";
+import {
+  type Central,
+  type CentralClient,
+  connectErrorContent,
+  type ConsoleOptions,
+  type Credentials,
+} from "../routes/mod.ts";
+import type { ClientServerOptions, ClientSettings } from "./client_server.ts";
+import { withLane } from "./held_stream.ts";
+
+/** Can be sent to another thread. */
+export interface FrontPlan {
+  readonly settings: ClientSettings;
+  /** Those of `Central`, then so many of the services, then those of the console. */
+  readonly shapes: readonly MethodShape[];
+  readonly serviceCount: number;
+  readonly console: { readonly isOn: boolean; readonly cookie: string } | undefined;
+}
+
+/** What a front has of its own. */
+export type FrontParts = Pick<ClientServerOptions, "descriptors" | "log" | "isServing"> & Pick<ConsoleOptions, "files">;
+
+export function divide(options: ClientServerOptions): { plan: FrontPlan; methods: Method[] } {
+  const { settings, console } = options;
+  const methods = [...centralMethods(options.central), ...options.methods, ...console?.methods ?? []];
+  const plan = {
+    settings,
+    shapes: methods.map(({ path, kind, mayBlock }) => ({ path, kind, mayBlock })),
+    serviceCount: options.methods.length,
+    console: console && { isOn: console.isOn(), cookie: console.cookie },
+  };
+  return { plan, methods };
+}
+
+export function frontOptions(plan: FrontPlan, relay: FrontRelay, { files, ...parts }: FrontParts): ClientServerOptions {
+  const { settings, shapes, serviceCount, console } = plan;
+  const [page, claimRequest, logIn, ...methods] = relay.methods(shapes);
+  return {
+    settings,
+    ...parts,
+    clock: relay.clock,
+    methods: methods.slice(0, serviceCount),
+    console: console &&
+      { isOn: () => console.isOn, cookie: console.cookie, methods: methods.slice(serviceCount), files },
+    central: {
+      pages: new Hono().all("*", ({ req, env }) => askForPage(page, req.url, env as HttpRequest)),
+      claimRequest: async (key, client) => (await ask(claimRequest, key, client))[0] === 1,
+      logIn: async (credentials, client) => utf8Text(await ask(logIn, credentials, client)),
+    },
+    adopt: (stream, share) => withLane(relay, stream, share),
+    afterCoreTurn: (share, onDone) => relay.afterCoreTurn(share, onDone),
+  };
+}
+
+interface PageRequest {
+  readonly path: string;
+  readonly url: string;
+  readonly method: string;
+  readonly headers: [string, string][];
+}
+
+/** Parts the status and headers of a page, in JSON, from its body. */
+const LINE_FEED = 0x0a;
+
+function centralMethods(central: Central): Method[] {
+  const pages = createApp().route("/", central.pages);
+  return [
+    relayedMethod("page", async ({ path, url, ...init }: PageRequest, call) => {
+      const gone = new AbortController();
+      call.onCancel(() => gone.abort());
+      const response = await pages.fetch(new Request(url, { ...init, signal: gone.signal }), { path });
+      const head = JSON.stringify({ status: response.status, headers: [...response.headers] });
+      return concatBytes([utf8(head), Uint8Array.of(LINE_FEED), new Uint8Array(await response.arrayBuffer())]);
+    }),
+    relayedMethod(
+      "claimRequest",
+      async (key: string, call) => Uint8Array.of(await central.claimRequest(key, call) ? 1 : 0),
+    ),
+    relayedMethod("logIn", async (credentials: Credentials, call) => utf8(await central.logIn(credentials, call))),
+  ];
+}
+
+function relayedMethod<Input>(
+  path: string,
+  respond: (request: Input, call: UnaryCall) => Promise<Uint8Array>,
+): Method {
+  const handle = async (call: UnaryCall, request: Uint8Array) =>
+    call.reply(await respond(JSON.parse(utf8Text(request)), call));
+  return { path, kind: "unary", handle };
+}
+
+async function ask(
+  method: Method,
+  request: unknown,
+  { peer, budget }: CentralClient,
+  lifetime?: Lifetime,
+): Promise<Uint8Array> {
+  const call = startUnary(method as UnaryMethod, utf8(JSON.stringify(request)), { peer, budget });
+  return await gatherMessage(await awaitResponse(call, lifetime));
+}
+
+async function askForPage(page: Method, url: string, request: HttpRequest): Promise<Response> {
+  const { path, method, headers } = request;
+  try {
+    const response = await ask(
+      page,
+      { path, url, method, headers: [...headers] } satisfies PageRequest,
+      request,
+      request,
+    );
+    const end = response.indexOf(LINE_FEED);
+    return new Response(response.slice(end + 1), JSON.parse(utf8Text(response.subarray(0, end))));
+  } catch (reason) {
+    // The client has left, or holds too much already.
+    return wholeResponse(request, connectErrorContent(reason));
+  }
+}

@@ -1,0 +1,336 @@
+/**
+ * What a connection sends. System calls dominate the cost of a response, so small writes are gathered in a buffer, which leaves
+ * at the end of the turn. What `chunk` is given in one turn is one chunk:
+ *
+ *     0000a3f1 CRLF   eight digits, filled in when the chunk is complete
+ *     ...             whatever was written meanwhile, each piece copied here and nowhere else
+ *     CRLF
+ *
+ * A segment is one write to the stream: a buffer, or bytes that are sent without a copy.
+ */
+
+import { assert } from "../../base/assert.ts";
+import { BufferPool } from "../../base/buffer_pool.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { ByteStream, HttpField } from "../../io/net.ts";
+import type { Unsent } from "../admission/mod.ts";
+import { CR, LF, SPACE } from "./head_reader.ts";
+import { Watchdog } from "./watchdog.ts";
+
+/** Pending bytes above which a writer is asked to hold back, and those at which it may continue. */
+export const HTTP1_HIGH_WATER = 256 * 1024;
+const LOW_WATER = 64 * 1024;
+/** Bytes gathered for one write; a larger piece gets a buffer of its own. */
+const BUFFER_SIZE = 64 * 1024;
+/** `share` copies no more than this. */
+const COPIED_SIZE_MAX = 48 * 1024;
+/** Shared bytes that are given to the stream at once, so that the progress of a slow client through them can be seen. */
+const SHARED_SEGMENT_SIZE_MAX = 256 * 1024;
+/** Outputs of a group that gather at once. That covers the streams of a leader to its peers. */
+const GATHERING_COUNT_MAX = 16;
+
+const QUESTION_MARK = 63;
+const CHUNK_HEAD_SIZE = 10;
+const CHUNK_TAIL_SIZE = 2;
+const HEX_DIGITS = new TextEncoder().encode("0123456789abcdef");
+
+/** Never called from inside a call to the output. */
+export interface OutputListener {
+  /** At most as many bytes as `awaitDrain` named are pending. */
+  onDrained(): void;
+  /** Everything was sent, including the end of the stream. */
+  onEnded(): void;
+  /** The stream has taken nothing for too long. */
+  onStalled(): void;
+}
+
+interface Segment {
+  readonly bytes: Uint8Array;
+  /** The buffer, if this output may use it again. */
+  buffer: Uint8Array | undefined;
+}
+
+const buffers = new BufferPool();
+
+/**
+ * The outputs of one server or client, which are flushed together at the end of the turn. An event may go to thousands of
+ * connections, one after the other. The earlier ones then write at once, so that they all share a few buffers.
+ */
+export class OutputGroup {
+  readonly clock: Clock;
+  #due: Output[] = [];
+
+  constructor(clock: Clock) {
+    this.clock = clock;
+  }
+
+  /** For an output that has begun to gather, or has to tell its listener. */
+  add(output: Output): void {
+    const count = this.#due.push(output);
+    if (count === 1) queueMicrotask(this.#flush);
+    else if (count > GATHERING_COUNT_MAX) this.#due[count - 1 - GATHERING_COUNT_MAX].writeNow();
+  }
+
+  readonly #flush = (): void => {
+    const due = this.#due;
+    this.#due = [];
+    for (const output of due) output.flush();
+  };
+}
+
+export class Output {
+  /** Bytes that the stream has taken. */
+  sentSize = 0;
+  /** Counts what `share` leaves waiting for a client that may pause. */
+  holdUnsent: (() => Unsent) | undefined = undefined;
+  readonly #stream: ByteStream;
+  readonly #group: OutputGroup;
+  readonly #listener: OutputListener;
+  #stall: Watchdog | undefined = undefined;
+  #stallMs = Infinity;
+  #unsent: Unsent | undefined = undefined;
+
+  #buffer: Uint8Array | undefined = undefined;
+  #size = 0;
+  /** Where the open chunk begins; below zero there is none. */
+  #chunkStart = -1;
+  /** Complete segments in order. The stream may hold the first. */
+  readonly #segments: Segment[] = [];
+  #queuedSize = 0;
+
+  #isBlocked = false;
+  #state: "open" | "ending" | "ended" | "closed" = "open";
+  /** The size that `awaitDrain` named; negative if no writer waits. */
+  #drainSize = -1;
+
+  constructor(stream: ByteStream, group: OutputGroup, listener: OutputListener) {
+    this.#stream = stream;
+    this.#group = group;
+    this.#listener = listener;
+  }
+
+  /** For `onStalled`. Default: Infinity. */
+  set stallMs(ms: number) {
+    if (ms === this.#stallMs) return;
+    this.#stallMs = ms;
+    if (this.#isBlocked) this.#watchStall();
+  }
+
+  /** Bytes that the stream has not taken. */
+  get pendingSize(): number {
+    return this.#queuedSize + this.#size;
+  }
+
+  /** The other side has to read before the stream takes more. */
+  get isBlocked(): boolean {
+    return this.#isBlocked;
+  }
+
+  /** Sends ASCII or Latin-1 text; characters beyond become "?". */
+  text(text: string): void {
+    this.#closeChunk();
+    const buffer = this.#reserve(text.length);
+    let at = this.#size;
+    for (let i = 0; i < text.length; i++) {
+      const code = text.charCodeAt(i);
+      buffer[at++] = code > 0xff ? QUESTION_MARK : code;
+    }
+    this.#size = at;
+  }
+
+  /** Sends field lines. What would end a line early becomes a space. */
+  fields(fields: readonly HttpField[]): void {
+    for (const [name, value] of fields) {
+      this.text(name);
+      this.text(": ");
+      const buffer = this.#reserve(value.length + 2);
+      let at = this.#size;
+      for (let i = 0; i < value.length; i++) {
+        const code = value.charCodeAt(i);
+        buffer[at++] = code > 0xff ? QUESTION_MARK : code === CR || code === LF || code === 0 ? SPACE : code;
+      }
+      buffer[at++] = CR;
+      buffer[at++] = LF;
+      this.#size = at;
+    }
+  }
+
+  /** Sends a copy. */
+  bytes(bytes: Uint8Array): void {
+    this.#closeChunk();
+    this.#reserve(bytes.length).set(bytes, this.#size);
+    this.#size += bytes.length;
+  }
+
+  /** Sends a copy, as a chunk or a part of one. */
+  chunk(bytes: Uint8Array): void {
+    const size = bytes.length + CHUNK_TAIL_SIZE;
+    if (this.#chunkStart < 0 || this.#size + size > this.#buffer!.length) {
+      this.#closeChunk();
+      this.#reserve(CHUNK_HEAD_SIZE + size);
+      this.#chunkStart = this.#size;
+      this.#size += CHUNK_HEAD_SIZE;
+    }
+    this.#buffer!.set(bytes, this.#size);
+    this.#size += bytes.length;
+  }
+
+  /** Sends the bytes without copying them. They must not change while they are pending. */
+  give(bytes: Uint8Array): void {
+    this.#closeSegment();
+    this.#segments.push({ bytes, buffer: undefined });
+    this.#queuedSize += bytes.length;
+    this.#flushLater();
+  }
+
+  /**
+   * Sends bytes that never change, and that other outputs may get too. For a client that does not read, it keeps no copy of
+   * them. False tells the writer to stop until `onDrained`.
+   */
+  share(bytes: Uint8Array): boolean {
+    if (this.#size + bytes.length > COPIED_SIZE_MAX) this.writeNow();
+    if (!this.#isBlocked && bytes.length <= COPIED_SIZE_MAX) {
+      this.bytes(bytes);
+      return true;
+    }
+    for (let at = 0; at < bytes.length; at += SHARED_SEGMENT_SIZE_MAX) {
+      this.give(bytes.subarray(at, at + SHARED_SEGMENT_SIZE_MAX));
+    }
+    this.writeNow();
+    if (!this.#isBlocked) return true;
+    this.#count(bytes.buffer, bytes.buffer.byteLength);
+    this.#drainSize = 0;
+    return false;
+  }
+
+  /** `onDrained` follows once no more than so many bytes are pending. */
+  awaitDrain(size: number): void {
+    this.#drainSize = size;
+    this.#flushLater();
+  }
+
+  /** False tells a writer to stop until `onDrained`. */
+  continueOrAwaitDrain(): boolean {
+    if (this.pendingSize <= HTTP1_HIGH_WATER) return true;
+    this.#drainSize = LOW_WATER;
+    return false;
+  }
+
+  /** Ends the stream after what is pending; nothing may follow. */
+  end(): void {
+    if (this.#state !== "open") return;
+    this.#state = "ending";
+    this.#flushLater();
+  }
+
+  /** The stream has taken the write that it held on to. */
+  drained(): void {
+    if (!this.#isBlocked) return;
+    this.#isBlocked = false;
+    this.#stall?.stop();
+    this.#unsent?.noteProgress();
+    this.#release(this.#segments.shift()!);
+    this.flush();
+  }
+
+  /** The stream is gone. */
+  close(): void {
+    this.#state = "closed";
+    this.#isBlocked = false;
+    this.#stall?.stop();
+    this.#unsent = this.#unsent?.end();
+    this.#segments.length = this.#size = this.#queuedSize = 0;
+    this.#chunkStart = -1;
+    this.#buffer = undefined;
+  }
+
+  /** Gives the stream as much as it takes, without waiting for the end of the turn. The listener hears nothing. */
+  writeNow(): void {
+    if (this.#isBlocked) return;
+    this.#closeSegment();
+    for (const segments = this.#segments; segments.length > 0; this.#release(segments.shift()!)) {
+      if (!this.#stream.write(segments[0].bytes)) return this.#block(segments[0]);
+    }
+    this.#unsent = this.#unsent?.end();
+  }
+
+  /** For the group. */
+  flush(): void {
+    if (this.#state === "closed") return;
+    this.writeNow();
+    if (this.#state === "ending" && !this.#isBlocked) {
+      this.#state = "ended";
+      this.#stream.end();
+      this.#listener.onEnded();
+    }
+    if (this.#drainSize < this.pendingSize) return;
+    this.#drainSize = -1;
+    this.#listener.onDrained();
+  }
+
+  #flushLater(): void {
+    if (!this.#isBlocked) this.#group.add(this);
+  }
+
+  #block(segment: Segment): void {
+    this.#isBlocked = true;
+    this.#watchStall();
+    if (segment.buffer?.length !== BUFFER_SIZE) return;
+    // Thousands of paused clients would otherwise keep a whole buffer each.
+    const copySize = this.#stream.keepCopy?.();
+    this.#count(segment, copySize ?? BUFFER_SIZE);
+    if (copySize === undefined) return;
+    buffers.give(segment.buffer);
+    segment.buffer = undefined;
+  }
+
+  #watchStall(): void {
+    if (this.#stallMs === Infinity) return this.#stall?.stop();
+    (this.#stall ??= new Watchdog(this.#group.clock, () => this.#listener.onStalled())).start(this.#stallMs);
+  }
+
+  #count(owner: object, size: number): void {
+    if (this.holdUnsent !== undefined) (this.#unsent ??= this.holdUnsent()).keep(owner, size);
+  }
+
+  /** Makes space in the buffer at hand, or in a new one. */
+  #reserve(size: number): Uint8Array {
+    assert(this.#state === "open", "nothing is sent after the end");
+    if (this.#buffer !== undefined && this.#size + size <= this.#buffer.length) return this.#buffer;
+    this.#closeSegment();
+    this.#flushLater();
+    return this.#buffer = buffers.take(Math.max(size, BUFFER_SIZE));
+  }
+
+  #closeChunk(): void {
+    const start = this.#chunkStart;
+    if (start < 0) return;
+    const buffer = this.#buffer!;
+    let rest = this.#size - start - CHUNK_HEAD_SIZE;
+    for (let i = start + CHUNK_HEAD_SIZE - 3; i >= start; i--) {
+      buffer[i] = HEX_DIGITS[rest & 15];
+      rest >>>= 4;
+    }
+    buffer[start + CHUNK_HEAD_SIZE - 2] = CR;
+    buffer[start + CHUNK_HEAD_SIZE - 1] = LF;
+    buffer[this.#size++] = CR;
+    buffer[this.#size++] = LF;
+    this.#chunkStart = -1;
+  }
+
+  #closeSegment(): void {
+    this.#closeChunk();
+    const buffer = this.#buffer;
+    if (buffer === undefined) return;
+    if (this.#size > 0) this.#segments.push({ bytes: buffer.subarray(0, this.#size), buffer });
+    this.#queuedSize += this.#size;
+    this.#size = 0;
+    this.#buffer = undefined;
+  }
+
+  #release({ bytes, buffer }: Segment): void {
+    this.#queuedSize -= bytes.length;
+    this.sentSize += bytes.length;
+    if (buffer !== undefined) buffers.give(buffer);
+  }
+}

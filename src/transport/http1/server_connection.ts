@@ -1,0 +1,430 @@
+/** One connection of a server: its requests one after the other, each completed before the next is looked at. */
+
+import type { Clock, Timer } from "../../io/clock.ts";
+import type { ByteStream, ByteStreamListener } from "../../io/net.ts";
+import type { BudgetShare, ClientJob, Scheduler } from "../admission/mod.ts";
+import { BodyReader } from "./body.ts";
+import { type ExchangeConnection, Http1Exchange } from "./exchange.ts";
+import { checkRequestLine, type Framing, parseRequestHead, type RequestHead } from "./head.ts";
+import { CR, HeadReader, LF, MalformedError } from "./head_reader.ts";
+import { Input, type InputReader } from "./input.ts";
+import { Output, type OutputGroup, type OutputListener } from "./output.ts";
+import type { Http1Rules } from "./rules.ts";
+import { Stalls } from "./stalls.ts";
+import { statusText } from "./status_text.ts";
+
+/** How long a connection that a server ended waits for a client that is still sending, so that it can read the last response. */
+const LINGER_MS = 1000;
+/** Bytes of a body that its handler gets in one step. Those of an upgraded connection may hold a message in every few bytes. */
+const BODY_PIECE_SIZE_MAX = 64 * 1024, UPGRADED_PIECE_SIZE_MAX = 1024;
+
+/**
+ * Responds to one request. It sets the exchange's listeners before it returns, or pauses it. A response without a
+ * "content-length" field is sent in chunks. `share` is the connection's, if the server has a budget.
+ */
+export type Http1Handler = (exchange: Http1Exchange, share: BudgetShare | undefined) => void;
+
+/** What a connection needs of its server. */
+export interface ConnectionServer {
+  readonly clock: Clock;
+  readonly rules: Http1Rules;
+  readonly handler: Http1Handler;
+  readonly outputs: OutputGroup;
+  readonly scheduler: Scheduler;
+  /** The connection needs every sweep, until `tryRest` succeeds. */
+  onActive(connection: ServerConnection): void;
+  onClosed(connection: ServerConnection): void;
+}
+
+/**
+ * - "head": between two requests, or within a header block.
+ * - "body": within a request's body, whether its response is complete or not.
+ * - "response": the request is complete. Its response is not, or waits for the client to read.
+ * - "closing": the last response is on its way, and no input is expected.
+ * - "linger": the same, but the client may still be sending. Its input is dropped.
+ */
+type State = "head" | "body" | "response" | "closing" | "linger" | "closed";
+
+export class ServerConnection
+  implements ByteStreamListener, InputReader, OutputListener, ExchangeConnection, ClientJob {
+  readonly isInput = true;
+  readonly stream: ByteStream;
+  readonly share: BudgetShare | undefined;
+  readonly output: Output;
+  readonly #server: ConnectionServer;
+  readonly #input: Input;
+  readonly #headReader: HeadReader;
+  #state: State = "head";
+  #body: BodyReader | undefined = undefined;
+  /** The exchange at hand, until its response is complete. */
+  #exchange: Http1Exchange | undefined = undefined;
+  /** Its response, once that has begun. A cut "unary until close" would look complete, until all of it has been sent. */
+  #response: "unary" | "unary until close" | "stream" | undefined = undefined;
+  #isPaused = false;
+  #isContinueAwaited = false;
+  #isReusable = true;
+  #discardedSize = 0;
+  #readSize = 0;
+  /** The client has closed its half. */
+  #hasEnded = false;
+  /** Whether input waits for the client's turn in the scheduler, or has just been given that. */
+  #turn: "none" | "awaited" | "granted" = "none";
+  /** When the client must have sent what is awaited. Sweeps check it. */
+  #deadlineMs: number;
+  /** Drops the connection after a half-close, or after lingering. */
+  #timer: Timer | undefined = undefined;
+  /** Undefined while the connection rests. */
+  #stalls: Stalls | undefined;
+
+  constructor(server: ConnectionServer, stream: ByteStream, share: BudgetShare | undefined) {
+    const nowMs = server.clock.monotonicMs();
+    this.#server = server;
+    this.stream = stream;
+    this.share = share;
+    this.output = new Output(stream, server.outputs, this);
+    this.output.stallMs = server.rules.stallMs;
+    this.#input = new Input(stream, this);
+    this.#headReader = new HeadReader(server.rules.isLenient);
+    this.#deadlineMs = nowMs + server.rules.idleMs;
+    this.#stalls = new Stalls(nowMs);
+  }
+
+  /** Ends the connection, at once or after the response at hand. */
+  retire(): void {
+    this.#isReusable = false;
+    if (this.#exchange === undefined) this.#finish();
+  }
+
+  /** Drops the connection: its exchange, if any, is aborted. The last message of a stream may say why, so that is sent. */
+  drop(): void {
+    if (this.#state === "closed") return;
+    if (this.#response === "stream") this.output.writeNow();
+    if (this.#response === "unary until close") this.stream.reset?.();
+    this.stream.destroy();
+    this.#close();
+  }
+
+  // --- For the server.
+
+  /** `isStuck`: see `Budget.pollStuck`. */
+  sweep(nowMs: number, isStuck: boolean): void {
+    const { share, output } = this;
+    if (nowMs >= this.#deadlineMs) return this.drop();
+    if (share === undefined) return;
+    const transfer = {
+      isUnread: output.isBlocked,
+      awaitsInput: this.#awaitsInput,
+      readSize: this.#readSize,
+      sentSize: output.sentSize,
+    };
+    if (this.#activate(nowMs).isInTheWay(share, transfer, nowMs, isStuck)) this.drop();
+  }
+
+  /** After a sweep. True: until it has input, the connection needs only the sweeps that visit all. */
+  tryRest(): boolean {
+    const isQuiet = this.#exchange === undefined || this.#response === "stream";
+    if (!isQuiet || this.#deadlineMs !== Infinity || this.output.isBlocked && this.share?.isInTransit) return false;
+    if (this.#awaitsInput) return false;
+    this.#stalls = undefined;
+    return true;
+  }
+
+  #activate(nowMs: number): Stalls {
+    if (this.#stalls === undefined) this.#server.onActive(this);
+    return this.#stalls ??= new Stalls(nowMs);
+  }
+
+  /** The further requests of a stream are not awaited: its client may be silent, also while the stream waits for memory. */
+  get #awaitsInput(): boolean {
+    if (this.#state !== "body" || this.#isPaused || !this.#input.isEmpty || this.#exchange === undefined) return false;
+    // An upgraded connection may be idle while it holds nothing that others wait for.
+    return this.#response !== "stream" || this.#exchange.awaitsClient && this.share?.isInTransit === true;
+  }
+
+  /** The client has `ms` from now on to send what is awaited. */
+  #expectInput(ms: number): void {
+    if (ms === Infinity) return void (this.#deadlineMs = Infinity);
+    const nowMs = this.#server.clock.monotonicMs();
+    this.#deadlineMs = nowMs + ms;
+    this.#activate(nowMs);
+  }
+
+  // --- The stream.
+
+  onData(bytes: Uint8Array): void {
+    this.#readSize += bytes.length;
+    this.#input.receive(bytes);
+  }
+
+  onEnd(): void {
+    this.#hasEnded = true;
+    this.#reviewEnd();
+  }
+
+  onDrain(): void {
+    this.output.drained();
+  }
+
+  onClose(): void {
+    this.#close();
+  }
+
+  /** Acts on a half-close, once the input before it has been taken. A client that has left looks the same. */
+  #reviewEnd(): void {
+    if (!this.#hasEnded || this.#state === "closed") return;
+    const isAtInput = this.#state === "head" || this.#state === "body" && !this.#isPaused;
+    if (isAtInput && !this.#input.isEmpty) return;
+    if (this.#exchange === undefined) {
+      if (isAtInput) this.#finish();
+      // With a timer, it only lingers.
+      else if (this.#timer !== undefined) this.stream.destroy();
+      return;
+    }
+    const { clock, rules: { halfCloseMs } } = this.#server;
+    if (isAtInput || halfCloseMs === 0 || this.#response === "stream" && this.#exchange.isResponded) return this.drop();
+    // A unary response that has begun is completed. If its client has left, a write will fail.
+    this.#timer ??= clock.after(halfCloseMs, () => {
+      if (this.#response === undefined || this.#response === "stream") this.drop();
+    });
+  }
+
+  // --- The output.
+
+  onDrained(): void {
+    if (this.#exchange !== undefined) this.#exchange.deliverDrain();
+    else if (this.#state === "response") this.#next();
+  }
+
+  onEnded(): void {
+    this.#response = undefined;
+    if (this.#state !== "linger" || this.#hasEnded) this.stream.destroy();
+    else this.#timer = this.#server.clock.after(LINGER_MS, () => this.stream.destroy());
+  }
+
+  onStalled(): void {
+    this.drop();
+  }
+
+  // --- The input.
+
+  get isReading(): boolean {
+    if (this.#turn === "awaited") return false;
+    return this.#state === "body" ? !this.#isPaused : this.#state !== "response";
+  }
+
+  take(bytes: Uint8Array, at: number): number {
+    try {
+      while (at < bytes.length && this.isReading) {
+        if (this.#state !== "head" && this.#state !== "body") return bytes.length;
+        if (!this.#hasTurn()) break;
+        at = this.#state === "head" ? this.#takeHead(bytes, at) : this.#takeBody(bytes, at);
+      }
+      return at;
+    } catch (error) {
+      if (!(error instanceof MalformedError)) throw error;
+      this.#refuse(error);
+      return bytes.length;
+    }
+  }
+
+  onResumed(): void {
+    this.#reviewEnd();
+  }
+
+  /** Each head and each piece of a body needs credit, since a body of one-byte chunks is as much work as a far larger one. */
+  #hasTurn(): boolean {
+    const { share } = this, { scheduler } = this.#server;
+    const hasTurn = share === undefined || this.#turn === "granted" || scheduler.tryRead(share.time);
+    this.#turn = hasTurn ? "none" : "awaited";
+    if (!hasTurn) scheduler.submit(share.time, this);
+    return hasTurn;
+  }
+
+  /** For the scheduler. */
+  step(): "done" {
+    this.#turn = "granted";
+    this.#input.resume();
+    return "done";
+  }
+
+  #takeHead(bytes: Uint8Array, at: number): number {
+    const reader = this.#headReader, { isEmpty, hasLine } = reader, { rules } = this.#server;
+    if (isEmpty && rules.isLenient && (bytes[at] === CR || bytes[at] === LF)) return at + 1;
+    const end = reader.read(bytes, at);
+    if (end >= 0) {
+      this.#begin(parseRequestHead(reader.take(bytes, at, end)));
+      return end;
+    }
+    if (isEmpty) this.#expectInput(rules.headMs);
+    // A client of another protocol may wait for a response to its first line.
+    if (!hasLine && reader.hasLine) checkRequestLine(reader.held);
+    return bytes.length;
+  }
+
+  #begin(head: RequestHead): void {
+    const { clock, rules, handler } = this.#server;
+    const exchange = this.#exchange = new Http1Exchange(this, head);
+    const body = this.#body = new BodyReader(head.framing, head.size, BODY_PIECE_SIZE_MAX);
+    this.#state = "body";
+    this.#response = undefined;
+    this.#isContinueAwaited = head.isContinueExpected;
+    this.#isReusable &&= head.isKeptAlive;
+    this.#expectInput(rules.bodyMs);
+    if (this.#stalls === undefined) this.#activate(clock.monotonicMs());
+    this.share?.tryBeginCall(0);
+    handler(exchange, this.share);
+    if (this.#state !== "body" || this.#isPaused) return;
+    this.#sendContinue();
+    if (this.#body === body && body.isDone) this.#bodyDone();
+  }
+
+  #takeBody(bytes: Uint8Array, at: number): number {
+    const body = this.#body!, { rules } = this.#server;
+    const next = body.read(bytes, at), size = body.dataEnd - body.dataStart;
+    if (this.#exchange === undefined) {
+      this.#discardedSize += size;
+      if (this.#discardedSize > rules.discardSizeMax) this.#isReusable = false;
+    } else {
+      this.#expectInput(rules.bodyMs);
+      if (size > 0) this.#exchange.deliver(bytes.subarray(body.dataStart, body.dataEnd));
+    }
+    if (this.#state === "body" && body.isDone && !this.#isPaused) this.#bodyDone();
+    else if (this.#exchange === undefined && !this.#isReusable) this.#finish();
+    return next;
+  }
+
+  #bodyDone(): void {
+    this.#state = "response";
+    this.#deadlineMs = Infinity;
+    if (this.#exchange === undefined) this.#next();
+    else this.#exchange.deliverEnd();
+  }
+
+  /** Responds with the status of the fault and ends the connection. */
+  #refuse({ status, message }: MalformedError): void {
+    if (this.#exchange?.isResponded) return this.drop();
+    const hasResponded = this.#state === "body" && this.#exchange === undefined;
+    this.#endExchange()?.lose();
+    if (!hasResponded) {
+      const title = `${status} ${statusText(status)}`, text = `${title}: ${message}\n`;
+      this.output.text(
+        `HTTP/1.1 ${title}\r\ncontent-type: text/plain; charset=utf-8\r\n` +
+          `content-length: ${text.length}\r\nconnection: close\r\n\r\n${text}`,
+      );
+    }
+    this.#finish("linger");
+  }
+
+  // --- The exchange.
+
+  pauseBody(): void {
+    if (this.#state !== "body") return;
+    this.#isPaused = true;
+    this.#deadlineMs = Infinity;
+  }
+
+  resumeBody(): void {
+    if (!this.#isPaused) return;
+    this.#isPaused = false;
+    if (this.#state !== "body") return;
+    if (this.#body!.isDone) {
+      const exchange = this.#exchange;
+      queueMicrotask(() => {
+        if (this.#exchange === exchange && this.#state === "body" && !this.#isPaused) this.#bodyDone();
+      });
+      return;
+    }
+    this.#sendContinue();
+    this.#expectInput(this.#server.rules.bodyMs);
+    this.#input.resume();
+  }
+
+  #sendContinue(): void {
+    if (!this.#isContinueAwaited || this.#exchange === undefined || this.#exchange.isResponded) return;
+    this.#isContinueAwaited = false;
+    this.output.text("HTTP/1.1 100 Continue\r\n\r\n");
+  }
+
+  beginResponse(framing: Framing): boolean {
+    const { stallMs, streamStallMs } = this.#server.rules;
+    this.#response ??= framing === "until close" ? "unary until close" : "unary";
+    this.output.stallMs = framing === "chunked" || framing === "until close" ? streamStallMs : stallMs;
+    // A client that waits for "100 Continue" may or may not send its body after all. The connection could not tell
+    // where the next request begins.
+    return this.#isReusable &&= framing !== "until close" && !this.#isContinueAwaited;
+  }
+
+  beginStream(): void {
+    const { share } = this;
+    this.#response = "stream";
+    this.output.holdUnsent = share && (() => share.holdUnsent(() => this.drop()));
+  }
+
+  upgrade(): void {
+    this.#state = "body";
+    this.#body = new BodyReader("until close", 0, UPGRADED_PIECE_SIZE_MAX);
+    this.#input.resume();
+  }
+
+  onResponded(): void {
+    this.#endExchange();
+    this.output.stallMs = this.#server.rules.stallMs;
+    if (this.#body!.isDone) return this.#next();
+    if (!this.#isReusable) return this.#finish();
+    // The next request stands behind the rest of this body, which has to be read first.
+    this.#discardedSize = 0;
+    this.resumeBody();
+    this.#expectInput(this.#server.rules.headMs);
+    this.#reviewEnd();
+  }
+
+  #endExchange(): Http1Exchange | undefined {
+    const exchange = this.#exchange;
+    this.#exchange = undefined;
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    if (exchange !== undefined) this.share?.endCall(0);
+    return exchange;
+  }
+
+  /** The request and its response are complete. */
+  #next(): void {
+    const { output } = this;
+    this.#state = "response";
+    this.#isPaused = false;
+    if (!this.#isReusable || this.share?.isSurplus) return this.#finish();
+    // A client that does not read its responses may not send more requests, and only a write shows whether it reads.
+    if (output.pendingSize > 0) return output.awaitDrain(0);
+    output.holdUnsent = this.#body = this.#response = undefined;
+    this.#state = "head";
+    this.#expectInput(this.#server.rules.idleMs);
+    this.#input.resume();
+    this.#reviewEnd();
+  }
+
+  /**
+   * Ends our side after what is pending. Closing a socket with unread input resets the connection, and the client could
+   * lose the response (RFC 9112, section 9.6). So the connection lingers if the client may still be sending.
+   */
+  #finish(state: "closing" | "linger" = this.#isBetweenRequests ? "closing" : "linger"): void {
+    if (this.#state !== "head" && this.#state !== "body" && this.#state !== "response") return;
+    this.#state = state;
+    this.#isPaused = false;
+    this.#deadlineMs = Infinity;
+    this.output.end();
+    this.#input.resume();
+  }
+
+  get #isBetweenRequests(): boolean {
+    return this.#state !== "body" && this.#input.isEmpty && this.#headReader.isEmpty;
+  }
+
+  #close(): void {
+    if (this.#state === "closed") return;
+    this.#state = "closed";
+    this.output.close();
+    this.#endExchange()?.lose();
+    this.share?.close();
+    this.#server.onClosed(this);
+  }
+}
