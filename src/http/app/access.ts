@@ -13,6 +13,7 @@
 import { isIP } from "node:net";
 import { isLoopbackHost } from "../../base/addresses.ts";
 import { utf8 } from "../../base/bytes.ts";
+import { rememberLast } from "../../base/memo.ts";
 import { hostOfPeer, type HttpField } from "../../io/net.ts";
 import { ownError, type RpcError } from "../../transport/rpc/call/mod.ts";
 import type { HttpRequest } from "../exchange/mod.ts";
@@ -67,8 +68,8 @@ export class AccessControl {
   /** Whether the name by which `caller` found this server may be one of its names. */
   allowsHost({ host, peer, isSecure, isBrowser }: RequestOrigin): boolean {
     if (isSecure || this.#allowsAllHosts || this.#isListedHost(host)) return true;
-    const mayBeRebound = isBrowser && host !== "" && isLoopbackHost(hostOfPeer(peer) ?? "");
-    return this.#hasOwnHosts && (!mayBeRebound || this.#isOwnHost(host));
+    if (!this.#hasOwnHosts) return false;
+    return !isBrowser || host === "" || this.#isOwnHost(host) || !isLoopbackHost(hostOfPeer(peer) ?? "");
   }
 
   /** The text with which etcd refuses a host. The list it proposes allows what is allowed now, too. */
@@ -119,14 +120,12 @@ This requirement has been added to help prevent "DNS Rebinding" attacks (CVE-201
     return this.#origins.has(origin) || this.#origins.size > 0 && this.#origins.has(canonicalOrigin(origin));
   }
 
-  #isListedHost(host: string): boolean {
-    return this.#hosts.has(hostNameOf(host).toLowerCase());
-  }
+  readonly #isListedHost = rememberLast((host: string): boolean => this.#hosts.has(hostNameOf(host).toLowerCase()));
 
-  #isOwnHost(host: string): boolean {
+  readonly #isOwnHost = rememberLast((host: string): boolean => {
     const name = hostNameOf(host).replace(/^\[(.*)\]$/, "$1").toLowerCase();
     return isIP(name) !== 0 || this.#ownHosts.has(name);
-  }
+  });
 }
 
 export function foreignOriginText(origin: string): string {

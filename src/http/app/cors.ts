@@ -55,23 +55,22 @@ export function checkOrigin(
   rpcPaths: ReadonlySet<string>,
   log: Logger,
 ): MiddlewareHandler<HttpEnvironment> {
-  return async ({ env: request }, next) => {
+  return ({ env: request }, next) => {
     const { host, path } = request, origin = request.headers.get("origin");
     if (!access.allowsHost(request)) {
       log.warn("rejecting HTTP request to prevent DNS rebinding attacks", { host });
-      return textError(421, access.misdirectedText(host), REFUSAL_HEADERS);
+      return Promise.resolve(textError(421, access.misdirectedText(host), REFUSAL_HEADERS));
     }
     if (!access.allowsOrigin(origin, request)) {
       log.warn("rejecting cross-origin HTTP request", { origin, host });
-      return textError(403, foreignOriginText(origin!), REFUSAL_HEADERS);
+      return Promise.resolve(textError(403, foreignOriginText(origin!), REFUSAL_HEADERS));
     }
     request.responseFields = corsFields(
       access,
       request,
       path === KEYS_PATH ? "keys" : rpcPaths.has(path) ? "rpc" : "etcd",
     );
-    if (request.method === "OPTIONS") return new Response(null);
-    return await next();
+    return request.method === "OPTIONS" ? Promise.resolve(new Response(null)) : next();
   };
 }
 
@@ -81,10 +80,8 @@ export function corsFields(access: AccessControl, { method, headers }: HttpReque
   if (fields.length === 0) return fields;
   fields.push(...EXPOSED_HEADERS[kind]);
   if (method !== "OPTIONS" && kind !== "etcd") return fields;
-  const asked = headers.get("access-control-request-headers")?.toLowerCase().match(/[^\s,]+/g) ?? [];
-  fields.push(ETCD_METHODS, [
-    "access-control-allow-headers",
-    [...new Set([...USUAL_HEADERS[kind], ...asked])].join(", "),
-  ]);
+  const asked = headers.get("access-control-request-headers")?.toLowerCase().match(/[^\s,]+/g);
+  const allowed = asked ? [...new Set([...USUAL_HEADERS[kind], ...asked])] : USUAL_HEADERS[kind];
+  fields.push(ETCD_METHODS, ["access-control-allow-headers", allowed.join(", ")]);
   return kind === "etcd" ? fields : [...fields, PREFLIGHT_LIFETIME];
 }

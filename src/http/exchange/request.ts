@@ -69,8 +69,8 @@ export class HttpRequest implements Lifetime, OutletListener, Pacing {
   constructor(source: RequestSource) {
     const { target, host } = source, queryStart = target.indexOf("?"), { headers } = this;
     let fieldsCost = target.length;
-    for (const [name, value] of source.fields) {
-      const earlier = headers.get(name);
+    for (const field of source.fields) {
+      const name = field[0], value = field[1], earlier = headers.get(name);
       headers.set(name, earlier === undefined ? value : earlier + (name === "cookie" ? "; " : ", ") + value);
       fieldsCost += FIELD_COST + name.length + value.length;
     }

@@ -158,7 +158,7 @@ export class Http1Exchange implements HttpExchange {
     if (this.#isClosed) return;
     assert(!this.#isResponded, "an exchange is responded to once");
     this.#isResponded = true;
-    const length = headers.find(([name]) => name === "content-length")?.[1], { output } = this.#connection;
+    const length = headers.findLast((field) => field[0] === "content-length")?.[1], { output } = this.#connection;
     this.#framing = this.#framingOf(status, length);
     this.#left = this.#framing === "length" ? Number(length) : 0;
     const isReusable = this.#connection.beginResponse(this.#framing);

@@ -2,13 +2,13 @@
  * Parses header blocks (RFC 9112, sections 3 to 6) as a `HeadReader` has found them. If two programs could understand a block
  * differently, one request could be hidden inside another, so such blocks are refused.
  *
- * Each name and value is decoded by itself. A slice of the block's text would keep all of that in memory, for as long as a
+ * Each line is decoded by itself. A slice of the block's text would keep all of that in memory, for as long as a
  * stream or a cache keeps one token.
  */
 
-import { Buffer } from "node:buffer";
 import type { HttpField } from "../../io/net.ts";
-import { CR, LF, MalformedError, SPACE, TAB } from "./head_reader.ts";
+import { CR, LF, MalformedError } from "./head_reader.ts";
+import { LineCache } from "./line_cache.ts";
 
 /** How the end of a body is recognized. */
 export type Framing = "none" | "length" | "chunked" | "until close";
@@ -37,9 +37,8 @@ export interface ResponseHead extends Head {
 }
 
 const TOKEN = /[!#$%&'*+\-.^_`|~0-9A-Za-z]/;
-const IS_TOKEN_BYTE = Uint8Array.from({ length: 256 }, (_, byte) => Number(TOKEN.test(String.fromCharCode(byte))));
-const COLON = 58;
-
+/** A leading blank would continue the line before (obs-fold). One before the colon means different things to different programs. */
+const FIELD_LINE = new RegExp(`^(${TOKEN.source}+):[ \\t]*(.*[^ \\t])?`);
 const REQUEST_LINE = new RegExp(`^(${TOKEN.source}+) ([^ \\t]+) HTTP/1\\.([01])$`);
 const STATUS_LINE = /^HTTP\/1\.([01]) ([1-9]\d\d)(?: .*)?$/;
 /** The absolute form, which proxies send. Its host takes precedence over the Host field (RFC 9112, section 3.2.2). */
@@ -49,8 +48,7 @@ const HOST = /^[\w!$%&'()*+,\-.:;=[\]~]*$/;
 
 /** Throws MalformedError. */
 export function parseRequestHead(block: Uint8Array): RequestHead {
-  const lines = new Lines(block), [, method, target, minor] = requestLineOf(lines);
-  const headers = lines.fields(), isVersion10 = minor === "0";
+  const lines = new Lines(block), { method, target, isVersion10 } = lines.next(requestLines), headers = lines.fields();
   const { path, authority } = splitTarget(target, hostOf(headers, isVersion10));
   const expectation = isVersion10 ? undefined : onlyValue(headers, "expect")?.toLowerCase();
   if (expectation !== undefined && expectation !== "100-continue") throw new MalformedError("unknown expectation", 417);
@@ -62,14 +60,12 @@ export function parseRequestHead(block: Uint8Array): RequestHead {
 
 /** For a block of which only the first line has to be complete. Throws MalformedError. */
 export function checkRequestLine(block: Uint8Array): void {
-  requestLineOf(new Lines(block));
+  new Lines(block).next(requestLines);
 }
 
 /** The head of a response to a GET or a POST. Throws MalformedError. */
 export function parseResponseHead(block: Uint8Array): ResponseHead {
-  const lines = new Lines(block), match = STATUS_LINE.exec(lines.text());
-  if (match === null) throw new MalformedError("malformed status line");
-  const isVersion10 = match[1] === "0", status = Number(match[2]), headers = lines.fields();
+  const lines = new Lines(block), { status, isVersion10 } = lines.next(statusLines), headers = lines.fields();
   const isBodiless = status < 200 || status === 204 || status === 304;
   const told = isBodiless ? NO_BODY : framingOf(headers, isVersion10);
   const isUntilClose = !isBodiless && told.framing === "none";
@@ -87,55 +83,49 @@ export function parseTrailers(block: Uint8Array): HttpField[] {
   return new Lines(block).fields();
 }
 
+const requestLines = new LineCache((line) => {
+  const [, method, target, minor] = REQUEST_LINE.exec(line) ?? refuse("malformed request line");
+  return { method, target, isVersion10: minor === "0" };
+});
+
+const statusLines = new LineCache((line) => {
+  const [, minor, status] = STATUS_LINE.exec(line) ?? refuse("malformed status line");
+  return { status: Number(status), isVersion10: minor === "0" };
+});
+
+const fieldLines = new LineCache((line): HttpField => {
+  const [, name, value = ""] = FIELD_LINE.exec(line) ?? refuse("malformed header field");
+  // The runtime interns the name of a property, and then compares it with others by address.
+  return [Object.keys({ [name.toLowerCase()]: 0 })[0], value];
+});
+
+function refuse(message: string): never {
+  throw new MalformedError(message);
+}
+
 /** Reads the lines of a block in order. Each ends with a line feed. */
 class Lines {
-  readonly #bytes: Buffer;
+  readonly #bytes: Uint8Array;
   #position = 0;
 
-  constructor({ buffer, byteOffset, length }: Uint8Array) {
-    this.#bytes = Buffer.from(buffer, byteOffset, length);
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes;
   }
 
-  text(): string {
-    const start = this.#position;
-    return this.#bytes.toString("latin1", start, this.#endLine(start));
+  next<Meaning>(cache: LineCache<Meaning>): Meaning {
+    const bytes = this.#bytes, start = this.#position;
+    let end = start;
+    while (bytes[end] !== CR && bytes[end] !== LF) end++;
+    this.#position = end + (bytes[end] === CR ? 2 : 1);
+    return cache.get(bytes, start, end);
   }
 
   /** All lines up to the empty one. */
   fields(): HttpField[] {
     const bytes = this.#bytes, fields: HttpField[] = [];
-    for (let start = this.#position; bytes[start] !== CR && bytes[start] !== LF; start = this.#position) {
-      let colon = start;
-      while (IS_TOKEN_BYTE[bytes[colon]] === 1) colon++;
-      // A name that begins with a space would continue the line before (obs-fold). One that ends with a space means
-      // different things to different programs.
-      if (colon === start || bytes[colon] !== COLON) throw new MalformedError("malformed header field");
-      let from = colon + 1, to = this.#endLine(from);
-      while (from < to && isBlank(bytes[from])) from++;
-      while (from < to && isBlank(bytes[to - 1])) to--;
-      fields.push([bytes.toString("latin1", start, colon).toLowerCase(), bytes.toString("latin1", from, to)]);
-    }
+    while (bytes[this.#position] !== CR && bytes[this.#position] !== LF) fields.push(this.next(fieldLines));
     return fields;
   }
-
-  /** Moves to the next line, and returns where the text of this one ends. */
-  #endLine(from: number): number {
-    const bytes = this.#bytes;
-    let end = from;
-    while (bytes[end] !== CR && bytes[end] !== LF) end++;
-    this.#position = end + (bytes[end] === CR ? 2 : 1);
-    return end;
-  }
-}
-
-function isBlank(byte: number): boolean {
-  return byte === SPACE || byte === TAB;
-}
-
-function requestLineOf(lines: Lines): RegExpExecArray {
-  const match = REQUEST_LINE.exec(lines.text());
-  if (match === null) throw new MalformedError("malformed request line");
-  return match;
 }
 
 /** Throws MalformedError if the field is repeated. */
@@ -167,7 +157,7 @@ const NO_BODY = { framing: "none", size: 0 } as const;
 
 function framingOf(headers: readonly HttpField[], isVersion10: boolean): { framing: Framing; size: number } {
   const length = onlyValue(headers, "content-length");
-  const codings = headers.filter(([name]) => name === "transfer-encoding");
+  const codings = headers.filter((field) => field[0] === "transfer-encoding");
   if (codings.length > 0) {
     if (isVersion10 || length !== undefined || codings.length > 1) throw new MalformedError("ambiguous length of body");
     if (codings[0][1].toLowerCase() !== "chunked") throw new MalformedError("unsupported transfer encoding", 501);
@@ -180,5 +170,5 @@ function framingOf(headers: readonly HttpField[], isVersion10: boolean): { frami
 }
 
 function isClosing(headers: readonly HttpField[]): boolean {
-  return headers.some(([name, value]) => name === "connection" && /(?:^|,)[ \t]*close[ \t]*(?:,|$)/i.test(value));
+  return headers.some((field) => field[0] === "connection" && /(?:^|,)[ \t]*close[ \t]*(?:,|$)/i.test(field[1]));
 }

@@ -29,7 +29,8 @@ const SHARED_SEGMENT_SIZE_MAX = 256 * 1024;
 /** Outputs of a group that gather at once. That covers the streams of a leader to its peers. */
 const GATHERING_COUNT_MAX = 16;
 
-const QUESTION_MARK = 63;
+const COLON = 58, QUESTION_MARK = 63;
+const FIELD_PUNCTUATION_SIZE = 4;
 const CHUNK_HEAD_SIZE = 10;
 const CHUNK_TAIL_SIZE = 2;
 const HEX_DIGITS = new TextEncoder().encode("0123456789abcdef");
@@ -130,29 +131,29 @@ export class Output {
   text(text: string): void {
     this.#closeChunk();
     const buffer = this.#reserve(text.length);
-    let at = this.#size;
-    for (let i = 0; i < text.length; i++) {
-      const code = text.charCodeAt(i);
-      buffer[at++] = code > 0xff ? QUESTION_MARK : code;
-    }
-    this.#size = at;
+    this.#size = putText(buffer, this.#size, text);
   }
 
   /** Sends field lines. What would end a line early becomes a space. */
   fields(fields: readonly HttpField[]): void {
-    for (const [name, value] of fields) {
-      this.text(name);
-      this.text(": ");
-      const buffer = this.#reserve(value.length + 2);
-      let at = this.#size;
+    this.#closeChunk();
+    let size = 0;
+    for (const field of fields) size += field[0].length + field[1].length + FIELD_PUNCTUATION_SIZE;
+    const buffer = this.#reserve(size);
+    let at = this.#size;
+    for (const field of fields) {
+      const value = field[1];
+      at = putText(buffer, at, field[0]);
+      buffer[at++] = COLON;
+      buffer[at++] = SPACE;
       for (let i = 0; i < value.length; i++) {
         const code = value.charCodeAt(i);
         buffer[at++] = code > 0xff ? QUESTION_MARK : code === CR || code === LF || code === 0 ? SPACE : code;
       }
       buffer[at++] = CR;
       buffer[at++] = LF;
-      this.#size = at;
     }
+    this.#size = at;
   }
 
   /** Sends a copy. */
@@ -333,4 +334,13 @@ export class Output {
     this.sentSize += bytes.length;
     if (buffer !== undefined) buffers.give(buffer);
   }
+}
+
+/** Returns the position behind the text. */
+function putText(buffer: Uint8Array, at: number, text: string): number {
+  for (let i = 0; i < text.length; i++) {
+    const code = text.charCodeAt(i);
+    buffer[at++] = code > 0xff ? QUESTION_MARK : code;
+  }
+  return at;
 }

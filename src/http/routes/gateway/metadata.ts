@@ -1,37 +1,11 @@
 /** HTTP request headers as the metadata of a call: grpc-gateway's default rules. */
 
-import { hostOfPeer } from "../../../io/net.ts";
-import { Code, type Metadata, metadataFromPairs, RpcError } from "../../../transport/rpc/call/mod.ts";
+import { Code, type Metadata, RpcError } from "../../../transport/rpc/call/mod.ts";
 
 const METADATA_PREFIX = "grpc-metadata-";
 
-/** Headers that are passed on under "grpcgateway-". */
-const PERMANENT_HEADERS = new Set([
-  "accept",
-  "accept-charset",
-  "accept-language",
-  "accept-ranges",
-  "authorization",
-  "cache-control",
-  "content-type",
-  "cookie",
-  "date",
-  "expect",
-  "from",
-  "host",
-  "if-match",
-  "if-modified-since",
-  "if-none-match",
-  "if-schedule-tag-match",
-  "if-unmodified-since",
-  "max-forwards",
-  "origin",
-  "pragma",
-  "referer",
-  "user-agent",
-  "via",
-  "warning",
-]);
+/** Of the other headers that grpc-gateway passes on, those that a method reads. */
+const PASSED_HEADERS = new Map([["authorization", "authorization"], ["accept", "grpcgateway-accept"]]);
 
 const UNIT_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 0.001, n: 0.000_001 };
 
@@ -41,28 +15,18 @@ export interface GatewayContext {
   readonly timeoutMs: number;
 }
 
-/** Throws RpcError INVALID_ARGUMENT. `peer` is as `Call.peer`. */
-export function gatewayContext(headers: ReadonlyMap<string, string>, peer: string): GatewayContext {
+/** Throws RpcError INVALID_ARGUMENT. */
+export function gatewayContext(headers: ReadonlyMap<string, string>): GatewayContext {
   const timeoutMs = timeoutOf(headers.get("grpc-timeout"));
-  const pairs: [string, string][] = [];
-  for (const [name, value] of headers) {
-    if (name === "x-forwarded-for" || name === "x-forwarded-host") continue;
-    if (name === "authorization") pairs.push([name, value]);
-    const key = PERMANENT_HEADERS.has(name)
-      ? `grpcgateway-${name}`
-      : name.startsWith(METADATA_PREFIX)
-      ? name.slice(METADATA_PREFIX.length)
-      : undefined;
-    if (key === undefined || !/^[0-9a-z_.-]*$/.test(key)) continue;
+  const metadata = new Map<string, string>();
+  headers.forEach((value, name) => {
+    const key = name.startsWith(METADATA_PREFIX) ? name.slice(METADATA_PREFIX.length) : PASSED_HEADERS.get(name);
+    if (key === undefined || !/^[0-9a-z_.-]*$/.test(key)) return;
     if (name.endsWith("-bin")) checkBinary(name, value);
-    else if (!/^[\x20-\x7e]*$/.test(value)) continue;
-    pairs.push([key, value]);
-  }
-  const host = headers.get("x-forwarded-host") || headers.get("host");
-  if (host) pairs.push(["x-forwarded-host", host]);
-  const addresses = [headers.get("x-forwarded-for"), hostOfPeer(peer)].filter((address) => address);
-  if (addresses.length > 0) pairs.push(["x-forwarded-for", addresses.join(", ")]);
-  return { metadata: metadataFromPairs(pairs), timeoutMs };
+    else if (name !== "authorization" && !/^[\x20-\x7e]*$/.test(value)) return;
+    if (!metadata.has(key)) metadata.set(key, value);
+  });
+  return { metadata, timeoutMs };
 }
 
 function timeoutOf(header: string | undefined): number {

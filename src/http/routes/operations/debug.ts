@@ -1,6 +1,6 @@
 import { Hono } from "hono";
 import type { Logger } from "../../../io/log.ts";
-import { methodNotAllowed, notFound, TEXT_TYPE, textError, textResponse } from "../../exchange/mod.ts";
+import { methodNotAllowed, TEXT_TYPE, textError, textResponse } from "../../exchange/mod.ts";
 
 /** The longest recording of a CPU profile, in seconds. */
 const PROFILE_SECONDS_MAX = 300;
@@ -30,12 +30,14 @@ let isRecording = false;
 export function debugRoutes(options: DebugOptions): Hono {
   const routes = new Hono().all("/debug/vars", ({ req }) => varsResponse(req.raw, options));
   if (!options.hasProfiles) return routes;
+  routes.all(PROFILES, () => textResponse(INDEX, { "content-type": TEXT_TYPE }));
   routes.all(`${PROFILES}cmdline`, () => {
     const { cmdline } = options.vars() as { readonly cmdline: readonly string[] };
     return textResponse(cmdline.join("\0"), { "content-type": TEXT_TYPE });
   });
-  routes.all(PROFILES, ({ req }) => profileResponse("", req.raw, options.log));
-  routes.all(`${PROFILES}:name`, ({ req }) => profileResponse(req.param("name"), req.raw, options.log));
+  for (const name of ["profile", "heap"] as const) {
+    routes.all(PROFILES + name, ({ req }) => profileResponse(name, req.raw, options.log));
+  }
   return routes;
 }
 
@@ -46,9 +48,7 @@ function varsResponse({ method }: Request, { vars }: DebugOptions): Response {
   return textResponse(`{\n${lines.join(",\n")}\n}\n`, { "content-type": "application/json; charset=utf-8" });
 }
 
-async function profileResponse(name: string, request: Request, log: Logger): Promise<Response> {
-  if (name === "") return textResponse(INDEX, { "content-type": TEXT_TYPE });
-  if (name !== "profile" && name !== "heap") return notFound();
+async function profileResponse(name: "profile" | "heap", request: Request, log: Logger): Promise<Response> {
   const seconds = Number(new URL(request.url).searchParams.get("seconds")) || SECONDS_DEFAULT;
   if (!(seconds > 0 && seconds <= PROFILE_SECONDS_MAX)) {
     return textError(400, `seconds must be between 0 and ${PROFILE_SECONDS_MAX}`);

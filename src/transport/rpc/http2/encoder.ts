@@ -3,7 +3,7 @@
  * header table once and each later block of a template is a constant of two or three bytes, which also saves the client
  * the decoding. Nothing is ever evicted: fields that no longer fit are sent as literals, and so are all others.
  */
-import { concatBytes, utf8 } from "../../../base/bytes.ts";
+import { utf8 } from "../../../base/bytes.ts";
 import type { HttpField } from "../../../io/net.ts";
 import { DEFAULT_HEADER_TABLE_SIZE } from "../common/mod.ts";
 import { STATIC_TABLE } from "./static_table.ts";
@@ -20,13 +20,14 @@ export class HeaderTemplate {
   }
 }
 
-const staticFields = new Map<string, number>();
+/** The first entry of each name. Its other entries follow it. */
 const staticNames = new Map<string, number>();
-for (let index = STATIC_TABLE.length - 1; index > 0; index--) {
-  const { name, value } = STATIC_TABLE[index];
-  staticNames.set(name, index);
-  staticFields.set(`${name}\0${value}`, index);
-}
+for (let index = STATIC_TABLE.length - 1; index > 0; index--) staticNames.set(STATIC_TABLE[index].name, index);
+
+/** A field takes at most so many bytes beside its text, and a unit of text at most three. */
+const FIELD_OVERHEAD_MAX = 16;
+/** Where all but large blocks are put together. */
+const usualBuffer = new Uint8Array(4096);
 
 export class HpackEncoder {
   #tableSizeMax = DEFAULT_HEADER_TABLE_SIZE;
@@ -66,64 +67,71 @@ export class HpackEncoder {
   }
 
   #encode(fields: readonly HttpField[], mayInsert: boolean): { bytes: Uint8Array; isUpdate: boolean } {
-    const parts: Uint8Array[] = [];
+    let sizeMax = FIELD_OVERHEAD_MAX;
+    for (const field of fields) sizeMax += FIELD_OVERHEAD_MAX + 3 * (field[0].length + field[1].length);
+    const block = new Block(sizeMax <= usualBuffer.length ? usualBuffer : new Uint8Array(sizeMax));
     const isUpdate = this.#hasNewSize;
-    // Emptying the table first makes the two sides agree whatever was in it.
-    if (isUpdate) parts.push(integer(0x20, 5, 0), integer(0x20, 5, this.#tableSizeMax));
+    if (isUpdate) {
+      // Emptying the table first makes the two sides agree whatever was in it.
+      block.integer(0x20, 5, 0);
+      block.integer(0x20, 5, this.#tableSizeMax);
+    }
     this.#hasNewSize = false;
-    for (const [name, value] of fields) this.#encodeField(parts, name, value, mayInsert);
-    return { bytes: concatBytes(parts), isUpdate };
+    for (const field of fields) this.#encodeField(block, field[0], field[1], mayInsert);
+    return { bytes: block.bytes.slice(0, block.size), isUpdate };
   }
 
-  #encodeField(parts: Uint8Array[], name: string, value: string, mayInsert: boolean): void {
-    const key = `${name}\0${value}`;
-    const staticIndex = staticFields.get(key);
-    if (staticIndex !== undefined) {
-      parts.push(integer(0x80, 7, staticIndex));
-      return;
-    }
-    const ordinal = this.#inserted.get(key);
-    if (ordinal !== undefined) {
-      parts.push(integer(0x80, 7, STATIC_TABLE.length + this.#inserted.size - 1 - ordinal));
-      return;
-    }
-    const size = name.length + value.length + 32;
+  #encodeField(block: Block, name: string, value: string, mayInsert: boolean): void {
     const nameIndex = staticNames.get(name) ?? 0;
+    for (let index = nameIndex; nameIndex > 0 && STATIC_TABLE[index]?.name === name; index++) {
+      if (STATIC_TABLE[index].value === value) return block.integer(0x80, 7, index);
+    }
+    const key = mayInsert || this.#inserted.size > 0 ? `${name}\0${value}` : "", ordinal = this.#inserted.get(key);
+    if (ordinal !== undefined) return block.integer(0x80, 7, STATIC_TABLE.length + this.#inserted.size - 1 - ordinal);
+    const size = name.length + value.length + 32;
     if (mayInsert && this.#tableSize + size <= this.#tableSizeMax) {
       this.#tableSize += size;
       this.#inserted.set(key, this.#inserted.size);
-      parts.push(integer(0x40, 6, nameIndex));
+      block.integer(0x40, 6, nameIndex);
     } else {
-      parts.push(integer(0x00, 4, nameIndex));
+      block.integer(0x00, 4, nameIndex);
     }
-    if (nameIndex === 0) pushString(parts, name);
-    pushString(parts, value);
+    if (nameIndex === 0) block.string(name);
+    block.string(value);
   }
 }
 
-function pushString(parts: Uint8Array[], text: string): void {
-  // Values are one unit per byte where they come from the wire; text of our own is ASCII.
-  const bytes = new Uint8Array(text.length);
-  let isAscii = true;
-  for (let i = 0; i < text.length; i++) {
-    const unit = text.charCodeAt(i);
-    if (unit > 0xff) isAscii = false;
-    bytes[i] = unit;
-  }
-  const coded = isAscii ? bytes : utf8(text);
-  parts.push(integer(0x00, 7, coded.length), coded);
-}
+/** A header block that is written into `bytes`, which has space for it. */
+class Block {
+  readonly bytes: Uint8Array;
+  size = 0;
 
-/** RFC 7541, section 5.1. */
-function integer(pattern: number, prefixBits: number, value: number): Uint8Array {
-  const mask = (1 << prefixBits) - 1;
-  if (value < mask) return Uint8Array.of(pattern | value);
-  const bytes = [pattern | mask];
-  let rest = value - mask;
-  while (rest >= 128) {
-    bytes.push(rest % 128 + 128);
-    rest = Math.floor(rest / 128);
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes;
   }
-  bytes.push(rest);
-  return Uint8Array.from(bytes);
+
+  /** Values are one unit per byte where they come from the wire. Text with larger units is sent as UTF-8. */
+  string(text: string): void {
+    const { bytes, size: start } = this;
+    this.integer(0x00, 7, text.length);
+    let units = 0, at = this.size;
+    for (let i = 0; i < text.length; i++) units |= bytes[at++] = text.charCodeAt(i);
+    this.size = at;
+    if (units <= 0xff) return;
+    const coded = utf8(text);
+    this.size = start;
+    this.integer(0x00, 7, coded.length);
+    bytes.set(coded, this.size);
+    this.size += coded.length;
+  }
+
+  /** RFC 7541, section 5.1. */
+  integer(pattern: number, prefixBits: number, value: number): void {
+    const { bytes } = this, mask = (1 << prefixBits) - 1;
+    bytes[this.size++] = pattern | Math.min(value, mask);
+    if (value < mask) return;
+    let rest = value - mask;
+    for (; rest >= 128; rest = Math.floor(rest / 128)) bytes[this.size++] = rest % 128 + 128;
+    bytes[this.size++] = rest;
+  }
 }

@@ -1,0 +1,10 @@
+/** `compute`, which is pure, as a function that remembers its last result: for an argument that seldom changes between calls. */
+export function rememberLast<Argument, Result>(
+  compute: (argument: Argument) => Result,
+): (argument: Argument) => Result {
+  let last: { readonly argument: Argument; readonly result: Result } | undefined;
+  return (argument) => {
+    if (last === undefined || last.argument !== argument) last = { argument, result: compute(argument) };
+    return last.result;
+  };
+}

@@ -1,0 +1,34 @@
+import { Buffer } from "node:buffer";
+
+const SLOT_COUNT = 256;
+/** A longer line is parsed every time. */
+const LINE_SIZE_MAX = 512;
+
+/** What recent lines of header blocks meant. Clients repeat most lines, and making their strings costs more than comparing them. */
+export class LineCache<Meaning> {
+  readonly #parse: (line: string) => Meaning;
+  readonly #slots: ({ readonly line: string; readonly meaning: Meaning } | undefined)[] = new Array(SLOT_COUNT);
+
+  /** `parse` gets a line as Latin-1 text. Its result is shared, so it must not change. */
+  constructor(parse: (line: string) => Meaning) {
+    this.#parse = parse;
+  }
+
+  get(bytes: Uint8Array, start: number, end: number): Meaning {
+    let hash = 0;
+    for (let i = start; i < end; i++) hash = Math.imul(hash, 31) + bytes[i] | 0;
+    const slot = (hash ^ hash >>> 16) & SLOT_COUNT - 1, known = this.#slots[slot];
+    if (known?.line.length === end - start && isSame(known.line, bytes, start)) return known.meaning;
+    const line = Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString("latin1");
+    const meaning = this.#parse(line);
+    if (line.length <= LINE_SIZE_MAX) this.#slots[slot] = { line, meaning };
+    return meaning;
+  }
+}
+
+/** Takes the same time wherever they differ, since the known line may hold another client's token. */
+function isSame(line: string, bytes: Uint8Array, start: number): boolean {
+  let difference = 0;
+  for (let i = 0; i < line.length; i++) difference |= line.charCodeAt(i) ^ bytes[start + i];
+  return difference === 0;
+}
