@@ -68,7 +68,7 @@ test("a request that is refused before it is all there leaves the connection to 
   const body = "x".repeat(50_000);
   connection.send(`POST /health HTTP/1.1\r\nHost: x\r\nContent-Length: ${2 * body.length}\r\n\r\n${body}`);
   await connection.until((text) => text.includes("405"));
-  // A slow line: the adapter of node:http would have given up after half a second.
+  // A slow link: the rest of the body arrives long after the response.
   await new Promise((resolve) => setTimeout(resolve, 700));
   connection.send(body + GET);
   expect(await connection.until((text) => text.includes("etcdserver"))).toContain("etcdserver");

@@ -40,7 +40,6 @@ test.each([0, 7, NEXT.length])(
     const connection = new RawConnection(doors.port);
     connection.send(post("/v3/election/observe", "{}") + NEXT.slice(0, size));
     await connection.until((text) => text.includes("result"));
-    // Its request counts among the short calls for as long as node:http has the connection.
     if (size === 0) await until(() => doors.budget.allowancePool.used === 0);
     connection.send(NEXT.slice(size));
     await ask(doors.url, "/version");

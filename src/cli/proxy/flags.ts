@@ -93,7 +93,11 @@ export const GRPC_PROXY_FLAGS: readonly Flag[] = [
     defaultValue: 0n,
     usage: "maximum memory for requests, responses and open RPCs (0: 256 MiB)",
   },
-  text("cors", "origins allowed by CORS besides the proxy's own (localhost: any local port; *: all)", "own"),
+  text(
+    "cors",
+    "origins allowed by CORS besides the proxy's own (https://*.DOMAIN: subdomains; localhost: any local port; *: all)",
+    "own",
+  ),
   duration("grpc-keepalive-min-time", "minimum interval between a client's keepalive pings", 5000),
   duration("grpc-keepalive-interval", "idle time before a client is pinged", 2 * 3_600_000),
   duration("grpc-keepalive-timeout", "timeout of a keepalive ping", 20_000),

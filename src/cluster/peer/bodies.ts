@@ -1,7 +1,5 @@
 import { concatBytes } from "../../base/bytes.ts";
 import type { HttpExchange } from "../../io/net.ts";
-import { checkWholeBody } from "../../io/whole_body.ts";
-import { fieldValue } from "./http/mod.ts";
 
 /** Bytes of posted messages and requests that are not complete yet, of all requests together; one more is rejected with 503. */
 const PEER_BODIES_SIZE_MAX = 256 * 1024 * 1024;
@@ -42,7 +40,6 @@ export class Bodies {
     });
     exchange.onEnd(() => {
       if (isDone) return;
-      checkWholeBody(fieldValue(exchange.headers, "content-length"), size);
       const body = concatBytes(chunks);
       release();
       whole(body);

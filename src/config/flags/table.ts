@@ -319,7 +319,7 @@ const SECURITY = group("Security", [
     "cors",
     "origins",
     "own",
-    "Origins allowed by CORS besides the server's own (localhost: any local port; *: all).",
+    "Origins allowed by CORS besides the server's own (https://*.DOMAIN: subdomains; localhost: any local port; *: all).",
     { etcdDefault: "*" },
   ),
   etcd(

@@ -42,6 +42,8 @@ export interface AccessOptions {
 type RequestOrigin = Pick<HttpRequest, "host" | "peer" | "isSecure" | "isBrowser">;
 
 export class AccessControl {
+  /** Entries of `--cors` with a "*" that matches no origin. */
+  readonly unusablePatterns: readonly string[];
   /** Those that `--cors` names one by one. */
   readonly #origins: ReadonlySet<string>;
   readonly #allowsAllOrigins: boolean;
@@ -57,6 +59,7 @@ export class AccessControl {
     this.#origins = new Set(named.map(canonicalOrigin));
     this.#allowsAllOrigins = cors.includes(ALL);
     this.#patterns = cors.flatMap((entry) => entry === LOCALHOST ? LOCAL_ORIGIN : subdomainPattern(entry) ?? []);
+    this.unusablePatterns = cors.filter((entry) => entry !== ALL && entry.includes(ALL) && !subdomainPattern(entry));
     this.#hosts = new Set(
       hostWhitelist.filter((name) => name !== OWN && name !== ALL).map((name) => name.toLowerCase()),
     );

@@ -125,6 +125,11 @@ export class ClientServer {
     const { budget } = this, { settings, clock, isServing = () => true, adopt = (stream) => stream } = options;
     logProblems(budget, options.log);
     const stopSignal = this.#stop.signal, access = new AccessControl(settings);
+    for (const origin of access.unusablePatterns) {
+      options.log.warn('ignored an origin of --cors; "*" may only begin a host, as in https://*.example.com', {
+        origin,
+      });
+    }
     const availability = this.#availability = new Availability(stopSignal, clock);
     const app = createClientApp({ ...settings, ...options, stopSignal, access, availability });
     let refusal: HttpApp | undefined;

@@ -3,15 +3,10 @@
  *
  * Differences from etcd:
  * - A gRPC request without `:authority` is served, as by etcd 3.7.1. etcd 3.7.5 refuses it.
- * - Lines that end without a carriage return are accepted only in a connection's first request head, up to 1 KiB.
- * - Nonstandard HTTP methods get 400.
- * - HTTP/1 is parsed more strictly. An empty `Expect` gets 417. These get 400, although etcd accepts them: folded
- *   header lines; a repeated `Content-Length`, or one beside `Transfer-Encoding`; a tab after `Transfer-Encoding:
- *   chunked`, or a space after a chunk's size; non-ASCII bytes in a URL that are not percent-encoded; a valid request,
- *   if malformed bytes follow it in the same packet.
+ * - HTTP/1 is parsed more strictly. These get 400, although etcd accepts them: folded header lines; a repeated
+ *   `Content-Length`, or one beside `Transfer-Encoding`; a space after a chunk's size. An empty `Expect` gets 417.
  * - HTTP/1.0 connections are closed after one response, even with `Connection: keep-alive`.
- * - On Deno, a request with more than 128 header fields gets 431, and a tab after the value of `Content-Length` gets
- *   400. Native gRPC has no such limit.
+ * - On Deno, a request with more than 128 header fields gets 431. Native gRPC has no such limit.
  * - A client that closes its sending side gets a response that is ready within 100 ms; etcd cancels the call at once.
  * - An offer to upgrade a POST to a WebSocket is ignored; etcd refuses the request.
  * - Trailers after a gRPC request are ignored; etcd executes the call and closes the connection.
