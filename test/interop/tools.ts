@@ -28,8 +28,8 @@ const PROGRAMS = [
   "traffic",
   "spoil",
 ] as const;
-/** Likewise, but built only for the benchmark rows or drills that need them. */
-const OPTIONAL_PROGRAMS = ["apiserver", "browsers", "fleet", "protocols", "workload"] as const;
+/** Likewise, but built only for the cases, benchmark rows or drills that need them. */
+const OPTIONAL_PROGRAMS = ["apiserver", "browsers", "fleet", "nethttp", "protocols", "workload"] as const;
 /** What the `tool` lines produce; `server` is etcd itself. */
 const TOOLS = [
   "server",
