@@ -284,3 +284,68 @@ test('"localhost" in the list stands for pages from loopback on any port, and fo
   }
   await server.stop();
 });
+
+test.each([
+  ["https://*.example.com", "https://app.example.com", true],
+  ["https://*.example.com", "https://a.b-c.d.example.com", true],
+  ["https://*.Example.com:443", "https://app.example.com", true],
+  ["http://*.example.com:8080", "http://app.example.com:8080", true],
+  ["http://*.example.com:8080", "http://app.example.com", false],
+  ["http://*.example.com:8080", "http://app.example.com:80801", false],
+  ["https://*.example.com", "https://app.example.com:8443", false],
+  ["https://*.example.com", "http://app.example.com", false],
+  ["https://*.example.com", "https://example.com", false],
+  ["https://*.example.com", "https://.example.com", false],
+  ["https://*.example.com", "https://notexample.com", false],
+  ["https://*.example.com", "https://app.example-com", false],
+  ["https://*.example.com", "https://app.example.community", false],
+  ["https://*.example.com", "https://app.example.com.other.example", false],
+  ["https://*.example.com", "https://other.example/.example.com", false],
+  ["https://*.example.com", "https://*.example.com", false],
+  ["https://*.example.com", "null", false],
+])("--cors %s serves a page of %s: %p, and never with credentials", async (pattern, origin, isServed) => {
+  const server = await startDoors(METHODS, { cors: [pattern] });
+  for (const method of ["OPTIONS", "GET"]) {
+    const { status, headers } = await ask(server.url, "/version", { method, headers: { origin } });
+    expect([status, headers["access-control-allow-origin"], headers.vary])
+      .toEqual(isServed ? [200, origin, "origin"] : [403, undefined, undefined]);
+    expect(headers["access-control-allow-credentials"]).toBeUndefined();
+  }
+  await server.stop();
+});
+
+test("a page may read every response header that its protocol defines, also those of an error", async () => {
+  const server = await startDoors(METHODS, { cors: ["https://*.example.com"] });
+  const rpc = [
+    ...["grpc-status", "grpc-message", "grpc-status-details-bin", "grpc-encoding", "grpc-accept-encoding"],
+    ...["content-encoding", "accept-encoding", "connect-content-encoding", "connect-accept-encoding", "retry-after"],
+  ];
+  for (
+    const [path, type, names] of [
+      ["/etcdserverpb.KV/Put", "application/json", rpc],
+      ["/etcdserverpb.KV/Put", "application/grpc-web+proto", rpc],
+      ["/etcdserverpb.KV/Put", "text/plain", rpc],
+      ["/kv/a", "text/plain", ["etag", "retry-after"]],
+    ] as const
+  ) {
+    const headers = { origin: "https://app.example.com", "content-type": type };
+    const exposed = corsOf(await ask(server.url, path, { method: "POST", headers, body: "{}" }));
+    expect(String(exposed["access-control-expose-headers"]).split(", ")).toEqual(expect.arrayContaining([...names]));
+  }
+  await server.stop();
+});
+
+test.each([[403, { origin: "http://evil.example" }], [421, { host: "evil.example", ...BROWSER }]])(
+  "a refusal with status %d is not cached",
+  async (expected, given) => {
+    const server = await startDoors(METHODS, DEFAULTS);
+    for (const path of ["/etcdserverpb.KV/Put", "/v3/kv/put", "/kv/a", "/health"]) {
+      for (const method of ["OPTIONS", "GET", "HEAD", "POST"]) {
+        const response = await ask(server.url, path, { method, headers: given });
+        expect([method, path, response.status, response.headers["cache-control"], corsOf(response)])
+          .toEqual([method, path, expected, "no-store", {}]);
+      }
+    }
+    await server.stop();
+  },
+);

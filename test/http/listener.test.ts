@@ -386,3 +386,14 @@ test("a stop lets what was asked be answered, and closes idle connections", asyn
   expect((await asked).status).toBe(200);
   await stopped;
 });
+
+test("a stop that cuts a response to HTTP/1.0 is an error for its client, and not an orderly end", async () => {
+  const endless = () => new ReadableStream({ start: (controller) => controller.enqueue(Buffer.from("a part")) });
+  const server = await startHttp1(() => new Response(endless()), {});
+  const connection = new RawConnection(server.port);
+  const ending = new Promise((resolve) => connection.socket.on("end", () => resolve("end")).on("error", resolve));
+  connection.send("GET / HTTP/1.0\r\n\r\n");
+  expect(await connection.until((text) => text.endsWith("a part"))).not.toContain("content-length");
+  await server.stop();
+  expect(await ending).toMatchObject({ code: "ECONNRESET" });
+});

@@ -217,6 +217,22 @@ test("metrics and health have ports of their own, on which nothing else is serve
   await monitoring.stop(100);
 });
 
+test("the metrics port decodes and cleans a path as the client port does", async () => {
+  const monitoring = await OperationsServer.open({ network: systemNetwork, urls: [tcpUrl(0)] });
+  const metrics = () => Promise.resolve(new TextEncoder().encode("keelson_test 1\n"));
+  monitoring.start({ status, statistics: new OperationsMetrics(), log: silentLogger, metrics, clock: systemClock });
+  for (const path of ["/%6detrics", "/heal%74h", "/%72eadyz?verbose", "/livez/serializable%5Fread"]) {
+    const response = await ask(`http://${monitoring.addresses[0]}`, path);
+    expect([path, response.status, response.body]).toEqual([path, 200, (await get(decodeURIComponent(path)))[1]]);
+  }
+  for (const path of ["//metrics", "/a/../health", "/a/%2e%2e/health", "/%256detrics", "/metrics%zz"]) {
+    const response = await ask(`http://${monitoring.addresses[0]}`, path);
+    expect(response.status).not.toBe(200);
+    expect([path, response.status, response.body]).toEqual([path, ...await get(path)]);
+  }
+  await monitoring.stop(100);
+});
+
 test("idle connections to the metrics port make way for a probe, and that is logged", async () => {
   const log = new RecordingLog(), metrics = () => Promise.resolve(new Uint8Array(0));
   const monitoring = await OperationsServer.open({ network: systemNetwork, urls: [tcpUrl(0)], log });

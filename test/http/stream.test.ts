@@ -1,10 +1,14 @@
+import { create, toBinary } from "@bufbuild/protobuf";
+import { encodeEnvelope } from "@connectrpc/connect/protocol";
 import { afterAll, expect, test } from "bun:test";
+import { utf8 } from "../../src/base/bytes.ts";
+import { WatchRequestSchema } from "../../src/gen/keelson/v1/watch_pb.ts";
 import type { StreamFormat } from "../../src/http/call/stream_format.ts";
 import { sharedEncoding } from "../../src/http/call/shared_encoding.ts";
 import { Budget } from "../../src/transport/admission/mod.ts";
 import type { StreamCall } from "../../src/transport/rpc/call/mod.ts";
 import { until } from "../harness/until.ts";
-import { ask, RawConnection, startDoors, startServer } from "./support.ts";
+import { ask, HTTP_VERSIONS, RawConnection, startDoors, startServer } from "./support.ts";
 
 function post(path: string, body: string): string {
   return `POST ${path} HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
@@ -40,6 +44,7 @@ test.each([0, 7, NEXT.length])(
     const connection = new RawConnection(doors.port);
     connection.send(post("/v3/election/observe", "{}") + NEXT.slice(0, size));
     await connection.until((text) => text.includes("result"));
+    // A stream does not count among the short calls.
     if (size === 0) await until(() => doors.budget.allowancePool.used === 0);
     connection.send(NEXT.slice(size));
     await ask(doors.url, "/version");
@@ -81,4 +86,31 @@ test("a watch that finds no memory is told which flag to raise, and other stream
   for (const connection of running) expect(await connection.until((text) => text.includes(value))).toContain(value);
   await server.stop();
   await until(() => server.budget.used === 0);
+});
+
+test.each(HTTP_VERSIONS)("on %s, every stream tells proxies not to compress or buffer it", async (_, ask) => {
+  const server = await startServer({ keys: { clusterId: "c1", marks: {}, valueSizeMax: 1000 } });
+  const watch = "/keelson.v1.Watch/Watch", json = encodeEnvelope(0, utf8('{"creates":[{"key":"YQ=="}]}'));
+  const binary = encodeEnvelope(
+    0,
+    toBinary(WatchRequestSchema, create(WatchRequestSchema, { creates: [{ key: utf8("a") }] })),
+  );
+  for (
+    const [path, type, body] of [
+      [watch, "application/connect+proto", binary],
+      [watch, "application/connect+json", json],
+      [watch, "application/grpc-web+proto", binary],
+      [watch, "application/grpc-web+json", json],
+      [watch, "application/grpc-web-text", Buffer.from(binary).toString("base64")],
+      ["/v3/watch", "application/json", '{"create_request":{"key":"YQ=="}}'],
+      ["/v3/lease/keepalive", "application/json", '{"ID":1}'],
+      ["/kv/a?watch", "", undefined],
+    ] as const
+  ) {
+    const request = { method: body ? "POST" : "GET", headers: { "content-type": type }, body, lines: 0 };
+    const { status, headers } = await ask(server.url, path, request);
+    expect([path, type, status, headers["cache-control"], headers["x-accel-buffering"]])
+      .toEqual([path, type, 200, "no-store, no-transform", "no"]);
+  }
+  await server.stop();
 });

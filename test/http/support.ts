@@ -3,6 +3,7 @@
 import { create, type DescMessage, type DescMethodUnary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import type { Handler } from "hono";
 import { request as httpRequest } from "node:http";
+import { connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { gzipSync } from "node:zlib";
 import { Budget } from "../../src/transport/admission/budget.ts";
@@ -50,6 +51,8 @@ export function tcpUrl(port: number, host = "127.0.0.1"): ListenUrl {
 
 export interface DoorOptions extends Partial<Omit<ClientServerOptions, "settings"> & ClientSettings & CentralOptions> {
   readonly budget?: Budget;
+  /** Methods are called through a ring of this size, as by a front thread. Default: KEELSON_RING. */
+  readonly ringSize?: number;
 }
 
 export const HEALTHY = {
@@ -62,7 +65,7 @@ export const HEALTHY = {
 /** Serves `methods` only, without a member, for tests that make their own. */
 export async function startDoors(
   methods: readonly Method[],
-  { budget, ...options }: DoorOptions = {},
+  { budget, ringSize = RING_SIZE, ...options }: DoorOptions = {},
   urls: readonly ListenUrl[] = [tcpUrl(0)],
   httpUrls: readonly ListenUrl[] = [],
   opened?: ClientServer,
@@ -97,7 +100,7 @@ export async function startDoors(
     http2,
   };
   const direct = { central: new OwnCentral(all), ...all, settings };
-  server.start(RING_SIZE === undefined ? direct : relayed(direct, server.budget, RING_SIZE));
+  server.start(ringSize === undefined ? direct : relayed(direct, server.budget, ringSize));
   const port = Number(server.addresses[0].address.split(":")[1]);
   return { port, url: `http://127.0.0.1:${port}`, budget: server.budget, server, stop: () => server.stop(100) };
 }
@@ -236,6 +239,8 @@ export interface RawRequest {
   readonly lines?: number;
   /** The body is any bytes: one character for each. */
   readonly isBinary?: boolean;
+  /** The client leaves when it is aborted. */
+  readonly signal?: AbortSignal;
 }
 
 /** One HTTP/1.1 request with its path sent as it is. */
@@ -259,9 +264,33 @@ export function ask(url: string, path: string, request: RawRequest = {}): Promis
       },
     );
     call.on("error", reject);
+    request.signal?.addEventListener("abort", () => call.destroy());
     call.end(request.body);
   });
 }
+
+/** As `ask`, on an HTTP/2 connection of its own. `ca` verifies the server of an https URL. */
+export function askHttp2(url: string, path: string, request: RawRequest & { ca?: string } = {}): Promise<RawAnswer> {
+  const session = connectHttp2(url, { ca: request.ca });
+  request.signal?.addEventListener("abort", () => session.destroy());
+  return new Promise<RawAnswer>((resolve, reject) => {
+    const head = { ":path": path, ":method": request.method ?? "GET", ...request.headers };
+    const call = session.on("error", reject).request(head, { endStream: request.body === undefined });
+    call.on("error", reject).on("close", () => reject(new Error("the stream has closed without a whole response")));
+    call.on("response", ({ ":status": status, ...headers }) => {
+      let body = "";
+      const done = () => resolve({ status: status!, headers, body });
+      call.setEncoding(request.isBinary === true ? "latin1" : "utf8").on("end", done).on("data", (text: string) => {
+        body += text;
+        if (body.split("\n").length > (request.lines ?? Infinity)) done();
+      });
+    });
+    if (request.body !== undefined) call.end(request.body);
+  }).finally(() => session.destroy());
+}
+
+/** The rows of a test that runs on both engines. */
+export const HTTP_VERSIONS: [name: string, ask: typeof askHttp2][] = [["HTTP/1.1", ask], ["HTTP/2", askHttp2]];
 
 /** A connection for bytes that no HTTP client would send. */
 export class RawConnection {

@@ -1,6 +1,8 @@
 import { connect } from "node:http2";
+import { gzipSync } from "node:zlib";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { Code as ConnectCode, ConnectError, createClient, type Transport } from "@connectrpc/connect";
+import { encodeEnvelope } from "@connectrpc/connect/protocol";
 import { compressionGzip, createConnectTransport as createNodeTransport } from "@connectrpc/connect-node";
 import { createConnectTransport, createGrpcWebTransport } from "@connectrpc/connect-web";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "bun:test";
@@ -21,7 +23,7 @@ import {
   type UnaryCall,
 } from "../../../src/transport/rpc/call/call.ts";
 import { Budget } from "../../../src/transport/admission/budget.ts";
-import { RawConnection, startDoors, type TestServer } from "../support.ts";
+import { askHttp2, RawConnection, startDoors, type TestServer } from "../support.ts";
 import { until } from "../../harness/until.ts";
 
 // What the handlers below do is set by each test.
@@ -438,6 +440,16 @@ test("compressed requests are unpacked, alone and in a stream", async () => {
     1n,
     2n,
   ]);
+});
+
+test.each([
+  ["/keelson.v1.Watch/Watch", "connect+proto", "connect-content-encoding", '"code":"invalid_argument"'],
+  ["/keelson.v1.Watch/Watch", "grpc-web+proto", "grpc-encoding", "grpc-status: 3\r\n"],
+  ["/etcdserverpb.Watch/Watch", "connect+proto", "connect-content-encoding", '"code":"invalid_argument"'],
+])("truncated gzip in a request to %s as %s is an invalid argument", async (path, type, encoding, expected) => {
+  const headers = { "content-type": `application/${type}`, [encoding]: "gzip" };
+  const body = encodeEnvelope(1, gzipSync("a message").subarray(0, -10));
+  expect((await askHttp2(server.url, path, { method: "POST", headers, body })).body).toContain(expected);
 });
 
 test("a message of a stream counts while it is not complete", async () => {
