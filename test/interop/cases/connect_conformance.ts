@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
-import { judge, outcomesOf } from "../connectconformance/verdicts.ts";
+import { judge, type Outcome, outcomesOf } from "../connectconformance/verdicts.ts";
 import type { Case } from "../context.ts";
 import { goProgram, INTEROP_DIRECTORY, programPath } from "../tools.ts";
 
@@ -9,6 +9,9 @@ const DIRECTORY = join(INTEROP_DIRECTORY, "connectconformance");
 
 /** Left at their defaults: all three protocols, all kinds of method, HTTP/1.1 and 2, gzip, with and without TLS. */
 const FEATURES = { supportsTlsClientCerts: true };
+
+/** How a unary call reaches its method: through Connect's router, or past it. */
+const ROUTES = ["router", "direct"];
 
 export const connectConformance: Case = {
   name: "connect_conformance",
@@ -28,19 +31,25 @@ export const connectConformance: Case = {
       "--output",
       descriptors,
     ]);
-    const outcomes = [];
-    // The server's descriptors depend on the codec: see INLINE_REQUEST.
-    for (const codec of ["CODEC_PROTO", "CODEC_JSON"]) {
-      const config = join(directory, `${codec}.yaml`);
-      writeFileSync(config, JSON.stringify({ features: { ...FEATURES, codecs: [codec] } }));
-      const server = [process.execPath, join(DIRECTORY, "server.ts"), descriptors, codec];
-      const flags = ["--mode", "server", "--conf", config, "--max-servers", "1", "--vv"];
-      const { stdout, stderr } = await execute(programPath("connectconformance"), [...flags, "--", ...server], {
-        timeoutMs: 400_000,
-      });
-      writeFileSync(join(directory, `${codec}.log`), stdout + stderr);
-      outcomes.push(...outcomesOf(stdout));
-    }
-    return judge(outcomes);
+    const results = [];
+    for (const route of ROUTES) results.push(`${route}: ${judge(await runSuite(directory, descriptors, route))}`);
+    return results.join("\n");
   },
 };
+
+async function runSuite(directory: string, descriptors: string, route: string): Promise<Outcome[]> {
+  const outcomes = [];
+  // The server's descriptors depend on the codec: see INLINE_REQUEST.
+  for (const codec of ["CODEC_PROTO", "CODEC_JSON"]) {
+    const config = join(directory, `${codec}.yaml`);
+    writeFileSync(config, JSON.stringify({ features: { ...FEATURES, codecs: [codec] } }));
+    const server = [process.execPath, join(DIRECTORY, "server.ts"), descriptors, codec, route];
+    const flags = ["--mode", "server", "--conf", config, "--max-servers", "1", "--vv"];
+    const { stdout, stderr } = await execute(programPath("connectconformance"), [...flags, "--", ...server], {
+      timeoutMs: 400_000,
+    });
+    writeFileSync(join(directory, `${route}-${codec}.log`), stdout + stderr);
+    outcomes.push(...outcomesOf(stdout));
+  }
+  return outcomes;
+}

@@ -1,6 +1,7 @@
 /**
- * The server under test: `server.ts DESCRIPTOR_SET CODEC`. The suite starts one for each protocol and kind of connection. It
- * sends the settings to standard input and reads the address from standard output, each behind four bytes of length.
+ * The server under test: `server.ts DESCRIPTOR_SET CODEC router|direct`. The suite starts one for each protocol and kind of
+ * connection. It sends the settings to standard input and reads the address from standard output, each behind four bytes of
+ * length.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -15,7 +16,7 @@ import { startDoors, tcpUrl } from "../../http/support.ts";
 import { Definitions, type ServerRequest } from "./definitions.ts";
 import { conformanceService } from "./service.ts";
 
-const [descriptorPath, codec] = process.argv.slice(2);
+const [descriptorPath, codec, route] = process.argv.slice(2);
 const definitions = new Definitions(readFileSync(descriptorPath), codec);
 const settings = fromBinary(
   definitions.message<ServerRequest>("ServerCompatRequest"),
@@ -53,7 +54,12 @@ const url = { ...tcpUrl(0), scheme: settings.useTls ? "https" : "http" } as cons
 const security = settings.useTls ? securityOf(settings) : undefined;
 const listener = await ClientServer.open({ network: systemNetwork, urls: [url], httpUrls: [], security });
 const methods = conformanceService(definitions).methods().map((method) => calledBy(ANONYMOUS, method));
-const options = { descriptors: [definitions.service], hasGateway: false, maxRequestSize: settings.messageReceiveLimit };
+const options = {
+  descriptors: [definitions.service],
+  hasGateway: false,
+  maxRequestSize: settings.messageReceiveLimit,
+  directPaths: new Set(route === "direct" ? methods.map(({ path }) => path) : []),
+};
 const { port } = await startDoors(methods, options, [], [], listener);
 
 const schema = definitions.message("ServerCompatResponse");

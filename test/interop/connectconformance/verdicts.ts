@@ -20,6 +20,9 @@ const EXCLUSIONS: readonly (readonly [reason: string, name: RegExp])[] = [
 /** Many cases ask for custom response headers and trailers along the way. Our handlers cannot set any. */
 const MISSING_METADATA = /^actual response (header|trailer)s missing "x-custom-\1"$/;
 
+/** As docs/protocols.md states it. Fewer mean that cases were not run, or that they have moved to a weaker verdict. */
+const PASSED_COUNT_MIN = 2081;
+
 /** Throws unless the report is complete, and agrees with its own totals. */
 export function outcomesOf(report: string): Outcome[] {
   const names = Array.from(report.matchAll(/^Sending request for "(.*)"\.\.\.$/gm), ([, name]) => name);
@@ -41,6 +44,8 @@ export function judge(outcomes: readonly Outcome[]): string {
   const counts = Array.from(groups, ([verdict, { length }]) => `${length} ${verdict}`).join("; ");
   const failed = groups.get("failed")?.map(({ name, mismatches }) => [name, ...mismatches].join("\n  "));
   if (failed !== undefined) throw new Error([counts, ...failed].join("\n"));
+  const passedCount = groups.get("passed")?.length ?? 0;
+  if (passedCount < PASSED_COUNT_MIN) throw new Error(`fewer than ${PASSED_COUNT_MIN} cases have passed: ${counts}`);
   return `${outcomes.length} cases: ${counts}`;
 }
 
