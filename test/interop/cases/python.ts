@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { executeOrThrow } from "../../processes/execute.ts";
 import type { Case, Context } from "../context.ts";
-import { PYTHON_CLIENTS } from "../python.ts";
+import { PYTHON_CLIENTS, pythonWith } from "../python.ts";
 import { INTEROP_DIRECTORY } from "../tools.ts";
 
 const CLIENT_DIRECTORY = join(INTEROP_DIRECTORY, "clients", "python");
@@ -22,9 +22,24 @@ export const pythonGrpc: Case = {
   run: (context) => runScript(context, "grpc_client.py"),
 };
 
-async function runScript(context: Context, script: string): Promise<string> {
-  const server = await context.start("subject");
+const HTTPX = pythonWith("httpx", "httpx==0.28.1", "h2==4.3.0");
+
+export const pythonHttpx: Case = {
+  name: "http_httpx",
+  about: "the Python package httpx gets the error of an upload that is refused early, on HTTP/2 and HTTP/1.1",
+  nightly: "needs Python packages",
+  needs: [HTTPX],
+  run: (context) => runScript(context, "httpx_client.py", HTTPX, ["--http-keys"]),
+};
+
+async function runScript(
+  context: Context,
+  script: string,
+  python = PYTHON_CLIENTS,
+  flags: string[] = [],
+): Promise<string> {
+  const server = await context.start("subject", flags);
   const [host, port] = server.endpoint.split(":") as [string, string];
-  const { stdout } = await executeOrThrow(PYTHON_CLIENTS.path, [join(CLIENT_DIRECTORY, script), host, port]);
+  const { stdout } = await executeOrThrow(python.path, [join(CLIENT_DIRECTORY, script), host, port]);
   return `${stdout.trimEnd().split("\n").length} checks`;
 }
