@@ -77,6 +77,8 @@ export function sendResponse(request: HttpRequest, response: Response): void | P
 /**
  * The head waits for the first bytes, so a short response leaves in one write, as in Go. Health checks and scripts read once, or
  * cancel the request as soon as they have the head, and would lose the body.
+ *
+ * On HTTP/1.1, a route that streams such a body learns only from its next write that the client has left.
  */
 async function sendOrdinary(request: HttpRequest, { status, headers, body }: Response): Promise<void> {
   const reader = body?.getReader();

@@ -29,6 +29,8 @@ import type { RpcRequest } from "./request.ts";
 import { lastEnvelope } from "./stream_format.ts";
 import { toText } from "./web_text.ts";
 
+const CLOSING_BRACE = 0x7d;
+
 /** The end of every successful response of gRPC-Web. */
 let okTrailers: Uint8Array | undefined;
 
@@ -42,8 +44,8 @@ export class ConnectFormat implements UnaryFormat {
   constructor(request: RpcRequest) {
     const { descriptor, protocol: { isJson, isWeb } } = request;
     this.#request = request;
-    this.#sharesGzip = descriptor === KV.method.range && !isJson;
-    this.atOnceSizeMax = this.#sharesGzip ? WHOLE_RESPONSE_SIZE_MAX : AT_ONCE_SIZE_MAX;
+    this.#sharesGzip = descriptor === KV.method.range;
+    this.atOnceSizeMax = this.#sharesGzip && !isJson ? WHOLE_RESPONSE_SIZE_MAX : AT_ONCE_SIZE_MAX;
     // An envelope begins with the size of its contents, which for JSON is known only at their end.
     this.isSentWhole = isWeb && isJson;
   }
@@ -84,8 +86,9 @@ export class ConnectFormat implements UnaryFormat {
 
   #compressed(bytes: Uint8Array): Uint8Array {
     if (!this.#sharesGzip) return gzipWhole(bytes);
-    const { header, rest } = splitRange(bytes);
-    return gzipShared(header, rest);
+    // The header comes first, and any write to the store changes it.
+    const size = this.#request.protocol.isJson ? bytes.indexOf(CLOSING_BRACE) : splitRange(bytes).header.length;
+    return gzipShared(bytes.subarray(0, size), bytes.subarray(size));
   }
 
   /** An envelope says itself whether it is compressed. */
