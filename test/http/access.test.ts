@@ -349,3 +349,9 @@ test.each([[403, { origin: "http://evil.example" }], [421, { host: "evil.example
     await server.stop();
   },
 );
+
+test('names the entries of --cors whose "*" can match no origin', () => {
+  const unusable = ["https://app.*.example.com", "https://*example.com", "https://*.*.example.com", "https://*:443"];
+  const cors = ["*", "own", "https://app.example.com", "https://*.example.com:443", ...unusable];
+  expect(new AccessControl({ cors, hostWhitelist: [], ownHosts: [] }).unusablePatterns).toEqual(unusable);
+});
