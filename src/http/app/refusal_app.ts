@@ -42,7 +42,7 @@ export function createRefusalApp(error: RpcError, access: AccessControl | undefi
   const refuse = (request: HttpRequest, kind: RouteKind, content: Content): Response => {
     if (isAllowed(request)) request.responseFields = corsFields(access!, request, kind);
     // Such a connection carries nothing else, so closing it frees its place.
-    if (request.version === "1.1") request.outlet.retireConnection();
+    if (request.version !== "2") request.outlet.retireConnection();
     const own = content.fields.filter(([name]) => !REFUSAL_FIELDS.some((field) => field[0] === name));
     const refusal = request.method === "OPTIONS" ? { body: utf8("") } : content;
     return wholeResponse(request, { ...refusal, fields: [...own, ...REFUSAL_FIELDS] });

@@ -13,7 +13,7 @@ import { constants, crc32, deflateRawSync, gzipSync } from "node:zlib";
 import { concatBytes, EMPTY_BYTES } from "../../base/bytes.ts";
 import { CANCELED, type LocalMessage } from "../../transport/rpc/call/mod.ts";
 import type { HttpRequest, Piece } from "../exchange/mod.ts";
-import { messagePieces, sizeOf } from "./pieces.ts";
+import { chain, messagePieces, sizeOf } from "./pieces.ts";
 import type { ConversionRoom } from "./room.ts";
 import { sharedEncoding } from "./shared_encoding.ts";
 
@@ -96,7 +96,7 @@ export async function gzipWithSize(
     } else await next.value;
   }
   size += restSize + STORED_HEAD_SIZE * Math.ceil(restSize / SIZED_BLOCK_SIZE) + FINAL_BLOCK.length + TRAILER_SIZE;
-  return { size, pieces: [held, rest].values().flatMap<Piece>((pieces) => pieces) };
+  return { size, pieces: chain(held, rest) };
 }
 
 /** `own`, which is short, and then `shared`, which is compressed once for all clients that get the same bytes. */

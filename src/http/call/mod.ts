@@ -34,7 +34,7 @@
 
 export { awaitResponse, type CallContext } from "./calls.ts";
 export { gzipPieces, gzipShared, gzipWhole, gzipWithSize } from "./gzip.ts";
-export { collectPieces, mapPieces, messagePieces, sizeOf, whenReadable } from "./pieces.ts";
+export { chain, collectPieces, mapPieces, messagePieces, sizeOf, whenReadable } from "./pieces.ts";
 export { GrowingBytes, readBody, readBytes } from "./read_body.ts";
 export { ConversionRoom, RequestRoom } from "./room.ts";
 export { sharedEncoding, splitRange } from "./shared_encoding.ts";

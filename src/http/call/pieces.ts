@@ -39,12 +39,16 @@ export function* mapPieces<Other>(
   for (const piece of pieces) yield piece instanceof Uint8Array && piece.length > 0 ? convert(piece) : piece;
 }
 
-/** Makes all pieces, each in a turn of the client. Rejects once the request is over. */
+/**
+ * Makes all pieces, each in a turn of the client, to learn their size. Once `mayHold` refuses one, the rest is left to be made
+ * later, and the size stays unknown. Rejects once the request is over.
+ */
 export async function collectPieces(
   source: Iterable<Piece>,
   request: Pick<HttpRequest, "wait" | "isOver">,
-): Promise<{ readonly pieces: Uint8Array[]; readonly size: number }> {
-  const pieces: Uint8Array[] = [], iterator = source[Symbol.iterator]();
+  mayHold: (size: number) => boolean = () => true,
+): Promise<{ readonly pieces: Iterable<Piece>; readonly size: number | undefined }> {
+  const pieces: Piece[] = [], iterator = source[Symbol.iterator]();
   for (let size = 0;;) {
     await request.wait();
     if (request.isOver) throw CANCELED;
@@ -54,6 +58,13 @@ export async function collectPieces(
     else {
       pieces.push(value);
       size += value.length;
+      if (!mayHold(value.length)) {
+        return { pieces: chain(pieces, { [Symbol.iterator]: () => iterator }), size: undefined };
+      }
     }
   }
+}
+
+export function* chain(...parts: Iterable<Piece>[]): Generator<Piece> {
+  for (const part of parts) yield* part;
 }

@@ -9,7 +9,7 @@ import {
 } from "../../transport/rpc/call/mod.ts";
 import { HTTP_REQUEST_COST, type HttpRequest, piecedResponse, wholeResponse } from "../exchange/mod.ts";
 import { awaitResponse, type CallContext, callOptions } from "./calls.ts";
-import { sizeOf } from "./pieces.ts";
+import { collectPieces, sizeOf } from "./pieces.ts";
 import { ConversionRoom, type RequestRoom } from "./room.ts";
 import { AT_ONCE_SIZE_MAX, type UnaryFormat, WHOLE_RESPONSE_SIZE_MAX } from "./unary_format.ts";
 
@@ -56,7 +56,11 @@ export async function respond(
   const isWhole = format.isSentWhole === true;
   await (isWhole || message instanceof Uint8Array ? room.holdWhole(message) : room.holdPieces(message));
   if (!(message instanceof Uint8Array)) room.keep(message);
-  return piecedResponse(await format.pieces(message, { request, room, isWhole }));
+  const content = await format.pieces(message, { request, room, isWhole });
+  if (content.size !== undefined || request.version !== "1.0") return piecedResponse(content);
+  // HTTP/1.0 has no chunks, so only a length shows that a response was cut short.
+  const collected = await collectPieces(content.pieces, request, (size) => room.tryHoldSpare(size));
+  return piecedResponse({ ...content, ...collected });
 }
 
 /** The bytes of `message`, once `room` has space to convert them in one step. That then counts as this client's time. */

@@ -16,7 +16,8 @@ const HTTP2_CONNECTION_COST = 2560;
 
 export function requestOfHttp1(exchange: Http1Exchange, budget: MemoryBudget, clock: Clock): HttpRequest {
   const upgradable = exchange.mayUpgrade ? exchange : undefined;
-  return requestOf(exchange, "1.1", new Http1Outlet(exchange, clock), budget, clock, upgradable);
+  const version = exchange.isVersion10 ? "1.0" : "1.1";
+  return requestOf(exchange, version, new Http1Outlet(exchange, clock), budget, clock, upgradable);
 }
 
 export function requestOfHttp2(exchange: Http2Exchange, budget: MemoryBudget, clock: Clock): HttpRequest {

@@ -22,7 +22,7 @@ export interface RequestSource {
   /** The Host header or :authority; empty where there is none, as no browser sends it. */
   readonly host: string;
   readonly fields: readonly HttpField[];
-  readonly version: "1.1" | "2";
+  readonly version: "1.0" | "1.1" | "2";
   /** As `Call.peer`. */
   readonly peer: string;
   /** Whether the connection is encrypted, whatever the request says. */
@@ -49,7 +49,7 @@ export class HttpRequest implements Lifetime, OutletListener, Pacing {
   readonly host: string;
   /** By names in lower case. The values of a repeated name are joined. */
   readonly headers: Map<string, string> = new Map();
-  readonly version: "1.1" | "2";
+  readonly version: RequestSource["version"];
   readonly peer: string;
   readonly isSecure: boolean;
   readonly isBrowser: boolean;

@@ -37,13 +37,13 @@ export class Http1Exchange implements HttpExchange {
   authority: string;
   path: string;
   headers: readonly HttpField[];
+  readonly isVersion10: boolean;
   /** Whether `respond` may have the status 101. The request's body is then all further input, and the response all output. */
   readonly mayUpgrade: boolean;
   /** Set by the handler of an upgraded connection while it cannot continue without input. */
   awaitsClient = false;
 
   readonly #connection: ExchangeConnection;
-  readonly #isVersion10: boolean;
   #isResponded = false;
   #isClosed = false;
   #framing: Framing = "none";
@@ -57,7 +57,7 @@ export class Http1Exchange implements HttpExchange {
 
   constructor(connection: ExchangeConnection, head: RequestHead) {
     this.#connection = connection;
-    this.#isVersion10 = head.isVersion10;
+    this.isVersion10 = head.isVersion10;
     this.method = head.method;
     this.authority = head.authority;
     this.path = head.path;
@@ -174,7 +174,7 @@ export class Http1Exchange implements HttpExchange {
   #framingOf(status: number, length: string | undefined): Framing {
     if (status === 204 || status === 304 || this.method === "HEAD") return "none";
     if (length !== undefined) return "length";
-    return this.#isVersion10 || status === SWITCHING_PROTOCOLS ? "until close" : "chunked";
+    return this.isVersion10 || status === SWITCHING_PROTOCOLS ? "until close" : "chunked";
   }
 
   write(chunk: Uint8Array): boolean {

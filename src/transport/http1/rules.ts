@@ -23,6 +23,8 @@ export interface Http1Rules {
   readonly halfCloseMs: number;
   /** Bytes that are read and dropped of a body that got its response early. Beyond them, the connection ends. */
   readonly discardSizeMax: number;
+  /** For a client that is still sending when its connection ends. Many read the last response only after their whole upload. */
+  readonly lingerMs: number;
 }
 
 /** The idle and stall times are etcd's. */
@@ -36,6 +38,7 @@ export const PEER_RULES: Http1Rules = {
   streamStallMs: 5000,
   halfCloseMs: 0,
   discardSizeMax: 256 * 1024,
+  lingerMs: 1000,
 };
 
 /** As in etcd, a client may be idle or pause in a stream for as long as it likes. The listener limits the connections. */
@@ -50,4 +53,5 @@ export const CLIENT_RULES: Http1Rules = {
   // `nc` closes its half after the request, and still reads.
   halfCloseMs: 100,
   discardSizeMax: Infinity,
+  lingerMs: HTTP_HEADER_TIMEOUT_MS,
 };

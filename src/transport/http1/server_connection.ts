@@ -13,8 +13,8 @@ import type { Http1Rules } from "./rules.ts";
 import { Stalls } from "./stalls.ts";
 import { statusText } from "./status_text.ts";
 
-/** How long a connection that a server ended waits for a client that is still sending, so that it can read the last response. */
-const LINGER_MS = 1000;
+/** `Http1Rules.lingerMs` after malformed input, and for a connection that is retired. */
+const SHORT_LINGER_MS = 1000;
 /** Bytes of a body that its handler gets in one step. Those of an upgraded connection may hold a message in every few bytes. */
 const BODY_PIECE_SIZE_MAX = 64 * 1024, UPGRADED_PIECE_SIZE_MAX = 1024;
 
@@ -63,6 +63,7 @@ export class ServerConnection
   #isPaused = false;
   #isContinueAwaited = false;
   #isReusable = true;
+  #lingerMs: number;
   #discardedSize = 0;
   #readSize = 0;
   /** The client has closed its half. */
@@ -85,6 +86,7 @@ export class ServerConnection
     this.output.stallMs = server.rules.stallMs;
     this.#input = new Input(stream, this);
     this.#headReader = new HeadReader(server.rules.isLenient);
+    this.#lingerMs = server.rules.lingerMs;
     this.#deadlineMs = nowMs + server.rules.idleMs;
     this.#stalls = new Stalls(nowMs);
   }
@@ -92,6 +94,7 @@ export class ServerConnection
   /** Ends the connection, at once or after the response at hand. */
   retire(): void {
     this.#isReusable = false;
+    this.#lingerMs = SHORT_LINGER_MS;
     if (this.#exchange === undefined) this.#finish();
   }
 
@@ -198,7 +201,7 @@ export class ServerConnection
   onEnded(): void {
     this.#response = undefined;
     if (this.#state !== "linger" || this.#hasEnded) this.stream.destroy();
-    else this.#timer = this.#server.clock.after(LINGER_MS, () => this.stream.destroy());
+    else this.#timer = this.#server.clock.after(this.#lingerMs, () => this.stream.destroy());
   }
 
   onStalled(): void {
@@ -312,6 +315,7 @@ export class ServerConnection
           `content-length: ${text.length}\r\nconnection: close\r\n\r\n${text}`,
       );
     }
+    this.#lingerMs = SHORT_LINGER_MS;
     this.#finish("linger");
   }
 
@@ -349,6 +353,7 @@ export class ServerConnection
     const { stallMs, streamStallMs } = this.#server.rules;
     this.#response ??= framing === "until close" ? "unary until close" : "unary";
     this.output.stallMs = framing === "chunked" || framing === "until close" ? streamStallMs : stallMs;
+    if (this.share?.isSurplus) this.retire();
     // A client that waits for "100 Continue" may or may not send its body after all. The connection could not tell
     // where the next request begins.
     return this.#isReusable &&= framing !== "until close" && !this.#isContinueAwaited;

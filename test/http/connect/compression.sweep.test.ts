@@ -1,4 +1,4 @@
-/** Responses of every size are compressed alike, whether the library writes them or http/stream. */
+/** Responses of every size are compressed alike, whether they are converted at once or in pieces. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { connect, type IncomingHttpHeaders } from "node:http2";
@@ -15,7 +15,7 @@ import { sharedPieces } from "../../../src/http/call/shared_pieces.ts";
 import { Budget, Reservation } from "../../../src/transport/admission/mod.ts";
 import { type MessageBody, pathOf } from "../../../src/transport/rpc/call/mod.ts";
 import { until } from "../../harness/until.ts";
-import { startDoors } from "../support.ts";
+import { RawConnection, startDoors } from "../support.ts";
 
 const { range } = KV.method, { watch } = Watch.method;
 
@@ -188,4 +188,14 @@ describe.each([false, true])("a large compressed event (JSON: %p)", (isJson) => 
     room.end();
     expect([shared.length, new Set(shared).size, shared[0][0]]).toEqual([21, 1, 1]);
   });
+});
+
+test.each([pathOf(range), "/v3/kv/range"])("large JSON from %s has a length for HTTP/1.0", async (path) => {
+  body = bodyWith(range, randomBytes(1_000_000));
+  const connection = new RawConnection(server.port);
+  connection.send(`POST ${path} HTTP/1.0\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n{}`);
+  const [head, json] = (await connection.until(() => false)).split("\r\n\r\n");
+  expect(head).toContain(`content-length: ${json.length}\r\n`);
+  expect(Buffer.from(JSON.parse(json).kvs[0].value, "base64").length).toBe(1_000_000);
+  await until(() => server.budget.used === 0);
 });

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { bytesFromLatin1, latin1 } from "../../../src/base/bytes.ts";
 import { CLIENT_RULES, type Http1Exchange } from "../../../src/transport/http1/mod.ts";
 import { until } from "../../harness/until.ts";
-import { ClientPort } from "./support.ts";
+import { ClientPort, ScriptedStream } from "./support.ts";
 
 const GET = "GET / HTTP/1.1\r\nHost: x\r\n\r\n", OLD_GET = "GET / HTTP/1.0\r\n\r\n";
 const LARGE = "0123456789abcdef".repeat(40_000);
@@ -261,5 +261,39 @@ describe("an upgrade", () => {
     client.send(OFFER + GET);
     await port.clock.settle();
     expect(client.received).toBe(responseOf("/").repeat(2));
+  });
+});
+
+describe("the end of a connection", () => {
+  const UPLOAD = "PUT / HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 100\r\n\r\n";
+
+  test("waits for a slow client that reads its refusal only after the whole upload", async () => {
+    const { client, clock, exchange } = await ask(UPLOAD);
+    reply(exchange, "too large");
+    await clock.advance(CLIENT_RULES.lingerMs / 2);
+    client.send("x".repeat(100));
+    expect([client.received, client.closings]).toEqual([responseOf("too large", "connection: close\r\n"), ["end"]]);
+    await clock.advance(CLIENT_RULES.lingerMs);
+    expect(client.closings).toContain("destroy");
+  });
+
+  test("waits only a moment if the connection was retired", async () => {
+    const { client, clock, exchange } = await ask(UPLOAD);
+    exchange.retireConnection();
+    reply(exchange, "too many");
+    await clock.advance(2000);
+    expect(client.closings).toEqual(["end", "destroy"]);
+  });
+
+  test("is announced to a guest beyond the limit, so that a proxy does not use it again", async () => {
+    const { server, budget, clock } = new ClientPort(echo), client = new ScriptedStream("10.0.0.1:5000");
+    server.serve(
+      client,
+      undefined,
+      Object.defineProperty(budget.share(client.remoteAddress), "isSurplus", { value: true }),
+    );
+    client.send(GET);
+    await clock.settle();
+    expect([client.received, client.closings[0]]).toEqual([responseOf("/", "connection: close\r\n"), "end"]);
   });
 });

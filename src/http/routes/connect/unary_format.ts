@@ -6,6 +6,7 @@ import type { HttpField } from "../../../io/net.ts";
 import type { LocalMessage } from "../../../transport/rpc/call/mod.ts";
 import {
   AT_ONCE_SIZE_MAX,
+  chain,
   collectPieces,
   type Conversion,
   gzipPieces,
@@ -53,7 +54,7 @@ export class ConnectFormat implements UnaryFormat {
   encode(message: Uint8Array): Content {
     const { descriptor, protocol } = this.#request;
     const plain = protocol.isJson ? messageToJson(descriptor.output, message, "json") : message;
-    const isGzip = this.#isGzip(plain.length), data = isGzip ? this.#compressed(plain) : plain;
+    const isGzip = this.#isGzip(plain.length), data = isGzip ? this.#compressed(message, plain) : plain;
     const fields = this.#fields(isGzip);
     if (!protocol.isWeb) return { fields, body: data };
     const body = concatBytes([
@@ -76,7 +77,7 @@ export class ConnectFormat implements UnaryFormat {
     if (isWhole) ({ pieces, size } = await collectPieces(pieces, request));
     const fields = this.#fields(isGzip);
     if (!protocol.isWeb) return { fields, pieces, size };
-    pieces = between(envelopeHead(size!, isGzip), pieces, lastEnvelope(protocol, undefined));
+    pieces = chain([envelopeHead(size!, isGzip)], pieces, [lastEnvelope(protocol, undefined)]);
     return { fields, pieces: protocol.isText ? mapPieces(pieces, toText) : pieces };
   }
 
@@ -84,10 +85,12 @@ export class ConnectFormat implements UnaryFormat {
     return this.#request.negotiated.isResponseGzip && size >= COMPRESSED_SIZE_MIN;
   }
 
-  #compressed(bytes: Uint8Array): Uint8Array {
+  /** `bytes` is `message`, or its JSON. */
+  #compressed(message: Uint8Array, bytes: Uint8Array): Uint8Array {
     if (!this.#sharesGzip) return gzipWhole(bytes);
-    // The header comes first, and any write to the store changes it.
-    const size = this.#request.protocol.isJson ? bytes.indexOf(CLOSING_BRACE) : splitRange(bytes).header.length;
+    // The header comes first, and any write to the store changes it. In JSON, it holds no other object.
+    const { length } = splitRange(message).header;
+    const size = bytes === message || length === 0 ? length : bytes.indexOf(CLOSING_BRACE);
     return gzipShared(bytes.subarray(0, size), bytes.subarray(size));
   }
 
@@ -102,10 +105,4 @@ export function unaryErrorContent({ protocol, negotiated }: RpcRequest, reason: 
   if (!protocol.isWeb) return connectErrorContent(reason);
   const bytes = lastEnvelope(protocol, connectErrorOf(reason));
   return { fields: responseFields(protocol, negotiated.isResponseGzip), body: protocol.isText ? toText(bytes) : bytes };
-}
-
-function* between(first: Uint8Array, pieces: Iterable<Piece>, last: Uint8Array): Generator<Piece> {
-  yield first;
-  yield* pieces;
-  yield last;
 }
