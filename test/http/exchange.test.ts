@@ -2,7 +2,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import type { Context } from "hono";
 import { Budget } from "../../src/transport/admission/budget.ts";
 import { createRefusalApp } from "../../src/http/app/mod.ts";
-import { createApp, HTTP_REQUEST_COST, type HttpApp } from "../../src/http/exchange/mod.ts";
+import { createApp, HTTP_REQUEST_COST, type HttpApp, wholeResponse } from "../../src/http/exchange/mod.ts";
 import { http2Handler } from "../../src/http/server/engines.ts";
 import { systemClock, systemNetwork } from "../../src/io/system/mod.ts";
 import { tryLater } from "../../src/transport/rpc/call/mod.ts";
@@ -83,6 +83,9 @@ describe.each(HTTP_VERSIONS)("an ordinary Hono route on %s", (version, ask) => {
     })
     .post("/echo", (c) => c.body(c.req.raw.body!))
     .get("/lines", (c) => c.body(streamOf(lines("one", "two"), "closed")))
+    .use("/direct/copied", async (c, next) => (await next(), c.header("x-added", "yes")))
+    .use("/direct/changed", async (c, next) => (await next(), c.res.headers.set("x-added", "yes")))
+    .get("/direct/*", ({ env }) => wholeResponse(env, { fields: [["x-own", "yes"]], body: Buffer.from("a value") }))
     .get("/silent", (c) => (signal = c.req.raw.signal, new Promise<Response>(() => {})));
   const engine = version === "HTTP/2"
     ? new Http2Server({ application: applicationOf(app), clock: systemClock, budget: new Budget() })
@@ -109,6 +112,11 @@ describe.each(HTTP_VERSIONS)("an ordinary Hono route on %s", (version, ask) => {
     const { headers, body } = await request("/json/a%20b?a=1&a=2&b=%C3%A9+x", options);
     expect(JSON.parse(body)).toEqual([{ n: 1 }, "yes", "a b", { a: "1", b: "é x" }, ["1", "2"]]);
     expect(headers).toMatchObject({ "content-type": "application/json", "x-result": "given" });
+  });
+
+  test.each(["copied", "changed"])("adds a header to a direct response that is %s, and keeps its body", async (how) => {
+    expect(await request(`/direct/${how}`))
+      .toMatchObject({ status: 200, headers: { "x-own": "yes", "x-added": "yes" }, body: "a value" });
   });
 
   test("sets a header twice", async () => {

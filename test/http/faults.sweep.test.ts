@@ -48,7 +48,13 @@ const CALLS = [
   ["a watch of /kv", "direct", ask, "/kv/a?watch", "json", undefined],
 ] as const;
 
-const MOMENTS = ["throws", "rejects", "cannot read its small response", "cannot read its large response"];
+const MOMENTS = [
+  "throws",
+  "rejects",
+  "cannot read its small response",
+  "cannot read its large response",
+  "cannot read the end of its response",
+];
 
 describe.each(["core", "front"])("on a %s thread", (thread) => {
   describe.each(CALLS)("%s", (name, route, ask, path, type, body) => {
@@ -62,11 +68,13 @@ describe.each(["core", "front"])("on a %s thread", (thread) => {
       "logs a TypeError with its stack, and exits at a failed assertion, if its handler %s",
       async (moment) => {
         const url = await openPort(`${thread} ${route}`), order = `${moment} (${name}, ${thread})`;
+        await call(url, `compaction ${order}`);
         await call(url, `TypeError ${order}`);
         expect((await lineWith(`TypeError ${order}`)).stack).toMatch(/^TypeError: .*\n.*faulty_server\.ts/);
         void call(url, `assertion ${order}`);
         expect((await lineWith(`assertion ${order}`)).exitCode).toBe(1);
         expect(lines.filter((line) => line.includes(`TypeError ${order}`))).toHaveLength(1);
+        expect(lines.filter((line) => line.includes("CompactedError"))).toEqual([]);
       },
     );
   });

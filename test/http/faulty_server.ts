@@ -5,9 +5,11 @@
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { AssertionError } from "../../src/base/assert.ts";
+import { WireWriter } from "../../src/base/varint.ts";
 import type { Clock } from "../../src/io/clock.ts";
 import { silentLogger } from "../../src/io/log.ts";
 import { endOnFault, systemClock } from "../../src/io/system/mod.ts";
+import { CompactedError } from "../../src/state/mvcc/types.ts";
 import type { Call, MessageBody, Method } from "../../src/transport/rpc/call/mod.ts";
 import { startDoors } from "./support.ts";
 
@@ -16,14 +18,38 @@ function print(line: object): void {
 }
 
 function failOnPurpose(order: string): never {
+  if (order.startsWith("compaction")) throw new CompactedError();
   throw order.startsWith("assertion") ? new AssertionError(order) : new TypeError(order);
+}
+
+/** A message of one large unknown field, whose last bytes cannot be read. */
+function failingLate(order: string): MessageBody {
+  const writer = new WireWriter();
+  writer.bytesField(1000, new Uint8Array(1 << 20));
+  const bytes = writer.finish();
+  let position = 0;
+  return {
+    size: bytes.length,
+    read(target) {
+      const part = bytes.subarray(position, position += target.length);
+      if (position >= bytes.length) failOnPurpose(order);
+      target.set(part);
+      return part.length;
+    },
+    rewind: () => position = 0,
+    close() {},
+  };
 }
 
 function fail(call: Call, send: (body: MessageBody) => void): void | Promise<void> {
   const order = call.metadata.get("authorization")!;
   if (order.includes("throws")) failOnPurpose(order);
   if (order.includes("rejects")) return Promise.resolve().then(() => failOnPurpose(order));
-  send({ size: order.includes("large") ? 1 << 20 : 100, read: () => failOnPurpose(order), close() {} });
+  send(
+    order.includes("the end")
+      ? failingLate(order)
+      : { size: order.includes("large") ? 1 << 20 : 100, read: () => failOnPurpose(order), close() {} },
+  );
 }
 
 const RANGE = "/etcdserverpb.KV/Range";

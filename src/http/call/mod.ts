@@ -39,7 +39,7 @@ export { GrowingBytes, readBody, readBytes } from "./read_body.ts";
 export { ConversionRoom, RequestRoom } from "./room.ts";
 export { sharedEncoding, splitRange } from "./shared_encoding.ts";
 export { type HttpStream, StreamResponse } from "./stream.ts";
-export { STREAM_FIELDS, STREAMED_PIECE_SIZE, type StreamFormat, withSize } from "./stream_format.ts";
+export { emptyStream, STREAM_FIELDS, STREAMED_PIECE_SIZE, type StreamFormat, withSize } from "./stream_format.ts";
 export { call, gatherResponse, respond } from "./unary.ts";
 export {
   AT_ONCE_SIZE_MAX,

@@ -10,6 +10,7 @@ import {
   type LocalMessage,
   type LocalStreamCall,
   NO_BUFFER_SPACE,
+  reportFault,
   type RpcError,
   startStream,
   statusOf,
@@ -25,7 +26,13 @@ import { sizeOf } from "./pieces.ts";
 import { ConversionRoom } from "./room.ts";
 import { sharedEncoding } from "./shared_encoding.ts";
 import { sharedPieces } from "./shared_pieces.ts";
-import { STREAM_FIELDS, STREAMED_MESSAGE_COST, type StreamFormat, WHOLE_MESSAGE_SIZE_MAX } from "./stream_format.ts";
+import {
+  emptyStream,
+  STREAM_FIELDS,
+  STREAMED_MESSAGE_COST,
+  type StreamFormat,
+  WHOLE_MESSAGE_SIZE_MAX,
+} from "./stream_format.ts";
 
 /** What an open stream keeps beside its transport, its metadata and its watchers: its call, and the state of its handler. */
 const STREAM_COST = 4 * 1024;
@@ -212,8 +219,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
       this.#write(format.end(error));
       if (format.abortsAtStop && this.#stopSignal.aborted) return this.#abort();
     } else {
-      const { status = 200, fields, body = EMPTY_BYTES } = format.empty?.(error) ??
-        { fields: this.#streamFields, body: format.end(error) };
+      const { status = 200, fields, body = EMPTY_BYTES } = emptyStream(format, error);
       this.#respond(status, [...fields, ["content-length", String(body.length)]]);
       this.#write(body);
     }
@@ -238,10 +244,6 @@ export class HttpStream implements StreamReceiver, OutletListener {
     this.onDrain();
   }
 
-  get #streamFields(): HttpField[] {
-    return [...this.#format.fields, ...STREAM_FIELDS];
-  }
-
   #respond(status: number, fields: readonly HttpField[]): void {
     this.#outlet.respond(status, fields.concat(this.#addedFields!));
     this.#addedFields = undefined;
@@ -249,7 +251,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
 
   #write(bytes: Uint8Array): boolean {
     if (this.#held.isOver) return true;
-    if (this.#addedFields !== undefined) this.#respond(200, this.#streamFields);
+    if (this.#addedFields !== undefined) this.#respond(200, [...this.#format.fields, ...STREAM_FIELDS]);
     return bytes.length === 0 || this.#outlet.write(bytes);
   }
 
@@ -338,7 +340,8 @@ export class HttpStream implements StreamReceiver, OutletListener {
       }
     } catch (reason) {
       if (!hasBegun || this.#held.isOver) throw reason;
-      // A compaction has taken the rest of the message.
+      // Usually, a compaction has taken the rest of the message.
+      reportFault(reason);
       this.#abort();
     } finally {
       this.#room = room.end();

@@ -40,6 +40,11 @@ export interface StreamFormat {
   empty?(error: RpcError | undefined): Content | undefined;
 }
 
+/** The whole response of a stream that ends before its first message. */
+export function emptyStream(format: StreamFormat, error: RpcError | undefined): Content {
+  return format.empty?.(error) ?? { fields: [...format.fields, ...STREAM_FIELDS], body: format.end(error) };
+}
+
 /**
  * The pieces of `content` behind the head that announces their size. To learn the size without keeping the pieces, they are made
  * twice; the first pass yields empty ones, so that it takes turns with other work.

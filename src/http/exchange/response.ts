@@ -35,12 +35,29 @@ export interface PiecedContent {
 /** A response that writes to the outlet itself. Nothing starts before `send`, so middleware may also drop it. */
 export class DirectResponse extends Response {
   readonly send: (request: HttpRequest) => void | Promise<void>;
+  /** Middleware may have set some. Reading them otherwise would make an object for nothing. */
+  hasHeaders = false;
 
   constructor(status: number, send: DirectResponse["send"]) {
     super(null, { status });
     this.send = send;
   }
+
+  override get headers(): Headers {
+    this.hasHeaders = true;
+    return super.headers;
+  }
+
+  /** Hono copies a response to which middleware adds a header. This stand-in leads from the copy back to `send`. */
+  override get body(): ReadableStream<Uint8Array<ArrayBuffer>> {
+    const pull = () => Promise.reject(new Error("middleware cannot read the body of a direct response"));
+    const body = new ReadableStream<Uint8Array<ArrayBuffer>>({ pull }, { highWaterMark: 0 });
+    originals.set(body, this);
+    return body;
+  }
 }
+
+const originals = new WeakMap<ReadableStream, DirectResponse>();
 
 export function wholeResponse({ method }: HttpRequest, { status = 200, fields, body }: Content): Response {
   // Hono copies the response to HEAD, so that has to be an ordinary one.
@@ -71,7 +88,12 @@ export function piecedResponse({ fields, pieces, size }: PiecedContent): Respons
 
 /** Resolves when the client has taken the response or has left, or a stream has begun. Rejects if its body fails. */
 export function sendResponse(request: HttpRequest, response: Response): void | Promise<void> {
-  return response instanceof DirectResponse ? response.send(request) : sendOrdinary(request, response);
+  const direct = response instanceof DirectResponse ? response : response.body && originals.get(response.body);
+  if (!direct) return sendOrdinary(request, response);
+  if (direct.hasHeaders || direct !== response) {
+    request.responseFields = [...request.responseFields, ...response.headers];
+  }
+  return direct.send(request);
 }
 
 /**

@@ -1,5 +1,5 @@
 import { Hono } from "hono";
-import { statusOfFault } from "../../transport/rpc/call/mod.ts";
+import { reportFault } from "../../transport/rpc/call/mod.ts";
 import { fetchRequestOf } from "./fetch_request.ts";
 import { notFound, textError } from "./plain_responses.ts";
 import type { HttpRequest } from "./request.ts";
@@ -13,7 +13,7 @@ export function createApp(): HttpApp {
   return new Hono<HttpEnvironment>({ getPath: (_request, options) => options!.env!.path })
     .notFound(notFound)
     .onError((error) => {
-      statusOfFault(error);
+      reportFault(error);
       return textError(500, "Internal Server Error");
     });
 }
@@ -27,7 +27,7 @@ export async function serveRequest(app: HttpApp, request: HttpRequest): Promise<
     await sendResponse(request, response instanceof Promise ? await response : response);
   } catch (reason) {
     request.outlet.abort();
-    statusOfFault(reason);
+    reportFault(reason);
   } finally {
     request.end();
   }

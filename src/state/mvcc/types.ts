@@ -1,12 +1,14 @@
 /** The vocabulary of the store's interface: queries, outcomes, forms of a record, sizes. */
 
+import { ExpectedError } from "../../base/expected_error.ts";
+
 export type { RangeQuery } from "../../base/range_request.ts";
 
 /** Why a revision cannot be read, compacted or hashed. Each has its error text at the api. */
 export type RevisionError = "compacted" | "future";
 
 /** Records that were still to be read are gone: a compaction did not wait for their reader any longer. */
-export class CompactedError extends Error {
+export class CompactedError extends ExpectedError {
   constructor() {
     super("the revision that was being read has been compacted");
     this.name = "CompactedError";

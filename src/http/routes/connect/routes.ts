@@ -11,7 +11,7 @@ import {
   type StreamMethod,
   type UnaryMethod,
 } from "../../../transport/rpc/call/mod.ts";
-import { call, respond, type StreamFormat, StreamResponse } from "../../call/mod.ts";
+import { call, emptyStream, respond, type StreamFormat, StreamResponse } from "../../call/mod.ts";
 import { type HttpApp, type HttpEnvironment, type HttpRequest, wholeResponse } from "../../exchange/mod.ts";
 import { jsonLimits } from "../json/mod.ts";
 import type { ServiceOptions } from "../service_options.ts";
@@ -98,7 +98,7 @@ function streamRoute(method: StreamMethod, descriptor: DescMethod, stopSignal: A
         return forward(request, stream.call(method, undefined, context), reservation);
       });
     } catch (reason) {
-      return new StreamResponse(options, (stream) => stream.cancel(rpcErrorOf(reason)));
+      return wholeResponse(request.http, emptyStream(format, rpcErrorOf(reason)));
     }
   };
 }

@@ -8,7 +8,7 @@
 import { updateCrc32c } from "../../../base/crc32c.ts";
 import { Lease } from "../../../gen/etcdserverpb/lease_pb.ts";
 import { Inspect } from "../../../gen/keelson/v1/inspect_pb.ts";
-import { CANCELED, factsOf, statusOf } from "../../../transport/rpc/call/mod.ts";
+import { CANCELED, factsOf, reportFault, statusOf } from "../../../transport/rpc/call/mod.ts";
 import type { Calls } from "./calls.ts";
 import { isDenial } from "./errors.ts";
 
@@ -23,12 +23,12 @@ export async function withLease(
   put: (lease: bigint) => Promise<bigint>,
 ): Promise<bigint> {
   const ID = tagOf(key) << 32n | BigInt(Math.floor(Math.random() * 2 ** 32));
-  const revoke = () => calls.complete(Lease.method.leaseRevoke, { ID }).catch(() => {});
+  const revoke = () => calls.complete(Lease.method.leaseRevoke, { ID }).catch(reportFault);
   const isRefusal = (reason: unknown): boolean => factsOf(statusOf(reason)).applied === "no";
   calls.setLeaseKey(key);
   await calls.complete(Lease.method.leaseGrant, { ID, TTL: BigInt(ttl) }).catch(async (reason) => {
     // The put is denied too, and the audit log then has its key. It cannot succeed without its lease.
-    if (isDenial(reason)) await put(ID).catch(() => {});
+    if (isDenial(reason)) await put(ID).catch(reportFault);
     else if (!isRefusal(reason)) void revoke();
     throw reason;
   });
@@ -58,8 +58,9 @@ export async function revokeReplaced(calls: Calls, key: Uint8Array, revision: bi
     // Another client may have attached a key to it.
     const { keys, grantedTTL } = await calls.complete(Lease.method.leaseTimeToLive, { ID, keys: true });
     if (grantedTTL > 0 && keys.length === 0) await calls.complete(Lease.method.leaseRevoke, { ID });
-  } catch {
+  } catch (reason) {
     // The lease expires.
+    reportFault(reason);
   }
 }
 

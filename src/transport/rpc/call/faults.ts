@@ -1,6 +1,7 @@
 /** What becomes of an exception that ends a call, on every protocol. */
 
 import { AssertionError } from "../../../base/assert.ts";
+import { ExpectedError } from "../../../base/expected_error.ts";
 import { type Logger, silentLogger } from "../../../io/log.ts";
 import { Code, RpcError } from "./call.ts";
 
@@ -17,12 +18,15 @@ export function statusOf(reason: unknown): RpcError {
   return new RpcError(Code.UNKNOWN, reason instanceof Error ? reason.message : String(reason));
 }
 
-/**
- * The same, for code that turns the exception into a response. A failed assertion ends the process instead, and any other
- * exception that is no RpcError is logged with its stack.
- */
+/** The same, for code that turns the exception into a response. It is reported first. */
 export function statusOfFault(reason: unknown): RpcError {
-  if (reason instanceof RpcError) return reason;
+  reportFault(reason);
+  return statusOf(reason);
+}
+
+/** For an exception that goes no further. A failed assertion ends the process, and any other bug is logged with its stack. */
+export function reportFault(reason: unknown): void {
+  if (reason instanceof RpcError || reason instanceof ExpectedError) return;
   if (reason instanceof AssertionError) {
     // Connect's router, among others, catches whatever is thrown through it.
     queueMicrotask(() => {
@@ -32,5 +36,4 @@ export function statusOfFault(reason: unknown): RpcError {
   }
   const stack = reason instanceof Error ? reason.stack : undefined;
   faultLog.error("a request failed with an unexpected exception", { "error": reason, "error-stacktrace": stack });
-  return statusOf(reason);
 }

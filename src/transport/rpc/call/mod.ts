@@ -30,7 +30,7 @@ export {
   retryAfterMs,
   tryLater,
 } from "./errors.ts";
-export { logFaultsTo, statusOf, statusOfFault } from "./faults.ts";
+export { logFaultsTo, reportFault, statusOf, statusOfFault } from "./faults.ts";
 export { ForwardedStreamCall, ForwardedUnaryCall } from "./forward.ts";
 export {
   callUnary,

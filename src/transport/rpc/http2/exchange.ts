@@ -1,7 +1,7 @@
 import type { MemoryBudget } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { HttpExchange, HttpField, StreamSecurity } from "../../../io/net.ts";
-import { type MessageBody, statusOfFault } from "../call/mod.ts";
+import { type MessageBody, reportFault } from "../call/mod.ts";
 import { HeaderList } from "./field.ts";
 import { HTTP2_STREAM_WINDOW_SIZE } from "./limits.ts";
 import { ErrorCode } from "../common/mod.ts";
@@ -30,7 +30,7 @@ export function exchangeApplication(onRequest: OnExchange): Application {
         try {
           onRequest(exchange, stream.budget);
         } catch (error) {
-          statusOfFault(error);
+          reportFault(error);
           exchange.abort();
         }
       }

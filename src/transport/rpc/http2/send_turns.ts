@@ -1,4 +1,4 @@
-import { statusOfFault } from "../call/mod.ts";
+import { reportFault } from "../call/mod.ts";
 import { HTTP2_OUTPUT_BUFFER_SIZE, HTTP2_WINDOW_UPDATE_FREE_MIN } from "./limits.ts";
 import type { CreditBucket } from "./credit.ts";
 import type { FrameWriter } from "./frame_writer.ts";
@@ -89,7 +89,7 @@ export class SendTurns {
     try {
       size = writer.filledData(stream.id, sizeMax, stream);
     } catch (error) {
-      statusOfFault(error);
+      reportFault(error);
       stream.onBodyFailed();
       return 0;
     }

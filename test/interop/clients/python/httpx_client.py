@@ -17,6 +17,7 @@ UPLOADS = [
     ("POST", "/etcdserverpb.KV/Put", {"content-type": "application/proto"}, 429),
     ("POST", "/etcdserverpb.KV/Put", JSON, 429),
     ("POST", "/etcdserverpb.KV/Put", {"content-type": "text/plain"}, 415),
+    ("POST", "/keelson.v1.Watch/Watch", {"content-type": "application/connect+proto"}, 200),
     ("POST", "/v3/kv/put", JSON, 429),
     ("POST", "/v3/kv/put", {"origin": "http://other.example"}, 403),
     ("PUT", "/kv/a", {}, 413),
