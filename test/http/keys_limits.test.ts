@@ -87,6 +87,6 @@ test("puts with a TTL whose clients leave at any moment keep no lease but the ke
   }
   await put("/kv/left?ttl=1h");
   expect(await raftIndex() - index).toBeGreaterThan(3n);
-  // A front thread cancels all calls of a closed connection: see the limits in src/http/keys/mod.ts.
+  // A front thread cancels all calls of a closed connection: see the limits in src/http/routes/keys/mod.ts.
   if (RING_SIZE === undefined) await until(async () => await leaseCount() === before);
 });

@@ -62,7 +62,7 @@ const LIMITS: Readonly<Record<string, number>> = {
   POOLED_SIZE_MIN: 8,
   WATCH_GATHERED_ROWS_MAX: 4,
   // Each seed starts dozens of members and opens hundreds of connections, so large buffers would cost it much time.
-  PEER_HTTP_SEGMENT_SIZE: 4096,
+  HTTP1_BUFFER_SIZE: 4096,
   SERIES_HOUR_COUNT: 8,
   SERIES_DAY_COUNT: 8,
   WAL_BUFFER_SIZE: 16 * 1024,

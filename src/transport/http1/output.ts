@@ -21,7 +21,7 @@ import { Watchdog } from "./watchdog.ts";
 export const HTTP1_HIGH_WATER = 256 * 1024;
 const LOW_WATER = 64 * 1024;
 /** Bytes gathered for one write; a larger piece gets a buffer of its own. */
-const BUFFER_SIZE = 64 * 1024;
+const HTTP1_BUFFER_SIZE = 64 * 1024;
 /** `share` copies no more than this. */
 const COPIED_SIZE_MAX = 48 * 1024;
 /** Shared bytes that are given to the stream at once, so that the progress of a slow client through them can be seen. */
@@ -276,10 +276,10 @@ export class Output {
   #block(segment: Segment): void {
     this.#isBlocked = true;
     this.#watchStall();
-    if (segment.buffer?.length !== BUFFER_SIZE) return;
+    if (segment.buffer?.length !== HTTP1_BUFFER_SIZE) return;
     // Thousands of paused clients would otherwise keep a whole buffer each.
     const copySize = this.#stream.keepCopy?.();
-    this.#count(segment, copySize ?? BUFFER_SIZE);
+    this.#count(segment, copySize ?? HTTP1_BUFFER_SIZE);
     if (copySize === undefined) return;
     buffers.give(segment.buffer);
     segment.buffer = undefined;
@@ -300,7 +300,7 @@ export class Output {
     if (this.#buffer !== undefined && this.#size + size <= this.#buffer.length) return this.#buffer;
     this.#closeSegment();
     this.#flushLater();
-    return this.#buffer = buffers.take(Math.max(size, BUFFER_SIZE));
+    return this.#buffer = buffers.take(Math.max(size, HTTP1_BUFFER_SIZE));
   }
 
   #closeChunk(): void {

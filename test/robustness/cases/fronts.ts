@@ -74,7 +74,7 @@ async function chooseCount(context: Context): Promise<void> {
 
 /** A copy of the sources gets a fault where a front takes a connection, since the sources have no switch for one. */
 async function endWithFault(context: Context): Promise<void> {
-  const sources = join(context.directory, "src"), file = join(sources, "http", "held_stream.ts");
+  const sources = join(context.directory, "src"), file = join(sources, "http", "server", "held_stream.ts");
   cpSync(join(PROJECT_DIRECTORY, "src"), sources, { recursive: true });
   const text = readFileSync(file, "utf8"), fault = 'new Error("the seeded fault")';
   for (const statement of [`throw ${fault};`, `setTimeout(() => { throw ${fault}; });`, `Promise.reject(${fault});`]) {
