@@ -21,16 +21,16 @@ const DELETE = 127;
 
 /** Gathers lines up to an empty one, in pieces of any size. It refuses control characters, so TLS is refused at its first byte. */
 export class HeadReader {
-  readonly #isLenient: boolean;
+  /** A line may end without a carriage return. */
+  readonly isLenient: boolean;
   #held = EMPTY_BYTES;
   #heldSize = 0;
   #lineSize = 0;
   #lineCount = 0;
   #isAfterCr = false;
 
-  /** `isLenient`: a line may end without a carriage return. */
   constructor(isLenient = false) {
-    this.#isLenient = isLenient;
+    this.isLenient = isLenient;
   }
 
   /** Whether no byte of the next block has arrived. */
@@ -75,7 +75,7 @@ export class HeadReader {
     for (let i = from; i < to; i++) {
       const byte = bytes[i];
       if (byte === LF) {
-        if (!isAfterCr && !this.#isLenient) throw new MalformedError("a line ends without a carriage return");
+        if (!isAfterCr && !this.isLenient) throw new MalformedError("a line ends without a carriage return");
         if (lineSize === 0) {
           this.#lineSize = this.#lineCount = 0;
           this.#isAfterCr = false;

@@ -4,7 +4,8 @@ import { HTTP_HEADER_TIMEOUT_MS } from "../../base/limits.ts";
 export interface Http1Rules {
   /**
    * Accepts what scripts send and Go's server accepts: lines of a head that end without a carriage return, and empty lines
-   * before a request. The framing of a body is always strict.
+   * before a request. The framing of a body is always strict. Such lines are always accepted in the first head of a
+   * connection, since health checks send them to every port.
    */
   readonly isLenient: boolean;
   /** One more connection is dropped as it comes. */

@@ -53,7 +53,7 @@ export class ServerConnection
   readonly output: Output;
   readonly #server: ConnectionServer;
   readonly #input: Input;
-  readonly #headReader: HeadReader;
+  #headReader = new HeadReader(true);
   #state: State = "head";
   #body: BodyReader | undefined = undefined;
   /** The exchange at hand, until its response is complete. */
@@ -85,7 +85,6 @@ export class ServerConnection
     this.output = new Output(stream, server.outputs, this);
     this.output.stallMs = server.rules.stallMs;
     this.#input = new Input(stream, this);
-    this.#headReader = new HeadReader(server.rules.isLenient);
     this.#lingerMs = server.rules.lingerMs;
     this.#deadlineMs = nowMs + server.rules.idleMs;
     this.#stalls = new Stalls(nowMs);
@@ -255,6 +254,7 @@ export class ServerConnection
     if (isEmpty && rules.isLenient && (bytes[at] === CR || bytes[at] === LF)) return at + 1;
     const end = reader.read(bytes, at);
     if (end >= 0) {
+      if (reader.isLenient && !rules.isLenient) this.#headReader = new HeadReader();
       this.#begin(parseRequestHead(reader.take(bytes, at, end)));
       return end;
     }

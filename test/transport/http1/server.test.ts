@@ -212,7 +212,6 @@ describe("what is malformed", () => {
     ],
     ["chunks in HTTP/1.0", "POST / HTTP/1.0\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"],
     ["another coding", "POST / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n", 501],
-    ["a bare line feed", "GET / HTTP/1.1\nHost: x\n\n"],
     ["a bare carriage return", "GET / HTTP/1.1\r\nHost: x\rY: z\r\n\r\n"],
     ["a folded line", "GET / HTTP/1.1\r\nHost: x\r\nX-A: 1\r\n 2\r\n\r\n"],
     ["a space before the colon", "GET / HTTP/1.1\r\nHost: x\r\nX-A : 1\r\n\r\n"],
@@ -253,6 +252,12 @@ describe("what is malformed", () => {
       expect(answer).not.toContain("smuggled");
       expect(isOver).toBe(true);
     }
+  });
+
+  test("a bare line feed is accepted only in the first head, which may be a health check's", () => {
+    const { answer, isOver } = say("GET /first HTTP/1.1\nHost: x\n\nGET /smuggled HTTP/1.1\nHost: x\n\n", Infinity);
+    expect([answer.slice(0, 12), answer.includes("smuggled")]).toEqual(["HTTP/1.1 200", false]);
+    expect([answer.includes("HTTP/1.1 400"), isOver]).toEqual([true, true]);
   });
 
   test("the handler of a body that turns out to be malformed is told that it was lost", () => {
