@@ -95,17 +95,21 @@ extend google.protobuf.MethodOptions {
   GatewayOptions gateway = 72380;
 }
 
+// How a client may call an RPC.
 message ClientOptions {
-  // Required. Whether the client may send a request again that a server may have executed. For etcd's RPCs, this follows
-  // etcd's Go client. The standard \`idempotency_level\` is not used: NO_SIDE_EFFECTS makes a Connect server accept GET.
+  // Whether it is safe to retry a request that the server may already have executed. Every RPC sets it; etcd's RPCs
+  // follow etcd's Go client. It replaces the standard \`idempotency_level\`, whose NO_SIDE_EFFECTS would make a Connect
+  // server accept GET.
   optional bool repeatable = 1;
-  // Required if only the responses are a stream. Whether it stays open until the caller ends it. Browsers carry such
-  // streams over a WebSocket, since they allow few HTTP/1.1 connections.
+  // Whether the stream stays open until the caller cancels it or it fails. Give such a call no deadline. Every
+  // server-streaming RPC sets it.
   optional bool endless = 2;
-  // The method's name in \`keelson/messages\`. By default, the RPC's name with a lowercase first letter.
+  // The method's name in the TypeScript module \`keelson/messages\`. Default: the RPC's name with a lowercase first
+  // letter.
   string name = 3;
 }
 
+// Where etcd's JSON gateway serves an RPC. Connect, gRPC and gRPC-Web always use the path /SERVICE/METHOD.
 message GatewayOptions {
   // Paths that accept the request as a POST of JSON. Each begins with /v3/.
   repeated string routes = 1;
@@ -1281,7 +1285,7 @@ message WatchResponse {
   repeated mvccpb.Event events = 11;
 }
 `,
-  "keelson/v1/inspect.proto": `// What is in a cluster, who changed it and how it is doing: for people who look at it, in the console and elsewhere.
+  "keelson/v1/inspect.proto": `// Read-only views of a cluster's keys, health and load, for dashboards and administration tools.
 syntax = "proto3";
 
 package keelson.v1;
@@ -1289,22 +1293,23 @@ package keelson.v1;
 import "keelson/options/v1/options.proto";
 import "mvccpb/kv.proto";
 
-// Every method returns what the caller's roles allow, and nothing else: who may read a part of the keys sees folders,
-// matches, sizes and slow calls of that part. Any user may ask for Overview and Series. Without access control everybody
-// may ask for everything. The member that is asked responds by itself, also without a leader; its state may be a moment old.
+// Browses keys and reports the cluster's health. The web console is built on this service.
 //
-// Times are milliseconds since 1970 in UTC, sizes are bytes.
+// If authentication is enabled, send a token from etcdserverpb.Auth/Authenticate in the \`Authorization\` header.
+// Folders, matches, sizes and slow calls then cover only the keys that the caller may read. Any user may call Overview
+// and Series.
 //
-// The console calls these and all other services by Connect below /console/api/. There, and nowhere else, a cookie says who
-// asks. POST /console/api/session with JSON, {"name": "alice", "password": "..."}, logs in: 204 and the cookie, or
-// an error as Connect writes it, {"code": "unauthenticated", "message": "..."}. DELETE /console/api/session logs out.
+// The member that receives a call responds from its own state, even without a leader, so results may be stale.
+// Timestamps are milliseconds since the Unix epoch, and sizes are in bytes.
 service Inspect {
-  // Returns the caller's identity and the console's mode. Needs no authentication.
+  // Returns the caller's user and roles, and the member's version. It needs no token, so a page can call it to learn
+  // whether to show a login form.
   rpc WhoAmI(WhoAmIRequest) returns (WhoAmIResponse) {
     option (keelson.options.v1.client) = {repeatable: true};
     option (keelson.options.v1.gateway) = {};
   }
-  // The state of all members, at once, then at every change of it, and at least every 2 seconds.
+  // Streams the health of the cluster and of each member: immediately, after every change, and at least every 2
+  // seconds. Each response replaces the previous one.
   rpc Overview(OverviewRequest) returns (stream OverviewResponse) {
     option (keelson.options.v1.client) = {
       repeatable: true
@@ -1312,22 +1317,23 @@ service Inspect {
     };
     option (keelson.options.v1.gateway) = {};
   }
-  // One level of the keys as a tree. Costs as much as the page that is asked for, however many keys there are.
+  // Lists one level of the keys below a prefix, like a directory. The keys "a/b" and "a/c/d" give the key "b" and the
+  // folder "c/" for the prefix "a/". The cost depends on the size of the page, not on the number of keys.
   rpc ListFolder(ListFolderRequest) returns (ListFolderResponse) {
     option (keelson.options.v1.client) = {repeatable: true};
     option (keelson.options.v1.gateway) = {};
   }
-  // What happened to one key, the newest first, as far back as compaction has left it.
+  // Returns the puts and deletes of one key that have not been compacted, newest first.
   rpc History(HistoryRequest) returns (HistoryResponse) {
     option (keelson.options.v1.client) = {repeatable: true};
     option (keelson.options.v1.gateway) = {};
   }
-  // Returns the revision of a time, from the times that this member has recorded.
+  // Returns the revision that the store had at a given time. Use it in a Range request to read the keys of that time.
   rpc RevisionAt(RevisionAtRequest) returns (RevisionAtResponse) {
     option (keelson.options.v1.client) = {repeatable: true};
     option (keelson.options.v1.gateway) = {};
   }
-  // Finds text in keys or values. Responses arrive during the search, at least twice a second.
+  // Finds a substring in keys or values. Results and progress arrive at least twice a second until the search ends.
   rpc Search(SearchRequest) returns (stream SearchResponse) {
     option (keelson.options.v1.client) = {
       repeatable: true
@@ -1335,8 +1341,8 @@ service Inspect {
     };
     option (keelson.options.v1.gateway) = {};
   }
-  // What takes how much space below a prefix. Responses arrive during the count, at least twice a second; each one replaces
-  // the one before it.
+  // Reports the storage used by each folder and key below a prefix. Partial totals arrive at least twice a second until
+  // the count ends. Each response replaces the previous one.
   rpc Space(SpaceRequest) returns (stream SpaceResponse) {
     option (keelson.options.v1.client) = {
       repeatable: true
@@ -1344,8 +1350,8 @@ service Inspect {
     };
     option (keelson.options.v1.gateway) = {};
   }
-  // Calls that took longer than --warning-unary-request-duration on this member: the last 200, the oldest first, then
-  // each new one.
+  // Streams the calls that took longer than --warning-unary-request-duration on this member: the last 200, oldest
+  // first, and then each new one.
   rpc SlowCalls(SlowCallsRequest) returns (stream SlowCall) {
     option (keelson.options.v1.client) = {
       repeatable: true
@@ -1353,7 +1359,7 @@ service Inspect {
     };
     option (keelson.options.v1.gateway) = {};
   }
-  // Returns a member's time series of the last hour or day.
+  // Returns a member's metrics for the last hour or day, as time series.
   rpc Series(SeriesRequest) returns (SeriesResponse) {
     option (keelson.options.v1.client) = {repeatable: true};
     option (keelson.options.v1.gateway) = {};
@@ -1363,33 +1369,35 @@ service Inspect {
 message WhoAmIRequest {}
 
 message WhoAmIResponse {
-  // Empty: no user. Where access control is enabled such a caller has to log in first.
+  // The caller's user name. Empty if the caller is not authenticated.
   string user = 1;
+  // Whether authentication is enabled.
   bool is_access_control_enabled = 2;
-  // May do everything: has the role root, or access control is not enabled.
+  // Whether the caller has full access: it has the root role, or authentication is disabled.
   bool is_admin = 3;
-  // What this member serves at /console/.
+  // Whether this member serves the web console at /console/.
   ConsoleMode console_mode = 4;
-  // Keelson's own version.
+  // The member's Keelson version.
   string version = 5;
-  // The version of etcd that it is compatible with.
+  // The etcd version that the member is compatible with.
   string etcd_version = 6;
   uint64 cluster_id = 7;
-  // The member that responds, and its name, which is empty for those who have to log in first.
+  // The ID of the responding member.
   uint64 member_id = 8;
+  // Its name. Empty if authentication is enabled and the caller is not authenticated.
   string member_name = 9;
-  // The caller's roles, where it is a user.
+  // The roles of \`user\`.
   repeated string roles = 10;
   // Whether this member serves keys over plain HTTP (--http-keys).
   bool has_http_keys = 11;
 }
 
-// --console
+// The setting of a member's --console flag. It does not restrict other clients.
 enum ConsoleMode {
-  // Not known: the server is older than the page.
+  // The member did not report a mode.
   CONSOLE_MODE_UNSPECIFIED = 0;
   CONSOLE_MODE_OFF = 1;
-  // Calls that come through /console/api/ and would change something are refused with PERMISSION_DENIED.
+  // The console shows data, but its writes fail with PERMISSION_DENIED.
   CONSOLE_MODE_READ_ONLY = 2;
   CONSOLE_MODE_ON = 3;
 }
@@ -1397,118 +1405,126 @@ enum ConsoleMode {
 message OverviewRequest {}
 
 message OverviewResponse {
-  // In the order of their names. The list is never empty.
+  // All members, sorted by name. Never empty.
   repeated MemberState members = 1;
-  // What is wrong, the worst first; empty where all is well.
+  // Current problems and warnings, most severe first.
   repeated Finding findings = 2;
-  // Of the member that responds.
+  // The storage quota of the responding member.
   Quota quota = 3;
-  // As the member tells it that stores it; missing where no member was started with --backup-to.
+  // The state of the continuous backup, from the member that uploads it. Unset if no member has --backup-to.
   Backup backup = 4;
-  // One sentence: "Healthy: 3 of 3 members up, tolerates 1 failure".
+  // A sentence for display, such as "Healthy: 3 of 3 members up, tolerates 1 failure".
   string summary = 5;
-  // Whether there is a leader, and so writes are taken.
+  // Whether the cluster has a leader, which writes require.
   bool is_serving = 6;
   uint64 cluster_id = 7;
-  // The newest revision of the keys, the oldest that can still be read (0: all can), and the number of keys that the
-  // caller may read.
+  // The store's current revision.
   int64 revision = 8;
+  // The oldest revision that can still be read; 0 if the store was never compacted.
   int64 compact_revision = 9;
+  // The number of keys that the caller may read.
   int64 key_count = 10;
-  // What the member that responds has seen since it started: the last 50 events, the newest first.
+  // The last 50 events that the responding member has seen since it started, newest first.
   repeated ClusterEvent events = 11;
-  // The last 50 actions and refusals of the autopilots of all members that respond, the newest first. Each text begins
-  // with the member's name. Empty without --cluster-peers.
+  // The last 50 Autopilot events of all reachable members, newest first. Each text begins with the member's name. Empty
+  // without --cluster-peers.
   repeated ClusterEvent autopilot_events = 12;
-  // Every member serves, and none has a problem.
+  // Whether every member serves requests, and none has a problem.
   bool is_healthy = 13;
 }
 
 // A change of the leader, the membership, a peer's connection or an alarm.
 message ClusterEvent {
   int64 time_ms = 1;
-  // "m2 became unreachable"
+  // A description for display, such as "m2 became unreachable".
   string text = 2;
-  // Unspecified: nothing is wrong.
+  // SEVERITY_UNSPECIFIED for an informational event.
   Severity severity = 3;
 }
 
+// A member's role in Raft.
 enum Role {
-  // It does not respond.
+  // The role is unknown, for example because the member is unreachable.
   ROLE_UNSPECIFIED = 0;
   ROLE_LEADER = 1;
   ROLE_FOLLOWER = 2;
-  // Has no vote.
+  // Replicates the data, but does not vote.
   ROLE_LEARNER = 3;
-  // Looks for a leader.
+  // Has no leader, and is trying to elect one.
   ROLE_CANDIDATE = 4;
 }
 
+// The status of one member.
 message MemberState {
   uint64 member_id = 1;
-  // Empty: it was added and has never been started.
+  // Empty if the member was added, but has never started.
   string name = 2;
   Role role = 3;
-  // False: everything from \`version\` on may be missing. \`problem\` says why.
+  // Whether the member responded. If false, \`version\` and all later fields may be unset.
   bool is_up = 4;
+  // Why \`is_up\` is false, for display.
   string problem = 5;
   repeated string client_urls = 6;
-  // Has no vote; also told of a member that does not respond.
+  // Whether it is a non-voting member. Unlike \`role\`, this is also known for an unreachable member.
   bool is_learner = 7;
-  // Of etcd, as a client sees it: "3.7.1".
+  // The etcd version that it reports to clients, such as "3.7.1".
   string version = 8;
-  // False: the member is an etcd, which tells nothing but its version. Everything below is missing.
+  // False if the member runs etcd. All later fields are then unset.
   bool is_keelson = 9;
-  // Log entries that the newest member has applied, and this one has not.
+  // How many fewer Raft log entries it has applied than the most advanced member.
   int64 entries_behind = 10;
-  // The 99th percentile of its WAL fsync latency over the last 5 minutes, in milliseconds; 0: it wrote nothing.
+  // The 99th percentile of its WAL fsync latency over the last 5 minutes; 0 if it wrote nothing.
   double sync_p99_ms = 11;
-  // Bytes that count against the quota, and the size of the database file.
+  // The bytes that count against its storage quota.
   int64 data_size = 12;
+  // The size of its database file.
   int64 file_size = 13;
-  // Memory of the process in bytes.
+  // The memory used by its process.
   int64 memory_size = 14;
-  // Calls a second that clients made, over the last seconds.
+  // The rate of client calls over the last few seconds.
   double calls_per_second = 15;
-  // When the first of its certificates runs out; 0: it has none.
+  // The earliest expiry time of its TLS certificates; 0 if it has none.
   int64 certificate_end_ms = 16;
-  // When it was started.
+  // The time at which its process started.
   int64 start_ms = 17;
-  // The leader that it sees; 0: none.
+  // The ID of the leader according to this member; 0 if it has none.
   uint64 leader_id = 18;
-  // The newest entry of the log that it knows to be committed, and the newest that it has applied.
+  // The index of the last Raft log entry that it knows to be committed.
   int64 commit_index = 19;
+  // The index of the last Raft log entry that it has applied.
   int64 applied_index = 20;
-  // Its quota in bytes; 0: there is no bound.
+  // Its storage quota; 0 if unlimited.
   int64 quota_size = 21;
-  // Missing where it was not started with --backup-to.
+  // Unset unless it runs with --backup-to.
   Backup backup = 22;
-  // Its clock when it responded.
+  // The time on its clock when it responded.
   int64 now_ms = 23;
   repeated PeerLatency peer_latencies = 24;
-  // Missing where it was not started with --cluster-peers. In an overview, its events are in \`autopilot_events\`.
+  // Unset unless it runs with --cluster-peers. Overview returns the events in OverviewResponse.autopilot_events
+  // instead.
   Autopilot autopilot = 25;
-  // Its data is known to be damaged, or to differ from that of the others.
+  // Whether its data is known to be corrupt, or to differ from that of the other members.
   bool is_damaged = 26;
-  // Why its disk is too small for its data, as in the errors of Status; empty if it is not.
+  // A message for display if its disk is too small for its data; otherwise empty.
   string disk_error = 27;
-  // Keelson's own version. Empty for etcd, and for Keelson up to 0.2.0.
+  // Its Keelson version. Empty for etcd, and for Keelson 0.2.0 or earlier.
   string keelson_version = 28;
-  // What it says of its disk and memory, as in the errors of Status. Missing up to Keelson 0.2.0.
+  // Messages for display about a lack of disk space or memory. Empty for Keelson 0.2.0 or earlier.
   repeated string capacity_errors = 29;
-  // The connected peers whose logs have forked from its own, as in the errors of Status.
+  // Messages for display about peers whose Raft logs have diverged from its own, as after a disk was reverted.
   repeated string fork_errors = 30;
-  // Its conditions, as the JSON array that /readyz?format=json has. Missing up to Keelson 0.3.0.
+  // Its health conditions, as the JSON array that GET /readyz?format=json also contains. docs/reference/conditions.md
+  // lists their codes. Empty for Keelson 0.3.0 or earlier.
   string conditions = 31;
-  // The members that it is connected to, and itself. Missing up to Keelson 0.4.0.
+  // The IDs of the members that it is connected to, and its own. Empty for Keelson 0.4.0 or earlier.
   repeated uint64 connected_ids = 32;
 }
 
-// What a member does, or refuses to do, to keep the cluster at its size.
+// The automatic membership management of a member with --cluster-peers, which adds, promotes and removes members.
 message Autopilot {
-  // Its last actions and refusals with their reasons, the newest first. A refusal is a warning.
+  // The recent changes that it made or refused to make, with reasons, newest first. A refusal has SEVERITY_WARNING.
   repeated ClusterEvent events = 1;
-  // The refusal that is still in force; empty if there is none.
+  // Why it currently refuses to make a change; empty if it does not.
   string refusal = 2;
 }
 
@@ -1518,19 +1534,21 @@ message PeerLatency {
   double p99_ms = 2;
 }
 
-// The cluster's copy in a store of objects. Times are 0 where there is nothing yet.
+// The state of the continuous backup (--backup-to). A backup consists of full snapshots, called bases, and the changes
+// after them. A timeline is one unbroken history of the cluster; a restore begins a new one. A timestamp is 0 if its
+// event has not happened yet.
 message Backup {
-  // This member stores the backup. Another one takes over if it stops.
+  // Whether this member currently uploads the backup. Another member takes over if it stops.
   bool is_on_duty = 1;
-  // The oldest base of the current timeline.
+  // The time of the oldest base in the current timeline.
   int64 first_ms = 2;
-  // Age of the oldest change that is not stored; 0 if all are.
+  // The age of the oldest change that is not backed up yet; 0 if there is none.
   int64 lag_ms = 3;
-  // When the newest base was taken.
+  // The time of the newest base.
   int64 base_ms = 4;
-  // The newest base that \`keelson backup verify\` has proven.
+  // The time of the newest base that \`keelson backup verify\` has checked.
   int64 verified_ms = 5;
-  // The newest moment that can be restored.
+  // The latest point in time that can be restored.
   int64 restorable_ms = 6;
   // The ID of the current timeline, as \`keelson backup list\` shows it; empty if there is none.
   string timeline = 7;
@@ -1546,87 +1564,92 @@ enum Severity {
   SEVERITY_WARNING = 2;
 }
 
-// \`keelson doctor\` prints the same ones.
+// A problem or warning, as \`keelson doctor\` prints it.
 message Finding {
   Severity severity = 1;
-  // What is wrong, without its subject: "is 6000 entries behind".
+  // A description for display after \`about\`, such as "is 6000 entries behind".
   string what = 2;
-  // What to do, with commands between backticks.
+  // Advice for the operator. Commands are enclosed in backticks.
   string remedy = 3;
-  // 0: it is about no member in particular.
+  // The affected member; 0 if the finding is not about one member.
   uint64 member_id = 4;
   // The subject: a member's name, or "cluster" or "versions".
   string about = 5;
-  // The code of its condition, such as "LAGGING".
+  // An identifier for programs, such as "LAGGING". docs/reference/conditions.md lists them.
   string code = 6;
 }
 
+// A member's storage quota (--quota-backend-bytes) and its usage, in bytes.
 message Quota {
-  // 0: there is no bound.
+  // The quota; 0 if unlimited.
   int64 limit = 1;
-  // All that counts: keys as they are now, their history, and leases. \`Space\` says what each of them takes.
+  // The total of current keys and values, their history, and leases. Inspect.Space reports usage by prefix.
   int64 used = 2;
-  // The part of it that leases take.
+  // The part of \`used\` that leases take.
   int64 leases = 3;
-  // Writes are refused, because some member's quota was used up: the alarm NOSPACE.
+  // Whether the NOSPACE alarm is active: a member has exceeded its quota, so the cluster refuses puts.
   bool is_alarm_raised = 4;
 }
 
 message ListFolderRequest {
-  // Keys that begin so, which need not be a folder: "/registry/pods/", or "" for all.
+  // The prefix to list, such as "/registry/pods/". It need not end with the delimiter. Default: all keys.
   bytes prefix = 1;
-  // Ends the name of a folder. Default: "/".
+  // The separator between the levels of a key. Default: "/".
   bytes delimiter = 2;
-  // The name of the last item of the page before. Default: from the beginning.
+  // To get the next page, the \`name\` of the previous page's last item.
   bytes after = 3;
-  // Items on a page. Default: 100, at most 1000. A key that is the prefix itself does not count.
+  // The maximum number of items. Default: 100, at most 1000. A key equal to the prefix does not count against it.
   int64 limit = 4;
-  // Default: the newest.
+  // The revision to read. For consistent pages, pass that of the first response. Default: the current one.
   int64 revision = 5;
 }
 
 message ListFolderResponse {
-  // In the order of their names' bytes.
+  // Sorted bytewise by name.
   repeated Item items = 1;
-  // There are items behind the last one.
+  // Whether another page follows.
   bool more = 2;
-  // The one that was read.
+  // The revision that was read.
   int64 revision = 3;
-  // Keys below the prefix on all pages.
+  // The total number of keys with the prefix, at any depth and on all pages.
   int64 key_count = 4;
 }
 
+// A key, or a folder that stands for all keys with a common prefix.
 message Item {
-  // What follows the prefix: of a folder up to its delimiter, that included.
+  // The name relative to the request's prefix. A folder's name ends with the delimiter.
   bytes name = 1;
-  // Of a folder: keys below it. 0: the item is a key.
+  // For a folder, the number of keys in it at any depth. 0 means that the item is a key.
   int64 key_count = 2;
-  // Of a key: all but its value.
+  // For a key, its full name and metadata, without the value.
   mvccpb.KeyValue key = 3;
+  // For a key, the size of its value.
   int64 value_size = 4;
 }
 
 message HistoryRequest {
   bytes key = 1;
-  // Only changes before this revision: the last one of the page before. Default: from the newest.
+  // Returns only changes before this revision. To get the next page, pass the \`mod_revision\` of the previous page's
+  // last change. Default: begin with the newest change.
   int64 before_revision = 2;
-  // Default: 20, at most 1000. Large values make a page shorter.
+  // The maximum number of changes. Default: 20, at most 1000. A page may have fewer if the values are large.
   int64 limit = 3;
 }
 
 message HistoryResponse {
   repeated Change changes = 1;
-  // What happened before this revision is gone; 0: nothing is.
+  // History before this revision has been compacted; 0 if the store was never compacted.
   int64 compact_revision = 2;
-  // There are older changes than the last one.
+  // Whether another page, with older changes, follows.
   bool more = 3;
 }
 
+// One put or delete of a key.
 message Change {
-  // Of a deletion only key and mod_revision are set.
+  // The key after the change. For a delete, only \`key\` and \`mod_revision\` are set.
   mvccpb.KeyValue kv = 1;
   bool is_delete = 2;
-  // When this member applied it, to the second. 0: it is older than what was noted.
+  // When this member applied the change, to the second; 0 if it has no record of that time.
   int64 time_ms = 3;
 }
 
@@ -1634,87 +1657,92 @@ message RevisionAtRequest {
   int64 time_ms = 1;
 }
 
-// A member records its revision once a second, and thins out old records. These are the two records around the time,
-// of the member that had the highest revision then.
+// Each member samples its revision once a second, and keeps fewer samples as they age. The response has the samples
+// before and after the requested time, from the member that had the highest revision then.
 message RevisionAtResponse {
-  // The last record at or before the time, so never a later state. 0: there is none.
+  // The revision of the last sample at or before the requested time; 0 if there is none. It includes no later write.
   int64 revision = 1;
+  // The time of that sample.
   int64 time_ms = 2;
-  // The record after it. 0: nothing has changed since. Its time is 0 if the member did not see those changes.
+  // The revision of the next sample; 0 if nothing has changed since.
   int64 next_revision = 3;
+  // The time of the next sample; 0 if the member did not see those changes happen.
   int64 next_time_ms = 4;
-  // The member was running at that time, and had applied no later revision than \`revision\`.
+  // Whether the member was running at the requested time, and had applied nothing after \`revision\`.
   bool is_exact = 5;
-  // The member's clock.
+  // The current time on the member's clock.
   int64 now_ms = 6;
-  // Members that did not respond, or whose clock differs. They may have had a later revision.
+  // The number of members left out because they were unreachable or their clocks differ. They may have had a later
+  // revision.
   uint32 unheard_members = 7;
 }
 
 message SearchRequest {
-  // Only keys that begin so. Default: all.
+  // Searches only keys with this prefix. Default: all keys.
   bytes prefix = 1;
-  // At least one byte. The letters a to z are found in both cases.
+  // The substring to find. It must not be empty. ASCII letters match in either case.
   bytes text = 2;
-  // Values are searched, too.
+  // Whether to search values as well as keys.
   bool in_values = 3;
-  // Ends the search. Default: 100, at most 1000.
+  // The maximum number of matches. Default: 100, at most 1000.
   int64 limit = 4;
 }
 
 message SearchResponse {
-  // New ones, in the order of their keys.
+  // The matches found since the previous response, sorted by key.
   repeated Match matches = 1;
-  // How far it is: of \`total_keys\` so many were looked at.
+  // Progress: how many of \`total_keys\` have been searched.
   int64 searched_keys = 2;
   int64 total_keys = 3;
-  // The last response.
+  // True in the last response.
   bool is_done = 4;
-  // The limit ended the search: there may be more matches.
+  // Whether the search stopped at \`limit\`, so that there may be more matches.
   bool more = 5;
 }
 
 message Match {
-  // All but its value.
+  // The key and its metadata, without the value.
   mvccpb.KeyValue key = 1;
   int64 value_size = 2;
-  // Where the text is in the value: a part of it with the first place, up to 200 bytes. Empty: it is in the key.
+  // Up to 200 bytes of the value around the first occurrence. Empty if the text was found in the key.
   bytes excerpt = 3;
-  // Where that part begins.
+  // The byte offset of \`excerpt\` in the value.
   int64 excerpt_offset = 4;
 }
 
 message SpaceRequest {
-  // Only keys that begin so. Default: all.
+  // Counts only keys with this prefix. Default: all keys.
   bytes prefix = 1;
-  // Ends the name of a folder. Default: "/".
+  // The separator between the levels of a key. Default: "/".
   bytes delimiter = 2;
-  // The largest so many. Default: 50, at most 1000.
+  // How many of the largest folders and keys to return. Default: 50, at most 1000.
   int64 limit = 3;
 }
 
 message SpaceResponse {
-  // The largest first, by live and history together. Where there are too many folders to count, some of the small ones
-  // are missing.
+  // Sorted by \`live_size\` plus \`history_size\`, largest first. If there are very many folders, some small ones are
+  // omitted.
   repeated Use uses = 1;
-  // All below the prefix.
+  // The total for the prefix, including folders and keys that are not in \`uses\`.
   Use total = 2;
-  // How far it is: of \`total_revisions\` so many were looked at.
+  // Progress: how many of \`total_revisions\` have been counted.
   int64 counted_revisions = 3;
   int64 total_revisions = 4;
-  // The last response.
+  // True in the last response.
   bool is_done = 5;
 }
 
+// The storage used by one key or folder.
 message Use {
-  // As in Item.
+  // The name relative to the request's prefix. A folder's name ends with the delimiter.
   bytes name = 1;
   bool is_folder = 2;
   int64 key_count = 3;
-  // Revisions that are not the newest of a living key.
+  // The number of stored revisions that are not the current version of an existing key.
   int64 old_revision_count = 4;
-  // Bytes that count against the quota: keys as they are now, and older revisions.
+  // The bytes of the quota that current keys and values use.
   int64 live_size = 5;
+  // The bytes of the quota that older revisions use. Compaction frees them.
   int64 history_size = 6;
 }
 
@@ -1723,62 +1751,66 @@ message SlowCallsRequest {}
 message SlowCall {
   // When the response was sent.
   int64 time_ms = 1;
-  // "/etcdserverpb.KV/Range"
+  // The RPC's path, such as "/etcdserverpb.KV/Range".
   string method = 2;
-  // What it read or wrote, where it names keys: as in a RangeRequest. A transaction's first.
+  // With \`range_end\`, the keys that the call read or wrote, as in a RangeRequest. For a transaction, its first range.
+  // Empty if the call names no keys.
   bytes key = 3;
   bytes range_end = 4;
-  // Empty: no user.
+  // The caller's user name. Empty if the caller was not authenticated.
   string user = 5;
-  // Missing where nothing was written and no keys were read.
+  // Unset if the call neither wrote anything nor read keys.
   Phases phases = 6;
   double duration_ms = 7;
   int64 request_size = 8;
   int64 response_size = 9;
   // The client's address and port.
   string remote = 10;
-  // gRPC's status; 0: OK.
+  // The gRPC status code; 0 is OK.
   int32 code = 11;
 }
 
-// Where the time of a request went, in milliseconds.
+// A call's latency by phase, in milliseconds.
 message Phases {
-  // Until this member's log had it: waiting for a turn, for a leader, for the write before.
+  // Waiting before the write to this member's WAL: for other requests, for a leader, or for the previous write.
   double queue_ms = 1;
-  // Written to the log, and synced.
+  // Writing and syncing the WAL.
   double disk_ms = 2;
-  // Until a quorum had it, too. A read: until the leader was confirmed, and this member had caught up.
+  // For a write, replication to a quorum. For a read, confirming the leader and catching up with it.
   double quorum_ms = 3;
-  // Waiting for the entries before it, and applied. A read: carried out.
+  // For a write, applying it and the entries before it. For a read, executing it.
   double apply_ms = 4;
-  // Until the connection had taken all of a large response.
+  // Writing a large response to the connection.
   double sending_ms = 5;
 }
 
 message SeriesRequest {
-  // A day, by minutes. Default: an hour, by 5 seconds.
+  // If true, returns the last day with one sample a minute. Otherwise, the last hour with one every 5 seconds.
   bool is_day = 1;
-  // Default: the member that responds. One of etcd has none.
+  // The member to report on. Default: the responding member. A member that runs etcd has no time series.
   uint64 member_id = 2;
 }
 
 message SeriesResponse {
-  // When the first value of each line was taken, and the time between two.
+  // The time of the first sample in each line.
   int64 start_ms = 1;
+  // The interval between samples.
   int64 step_ms = 2;
-  // All have the same number of values.
+  // One line for each metric. All have the same number of samples.
   repeated Line lines = 3;
 }
 
+// The time series of one metric.
 message Line {
-  // member/stats/readings.ts has all names. "puts": their number a second; names end in their unit, if they have one.
+  // The metric's name, with its unit if it has one: for example "puts_per_second", "put_p99_ms", "memory_bytes" or
+  // "keys".
   string name = 1;
   uint64 member_id = 2;
-  // The oldest first. NaN: nothing was measured, as while the member did not run.
+  // The samples, oldest first. NaN means that nothing was measured, for example while the member was down.
   repeated float values = 3;
 }
 `,
-  "keelson/v1/lease.proto": `// Keeping a lease alive from a browser, where a stream of requests cannot be sent.
+  "keelson/v1/lease.proto": `// Lease renewal for clients that cannot stream requests, such as browsers.
 syntax = "proto3";
 
 package keelson.v1;
@@ -1786,9 +1818,10 @@ package keelson.v1;
 import "etcdserverpb/lease.proto";
 import "keelson/options/v1/options.proto";
 
+// A unary alternative to etcdserverpb.Lease/LeaseKeepAlive. Grant and revoke leases with etcdserverpb.Lease.
 service Lease {
-  // One renewal, with the response of etcdserverpb.Lease.LeaseKeepAlive: with TTL 0 if the lease is gone. Call it
-  // again after a third of the TTL.
+  // Renews a lease once, and returns its new TTL in seconds. Call it again after a third of that time. If the lease has
+  // expired or was revoked, the call succeeds with a TTL of 0. It is safe to retry.
   rpc KeepAlive(etcdserverpb.LeaseKeepAliveRequest) returns (etcdserverpb.LeaseKeepAliveResponse) {
     option (keelson.options.v1.client) = {repeatable: true};
     option (keelson.options.v1.gateway) = {};
@@ -1803,10 +1836,17 @@ package keelson.v1;
 import "etcdserverpb/header.proto";
 import "keelson/options/v1/options.proto";
 
-// A namespace is a key prefix with limits. Keys, revisions and permissions stay as they are in etcd. Every method requires
-// a quorum, and all but Usage and CheckPlan the root role. Names and prefixes may contain any bytes.
+// Manages namespaces. A namespace is a key prefix with limits on storage and requests. It does not rewrite keys or
+// grant permissions.
+//
+// A tenant is the unit to which limits apply. Normally that is the whole namespace. If the namespace sets \`each\`, every
+// folder directly below its prefix, called a child, is a tenant: "/teams/" has children such as "/teams/red/".
+//
+// Every method needs a quorum, and all but Usage and CheckPlan need the root role. Names and prefixes may contain any
+// bytes.
 service Namespaces {
-  // Defines a namespace. ALREADY_EXISTS: the name is taken. FAILED_PRECONDITION: the prefix overlaps another namespace.
+  // Creates a namespace. Fails with ALREADY_EXISTS if the name is taken, and with FAILED_PRECONDITION if the prefix
+  // overlaps that of another namespace.
   rpc Create(NamespaceCreateRequest) returns (NamespaceResponse) {
     option (keelson.options.v1.client) = {repeatable: false};
     option (keelson.options.v1.gateway) = {};
@@ -1821,69 +1861,76 @@ service Namespaces {
     option (keelson.options.v1.client) = {repeatable: true};
     option (keelson.options.v1.gateway) = {};
   }
-  // Changes limits. A limit may be lower than the present usage.
+  // Changes a namespace's limits. A limit may be lower than the current usage; no keys are deleted.
   rpc Update(NamespaceUpdateRequest) returns (NamespaceResponse) {
     option (keelson.options.v1.client) = {repeatable: false};
     option (keelson.options.v1.gateway) = {};
   }
-  // Gives one child of a namespace with \`each\` other limits.
+  // Overrides the limits for one child of a namespace that sets \`each\`.
   rpc UpdateChild(NamespaceUpdateChildRequest) returns (NamespaceResponse) {
     option (keelson.options.v1.client) = {repeatable: false};
     option (keelson.options.v1.gateway) = {};
   }
-  // Returns the limits and usage of the tenants whose keys the caller may all read.
+  // Returns the limits and usage of tenants. A tenant is included only if the caller may read all of its keys.
   rpc Usage(NamespaceUsageRequest) returns (NamespaceUsageResponse) {
     option (keelson.options.v1.client) = {repeatable: true};
     option (keelson.options.v1.gateway) = {};
   }
-  // Says whether a series of writes within a prefix would be admitted, and writes nothing. It judges them as this caller's,
-  // with the metadata of this call, on the member that responds. The caller must be able to read the whole prefix.
+  // A dry run for a bulk change, such as an import or a rollback: reports whether permissions, limits or quotas would
+  // refuse the writes. It assumes that this caller sends them to this member, with this call's metadata. The caller
+  // needs read permission for the whole prefix.
   rpc CheckPlan(CheckPlanRequest) returns (CheckPlanResponse) {
     option (keelson.options.v1.client) = {repeatable: true};
     option (keelson.options.v1.gateway) = {};
   }
-  // Removes a definition, also a damaged one, and returns it. The keys of the namespace are kept.
+  // Deletes a namespace's definition, even an invalid one, and returns it. The keys below its prefix are kept.
   rpc Delete(NamespaceDeleteRequest) returns (NamespaceResponse) {
     option (keelson.options.v1.client) = {repeatable: false};
     option (keelson.options.v1.gateway) = {};
   }
 }
 
-// 0 means no limit. With \`each\`, every child has these limits for itself.
+// The limits of one tenant. 0 means unlimited.
 message NamespaceLimits {
-  // Limits NamespaceUsage.live_bytes.
+  // The maximum total size of current keys and values (NamespaceUsage.live_bytes).
   uint64 bytes = 1;
+  // The maximum number of keys.
   uint64 keys = 2;
-  // Key-value requests per second on each member.
+  // The maximum rate of key-value requests, on each member.
   uint64 requests_per_second = 3;
   // Puts are refused while NamespaceUsage.history_bytes is at least this.
   uint64 history_bytes = 4;
-  // Leases granted through each member.
+  // The maximum number of leases granted through each member.
   uint64 leases = 5;
-  // Watchers on each member.
+  // The maximum number of watchers on each member.
   uint64 watchers = 6;
-  // Puts and deletes are refused.
+  // If true, puts and deletes are refused.
   bool read_only = 7;
 }
 
+// The resources used by one tenant, or by all children of a namespace together.
 message NamespaceUsage {
-  // Keys and values of the live keys.
+  // The total size of current keys and values.
   uint64 live_bytes = 1;
   uint64 keys = 2;
-  // Keys and values of superseded and deleted revisions that have not been compacted.
+  // The total size of overwritten and deleted keys and values that have not been compacted.
   uint64 history_bytes = 3;
-  // Those created through the member that responds, since it started.
+  // The number of existing leases that were granted through the responding member since it started.
   uint64 leases = 4;
+  // The number of watchers on the responding member.
   uint64 watchers = 5;
-  // Key-value requests that the member admitted, averaged over five seconds and rounded up.
+  // The rate of key-value requests that the responding member accepted, averaged over five seconds and rounded up.
   uint64 requests_per_second = 6;
-  // Keys, history and leases, as the cluster's quota counts them.
+  // The bytes of the cluster's storage quota that the tenant's keys, history and leases use.
   uint64 stored_bytes = 7;
-  // The tenant's share of the cluster's quota; 0 if there is no quota, and in a sum over children.
+  // The tenant's fair share of the cluster's storage quota. As the quota fills, tenants above their share are refused
+  // first. 0 if there is no quota, and in a sum over children.
   uint64 share_bytes = 8;
-  // The member that responds refuses its puts and lease grants for that share. False in a sum over children.
+  // Whether the responding member refuses the tenant's puts and lease grants because it exceeds \`share_bytes\`. False in
+  // a sum over children.
   bool is_share_exceeded = 9;
-  // Leases of users who may also write other tenants, which are not among \`leases\`. 0 in a sum over children.
+  // The number of leases of users who may write to both this tenant and others. \`leases\` does not include them. 0 in a
+  // sum over children.
   uint64 shared_leases = 10;
 }
 
@@ -1892,8 +1939,8 @@ message Namespace {
   bytes name = 1;
   // 1 to 1024 bytes.
   bytes prefix = 2;
-  // The limits apply to each child: the prefix followed by everything up to and including the next "/". Keys without
-  // another "/" form one more child, whose prefix is that of the namespace.
+  // If true, the limits apply to each child separately. A key's child is the namespace's prefix plus everything up to
+  // and including the next "/". Keys without another "/" form one more child, whose prefix is that of the namespace.
   bool each = 3;
   NamespaceLimits limits = 4;
   // With \`each\`, the sum over all children.
@@ -1904,27 +1951,29 @@ message Namespace {
   uint64 child_count = 7;
 }
 
-// A tenant: a child, or in NamespaceUsageResponse also a namespace without \`each\`.
+// One tenant: a child of a namespace. In NamespaceUsageResponse, it may also be a namespace that does not set \`each\`.
 message NamespaceChild {
   // The whole prefix, such as "/tenant-a/".
   bytes prefix = 1;
   NamespaceUsage usage = 2;
   // The limits in effect.
   NamespaceLimits limits = 3;
-  // Some of them were set with UpdateChild.
+  // Whether UpdateChild has overridden any of the limits.
   bool has_own_limits = 4;
   // The name of its namespace.
   bytes name = 5;
-  // It stands for the keys of a namespace with \`each\` that belong to no child. New children get its limits.
+  // True for the entry that covers the keys directly below the prefix of a namespace with \`each\`, outside any folder.
+  // Its limits are also those that a new child gets.
   bool is_parent = 6;
 }
 
-// A stored definition that is not in effect.
+// A stored namespace definition that is not enforced, for example because it is invalid. Delete removes it.
 message IgnoredNamespace {
   bytes name = 1;
   string reason = 2;
 }
 
+// Namespace describes these fields.
 message NamespaceCreateRequest {
   bytes name = 1;
   bytes prefix = 2;
@@ -1942,13 +1991,13 @@ message NamespaceListResponse {
 
 message NamespaceGetRequest {
   bytes name = 1;
-  // Returns the children whose prefixes sort after this one.
+  // To get the next page of children, the prefix of the previous page's last child.
   bytes children_after = 2;
-  // 0 means 1000, which is also the maximum.
+  // The maximum number of children. Default and maximum: 1000.
   uint32 children_limit = 3;
 }
 
-// A limit that is absent stays as it is; 0 removes it.
+// NamespaceLimits describes the limits. An unset field leaves its limit unchanged, and 0 removes the limit.
 message NamespaceUpdateRequest {
   bytes name = 1;
   oneof new_bytes {
@@ -1975,18 +2024,18 @@ message NamespaceUpdateRequest {
 }
 
 message NamespaceUpdateChildRequest {
-  // The namespace's name, and the limits that the child gets for itself.
+  // The namespace's name, and the limits to override for the child.
   NamespaceUpdateRequest update = 1;
-  // Its whole prefix, or its name: "/teams/red/" or "red".
+  // The child's full prefix or its name, such as "/teams/red/" or "red".
   bytes child = 2;
-  // First drops the limits that the child has for itself.
+  // If true, removes the child's existing overrides before applying \`update\`.
   bool reset = 3;
 }
 
 message NamespaceUsageRequest {
-  // Only the tenants that have keys with this prefix, or would.
+  // Returns only tenants to which a key with this prefix could belong. Default: all tenants.
   bytes prefix = 1;
-  // Returns up to 1000 tenants whose prefixes sort after this one.
+  // To get the next page, the prefix of the previous page's last tenant. A page has up to 1000 tenants.
   bytes after = 2;
 }
 
@@ -1994,47 +2043,59 @@ message NamespaceUsageResponse {
   etcdserverpb.ResponseHeader header = 1;
   // Ordered by prefix.
   repeated NamespaceChild tenants = 2;
+  // Whether another page follows.
   bool has_more = 3;
-  // The caller may send the metadata "keelson-maintenance: true", with which only the limits on bytes and keys apply.
+  // Whether the caller may send the request header "keelson-maintenance: true". It exempts a request from all of a
+  // tenant's limits except \`bytes\` and \`keys\`.
   bool may_maintain = 4;
-  // The cluster's quota on the member that responds, 0 for none, and what counts against it.
+  // The cluster's storage quota, as set on the responding member; 0 if unlimited.
   uint64 quota_bytes = 5;
+  // The bytes of that quota that are in use.
   uint64 quota_used_bytes = 6;
 }
 
-// The writes are assumed to come in a rollback's order: deletes last, unless a tenant's quota needs them earlier. A request
-// without parts only returns the scopes and boundaries, by which the writes are divided into parts.
+// Call CheckPlan twice. The first call has no \`parts\`, and returns \`scopes\` and \`boundaries\`. Group the planned writes
+// by those, and send each group's totals as a part in the second call.
+//
+// The check assumes that deletes come after puts, unless a tenant's quota requires them earlier.
 message CheckPlanRequest {
-  // Empty: all keys. All other keys and prefixes of the request and the response are relative to it.
+  // The common prefix of the planned writes; empty for all keys. All other keys and prefixes in the request and the
+  // response are relative to it.
   bytes prefix = 1;
-  // At most 20,000.
+  // The planned writes, in at most 20,000 groups.
   repeated PlanPart parts = 2;
-  // Leases to which keys are attached; at most 20,000.
+  // The IDs of the leases to which the puts attach keys; at most 20,000.
   repeated int64 leases = 3;
-  // The largest key with its value.
+  // The size of the largest put: its key plus its value.
   uint64 largest_put_bytes = 4;
 }
 
-// The totals of the changes to keys that have the same tenant, or none, and no boundary between them.
+// The totals for one group of planned writes. Its keys all belong to the same tenant, or all to none, and none of
+// CheckPlanResponse.boundaries lies between them.
 message PlanPart {
-  // Any of those keys.
+  // Any one key of the group.
   bytes key = 1;
+  // The number of puts of new keys.
   uint64 creates = 2;
+  // The number of puts of existing keys.
   uint64 updates = 3;
+  // The number of deleted keys.
   uint64 deletes = 4;
-  // The keys and values that are put, and those keys alone.
+  // The total size of the keys and values that are put.
   uint64 put_bytes = 5;
+  // The part of \`put_bytes\` that is keys.
   uint64 put_key_bytes = 6;
-  // What the puts add, not counting those that shrink a value.
+  // The total growth in keys and values from the puts. A put that shrinks a value counts as 0.
   uint64 added_bytes = 7;
-  // The keys and values that the updates replace.
+  // The total size of the keys and old values that the updates replace.
   uint64 replaced_bytes = 8;
-  // The keys and values that are deleted, and those keys alone.
+  // The total size of the keys and values that are deleted.
   uint64 deleted_bytes = 9;
+  // The part of \`deleted_bytes\` that is keys.
   uint64 deleted_key_bytes = 10;
 }
 
-// A tenant, or with \`each\` the parent of tenants: see Namespace.
+// A prefix that is one tenant or, if \`each\` is true, whose children are tenants.
 message PlanScope {
   bytes prefix = 1;
   bool each = 2;
@@ -2042,13 +2103,15 @@ message PlanScope {
 
 message CheckPlanResponse {
   etcdserverpb.ResponseHeader header = 1;
-  // Ordered by prefix. Empty if all keys with the request's prefix have the same tenant, or none.
+  // The tenants below the request's prefix, sorted by prefix. Empty if all its keys belong to the same tenant, or to
+  // none.
   repeated PlanScope scopes = 2;
   // The keys at which the caller's write permission begins or ends, in order.
   repeated bytes boundaries = 3;
-  // Sentences that say why a write would be refused, or would stop all other clients, and what lifts that.
+  // Messages for display, each with a remedy: why a write would be refused, or would block all other clients. Empty if
+  // the plan can proceed.
   repeated string obstacles = 4;
-  // Sentences about other consequences.
+  // Messages for display about consequences that do not prevent the writes.
   repeated string warnings = 5;
 }
 
@@ -2058,12 +2121,13 @@ message NamespaceDeleteRequest {
 
 message NamespaceResponse {
   etcdserverpb.ResponseHeader header = 1;
-  // Only the name is set if Delete removed an ignored definition.
+  // Only the name is set if Delete removed an IgnoredNamespace.
   Namespace namespace = 2;
-  // For Get a page, ordered by prefix; for UpdateChild that child.
+  // For Get, one page of children, sorted by prefix. For UpdateChild, the updated child.
   repeated NamespaceChild children = 3;
+  // Whether another page of children follows.
   bool has_more_children = 4;
-  // After a change: quotas that add up to more than the cluster has, and what tenants of one prefix share in turn.
+  // Messages for display after a change, for example that the tenants' limits add up to more than the cluster's quota.
   repeated string warnings = 5;
 }
 `,

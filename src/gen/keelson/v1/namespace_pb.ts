@@ -17,25 +17,27 @@ export const file_keelson_v1_namespace: GenFile = /*@__PURE__*/
   fileDesc("ChprZWVsc29uL3YxL25hbWVzcGFjZS5wcm90bxIKa2VlbHNvbi52MSKXAQoPTmFtZXNwYWNlTGltaXRzEg0KBWJ5dGVzGAEgASgEEgwKBGtleXMYAiABKAQSGwoTcmVxdWVzdHNfcGVyX3NlY29uZBgDIAEoBBIVCg1oaXN0b3J5X2J5dGVzGAQgASgEEg4KBmxlYXNlcxgFIAEoBBIQCgh3YXRjaGVycxgGIAEoBBIRCglyZWFkX29ubHkYByABKAgi5QEKDk5hbWVzcGFjZVVzYWdlEhIKCmxpdmVfYnl0ZXMYASABKAQSDAoEa2V5cxgCIAEoBBIVCg1oaXN0b3J5X2J5dGVzGAMgASgEEg4KBmxlYXNlcxgEIAEoBBIQCgh3YXRjaGVycxgFIAEoBBIbChNyZXF1ZXN0c19wZXJfc2Vjb25kGAYgASgEEhQKDHN0b3JlZF9ieXRlcxgHIAEoBBITCgtzaGFyZV9ieXRlcxgIIAEoBBIZChFpc19zaGFyZV9leGNlZWRlZBgJIAEoCBIVCg1zaGFyZWRfbGVhc2VzGAogASgEIrkBCglOYW1lc3BhY2USDAoEbmFtZRgBIAEoDBIOCgZwcmVmaXgYAiABKAwSDAoEZWFjaBgDIAEoCBIrCgZsaW1pdHMYBCABKAsyGy5rZWVsc29uLnYxLk5hbWVzcGFjZUxpbWl0cxIpCgV1c2FnZRgFIAEoCzIaLmtlZWxzb24udjEuTmFtZXNwYWNlVXNhZ2USEwoLaXNfY291bnRpbmcYBiABKAgSEwoLY2hpbGRfY291bnQYByABKAQisQEKDk5hbWVzcGFjZUNoaWxkEg4KBnByZWZpeBgBIAEoDBIpCgV1c2FnZRgCIAEoCzIaLmtlZWxzb24udjEuTmFtZXNwYWNlVXNhZ2USKwoGbGltaXRzGAMgASgLMhsua2VlbHNvbi52MS5OYW1lc3BhY2VMaW1pdHMSFgoOaGFzX293bl9saW1pdHMYBCABKAgSDAoEbmFtZRgFIAEoDBIRCglpc19wYXJlbnQYBiABKAgiMAoQSWdub3JlZE5hbWVzcGFjZRIMCgRuYW1lGAEgASgMEg4KBnJlYXNvbhgCIAEoCSJxChZOYW1lc3BhY2VDcmVhdGVSZXF1ZXN0EgwKBG5hbWUYASABKAwSDgoGcHJlZml4GAIgASgMEgwKBGVhY2gYAyABKAgSKwoGbGltaXRzGAQgASgLMhsua2VlbHNvbi52MS5OYW1lc3BhY2VMaW1pdHMiFgoUTmFtZXNwYWNlTGlzdFJlcXVlc3QinwEKFU5hbWVzcGFjZUxpc3RSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXISKQoKbmFtZXNwYWNlcxgCIAMoCzIVLmtlZWxzb24udjEuTmFtZXNwYWNlEi0KB2lnbm9yZWQYAyADKAsyHC5rZWVsc29uLnYxLklnbm9yZWROYW1lc3BhY2UiUwoTTmFtZXNwYWNlR2V0UmVxdWVzdBIMCgRuYW1lGAEgASgMEhYKDmNoaWxkcmVuX2FmdGVyGAIgASgMEhYKDmNoaWxkcmVuX2xpbWl0GAMgASgNIrICChZOYW1lc3BhY2VVcGRhdGVSZXF1ZXN0EgwKBG5hbWUYASABKAwSDwoFYnl0ZXMYAiABKARIABIOCgRrZXlzGAMgASgESAESHQoTcmVxdWVzdHNfcGVyX3NlY29uZBgEIAEoBEgCEhcKDWhpc3RvcnlfYnl0ZXMYBSABKARIAxIQCgZsZWFzZXMYBiABKARIBBISCgh3YXRjaGVycxgHIAEoBEgFEhMKCXJlYWRfb25seRgIIAEoCEgGQgsKCW5ld19ieXRlc0IKCghuZXdfa2V5c0IZChduZXdfcmVxdWVzdHNfcGVyX3NlY29uZEITChFuZXdfaGlzdG9yeV9ieXRlc0IMCgpuZXdfbGVhc2VzQg4KDG5ld193YXRjaGVyc0IPCg1uZXdfcmVhZF9vbmx5Im8KG05hbWVzcGFjZVVwZGF0ZUNoaWxkUmVxdWVzdBIyCgZ1cGRhdGUYASABKAsyIi5rZWVsc29uLnYxLk5hbWVzcGFjZVVwZGF0ZVJlcXVlc3QSDQoFY2hpbGQYAiABKAwSDQoFcmVzZXQYAyABKAgiNgoVTmFtZXNwYWNlVXNhZ2VSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoDBINCgVhZnRlchgCIAEoDCLKAQoWTmFtZXNwYWNlVXNhZ2VSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXISKwoHdGVuYW50cxgCIAMoCzIaLmtlZWxzb24udjEuTmFtZXNwYWNlQ2hpbGQSEAoIaGFzX21vcmUYAyABKAgSFAoMbWF5X21haW50YWluGAQgASgIEhMKC3F1b3RhX2J5dGVzGAUgASgEEhgKEHF1b3RhX3VzZWRfYnl0ZXMYBiABKAQicgoQQ2hlY2tQbGFuUmVxdWVzdBIOCgZwcmVmaXgYASABKAwSIwoFcGFydHMYAiADKAsyFC5rZWVsc29uLnYxLlBsYW5QYXJ0Eg4KBmxlYXNlcxgDIAMoAxIZChFsYXJnZXN0X3B1dF9ieXRlcxgEIAEoBCLTAQoIUGxhblBhcnQSCwoDa2V5GAEgASgMEg8KB2NyZWF0ZXMYAiABKAQSDwoHdXBkYXRlcxgDIAEoBBIPCgdkZWxldGVzGAQgASgEEhEKCXB1dF9ieXRlcxgFIAEoBBIVCg1wdXRfa2V5X2J5dGVzGAYgASgEEhMKC2FkZGVkX2J5dGVzGAcgASgEEhYKDnJlcGxhY2VkX2J5dGVzGAggASgEEhUKDWRlbGV0ZWRfYnl0ZXMYCSABKAQSGQoRZGVsZXRlZF9rZXlfYnl0ZXMYCiABKAQiKQoJUGxhblNjb3BlEg4KBnByZWZpeBgBIAEoDBIMCgRlYWNoGAIgASgIIqEBChFDaGVja1BsYW5SZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXISJQoGc2NvcGVzGAIgAygLMhUua2VlbHNvbi52MS5QbGFuU2NvcGUSEgoKYm91bmRhcmllcxgDIAMoDBIRCglvYnN0YWNsZXMYBCADKAkSEAoId2FybmluZ3MYBSADKAkiJgoWTmFtZXNwYWNlRGVsZXRlUmVxdWVzdBIMCgRuYW1lGAEgASgMIsYBChFOYW1lc3BhY2VSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXISKAoJbmFtZXNwYWNlGAIgASgLMhUua2VlbHNvbi52MS5OYW1lc3BhY2USLAoIY2hpbGRyZW4YAyADKAsyGi5rZWVsc29uLnYxLk5hbWVzcGFjZUNoaWxkEhkKEWhhc19tb3JlX2NoaWxkcmVuGAQgASgIEhAKCHdhcm5pbmdzGAUgAygJMvgECgpOYW1lc3BhY2VzEksKBkNyZWF0ZRIiLmtlZWxzb24udjEuTmFtZXNwYWNlQ3JlYXRlUmVxdWVzdBodLmtlZWxzb24udjEuTmFtZXNwYWNlUmVzcG9uc2USSwoETGlzdBIgLmtlZWxzb24udjEuTmFtZXNwYWNlTGlzdFJlcXVlc3QaIS5rZWVsc29uLnYxLk5hbWVzcGFjZUxpc3RSZXNwb25zZRJFCgNHZXQSHy5rZWVsc29uLnYxLk5hbWVzcGFjZUdldFJlcXVlc3QaHS5rZWVsc29uLnYxLk5hbWVzcGFjZVJlc3BvbnNlEksKBlVwZGF0ZRIiLmtlZWxzb24udjEuTmFtZXNwYWNlVXBkYXRlUmVxdWVzdBodLmtlZWxzb24udjEuTmFtZXNwYWNlUmVzcG9uc2USVQoLVXBkYXRlQ2hpbGQSJy5rZWVsc29uLnYxLk5hbWVzcGFjZVVwZGF0ZUNoaWxkUmVxdWVzdBodLmtlZWxzb24udjEuTmFtZXNwYWNlUmVzcG9uc2USTgoFVXNhZ2USIS5rZWVsc29uLnYxLk5hbWVzcGFjZVVzYWdlUmVxdWVzdBoiLmtlZWxzb24udjEuTmFtZXNwYWNlVXNhZ2VSZXNwb25zZRJICglDaGVja1BsYW4SHC5rZWVsc29uLnYxLkNoZWNrUGxhblJlcXVlc3QaHS5rZWVsc29uLnYxLkNoZWNrUGxhblJlc3BvbnNlEksKBkRlbGV0ZRIiLmtlZWxzb24udjEuTmFtZXNwYWNlRGVsZXRlUmVxdWVzdBodLmtlZWxzb24udjEuTmFtZXNwYWNlUmVzcG9uc2ViBnByb3RvMw", [file_etcdserverpb_header]);
 
 /**
- * 0 means no limit. With `each`, every child has these limits for itself.
+ * The limits of one tenant. 0 means unlimited.
  *
  * @generated from message keelson.v1.NamespaceLimits
  */
 export type NamespaceLimits = Message<"keelson.v1.NamespaceLimits"> & {
   /**
-   * Limits NamespaceUsage.live_bytes.
+   * The maximum total size of current keys and values (NamespaceUsage.live_bytes).
    *
    * @generated from field: uint64 bytes = 1;
    */
   bytes: bigint;
 
   /**
+   * The maximum number of keys.
+   *
    * @generated from field: uint64 keys = 2;
    */
   keys: bigint;
 
   /**
-   * Key-value requests per second on each member.
+   * The maximum rate of key-value requests, on each member.
    *
    * @generated from field: uint64 requests_per_second = 3;
    */
@@ -49,21 +51,21 @@ export type NamespaceLimits = Message<"keelson.v1.NamespaceLimits"> & {
   historyBytes: bigint;
 
   /**
-   * Leases granted through each member.
+   * The maximum number of leases granted through each member.
    *
    * @generated from field: uint64 leases = 5;
    */
   leases: bigint;
 
   /**
-   * Watchers on each member.
+   * The maximum number of watchers on each member.
    *
    * @generated from field: uint64 watchers = 6;
    */
   watchers: bigint;
 
   /**
-   * Puts and deletes are refused.
+   * If true, puts and deletes are refused.
    *
    * @generated from field: bool read_only = 7;
    */
@@ -78,11 +80,13 @@ export const NamespaceLimitsSchema: GenMessage<NamespaceLimits> = /*@__PURE__*/
   messageDesc(file_keelson_v1_namespace, 0);
 
 /**
+ * The resources used by one tenant, or by all children of a namespace together.
+ *
  * @generated from message keelson.v1.NamespaceUsage
  */
 export type NamespaceUsage = Message<"keelson.v1.NamespaceUsage"> & {
   /**
-   * Keys and values of the live keys.
+   * The total size of current keys and values.
    *
    * @generated from field: uint64 live_bytes = 1;
    */
@@ -94,54 +98,59 @@ export type NamespaceUsage = Message<"keelson.v1.NamespaceUsage"> & {
   keys: bigint;
 
   /**
-   * Keys and values of superseded and deleted revisions that have not been compacted.
+   * The total size of overwritten and deleted keys and values that have not been compacted.
    *
    * @generated from field: uint64 history_bytes = 3;
    */
   historyBytes: bigint;
 
   /**
-   * Those created through the member that responds, since it started.
+   * The number of existing leases that were granted through the responding member since it started.
    *
    * @generated from field: uint64 leases = 4;
    */
   leases: bigint;
 
   /**
+   * The number of watchers on the responding member.
+   *
    * @generated from field: uint64 watchers = 5;
    */
   watchers: bigint;
 
   /**
-   * Key-value requests that the member admitted, averaged over five seconds and rounded up.
+   * The rate of key-value requests that the responding member accepted, averaged over five seconds and rounded up.
    *
    * @generated from field: uint64 requests_per_second = 6;
    */
   requestsPerSecond: bigint;
 
   /**
-   * Keys, history and leases, as the cluster's quota counts them.
+   * The bytes of the cluster's storage quota that the tenant's keys, history and leases use.
    *
    * @generated from field: uint64 stored_bytes = 7;
    */
   storedBytes: bigint;
 
   /**
-   * The tenant's share of the cluster's quota; 0 if there is no quota, and in a sum over children.
+   * The tenant's fair share of the cluster's storage quota. As the quota fills, tenants above their share are refused
+   * first. 0 if there is no quota, and in a sum over children.
    *
    * @generated from field: uint64 share_bytes = 8;
    */
   shareBytes: bigint;
 
   /**
-   * The member that responds refuses its puts and lease grants for that share. False in a sum over children.
+   * Whether the responding member refuses the tenant's puts and lease grants because it exceeds `share_bytes`. False in
+   * a sum over children.
    *
    * @generated from field: bool is_share_exceeded = 9;
    */
   isShareExceeded: boolean;
 
   /**
-   * Leases of users who may also write other tenants, which are not among `leases`. 0 in a sum over children.
+   * The number of leases of users who may write to both this tenant and others. `leases` does not include them. 0 in a
+   * sum over children.
    *
    * @generated from field: uint64 shared_leases = 10;
    */
@@ -174,8 +183,8 @@ export type Namespace = Message<"keelson.v1.Namespace"> & {
   prefix: Uint8Array;
 
   /**
-   * The limits apply to each child: the prefix followed by everything up to and including the next "/". Keys without
-   * another "/" form one more child, whose prefix is that of the namespace.
+   * If true, the limits apply to each child separately. A key's child is the namespace's prefix plus everything up to
+   * and including the next "/". Keys without another "/" form one more child, whose prefix is that of the namespace.
    *
    * @generated from field: bool each = 3;
    */
@@ -216,7 +225,7 @@ export const NamespaceSchema: GenMessage<Namespace> = /*@__PURE__*/
   messageDesc(file_keelson_v1_namespace, 2);
 
 /**
- * A tenant: a child, or in NamespaceUsageResponse also a namespace without `each`.
+ * One tenant: a child of a namespace. In NamespaceUsageResponse, it may also be a namespace that does not set `each`.
  *
  * @generated from message keelson.v1.NamespaceChild
  */
@@ -241,7 +250,7 @@ export type NamespaceChild = Message<"keelson.v1.NamespaceChild"> & {
   limits?: NamespaceLimits | undefined;
 
   /**
-   * Some of them were set with UpdateChild.
+   * Whether UpdateChild has overridden any of the limits.
    *
    * @generated from field: bool has_own_limits = 4;
    */
@@ -255,7 +264,8 @@ export type NamespaceChild = Message<"keelson.v1.NamespaceChild"> & {
   name: Uint8Array;
 
   /**
-   * It stands for the keys of a namespace with `each` that belong to no child. New children get its limits.
+   * True for the entry that covers the keys directly below the prefix of a namespace with `each`, outside any folder.
+   * Its limits are also those that a new child gets.
    *
    * @generated from field: bool is_parent = 6;
    */
@@ -270,7 +280,7 @@ export const NamespaceChildSchema: GenMessage<NamespaceChild> = /*@__PURE__*/
   messageDesc(file_keelson_v1_namespace, 3);
 
 /**
- * A stored definition that is not in effect.
+ * A stored namespace definition that is not enforced, for example because it is invalid. Delete removes it.
  *
  * @generated from message keelson.v1.IgnoredNamespace
  */
@@ -294,6 +304,8 @@ export const IgnoredNamespaceSchema: GenMessage<IgnoredNamespace> = /*@__PURE__*
   messageDesc(file_keelson_v1_namespace, 4);
 
 /**
+ * Namespace describes these fields.
+ *
  * @generated from message keelson.v1.NamespaceCreateRequest
  */
 export type NamespaceCreateRequest = Message<"keelson.v1.NamespaceCreateRequest"> & {
@@ -375,14 +387,14 @@ export type NamespaceGetRequest = Message<"keelson.v1.NamespaceGetRequest"> & {
   name: Uint8Array;
 
   /**
-   * Returns the children whose prefixes sort after this one.
+   * To get the next page of children, the prefix of the previous page's last child.
    *
    * @generated from field: bytes children_after = 2;
    */
   childrenAfter: Uint8Array;
 
   /**
-   * 0 means 1000, which is also the maximum.
+   * The maximum number of children. Default and maximum: 1000.
    *
    * @generated from field: uint32 children_limit = 3;
    */
@@ -397,7 +409,7 @@ export const NamespaceGetRequestSchema: GenMessage<NamespaceGetRequest> = /*@__P
   messageDesc(file_keelson_v1_namespace, 8);
 
 /**
- * A limit that is absent stays as it is; 0 removes it.
+ * NamespaceLimits describes the limits. An unset field leaves its limit unchanged, and 0 removes the limit.
  *
  * @generated from message keelson.v1.NamespaceUpdateRequest
  */
@@ -497,21 +509,21 @@ export const NamespaceUpdateRequestSchema: GenMessage<NamespaceUpdateRequest> = 
  */
 export type NamespaceUpdateChildRequest = Message<"keelson.v1.NamespaceUpdateChildRequest"> & {
   /**
-   * The namespace's name, and the limits that the child gets for itself.
+   * The namespace's name, and the limits to override for the child.
    *
    * @generated from field: keelson.v1.NamespaceUpdateRequest update = 1;
    */
   update?: NamespaceUpdateRequest | undefined;
 
   /**
-   * Its whole prefix, or its name: "/teams/red/" or "red".
+   * The child's full prefix or its name, such as "/teams/red/" or "red".
    *
    * @generated from field: bytes child = 2;
    */
   child: Uint8Array;
 
   /**
-   * First drops the limits that the child has for itself.
+   * If true, removes the child's existing overrides before applying `update`.
    *
    * @generated from field: bool reset = 3;
    */
@@ -530,14 +542,14 @@ export const NamespaceUpdateChildRequestSchema: GenMessage<NamespaceUpdateChildR
  */
 export type NamespaceUsageRequest = Message<"keelson.v1.NamespaceUsageRequest"> & {
   /**
-   * Only the tenants that have keys with this prefix, or would.
+   * Returns only tenants to which a key with this prefix could belong. Default: all tenants.
    *
    * @generated from field: bytes prefix = 1;
    */
   prefix: Uint8Array;
 
   /**
-   * Returns up to 1000 tenants whose prefixes sort after this one.
+   * To get the next page, the prefix of the previous page's last tenant. A page has up to 1000 tenants.
    *
    * @generated from field: bytes after = 2;
    */
@@ -568,25 +580,30 @@ export type NamespaceUsageResponse = Message<"keelson.v1.NamespaceUsageResponse"
   tenants: NamespaceChild[];
 
   /**
+   * Whether another page follows.
+   *
    * @generated from field: bool has_more = 3;
    */
   hasMore: boolean;
 
   /**
-   * The caller may send the metadata "keelson-maintenance: true", with which only the limits on bytes and keys apply.
+   * Whether the caller may send the request header "keelson-maintenance: true". It exempts a request from all of a
+   * tenant's limits except `bytes` and `keys`.
    *
    * @generated from field: bool may_maintain = 4;
    */
   mayMaintain: boolean;
 
   /**
-   * The cluster's quota on the member that responds, 0 for none, and what counts against it.
+   * The cluster's storage quota, as set on the responding member; 0 if unlimited.
    *
    * @generated from field: uint64 quota_bytes = 5;
    */
   quotaBytes: bigint;
 
   /**
+   * The bytes of that quota that are in use.
+   *
    * @generated from field: uint64 quota_used_bytes = 6;
    */
   quotaUsedBytes: bigint;
@@ -600,35 +617,38 @@ export const NamespaceUsageResponseSchema: GenMessage<NamespaceUsageResponse> = 
   messageDesc(file_keelson_v1_namespace, 12);
 
 /**
- * The writes are assumed to come in a rollback's order: deletes last, unless a tenant's quota needs them earlier. A request
- * without parts only returns the scopes and boundaries, by which the writes are divided into parts.
+ * Call CheckPlan twice. The first call has no `parts`, and returns `scopes` and `boundaries`. Group the planned writes
+ * by those, and send each group's totals as a part in the second call.
+ *
+ * The check assumes that deletes come after puts, unless a tenant's quota requires them earlier.
  *
  * @generated from message keelson.v1.CheckPlanRequest
  */
 export type CheckPlanRequest = Message<"keelson.v1.CheckPlanRequest"> & {
   /**
-   * Empty: all keys. All other keys and prefixes of the request and the response are relative to it.
+   * The common prefix of the planned writes; empty for all keys. All other keys and prefixes in the request and the
+   * response are relative to it.
    *
    * @generated from field: bytes prefix = 1;
    */
   prefix: Uint8Array;
 
   /**
-   * At most 20,000.
+   * The planned writes, in at most 20,000 groups.
    *
    * @generated from field: repeated keelson.v1.PlanPart parts = 2;
    */
   parts: PlanPart[];
 
   /**
-   * Leases to which keys are attached; at most 20,000.
+   * The IDs of the leases to which the puts attach keys; at most 20,000.
    *
    * @generated from field: repeated int64 leases = 3;
    */
   leases: bigint[];
 
   /**
-   * The largest key with its value.
+   * The size of the largest put: its key plus its value.
    *
    * @generated from field: uint64 largest_put_bytes = 4;
    */
@@ -643,67 +663,78 @@ export const CheckPlanRequestSchema: GenMessage<CheckPlanRequest> = /*@__PURE__*
   messageDesc(file_keelson_v1_namespace, 13);
 
 /**
- * The totals of the changes to keys that have the same tenant, or none, and no boundary between them.
+ * The totals for one group of planned writes. Its keys all belong to the same tenant, or all to none, and none of
+ * CheckPlanResponse.boundaries lies between them.
  *
  * @generated from message keelson.v1.PlanPart
  */
 export type PlanPart = Message<"keelson.v1.PlanPart"> & {
   /**
-   * Any of those keys.
+   * Any one key of the group.
    *
    * @generated from field: bytes key = 1;
    */
   key: Uint8Array;
 
   /**
+   * The number of puts of new keys.
+   *
    * @generated from field: uint64 creates = 2;
    */
   creates: bigint;
 
   /**
+   * The number of puts of existing keys.
+   *
    * @generated from field: uint64 updates = 3;
    */
   updates: bigint;
 
   /**
+   * The number of deleted keys.
+   *
    * @generated from field: uint64 deletes = 4;
    */
   deletes: bigint;
 
   /**
-   * The keys and values that are put, and those keys alone.
+   * The total size of the keys and values that are put.
    *
    * @generated from field: uint64 put_bytes = 5;
    */
   putBytes: bigint;
 
   /**
+   * The part of `put_bytes` that is keys.
+   *
    * @generated from field: uint64 put_key_bytes = 6;
    */
   putKeyBytes: bigint;
 
   /**
-   * What the puts add, not counting those that shrink a value.
+   * The total growth in keys and values from the puts. A put that shrinks a value counts as 0.
    *
    * @generated from field: uint64 added_bytes = 7;
    */
   addedBytes: bigint;
 
   /**
-   * The keys and values that the updates replace.
+   * The total size of the keys and old values that the updates replace.
    *
    * @generated from field: uint64 replaced_bytes = 8;
    */
   replacedBytes: bigint;
 
   /**
-   * The keys and values that are deleted, and those keys alone.
+   * The total size of the keys and values that are deleted.
    *
    * @generated from field: uint64 deleted_bytes = 9;
    */
   deletedBytes: bigint;
 
   /**
+   * The part of `deleted_bytes` that is keys.
+   *
    * @generated from field: uint64 deleted_key_bytes = 10;
    */
   deletedKeyBytes: bigint;
@@ -717,7 +748,7 @@ export const PlanPartSchema: GenMessage<PlanPart> = /*@__PURE__*/
   messageDesc(file_keelson_v1_namespace, 14);
 
 /**
- * A tenant, or with `each` the parent of tenants: see Namespace.
+ * A prefix that is one tenant or, if `each` is true, whose children are tenants.
  *
  * @generated from message keelson.v1.PlanScope
  */
@@ -750,7 +781,8 @@ export type CheckPlanResponse = Message<"keelson.v1.CheckPlanResponse"> & {
   header?: ResponseHeader | undefined;
 
   /**
-   * Ordered by prefix. Empty if all keys with the request's prefix have the same tenant, or none.
+   * The tenants below the request's prefix, sorted by prefix. Empty if all its keys belong to the same tenant, or to
+   * none.
    *
    * @generated from field: repeated keelson.v1.PlanScope scopes = 2;
    */
@@ -764,14 +796,15 @@ export type CheckPlanResponse = Message<"keelson.v1.CheckPlanResponse"> & {
   boundaries: Uint8Array[];
 
   /**
-   * Sentences that say why a write would be refused, or would stop all other clients, and what lifts that.
+   * Messages for display, each with a remedy: why a write would be refused, or would block all other clients. Empty if
+   * the plan can proceed.
    *
    * @generated from field: repeated string obstacles = 4;
    */
   obstacles: string[];
 
   /**
-   * Sentences about other consequences.
+   * Messages for display about consequences that do not prevent the writes.
    *
    * @generated from field: repeated string warnings = 5;
    */
@@ -812,26 +845,28 @@ export type NamespaceResponse = Message<"keelson.v1.NamespaceResponse"> & {
   header?: ResponseHeader | undefined;
 
   /**
-   * Only the name is set if Delete removed an ignored definition.
+   * Only the name is set if Delete removed an IgnoredNamespace.
    *
    * @generated from field: keelson.v1.Namespace namespace = 2;
    */
   namespace?: Namespace | undefined;
 
   /**
-   * For Get a page, ordered by prefix; for UpdateChild that child.
+   * For Get, one page of children, sorted by prefix. For UpdateChild, the updated child.
    *
    * @generated from field: repeated keelson.v1.NamespaceChild children = 3;
    */
   children: NamespaceChild[];
 
   /**
+   * Whether another page of children follows.
+   *
    * @generated from field: bool has_more_children = 4;
    */
   hasMoreChildren: boolean;
 
   /**
-   * After a change: quotas that add up to more than the cluster has, and what tenants of one prefix share in turn.
+   * Messages for display after a change, for example that the tenants' limits add up to more than the cluster's quota.
    *
    * @generated from field: repeated string warnings = 5;
    */
@@ -846,14 +881,21 @@ export const NamespaceResponseSchema: GenMessage<NamespaceResponse> = /*@__PURE_
   messageDesc(file_keelson_v1_namespace, 18);
 
 /**
- * A namespace is a key prefix with limits. Keys, revisions and permissions stay as they are in etcd. Every method requires
- * a quorum, and all but Usage and CheckPlan the root role. Names and prefixes may contain any bytes.
+ * Manages namespaces. A namespace is a key prefix with limits on storage and requests. It does not rewrite keys or
+ * grant permissions.
+ *
+ * A tenant is the unit to which limits apply. Normally that is the whole namespace. If the namespace sets `each`, every
+ * folder directly below its prefix, called a child, is a tenant: "/teams/" has children such as "/teams/red/".
+ *
+ * Every method needs a quorum, and all but Usage and CheckPlan need the root role. Names and prefixes may contain any
+ * bytes.
  *
  * @generated from service keelson.v1.Namespaces
  */
 export const Namespaces: GenService<{
   /**
-   * Defines a namespace. ALREADY_EXISTS: the name is taken. FAILED_PRECONDITION: the prefix overlaps another namespace.
+   * Creates a namespace. Fails with ALREADY_EXISTS if the name is taken, and with FAILED_PRECONDITION if the prefix
+   * overlaps that of another namespace.
    *
    * @generated from rpc keelson.v1.Namespaces.Create
    */
@@ -883,7 +925,7 @@ export const Namespaces: GenService<{
     output: typeof NamespaceResponseSchema;
   },
   /**
-   * Changes limits. A limit may be lower than the present usage.
+   * Changes a namespace's limits. A limit may be lower than the current usage; no keys are deleted.
    *
    * @generated from rpc keelson.v1.Namespaces.Update
    */
@@ -893,7 +935,7 @@ export const Namespaces: GenService<{
     output: typeof NamespaceResponseSchema;
   },
   /**
-   * Gives one child of a namespace with `each` other limits.
+   * Overrides the limits for one child of a namespace that sets `each`.
    *
    * @generated from rpc keelson.v1.Namespaces.UpdateChild
    */
@@ -903,7 +945,7 @@ export const Namespaces: GenService<{
     output: typeof NamespaceResponseSchema;
   },
   /**
-   * Returns the limits and usage of the tenants whose keys the caller may all read.
+   * Returns the limits and usage of tenants. A tenant is included only if the caller may read all of its keys.
    *
    * @generated from rpc keelson.v1.Namespaces.Usage
    */
@@ -913,8 +955,9 @@ export const Namespaces: GenService<{
     output: typeof NamespaceUsageResponseSchema;
   },
   /**
-   * Says whether a series of writes within a prefix would be admitted, and writes nothing. It judges them as this caller's,
-   * with the metadata of this call, on the member that responds. The caller must be able to read the whole prefix.
+   * A dry run for a bulk change, such as an import or a rollback: reports whether permissions, limits or quotas would
+   * refuse the writes. It assumes that this caller sends them to this member, with this call's metadata. The caller
+   * needs read permission for the whole prefix.
    *
    * @generated from rpc keelson.v1.Namespaces.CheckPlan
    */
@@ -924,7 +967,7 @@ export const Namespaces: GenService<{
     output: typeof CheckPlanResponseSchema;
   },
   /**
-   * Removes a definition, also a damaged one, and returns it. The keys of the namespace are kept.
+   * Deletes a namespace's definition, even an invalid one, and returns it. The keys below its prefix are kept.
    *
    * @generated from rpc keelson.v1.Namespaces.Delete
    */
