@@ -19,10 +19,13 @@ import { conditionsOf } from "./conditions.ts";
 import { assembleSpace, type SpaceSubsystem } from "./space/mod.ts";
 import { AttributePublication, type Bootstrapped } from "./startup/mod.ts";
 import { MemberMetrics } from "./stats/mod.ts";
+import { SimpleTokens, type TokenTable } from "./tokens/mod.ts";
 
 export interface Foundation extends Pick<OpenedState, "options" | "keyspace" | "membership" | "statistics"> {
   readonly bootstrapped: Bootstrapped;
   readonly applier: Applier;
+  /** It has the logins that the start has replayed. */
+  readonly tokenTable: TokenTable;
   /** The member cannot continue. */
   readonly onFatal: (reason: Error) => void;
   /** See Member.onOutOfService. */
@@ -39,12 +42,15 @@ export interface Subsystems {
   readonly leading: LeadershipSubsystem;
   readonly requests: Requests;
   readonly publication: AttributePublication;
+  readonly tokens: SimpleTokens;
   readonly serving: FacadeSubsystem;
   readonly metrics: MemberMetrics;
   readonly loop: Loop;
 }
 
-export function assemble({ bootstrapped, applier, onFatal, onOutOfService, ...state }: Foundation): Subsystems {
+export function assemble(
+  { bootstrapped, applier, tokenTable, onFatal, onOutOfService, ...state }: Foundation,
+): Subsystems {
   const { options, keyspace } = state;
   const { memberId, clusterId, raft, directory, wal, checkpoint } = bootstrapped;
 
@@ -74,6 +80,9 @@ export function assemble({ bootstrapped, applier, onFatal, onOutOfService, ...st
     retention: walCatchUp,
     checkpoint,
     recordSnapshot: (snapshot) => loop.recordSnapshot(snapshot),
+    beforeCheckpoint: () => tokens.save(),
+    // Otherwise the tokens of open streams would be refused for a moment.
+    beforeInstall: () => tokens.fetchAll(),
     onInstalled,
   });
   const { checkpointer, copies } = database;
@@ -125,6 +134,7 @@ export function assemble({ bootstrapped, applier, onFatal, onOutOfService, ...st
     revisionAt: (ms) => serving.revisionAt(ms),
     series: (isDay) => metrics.series(isDay),
     capacity: (report) => capacity.peers.respond(report),
+    tokens: (request) => tokens.respond(request),
     makeSpace: () => database.space.reclaim(),
     onNoSpace: (index, missingSize) => capacity.onSnapshotRefused(index, missingSize),
     onConfState: (confState) => loop.onConfState(confState),
@@ -155,11 +165,22 @@ export function assemble({ bootstrapped, applier, onFatal, onOutOfService, ...st
     requests,
   });
 
+  const tokens: SimpleTokens = new SimpleTokens({
+    ...core,
+    table: tokenTable,
+    history: () => bootstrapped.data.file.record.history,
+    replicatesWith: (id) =>
+      peers.isActiveSince(id, Infinity) && integrity.firstContact.admits(id) && !integrity.forkGuard.isForked(id),
+    ask: (to, request) => peerClient.tokens(to, request),
+    saveState: () => checkpointer.saveNow(),
+  });
+
   const serving: FacadeSubsystem = assembleFacade(core, {
     space,
     cluster,
     leadership,
     requests,
+    tokens,
     timeline: () => loop.timeline,
   });
   const { facade, appliedOperations } = serving;
@@ -227,6 +248,7 @@ export function assemble({ bootstrapped, applier, onFatal, onOutOfService, ...st
     database.eviction.onStoreReplaced();
     publication.onInstalled();
     cluster.ownMembership.update();
+    void tokens.fetchAll();
     facade.onAccessChanged();
     facade.namespaces.refresh();
     if (compaction !== undefined) space.compactions.start(compaction);
@@ -250,6 +272,7 @@ export function assemble({ bootstrapped, applier, onFatal, onOutOfService, ...st
     leading,
     requests,
     publication,
+    tokens,
     serving,
     metrics,
     loop,

@@ -74,6 +74,7 @@ export class Lifecycle {
     const { lineage, firstContact, quarantine } = this.#parts.integrity;
     await lineage.load();
     await quarantine.load();
+    await this.#parts.tokens.load();
     // Before any entry is taken: the leader sends what this member has missed at once.
     await this.#parts.database.space.measure();
     if (bootstrapped.breakage !== undefined) {
@@ -167,6 +168,7 @@ export class Lifecycle {
     await new Promise<void>((resolve) => versions.start(resolve));
     // Otherwise the first requests would meet no namespace's limits while the definitions are read from the disk.
     await this.#parts.serving.facade.namespaces.directory.loading;
+    await this.#parts.tokens.start();
     defragmentAtStart(this.#database, options.bootstrapDefragThresholdSize ?? 0, options.log);
     this.#ready.resolve();
     this.#parts.integrity.onReady();
@@ -239,6 +241,7 @@ export class Lifecycle {
     parts.core.appliedWaits.stop();
     this.#ready.reject(new Error("the member is stopped"));
     // After a failure it is unknown what the disk does with another write.
+    if (!this.#hasFailed) await parts.tokens.stop();
     if (!this.#hasFailed) await parts.bootstrapped.data.failover.save();
     if (!this.#hasFailed && parts.core.replica.phase === "whole") await parts.database.checkpointer.saveLast(saveEndMs);
     await parts.bootstrapped.wal.close();

@@ -31,6 +31,7 @@ import type { TransferSettle } from "./leadership/mod.ts";
 import { Lifecycle, type StopOptions } from "./lifecycle.ts";
 import { type CapacityView, logQuota, type SpaceMonitor } from "./space/mod.ts";
 import { raftDetails } from "./stats/mod.ts";
+import { TokenTable } from "./tokens/mod.ts";
 import type { ReconfigurationSettle, Versions, WatchRelay } from "./cluster/mod.ts";
 import { bestRecords, type StateFacade } from "./facade/mod.ts";
 
@@ -91,7 +92,8 @@ export class Member implements MemberDatabase {
   static async start(options: MemberOptions): Promise<Member> {
     const membership = newMembership(options);
     const keyspace = newKeyspace(options);
-    const applier = new Applier(keyspace, membership);
+    const tokenTable = new TokenTable(options, keyspace);
+    const applier = new Applier(keyspace, membership, (login) => tokenTable.addLogin(login));
     const statistics = new Statistics(options);
     // Until there is a member, the error of the read ends the start.
     let started: Member | undefined = undefined;
@@ -102,7 +104,15 @@ export class Member implements MemberDatabase {
     };
     const bootstrapped = await bootstrap(measured, { applier, keyspace, membership, walObserver: statistics });
     logQuota(options.log, options.quotaBackendBytes ?? 0);
-    const member = new Member({ options: measured, bootstrapped, applier, keyspace, membership, statistics });
+    const member = new Member({
+      options: measured,
+      bootstrapped,
+      applier,
+      tokenTable,
+      keyspace,
+      membership,
+      statistics,
+    });
     started = member;
     await member.#lifecycle.begin();
     return member;

@@ -79,6 +79,7 @@ class Streams {
   readonly all = new OpenStreams();
 
   constructor(member: Member) {
+    member.facade.keepTokensOf(this.all);
     member.onLeaderLost(() => this.leaderless.endAll(ApiError.NO_LEADER));
     member.onOutOfService(() => this.all.endAll(member.isInQuarantine ? ApiError.IN_QUARANTINE : ApiError.BEHIND));
   }

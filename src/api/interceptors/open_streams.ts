@@ -15,6 +15,11 @@ export class OpenStreams {
     this.#calls.add(call);
   }
 
+  [Symbol.iterator](): Iterator<StreamCall> {
+    this.#prune();
+    return this.#calls.values();
+  }
+
   endAll(error: ApiError): void {
     const calls = [...this.#calls];
     this.#calls.clear();

@@ -81,7 +81,7 @@ export class WatchChanges {
     return "done";
   }
 
-  /** The member that holds the stream checks the token, since a simple token expires on each member by itself. */
+  /** The member that holds the stream checks the token itself. */
   async #callerOf(credentials: string, { stream, opener }: Changeable): Promise<Caller | WatchChangeOutcome> {
     if (this.#member === undefined) return opener;
     if (!credentials.startsWith(BY_TOKEN)) return credentials === credentialsOf(stream, opener) ? opener : "gone";

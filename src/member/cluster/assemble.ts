@@ -18,7 +18,15 @@ export interface ClusterLinks
     Pick<ReconfigurationParts, "learnerProgress">,
     Pick<
       PeerServiceParts,
-      "renewLease" | "serveBatch" | "whenQueryable" | "isAdministrator" | "state" | "series" | "revisionAt" | "capacity"
+      | "renewLease"
+      | "serveBatch"
+      | "whenQueryable"
+      | "isAdministrator"
+      | "state"
+      | "series"
+      | "revisionAt"
+      | "capacity"
+      | "tokens"
     >,
     Pick<OwnMembershipParts, "onConfState" | "onRemoved"> {
   readonly checkpointer: Checkpointer;

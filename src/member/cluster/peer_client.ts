@@ -38,6 +38,7 @@ import {
   ROWS_HASH_PATH,
   SERIES_PATH,
   STATE_PATH,
+  TOKENS_PATH,
 } from "./peer_texts.ts";
 import { decodeBatch, encodeBatch } from "./lease_batch.ts";
 import {
@@ -129,7 +130,7 @@ export class PeerClient {
     const request = { method: "POST", path: `${PROMOTE_PATH}${id}`, contentType: "", body: EMPTY_BYTES } as const;
     const response = await this.#ask(to, { ...request, authorization }, timeoutMs);
     // This member has seen that the user may do it. Where that was by a certificate, there is nothing to show to the leader; a
-    // token is one that the leader does not know, as after a restart.
+    // token is one that the leader does not know, as after a restart of etcd.
     if (response?.status === 401) return authorization === undefined ? "not_leader" : "invalid_auth_token";
     if (response?.status === 404) return "member_not_found";
     if (response?.status === 412) return errorIn(PROMOTION_TEXTS, response);
@@ -197,6 +198,14 @@ export class PeerClient {
   async capacity(to: bigint, body: Uint8Array): Promise<Uint8Array | undefined> {
     const request = { method: "POST", path: CAPACITY_PATH, contentType: JSON_TYPE, body } as const;
     const response = await this.#ask(to, request, PEER_STATE_MS_MAX);
+    return response?.status === 200 ? response.body : undefined;
+  }
+
+  /** Asks a member for the changes of its token table. etcd and releases up to 0.5.0 do not know the request. */
+  async tokens(to: bigint, body: Uint8Array): Promise<Uint8Array | "other_program" | undefined> {
+    const request = { method: "POST", path: TOKENS_PATH, contentType: JSON_TYPE, body } as const;
+    const response = await this.#ask(to, request, PEER_STATE_MS_MAX);
+    if (response?.status === 404) return "other_program";
     return response?.status === 200 ? response.body : undefined;
   }
 

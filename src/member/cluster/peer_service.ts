@@ -45,6 +45,7 @@ import {
   SERIES_PATH,
   STATE_PATH,
   textResponse,
+  TOKENS_PATH,
   WATCH_CHANGE_PATH,
 } from "./peer_texts.ts";
 import { decodeBatch, encodeBatch } from "./lease_batch.ts";
@@ -92,10 +93,13 @@ export interface PeerServiceParts
   readonly revisionAt: (ms: number) => RevisionAtResponse;
   /** Takes a peer's report of its capacity, and returns this member's. */
   readonly capacity: (report: Uint8Array) => Uint8Array;
+  /** Returns the changes of the token table that a peer asks for. */
+  readonly tokens: (request: Uint8Array) => Uint8Array;
   readonly changeWatch: Handler;
 }
 
 const REPAIR_STATUSES: Readonly<Record<RepairResponse, number>> = { accepted: 200, refused: 409, unknown: 503 };
+const IN_QUARANTINE: PeerResponse = textResponse(503, "this member is in quarantine");
 
 type Handler = (request: PeerRequest) => PeerResponse | Promise<PeerResponse>;
 type Endpoint = readonly [method: PeerRequest["method"], handler: Handler];
@@ -128,6 +132,7 @@ export class PeerService {
       ]],
       [REVISION_AT_PATH, ["POST", (request) => this.#revisionAt(request)]],
       [CAPACITY_PATH, ["POST", ({ body }) => ({ status: 200, contentType: JSON_TYPE, body: parts.capacity(body) })]],
+      [TOKENS_PATH, ["POST", (request) => this.#tokens(request)]],
       [WATCH_CHANGE_PATH, ["POST", parts.changeWatch]],
       [LEASE_BATCH_PATHS.renewal, ["POST", (request) => this.#serveBatch("renewal", request)]],
       [LEASE_BATCH_PATHS.query, ["POST", (request) => this.#serveBatch("query", request)]],
@@ -147,6 +152,12 @@ export class PeerService {
     const request = readRequest(RevisionAtRequestSchema, peerRequest);
     if ("status" in request) return request;
     return protobufResponse(RevisionAtResponseSchema, this.#parts.revisionAt(Number(request.timeMs)));
+  }
+
+  /** In quarantine, the users against which this member checks its tokens may be wrong. */
+  #tokens({ body }: PeerRequest): PeerResponse {
+    if (this.#parts.isInQuarantine()) return IN_QUARANTINE;
+    return { status: 200, contentType: BYTES_TYPE, body: this.#parts.tokens(body) };
   }
 
   async #repair(): Promise<PeerResponse> {
@@ -270,7 +281,7 @@ export class PeerService {
 
   /** Who asks what a member in quarantine holds would take its response for a vote, or raise an alarm. */
   #ofData(respond: () => Promise<PeerResponse>): Promise<PeerResponse> {
-    if (this.#parts.isInQuarantine()) return Promise.resolve(textResponse(503, "this member is in quarantine"));
+    if (this.#parts.isInQuarantine()) return Promise.resolve(IN_QUARANTINE);
     return this.#long(respond);
   }
 

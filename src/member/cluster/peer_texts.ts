@@ -18,6 +18,8 @@ export const SERIES_PATH = "/keelson/series";
 export const REVISION_AT_PATH = "/keelson/v1/revision-at";
 /** Request and response each carry their sender's CapacityReport. */
 export const CAPACITY_PATH = "/keelson/v1/capacity";
+/** See member/tokens/exchange.ts. */
+export const TOKENS_PATH = "/keelson/v1/tokens";
 /** The body is a WatchChangeRequest. */
 export const WATCH_CHANGE_PATH = "/keelson/v1/watch-change";
 export const DAY_QUERY = "?day";

@@ -101,7 +101,6 @@ export function newKeyspace(options: MemberOptions): Keyspace {
     revokeRetryMs: requestTimeoutMs(options),
     hashSeed: new DataView(options.entropy.fill(new Uint8Array(4)).buffer).getUint32(0),
     quotaBackendBytes: options.quotaBackendBytes,
-    tokenTtlMs: options.tokenTtlMs,
     leaseCheckpointIntervalMs: options.leaseCheckpointIntervalMs,
   });
 }

@@ -10,9 +10,12 @@ import { DatabaseSpace } from "./checkpoint/space.ts";
 import type { CheckpointState } from "./checkpoint/state.ts";
 import { Checkpointer, type CheckpointerParts } from "./checkpoint/checkpointer.ts";
 import { Eviction } from "./eviction.ts";
-import { SnapshotInstall } from "./snapshot_install.ts";
+import { SnapshotInstall, type SnapshotInstallParts } from "./snapshot_install.ts";
 
-export interface DatabaseLinks extends Pick<CheckpointerParts, "recordSnapshot" | "retention"> {
+export interface DatabaseLinks
+  extends
+    Pick<CheckpointerParts, "recordSnapshot" | "retention" | "beforeCheckpoint">,
+    Pick<SnapshotInstallParts, "beforeInstall"> {
   readonly wal: Wal;
   readonly checkpoint: CheckpointState;
   /** A snapshot has replaced the state, in which a compaction may be scheduled. */
@@ -52,7 +55,7 @@ export function assembleDatabase(core: Core, links: DatabaseLinks): DatabaseSubs
     confState: () => raft.confState,
     onReleased: core.retryJobs,
   });
-  const install = new SnapshotInstall({ ...core, checkpointer, onInstalled: links.onInstalled });
+  const install = new SnapshotInstall({ ...core, ...links, checkpointer });
   const sizes = (): DatabaseSizes => databaseSizes(checkpointer.fileSize, keyspace.quota);
   return { eviction, checkpointer, space, copies, install, saveSnapshot, sizes };
 }

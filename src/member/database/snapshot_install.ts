@@ -10,6 +10,8 @@ import { loadBeside } from "./load_beside.ts";
 
 export interface SnapshotInstallParts extends Core {
   readonly checkpointer: Checkpointer;
+  /** The state is replaced once it resolves. */
+  readonly beforeInstall: () => Promise<void>;
   /** The state has been replaced; a compaction may have been scheduled in it. */
   readonly onInstalled: (compaction: CompactionJob | undefined) => void;
 }
@@ -55,6 +57,7 @@ export class SnapshotInstall {
       found,
       valueFileOf(database, options),
     );
+    await this.#parts.beforeInstall();
     tasks.throwIfStopped();
     replica.install({ ...target, applied: { index, term } });
     checkpointer.takeState(checkpointState(replica, meta, index, storedSize));

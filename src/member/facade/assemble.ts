@@ -15,7 +15,7 @@ import { ResponseHeaders } from "./response_headers.ts";
 import { RevisionTimes } from "./revision_times.ts";
 import { StateFacade, type StateFacadeParts } from "./state_facade.ts";
 
-export interface FacadeLinks extends Pick<StateFacadeParts, "timeline"> {
+export interface FacadeLinks extends Pick<StateFacadeParts, "timeline" | "tokens"> {
   readonly space: SpaceSubsystem;
   readonly cluster: ClusterSubsystem;
   readonly leadership: { readonly isConfirmed: boolean; readonly canReadAlone: boolean };
@@ -50,6 +50,7 @@ export function assembleFacade(core: Core, links: FacadeLinks): FacadeSubsystem 
   const facade = new StateFacade({
     ...core,
     timeline: links.timeline,
+    tokens: links.tokens,
     capacity: space.capacity,
     access: options,
     crypto: options.crypto,

@@ -11,8 +11,10 @@ import {
   type Proof,
 } from "../core/mod.ts";
 import { type Guests, guestsOf } from "./guests.ts";
+import type { SimpleTokens } from "../tokens/mod.ts";
 
-export interface CallersParts extends Pick<Core, "clock" | "log" | "replica" | "linearizableRead"> {
+export interface CallersParts extends Pick<Core, "clock" | "log" | "replica"> {
+  readonly tokens: SimpleTokens;
   readonly access: AccessOptions;
 }
 
@@ -49,7 +51,7 @@ export class Callers {
       if (username === undefined) return ANONYMOUS;
       return new CertifiedCaller(this.#parts, username);
     }
-    const token = shown.startsWith(BEARER) ? shown.slice(BEARER.length) : shown;
+    const token = withoutScheme(shown);
     return this.#isSimple(token) ? this.#simple(token, call) : this.#signed(token);
   }
 
@@ -79,17 +81,19 @@ export class Callers {
     }
   }
 
-  /**
-   * A token names the entry before the one that made it, which this member may not have applied yet. After a linearizable read
-   * it has, so a token that is still unknown is invalid.
-   */
   #simple(token: string, call: Patience): Caller | Promise<Caller | CallerError> {
-    const { replica, linearizableRead } = this.#parts;
     const caller = new SimpleTokenCaller(this.#parts, token);
-    if (replica.keyspace.auth.hasToken(token)) return caller;
-    const index = Number(SIMPLE_TOKEN.exec(token)?.[1] ?? 0) + 1;
-    if (index <= replica.appliedIndex) return caller;
-    return new Promise((resolve) => linearizableRead((error) => resolve(error ?? caller), call));
+    return this.#parts.tokens.whenDecided(token, call)?.then((error) => error ?? caller) ?? caller;
+  }
+
+  /** Keeps the simple tokens of these streams valid while they are open. */
+  keepTokensOf(streams: Iterable<Pick<Call, "metadata">>): void {
+    this.#parts.tokens.ofOpenStreams = function* () {
+      for (const stream of streams) {
+        const shown = shownToken(stream);
+        if (shown !== undefined) yield withoutScheme(shown);
+      }
+    };
   }
 }
 
@@ -98,14 +102,17 @@ export function shownToken({ metadata }: Pick<Call, "metadata">): string | undef
   return metadata.get("token") ?? metadata.get("authorization");
 }
 
+function withoutScheme(shown: string): string {
+  return shown.startsWith(BEARER) ? shown.slice(BEARER.length) : shown;
+}
+
 /** What grpc-gateway makes of its client's `Accept`: by this etcd tells its calls, too. */
 const GATEWAY_SIGN = "grpcgateway-accept";
 const BEARER = "Bearer ";
 /** Three parts, as a simple token never has. */
 const SIGNED_TOKEN = /^[^.]*\.[^.]*\.[^.]*$/;
-const SIMPLE_TOKEN = /^[^.]*\.(\d{1,20})$/;
 
-type CallerParts = Pick<CallersParts, "clock" | "replica">;
+type CallerParts = Pick<CallersParts, "clock" | "replica" | "tokens">;
 
 class SimpleTokenCaller implements Caller {
   readonly credential: string;
@@ -121,9 +128,9 @@ class SimpleTokenCaller implements Caller {
   }
 
   identify(): Requester | AuthError {
-    const { clock, replica: { keyspace: { auth } } } = this.#parts;
+    const { tokens, replica: { keyspace: { auth } } } = this.#parts;
     if (!auth.isEnabled) return NO_USER;
-    const username = auth.userOfToken(this.credential, clock.monotonicMs());
+    const username = tokens.userOf(this.credential);
     return username === undefined ? "invalid_auth_token" : auth.requesterOf(username);
   }
 }

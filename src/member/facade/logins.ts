@@ -12,6 +12,7 @@ import { VerifyOnlyError } from "../../io/tokens.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import { type AccessOptions, type Core, isPatient, type MemberError, type Patience } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
+import { type SimpleTokens, stampLogin } from "../tokens/mod.ts";
 import type { CallerError } from "./callers.ts";
 import { type PasswordClient, PasswordQueue } from "./password_queue.ts";
 import { VerifiedPasswords } from "./verified_passwords.ts";
@@ -20,6 +21,7 @@ export interface LoginsParts extends Pick<Core, "clock" | "log" | "replica"> {
   readonly crypto: Crypto;
   readonly entropy: Entropy;
   readonly requests: Requests;
+  readonly tokens: SimpleTokens;
   readonly access: AccessOptions;
 }
 
@@ -148,15 +150,12 @@ export class Logins {
   }
 
   #propose(name: string): Promise<Outcome | MemberError> {
-    const { requests, access: { signedTokens } } = this.#parts;
+    const { clock, requests, tokens, access: { signedTokens } } = this.#parts;
     const simpleToken = signedTokens === undefined ? this.#tokenPrefix() : "";
-    const request = create(InternalAuthenticateRequestSchema, { name, simpleToken });
+    const schema = InternalAuthenticateRequestSchema, request = toBinary(schema, create(schema, { name, simpleToken }));
+    const body = simpleToken === "" ? request : stampLogin(request, { wallMs: clock.wallMs(), ttlMs: tokens.ttlMs });
     return new Promise((resolve) => {
-      requests.propose(
-        RaftOperation.AUTHENTICATE,
-        toBinary(InternalAuthenticateRequestSchema, request),
-        (outcome, error) => resolve(outcome ?? error!),
-      );
+      requests.propose(RaftOperation.AUTHENTICATE, body, (outcome, error) => resolve(outcome ?? error!));
     });
   }
 

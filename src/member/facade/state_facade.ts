@@ -141,6 +141,11 @@ export class StateFacade {
     return this.#callers.callerOf(call, guest);
   }
 
+  /** See Callers.keepTokensOf. */
+  keepTokensOf(streams: Iterable<Credentials>): void {
+    this.#callers.keepTokensOf(streams);
+  }
+
   /** Whether the token is that of an administrator, or undefined if that is not known. Without authentication every caller is one. */
   async isAdministrator(token: string | undefined): Promise<boolean | undefined> {
     const metadata = metadataFromPairs(token === undefined ? [] : [["token", token]]);

@@ -23,7 +23,7 @@ import {
   type TxnRequest,
 } from "../../transport/wire/mod.ts";
 import { checkAccess } from "./access.ts";
-import type { AuthOperation } from "./auth.ts";
+import type { AuthContext, AuthOperation } from "./auth.ts";
 import type { ClusterOperation } from "./cluster.ts";
 import { putCost, txnCost } from "./cost.ts";
 import { gate } from "./gates.ts";
@@ -63,8 +63,10 @@ export interface ApplyContext {
 export class Applier {
   readonly #keyspace: Keyspace;
   readonly #membership: Membership;
+  readonly #onLogin: AuthContext["onLogin"];
 
-  constructor(keyspace: Keyspace, membership: Membership) {
+  constructor(keyspace: Keyspace, membership: Membership, onLogin?: AuthContext["onLogin"]) {
+    this.#onLogin = onLogin;
     this.#keyspace = keyspace;
     this.#membership = membership;
   }
@@ -138,7 +140,7 @@ export class Applier {
 
   #changeAuth(perform: AuthOperation, context: ApplyContext): Outcome {
     const { auth, store } = this.#keyspace;
-    const response = perform(auth, context);
+    const response = perform(auth, { ...context, onLogin: this.#onLogin });
     if (typeof response === "string") return failed(response);
     return succeeded(store.revision, response === undefined ? NO_BODY : [response]);
   }

@@ -1,6 +1,6 @@
 /** The operations on users and roles. */
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
-import type { AuthError, AuthStore, Login, Permission, Requester } from "../auth/mod.ts";
+import type { AuthError, AuthStore, Permission, Requester } from "../auth/mod.ts";
 import {
   AuthDisableRequestSchema,
   AuthEnableRequestSchema,
@@ -34,9 +34,20 @@ import { decodeMessage, encode } from "./message.ts";
 export type AuthResponse = AuthError | Uint8Array | undefined;
 
 /** The entry that an operation comes with. */
-export interface AuthContext extends Pick<Login, "index" | "nowMs"> {
+export interface AuthContext {
+  readonly index: number;
   readonly requester: Requester;
   readonly isReplay: boolean;
+  readonly isWaitedFor: boolean;
+  readonly onLogin: ((login: AppliedLogin) => void) | undefined;
+}
+
+/** A login that has issued a simple token. Tokens are not part of the replicated state. */
+export interface AppliedLogin extends Pick<AuthContext, "isReplay" | "isWaitedFor"> {
+  readonly token: string;
+  readonly username: string;
+  /** The entry's InternalAuthenticateRequest. */
+  readonly request: Uint8Array;
 }
 
 /** One operation whose request has been read. */
@@ -65,6 +76,18 @@ function query<Schema extends DescMessage>(
   return (body) => {
     const request = decodeMessage(schema, body);
     return (auth, context) => perform(auth, request, context);
+  };
+}
+
+/** Every member derives the same token, as etcd does. Without a prefix, the proposer issues a signed one. */
+function readLogin(request: Uint8Array): AuthOperation {
+  const { name: username, simpleToken: prefix } = decodeMessage(InternalAuthenticateRequestSchema, request);
+  return (auth, { index, isReplay, isWaitedFor, onLogin }) => {
+    const error = auth.checkLogin(username);
+    if (error !== undefined) return error;
+    const token = prefix && `${prefix}.${index - 1}`;
+    if (token !== "") onLogin?.({ token, username, request, isReplay, isWaitedFor });
+    return encode(AuthenticateResponseSchema, { token });
   };
 }
 
@@ -124,14 +147,7 @@ const READERS: ReadonlyMap<number, Reader> = new Map<number, Reader>([
       return auth.revokePermission(role, key, rangeEnd);
     }),
   ],
-  [
-    RaftOperation.AUTHENTICATE,
-    query(InternalAuthenticateRequestSchema, (auth, { name, simpleToken }, { index, nowMs, isReplay }) => {
-      // In a replay the age of the token is unknown: it may have expired before the restart.
-      const response = auth.authenticate(name, { tokenPrefix: isReplay ? "" : simpleToken, index, nowMs });
-      return typeof response === "string" ? response : encode(AuthenticateResponseSchema, response);
-    }),
-  ],
+  [RaftOperation.AUTHENTICATE, readLogin],
   [
     RaftOperation.AUTH_STATUS,
     query(AuthStatusRequestSchema, (auth) => {

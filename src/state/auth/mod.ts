@@ -2,7 +2,7 @@
  * Access control's state: users, roles with their permissions, whether they count, and the revision that every change
  * raises. A pure map, changed by one operation of the log at a time, whose saved form is etcd's to the byte.
  *
- * It knows nothing of hashing, signed tokens, calls, the log, or the keys that permissions are about.
+ * It knows nothing of hashing, individual tokens, calls, the log, or the keys that permissions are about.
  *
  * Invariants
  * 1. An operation that is refused changes nothing, not even the revision.
@@ -11,12 +11,10 @@
  * 3. Names are ordered by their UTF-8, permissions by key; permissions of one key stand as Go's sort leaves them.
  * 4. What a user may do is derived from users and roles alone, and derived again after a change of that user or of one of its roles.
  *
- * Read: permission, go_sort, record, key_ranges, backward_ranges, password, simple_tokens, rights, store.
+ * Read: permission, go_sort, record, key_ranges, backward_ranges, password, rights, store.
  *
  * Differences from etcd:
  * - A `--no-password` user's password is not written to the WAL; etcd writes it in clear text.
- * - Installing a snapshot drops a member's simple tokens, and clients log in again. etcd keeps them, even if the
- *   snapshot changed their password.
  * - A watch ends when its user's stored hash changes. Setting an unchanged password keeps the hash, unless an etcd
  *   member handles that request or `--bcrypt-cost` has changed.
  */
@@ -24,4 +22,4 @@ export { type AuthError, AuthRecordError } from "./errors.ts";
 export type { KeySpan } from "./key_ranges.ts";
 export { failsToReduce, type Permission, PermissionType } from "./permission.ts";
 export { type User } from "./record.ts";
-export { type AuthRecords, AuthStore, type Login, NO_USER, type Requester, ROOT } from "./store.ts";
+export { type AuthRecords, AuthStore, NO_USER, type Requester, ROOT } from "./store.ts";

@@ -7,7 +7,6 @@ import { decodeHash } from "./password.ts";
 import { isValidRange, type Permission, ROOT_PERMISSION, withoutPermission, withPermission } from "./permission.ts";
 import { decodeRole, decodeUser, encodeRole, encodeUser, type Role, type User, type UserOptions } from "./record.ts";
 import { type AccessChange, type AccessChanges, type Rights, RightsIndex } from "./rights.ts";
-import { SimpleTokens } from "./simple_tokens.ts";
 
 /** The user and the role that may do everything. */
 export const ROOT = "root";
@@ -37,15 +36,6 @@ export interface Requester {
 /** No user: every caller while authentication is disabled, and the members themselves. */
 export const NO_USER: Requester = { username: "", authRevision: 0 };
 
-/** What is made up for a token before its entry is proposed, and where and when that entry is applied. */
-export interface Login {
-  /** Empty: the user gets a token of another kind. */
-  readonly tokenPrefix: string;
-  readonly index: number;
-  /** Monotonic milliseconds of this member. */
-  readonly nowMs: number;
-}
-
 interface Stored<T> {
   readonly value: T;
   /** The value as it stands in the database: what was read is kept as it was until it changes. Undefined: not encoded yet. */
@@ -62,14 +52,11 @@ export class AuthStore {
   readonly #roles = new Map<string, Stored<Role>>();
   #rights = new RightsIndex();
   readonly #requesters = new Map<string, Requester>();
-  readonly #tokens: SimpleTokens;
+  /** The revision that last revoked a user's simple tokens, and that which may have revoked those of all users. */
+  readonly #revokedRevisions = new Map<string, number>();
+  #allRevokedRevision = 0;
   /** The revision that gave a user the present password, as far as this process has seen it happen. */
   readonly #passwordRevisions = new Map<string, number>();
-
-  /** `tokenTtlMs`: how long an unused simple token lives. Members may differ in it. */
-  constructor(tokenTtlMs = TOKEN_TTL_MS) {
-    this.#tokens = new SimpleTokens(tokenTtlMs);
-  }
 
   get isEnabled(): boolean {
     return this.#isEnabled;
@@ -101,8 +88,8 @@ export class AuthStore {
   disable(): undefined {
     if (!this.#isEnabled) return;
     this.#isEnabled = false;
-    this.#tokens.clear();
     this.#changed([], "loss");
+    this.#allRevokedRevision = this.#revision;
     this.#rights.changeAll(this.#revision);
   }
 
@@ -117,6 +104,7 @@ export class AuthStore {
     // The name may be that of a deleted user, who had another password.
     this.#changed([name], "loss");
     this.#passwordRevisions.set(name, this.#revision);
+    this.#revokedRevisions.set(name, this.#revision);
     return undefined;
   }
 
@@ -124,8 +112,8 @@ export class AuthStore {
     if (this.#isEnabled && name === ROOT) return "invalid_auth_management";
     const user = this.user(name);
     if (user === undefined) return "user_not_found";
-    this.#tokens.forgetUser(name);
     this.#users.delete(name);
+    this.#revokedRevisions.delete(name);
     this.#passwordRevisions.delete(name);
     this.#changed([name], "loss");
     this.#rights.replaceUser(user, undefined);
@@ -138,8 +126,8 @@ export class AuthStore {
     const hash = user.options?.noPassword === true ? NO_PASSWORD : passwordHash(password);
     if (typeof hash === "string") return hash;
     this.#putUser({ ...user, password: hash });
-    this.#tokens.forgetUser(name);
     this.#changed([name], "loss");
+    this.#revokedRevisions.set(name, this.#revision);
     if (compareBytes(hash, user.password) !== 0) this.#passwordRevisions.set(name, this.#revision);
     return undefined;
   }
@@ -164,29 +152,20 @@ export class AuthStore {
     return undefined;
   }
 
-  /**
-   * Gives the user a token, the same on every member, of members that are etcd too. The password was looked at before, by the
-   * member that proposed it.
-   */
-  authenticate(name: string, { tokenPrefix, index, nowMs }: Login): AuthError | { readonly token: string } {
+  /** Why the user gets no token. The member that proposed the login has checked the password. */
+  checkLogin(name: string): AuthError | undefined {
     if (!this.#isEnabled) return "auth_not_enabled";
     const user = this.user(name);
-    if (user === undefined || user.options?.noPassword === true) return "auth_failed";
-    if (tokenPrefix === "") return { token: "" };
-    // etcd names the entry before this one there: a member that sees the token waits until that is applied.
-    const token = `${tokenPrefix}.${index - 1}`;
-    this.#tokens.assign(token, name, nowMs);
-    return { token };
+    return user === undefined || user.options?.noPassword === true ? "auth_failed" : undefined;
   }
 
-  /** Whether a simple token was ever issued: it may have expired since. */
-  hasToken(token: string): boolean {
-    return this.#tokens.has(token);
-  }
-
-  /** Whose simple token it is, which lives on; undefined: unknown or expired. */
-  userOfToken(token: string, nowMs: number): string | undefined {
-    return this.#tokens.use(token, nowMs);
+  /**
+   * Whether the user's simple tokens that were valid at `sinceRevision` still are. Setting a password revokes them, and so do
+   * deleting the user and disabling authentication. False if that revision precedes `restore`, since the database does not say.
+   */
+  keepsTokens(name: string, sinceRevision: number): boolean {
+    const revokedRevision = Math.max(this.#allRevokedRevision, this.#revokedRevisions.get(name) ?? 0);
+    return this.#users.has(name) && revokedRevision <= sinceRevision;
   }
 
   /** The user as who asks for something now: the same object until users or roles change. */
@@ -346,8 +325,9 @@ export class AuthStore {
     this.#revision = 1;
     this.#rights = new RightsIndex();
     this.#requesters.clear();
-    this.#tokens.clear();
     for (const [key, value] of auth) this.#restoreState(latin1(key), value);
+    this.#revokedRevisions.clear();
+    this.#allRevokedRevision = this.#revision;
     const before = new Map(this.#users);
     restoreAll("authUsers", this.#users, authUsers, decodeUser);
     restoreAll("authRoles", this.#roles, authRoles, decodeRole);
@@ -432,9 +412,6 @@ export class AuthStore {
 }
 
 const ALL_KEYS: readonly KeySpan[] = [{ start: new Uint8Array(0), end: undefined }];
-
-/** etcd's default. */
-const TOKEN_TTL_MS = 300_000;
 
 const NO_PASSWORD = new Uint8Array(0);
 

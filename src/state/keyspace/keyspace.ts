@@ -19,8 +19,6 @@ export interface KeyspaceOptions {
   readonly hashSeed: number;
   /** As `--quota-backend-bytes`: 0, the default, for 2 GiB, negative for no limit. Members may differ in it. */
   readonly quotaBackendBytes?: number;
-  /** How long a simple token lives that is not used. Default: etcd's 300 s. Members may differ in it. */
-  readonly tokenTtlMs?: number;
   /** Bytes of one slab of the store. Default: SLAB_SIZE. */
   readonly slabSize?: number;
 }
@@ -31,7 +29,7 @@ export class Keyspace {
   lessor: Lessor;
   readonly watchHub: WatchHub;
   alarms = new Alarms();
-  auth: AuthStore;
+  auth = new AuthStore();
   quota: Quota;
 
   constructor(options: KeyspaceOptions) {
@@ -42,7 +40,6 @@ export class Keyspace {
       checkpointIntervalMs: options.leaseCheckpointIntervalMs ?? Infinity,
       hashSeed: options.hashSeed,
     });
-    this.auth = new AuthStore(options.tokenTtlMs);
     this.watchHub = new WatchHub(this.store, options.hashSeed);
     this.quota = new Quota(options.quotaBackendBytes ?? 0, this.store, this.lessor);
   }

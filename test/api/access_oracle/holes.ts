@@ -83,13 +83,10 @@ export const HOLES: readonly Hole[] = [
   hole("end of a range", STORE, COVERS, "rights[kind].covers(key, new Uint8Array(0))"),
   hole("difference between reading and writing", STORE, COVERS, "rights.read.covers(key, rangeEnd)"),
   hole("rights that were taken", "src/state/auth/rights.ts", "this.#byUser.delete(username)"),
+  hole("tokens of a deleted user", STORE, "this.#users.has(name) && revokedRevision", "revokedRevision"),
   {
-    ...hole("tokens of a deleted user", STORE, "this.#tokens.forgetUser(name)"),
-    preceding: 'return "user_not_found";\n    ',
-  },
-  {
-    ...hole("tokens from before a new password", STORE, "this.#tokens.forgetUser(name)"),
-    preceding: "this.#putUser({ ...user, password: hash });\n    ",
+    ...hole("tokens from before a new password", STORE, "this.#revokedRevisions.set(name, this.#revision)"),
+    preceding: 'this.#changed([name], "loss");\n    ',
   },
   {
     ...hole("range without an end", "src/state/auth/key_ranges.ts", "!isFromKey(rangeEnd)", "true"),

@@ -112,9 +112,9 @@ test("a login is not repeated for a change of another user, but fails after a ch
   const [ann, bob] = [logIn("10.0.0.1:1", "ann", "ann"), logIn("10.0.0.2:1", "bob", "bob")];
   await server.clock.settle();
   auth.changePassword("ann", { plain: "", hashed: btoa(await plainPasswords.hash(new Uint8Array(1), 4)) });
-  const adding = spyOn(auth, "authenticate").mockImplementation(function (...args) {
+  const adding = spyOn(auth, "checkLogin").mockImplementation(function (...args) {
     auth.addRole(`role-${adding.mock.calls.length}`);
-    return AuthStore.prototype.authenticate.apply(auth, args);
+    return AuthStore.prototype.checkLogin.apply(auth, args);
   });
   expect(await finish([ann, bob])).toEqual([WRONG, "token"]);
   expect(adding.mock.calls.filter(([name]) => name === "bob")).toHaveLength(1);

@@ -118,6 +118,17 @@ type DeploymentBug = [name: string, features: readonly Feature[], ...Replacement
 
 const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
   ["found-with-those-that-respond", ["network"], "founding", "if (all.length < own.size)", "if (false)"],
+  ["revive-token-from-late-login", ["processes"], "tokens/table", "this.ageOf(stamp.wallMs)", "0"],
+  [
+    "revive-token-from-database",
+    ["processes"],
+    "auth/store",
+    "clear();\n    this.#allRevokedRevision = this.#revision;",
+    "clear();",
+  ],
+  ["keep-uses-of-tokens-local", ["processes"], "tokens/exchange", "table.merge(page.rows, page.ttlMs, askedMs);", ""],
+  ["start-without-saved-tokens", ["processes"], "tokens/file", "if (bytes === undefined) return;", "return;"],
+  ["expire-token-of-open-stream", ["processes"], "tokens/tokens", "() => this.#renewOpenStreams()", "() => {}"],
   ["found-over-a-backup", BACKUP, "founding", "if (restorer !== undefined)", "if (false)"],
   ["found-before-reading-the-backup", BACKUP, "founding", "if (unknown.length > 0)", "if (false)"],
   ["found-beyond-the-ordinals", MEMBERSHIP, "founding", "return beyond &&", "return undefined &&"],

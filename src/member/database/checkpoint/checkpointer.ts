@@ -67,6 +67,8 @@ export interface CheckpointerParts extends CheckpointWriterParts {
   readonly statistics: Statistics;
   /** Writes the file that records the position of a snapshot; durable once it resolves. */
   readonly saveSnapshot: (snapshot: Snapshot) => Promise<void>;
+  /** Saves what a start would otherwise derive from the entries that the checkpoint holds. Never rejects. */
+  readonly beforeCheckpoint: () => Promise<void>;
   /** Pins were released, so jobs that waited for them may continue. */
   readonly onReleased: () => void;
   /** Has the WAL record a snapshot between two appends; durable once it resolves. */
@@ -398,6 +400,7 @@ export class Checkpointer {
         const capture = await replica.capture(() => this.#take());
         // The first one's pin is lower.
         capture.pin.release();
+        await this.#parts.beforeCheckpoint();
         if (++round < CATCH_UP_ROUNDS_MAX) this.#passAtMs = this.#nowMs + REWRITE_STRETCH_MS;
         return capture;
       },
@@ -409,6 +412,7 @@ export class Checkpointer {
     const { options: { log }, file, saveSnapshot, recordSnapshot, onReleased } = this.#parts;
     const startMs = this.#nowMs;
     const first = await this.#capture(cause);
+    await this.#parts.beforeCheckpoint();
     const saved = await write(first).finally(() => {
       first.pin.release();
       onReleased();

@@ -18,6 +18,7 @@ import { buffers, stalledNeighbor } from "./buffers.ts";
 import { clientLimits } from "./client_limits.ts";
 import { fairShares } from "./fair_shares.ts";
 import { fullMember } from "./full_member.ts";
+import { logins } from "./logins.ts";
 import { namespaceLimits } from "./namespace_limits.ts";
 import { replacedVolume, revertedFollower, revertedFounder, revertedQuorum } from "./old_volumes.ts";
 import { drawResource, type Resource } from "./resources.ts";
@@ -73,6 +74,7 @@ const TRIALS: readonly Trial[] = [
   { name: "replaced volume", needs: "old-disks", share: 0.3, run: replacedVolume },
   { name: "reverted follower", needs: "old-disks", share: 0.3, run: revertedFollower },
   { name: "reverted quorum", needs: "old-disks", share: 0.3, run: revertedQuorum },
+  { name: "logins", needs: "processes", share: 0.4, run: logins },
 ];
 
 export async function runTrials(site: Site, random: Random): Promise<void> {

@@ -1,0 +1,132 @@
+/**
+ * Members fetch the changes of each other's token tables. The request is a Cursor in JSON, and the response a page (frozen).
+ *
+ * Rows carry remaining times, which the receiver counts from the start of its request. So the members' wall clocks need not
+ * agree, and a row that travels in a circle gains no time.
+ */
+import { utf8, utf8Text } from "../../base/bytes.ts";
+import { parseObject } from "../../base/text/json_text.ts";
+import { type Incarnation, quorumOf, votersOf } from "../../cluster/membership/mod.ts";
+import type { Core } from "../core/mod.ts";
+import { decodePage, encodePage } from "./page.ts";
+import type { TokenTable } from "./table.ts";
+
+/** Where to continue in a peer's table. Positions begin again in each process, which its start time identifies. */
+interface Cursor {
+  readonly startedMs: number;
+  readonly position: number;
+}
+
+const WHOLE_TABLE: Cursor = { startedMs: 0, position: 0 };
+const RESPONSE_FIELDS = ["startedMs", "position", "endPosition", "lastIndex"] as const;
+
+interface Peer {
+  cursor: Cursor;
+  fetching: Promise<void> | undefined;
+  /** When the last finished fetch began, and the last successful one. */
+  askedMs: number;
+  heardMs: number;
+  /** The end of its log at that time; Infinity if it does not say. */
+  lastIndex: number;
+}
+
+export interface TokenExchangeParts extends Pick<Core, "tasks" | "memberId" | "membership" | "raft"> {
+  readonly table: TokenTable;
+  readonly history: () => Incarnation;
+  /** The peer is connected, and its log is not known to differ from this member's. */
+  readonly replicatesWith: (id: bigint) => boolean;
+  readonly ask: (to: bigint, request: Uint8Array) => Promise<Uint8Array | "other_program" | undefined>;
+  readonly onFetched: () => void;
+}
+
+export class TokenExchange {
+  readonly #parts: TokenExchangeParts;
+  readonly #startedMs: number;
+  readonly #peers = new Map<bigint, Peer>();
+
+  constructor(parts: TokenExchangeParts) {
+    this.#parts = parts;
+    this.#startedMs = parts.tasks.wallMs();
+  }
+
+  /** Responds to a peer. */
+  respond(request: Uint8Array): Uint8Array {
+    const { table, raft, history } = this.#parts;
+    const { startedMs, position } = parseObject(utf8Text(request)) ?? {};
+    const continues = startedMs === this.#startedMs && Number.isSafeInteger(position);
+    const { rows, next } = table.read(continues ? position as number : 0);
+    return encodePage<typeof RESPONSE_FIELDS[number]>(history(), {
+      startedMs: this.#startedMs,
+      position: next,
+      endPosition: table.endPosition,
+      lastIndex: raft.log.lastIndex,
+      ttlMs: table.ttlMs,
+      rows,
+    });
+  }
+
+  /** Fetches the changes of each peer that is not being asked already, so a silent one delays no other. */
+  async fetchChanges(): Promise<void> {
+    const { membership, memberId } = this.#parts;
+    for (const id of this.#peers.keys()) if (membership.get(id) === undefined) this.#peers.delete(id);
+    await Promise.all(
+      membership.list().filter(({ id }) => id !== memberId).map(({ id }) => {
+        const peer = this.#peers.get(id) ??
+          { cursor: WHOLE_TABLE, fetching: undefined, askedMs: -Infinity, heardMs: -Infinity, lastIndex: Infinity };
+        this.#peers.set(id, peer);
+        return peer.fetching ??= this.#fetch(id, peer);
+      }),
+    );
+  }
+
+  /** Fetches the peers' whole tables, whose rows then have their current auth revisions. */
+  fetchAll(): Promise<void> {
+    this.#peers.clear();
+    return this.fetchChanges();
+  }
+
+  /** Whether every peer has responded, or failed to respond, to a request that began at `sinceMs` or later. */
+  hasAskedAll(sinceMs: number): boolean {
+    for (const { askedMs } of this.#peers.values()) if (askedMs < sinceMs) return false;
+    return true;
+  }
+
+  /** No entry after this index was committed at `sinceMs`. Undefined unless a quorum has responded since then. */
+  quorumLastIndex(sinceMs: number): number | undefined {
+    const { membership, memberId, raft } = this.#parts, voters = votersOf(membership.list());
+    const indexes = voters.flatMap(({ id }) => {
+      if (id === memberId) return raft.log.lastIndex;
+      const peer = this.#peers.get(id);
+      return peer !== undefined && peer.heardMs >= sinceMs ? peer.lastIndex : [];
+    });
+    return indexes.length >= quorumOf(voters.length) ? Math.max(...indexes) : undefined;
+  }
+
+  async #fetch(id: bigint, peer: Peer): Promise<void> {
+    const beganMs = this.#parts.tasks.monotonicMs();
+    const lastIndex = await this.#fetchPages(id, peer);
+    peer.fetching = undefined;
+    peer.askedMs = beganMs;
+    if (lastIndex !== undefined) {
+      peer.heardMs = beganMs;
+      peer.lastIndex = lastIndex;
+    }
+    this.#parts.onFetched();
+  }
+
+  /** Returns the end of the peer's log, or undefined if the fetch has failed. */
+  async #fetchPages(id: bigint, peer: Peer): Promise<number | undefined> {
+    const { tasks, table, history, replicatesWith, ask } = this.#parts;
+    while (!tasks.isStopped && this.#peers.get(id) === peer && replicatesWith(id)) {
+      const askedMs = tasks.monotonicMs();
+      const response = await ask(id, utf8(JSON.stringify(peer.cursor)));
+      if (response === "other_program") return Infinity;
+      const page = response && decodePage(history(), response, RESPONSE_FIELDS);
+      if (page === undefined || !replicatesWith(id)) break;
+      table.merge(page.rows, page.ttlMs, askedMs);
+      peer.cursor = { startedMs: page.startedMs, position: page.position };
+      if (page.position >= page.endPosition) return page.lastIndex;
+    }
+    return undefined;
+  }
+}

@@ -1,0 +1,200 @@
+import { hasServed } from "../../cluster/membership/mod.ts";
+import { within } from "../../io/clock.ts";
+import type { Core, MemberError, Patience } from "../core/mod.ts";
+import { TokenExchange, type TokenExchangeParts } from "./exchange.ts";
+import { TokenFile, type TokenFileParts } from "./file.ts";
+import type { TokenTable } from "./table.ts";
+
+/** Between two fetches from each peer, and two appends to the file. A very short TTL shortens it. */
+const INTERVAL_MS = 1000;
+/** The table is out of date after this long without the peers' changes. A start or a snapshot waits no longer for them. */
+const CURRENT_MS = 3 * INTERVAL_MS;
+/** Calls that wait for the peers' next changes. Further ones wait for a linearizable read instead. */
+const WAITERS_MAX = 16_384;
+
+const SIMPLE_TOKEN = /^[^.]{0,64}\.(\d{1,20})$/;
+
+export interface SimpleTokensParts
+  extends TokenFileParts, Omit<TokenExchangeParts, "onFetched">, Pick<Core, "replica" | "linearizableRead"> {
+  /** Makes a checkpoint. */
+  readonly saveState: () => Promise<void>;
+}
+
+interface Waiter {
+  readonly sinceMs: number;
+  readonly resume: () => void;
+}
+
+/** Checks the simple tokens of calls, and keeps the table up to date. */
+export class SimpleTokens {
+  /** Lists the tokens of this member's open streams, which count as in use. */
+  ofOpenStreams: () => Iterable<string> = () => [];
+  readonly #parts: SimpleTokensParts;
+  readonly #table: TokenTable;
+  readonly #file: TokenFile;
+  readonly #exchange: TokenExchange;
+  /** By token. */
+  readonly #waiters = new Map<string, Waiter[]>();
+  #waiterCount = 0;
+  /** When this member last applied a login that seemed too old. Its token may be in use elsewhere, or a clock may be wrong. */
+  #lateLoginMs = -Infinity;
+  #phase: "new" | "loaded" | "started" = "new";
+
+  constructor(parts: SimpleTokensParts) {
+    this.#parts = parts;
+    this.#table = parts.table;
+    this.#file = new TokenFile(parts);
+    this.#exchange = new TokenExchange({ ...parts, onFetched: () => this.#resumeWaiters() });
+    parts.table.onLogin = (token, remainingMs) => {
+      if (remainingMs < CURRENT_MS) this.#lateLoginMs = parts.clock.monotonicMs();
+      if (remainingMs > 0) this.#resume(token, () => true);
+    };
+    parts.tasks.onStop(() => this.#resumeWaiters());
+  }
+
+  get ttlMs(): number {
+    return this.#table.ttlMs;
+  }
+
+  /** Reads the file. A new, restored or forced cluster begins without tokens. Rejects with DiskError. */
+  async load(): Promise<void> {
+    const { options, raft } = this.#parts;
+    await (hasServed(raft.term) && !options.forcesNewCluster ? this.#file.load() : this.#file.remove());
+    this.#phase = "loaded";
+  }
+
+  /** Call it once this member has caught up with the log, and before it serves clients. */
+  async start(): Promise<void> {
+    const { options, tasks, table, saveState } = this.#parts;
+    if (options.signedTokens !== undefined) return;
+    if (options.forcesNewCluster && table.count > 0) {
+      // The replay has issued tokens whose revocation may be among the lost entries. No later start must replay them.
+      table.dropExpired(Infinity);
+      await this.#file.saveAll();
+      await this.#file.remove();
+      await saveState();
+    }
+    this.#phase = "started";
+    tasks.every(table.publishIntervalMs, () => this.#renewOpenStreams());
+    tasks.every(Math.min(INTERVAL_MS, table.publishIntervalMs), () => this.#tick());
+    await this.fetchAll();
+  }
+
+  /** Renews a token, and returns its user. Undefined if it is not valid, as far as this member knows. */
+  userOf(token: string): string | undefined {
+    const username = this.#table.use(token);
+    if (username !== undefined) return username;
+    // A row can arrive before its login. Until that is applied, the name may belong to an earlier user.
+    const isApplied = (loginIndexOf(token) ?? Infinity) <= this.#parts.replica.appliedIndex;
+    return isApplied && this.#table.recognize(token) ? this.#table.use(token) : undefined;
+  }
+
+  /**
+   * Undefined if `userOf` can be believed now. Otherwise the token may be valid at other members, and the promise resolves
+   * once this one knows, or with the reason why it cannot find out. A client discards a token that is reported as invalid.
+   */
+  whenDecided(token: string, call: Patience): Promise<MemberError | undefined> | undefined {
+    if (this.userOf(token) !== undefined) return undefined;
+    const index = loginIndexOf(token);
+    if (index === undefined) return undefined;
+    const { clock, replica } = this.#parts, nowMs = clock.monotonicMs();
+    const sinceMs = index > replica.appliedIndex ? nowMs : Math.max(nowMs - CURRENT_MS, this.#lateLoginMs);
+    return this.#isRuledOut(index, sinceMs) ? undefined : this.#decide(token, index, sinceMs, call);
+  }
+
+  /** See TokenExchange.respond. */
+  respond(request: Uint8Array): Uint8Array {
+    return this.#exchange.respond(request);
+  }
+
+  /** A snapshot does not say whose tokens its changes have revoked, so peers must confirm the rows. Never rejects. */
+  async fetchAll(): Promise<void> {
+    const { clock, keyspace } = this.#parts;
+    if (this.#phase === "started" && keyspace.auth.isEnabled) {
+      await within(clock, CURRENT_MS, this.#exchange.fetchAll());
+    }
+  }
+
+  /** See TokenFile.saveAll. */
+  async save(): Promise<void> {
+    if (this.#phase !== "new") await this.#file.saveAll();
+  }
+
+  /** Call it once no more entries are applied. */
+  stop(): Promise<void> {
+    this.#table.publishRenewals(0);
+    return this.save();
+  }
+
+  #tick(): void {
+    const { clock, tasks, keyspace, table } = this.#parts;
+    if (table.count > 0) {
+      table.publishRenewals(table.publishIntervalMs);
+      table.dropExpired(clock.monotonicMs());
+      this.#file.saveChanges();
+    }
+    if (keyspace.auth.isEnabled) tasks.run(() => this.#exchange.fetchChanges());
+    this.#resumeWaiters();
+  }
+
+  #renewOpenStreams(): void {
+    if (this.#table.count === 0) return;
+    for (const token of this.ofOpenStreams()) this.userOf(token);
+  }
+
+  /** Whether this member would know a valid token whose login has this index. */
+  #isRuledOut(index: number, sinceMs: number): boolean {
+    const lastIndex = this.#exchange.quorumLastIndex(sinceMs);
+    if (lastIndex === undefined || !this.#exchange.hasAskedAll(sinceMs)) return false;
+    return index <= this.#parts.replica.appliedIndex || index > lastIndex;
+  }
+
+  async #decide(token: string, index: number, sinceMs: number, call: Patience): Promise<MemberError | undefined> {
+    const { clock, linearizableRead } = this.#parts;
+    await this.#whenAskedOrIssued(token, sinceMs);
+    if (this.userOf(token) !== undefined || this.#isRuledOut(index, sinceMs)) return undefined;
+    // This member lags, or is cut off, or its peers are etcd. The read waits until it has caught up, or fails.
+    const error = await new Promise<MemberError | undefined>((resolve) => linearizableRead(resolve, call));
+    if (error !== undefined || this.userOf(token) !== undefined) return error;
+    await this.#whenAskedOrIssued(token, clock.monotonicMs());
+    return undefined;
+  }
+
+  #whenAskedOrIssued(token: string, sinceMs: number): Promise<void> | undefined {
+    if (this.#isWaitOver(sinceMs) || this.#waiterCount >= WAITERS_MAX) return undefined;
+    const waiters = this.#waiters.get(token) ?? [];
+    this.#waiters.set(token, waiters);
+    this.#waiterCount++;
+    return new Promise((resume) => waiters.push({ sinceMs, resume }));
+  }
+
+  #isWaitOver(sinceMs: number): boolean {
+    const { tasks, keyspace } = this.#parts;
+    return tasks.isStopped || !keyspace.auth.isEnabled || this.#exchange.hasAskedAll(sinceMs);
+  }
+
+  #resumeWaiters(): void {
+    for (const token of this.#waiters.keys()) {
+      const isValid = this.userOf(token) !== undefined;
+      this.#resume(token, ({ sinceMs }) => isValid || this.#isWaitOver(sinceMs));
+    }
+  }
+
+  #resume(token: string, isDue: (waiter: Waiter) => boolean): void {
+    const left: Waiter[] = [];
+    for (const waiter of this.#waiters.get(token) ?? []) {
+      if (isDue(waiter)) {
+        this.#waiterCount--;
+        waiter.resume();
+      } else left.push(waiter);
+    }
+    if (left.length > 0) this.#waiters.set(token, left);
+    else this.#waiters.delete(token);
+  }
+}
+
+/** A token ends with the index of the entry before its login. Undefined if it is malformed. */
+function loginIndexOf(token: string): number | undefined {
+  const match = SIMPLE_TOKEN.exec(token);
+  return match === null ? undefined : Number(match[1]) + 1;
+}

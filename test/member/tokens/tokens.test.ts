@@ -1,0 +1,260 @@
+import { afterEach, expect, spyOn, test } from "bun:test";
+import { latin1, utf8 } from "../../../src/base/bytes.ts";
+import { MessageType } from "../../../src/cluster/raft/mod.ts";
+import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
+import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
+import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
+import type { Member, MemberOptions } from "../../../src/member/mod.ts";
+import { Code, RpcError } from "../../../src/transport/rpc/call/mod.ts";
+import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { ClusterClient } from "../../harness/cluster_client.ts";
+import { MEMBER_DEFAULTS } from "../../harness/member.ts";
+import { untilEqual } from "../cluster_support.ts";
+
+const TTL_MS = 12_000, KEY = utf8("a"), FILE = `${MEMBER_DEFAULTS.dataDirectory}/member/tokens`;
+const VALID = "none", INVALID = "16 etcdserver: invalid auth token";
+
+let cluster: Cluster, leader: ClusterMember, follower: ClusterMember;
+const clients = new WeakMap<Member, ClusterClient>();
+
+afterEach(() => cluster.stopAll());
+
+function at(machine: ClusterMember, token?: string): ClusterClient {
+  const client = clients.get(machine.running) ?? new ClusterClient(cluster, machine);
+  clients.set(machine.running, client);
+  client.token = token;
+  return client;
+}
+
+const logIn = async (name = "ann") => (await at(leader).call(Auth.method.authenticate, { name, password: name })).token;
+const asRoot = async () => at(leader, await logIn("root"));
+const read = (machine: ClusterMember, token: string) =>
+  at(machine, token).errorOf(KV.method.range, { key: KEY, serializable: true });
+
+async function expectEverywhere(token: string, result: string): Promise<void> {
+  for (const one of cluster.machines) expect([one.name, await read(one, token)]).toEqual([one.name, result]);
+}
+
+/** Returns a token of ann. */
+async function start(count = 3, options: Partial<MemberOptions> = {}): Promise<string> {
+  cluster = await Cluster.start(count, { tokenTtlMs: TTL_MS, ...options });
+  leader = await cluster.untilLeader();
+  [follower] = cluster.others(leader);
+  for (const name of ["root", "ann"]) {
+    await at(leader).call(Auth.method.userAdd, { name, password: name });
+    await at(leader).call(Auth.method.userGrantRole, { user: name, role: "root" });
+  }
+  await at(leader).call(Auth.method.authEnable);
+  return await logIn();
+}
+
+async function useLongerThanTtl(machine: ClusterMember, token: string): Promise<void> {
+  for (let i = 0; i < 5; i++) {
+    expect(await read(machine, token)).toBe(VALID);
+    await cluster.clock.advance(TTL_MS / 4);
+  }
+}
+
+/** As `kill -9`: the disk keeps what was not synced. */
+function kill(machine: ClusterMember): void {
+  const disk = machine.disk.kill({ seed: 1 });
+  cluster.network.endpoints.delete(machine.running.id);
+  machine.running.stop().catch(() => {});
+  Object.assign(machine, { disk, member: undefined });
+}
+
+async function startStopped(options: Partial<MemberOptions> = {}): Promise<void> {
+  await cluster.wait(Promise.all(cluster.machines.map((one) => one.member ?? cluster.begin(one, options))));
+  await cluster.ready();
+  leader = await cluster.untilLeader();
+}
+
+const SHORT_LOG = { snapshotCount: 5, snapshotCatchUpEntries: 1 };
+
+/** Makes the leader send a snapshot to a member that is absent now. */
+async function outrunLog(): Promise<void> {
+  const root = await asRoot();
+  for (let i = 0; i < 40; i++) await root.call(KV.method.put, { key: KEY, value: new Uint8Array(20_000) });
+  const { header } = await root.call(KV.method.deleteRange, { key: KEY });
+  await root.call(KV.method.compact, { revision: header!.revision, physical: true });
+  await cluster.wait(leader.running.defragment());
+}
+
+test("a token that is used at one member stays valid at all, and then expires at all", async () => {
+  const token = await start();
+  await useLongerThanTtl(follower, token);
+  await expectEverywhere(token, VALID);
+  await cluster.clock.advance(TTL_MS);
+  await expectEverywhere(token, INVALID);
+});
+
+test("an open watch or keep-alive stream keeps its token until it is closed", async () => {
+  const tokens = [await start(), await logIn()];
+  const requestUnion = { case: "createRequest", value: { key: KEY } } as const;
+  const streams = [
+    at(follower, `Bearer ${tokens[0]}`).stream(Watch.method.watch, { requestUnion }),
+    at(follower, tokens[1]).stream(Lease.method.leaseKeepAlive, { ID: 1n }),
+  ];
+  await cluster.clock.advance(1.5 * TTL_MS);
+  for (const token of tokens) await expectEverywhere(token, VALID);
+  for (const stream of streams) stream.cancel(new RpcError(Code.CANCELED, "closed"));
+  await cluster.clock.advance(TTL_MS);
+  for (const token of tokens) await expectEverywhere(token, INVALID);
+});
+
+test.each([false, true])("tokens survive the kill of all members at once (checkpoint: %p)", async (hasCheckpoint) => {
+  const unused = await start(), old = await logIn();
+  await useLongerThanTtl(follower, old);
+  await (await asRoot()).call(Auth.method.userAdd, { name: "bob", password: "bob" });
+  const fresh = await logIn();
+  await untilEqual(cluster);
+  if (hasCheckpoint) await cluster.wait(Promise.all(cluster.machines.map(({ running }) => running.defragment())));
+  cluster.machines.forEach(kill);
+  await startStopped();
+  await expectEverywhere(old, VALID);
+  await expectEverywhere(fresh, VALID);
+  await expectEverywhere(unused, INVALID);
+});
+
+test("a member that joins accepts the tokens in use, and revives none from the log", async () => {
+  const unused = await start(), token = await logIn();
+  await useLongerThanTtl(follower, token);
+  await cluster.add("m4", false, leader);
+  await cluster.ready();
+  await expectEverywhere(token, VALID);
+  await expectEverywhere(unused, INVALID);
+});
+
+const REVOCATIONS: Record<string, (root: ClusterClient) => Promise<unknown>> = {
+  "setting the same password": (root) => root.call(Auth.method.userChangePassword, { name: "ann", password: "ann" }),
+  "adding the user again": async (root) => {
+    await root.call(Auth.method.userDelete, { name: "ann" });
+    await root.call(Auth.method.userAdd, { name: "ann", password: "ann" });
+  },
+  "enabling authentication again": async (root) => {
+    await root.call(Auth.method.authDisable);
+    await root.call(Auth.method.authEnable);
+  },
+};
+
+for (const [name, revoke] of Object.entries(REVOCATIONS)) {
+  test.each([["down", "log"], ["down", "snapshot"], ["cut off", "log"], ["cut off", "snapshot"]])(
+    `${name} revokes a token at a member that is %s and returns by the %s`,
+    async (absence, way) => {
+      const token = await start(3, way === "snapshot" ? SHORT_LOG : {});
+      await expectEverywhere(token, VALID);
+      if (absence === "down") await cluster.stop(follower);
+      else cluster.isolate(follower);
+      await revoke(await asRoot());
+      const other = await logIn("root");
+      if (way === "snapshot") await outrunLog();
+      if (absence === "cut off") await read(follower, token);
+      cluster.network.heal();
+      await startStopped();
+      await untilEqual(cluster);
+      expect(cluster.network.snapshotCount > 0).toBe(way === "snapshot");
+      await cluster.clock.advance(2500);
+      await expectEverywhere(token, INVALID);
+      await expectEverywhere(other, VALID);
+    },
+  );
+}
+
+test("a stream's token is valid at every moment of a snapshot that changes another user", async () => {
+  const token = await start(3, SHORT_LOG);
+  await untilEqual(cluster);
+  const caller = await follower.running.facade.callerOf({ metadata: new Map([["token", token]]) } as never);
+  cluster.isolate(follower);
+  await (await asRoot()).call(Auth.method.userAdd, { name: "bob", password: "bob" });
+  await outrunLog();
+  const seen: unknown[] = [], { namespaces } = follower.running.facade;
+  spyOn(namespaces, "refresh").mockImplementation(() =>
+    void seen.push(typeof caller !== "string" && caller.identify())
+  );
+  cluster.network.heal();
+  await untilEqual(cluster);
+  expect(cluster.network.snapshotCount).toBe(1);
+  expect(seen[0]).toMatchObject({ username: "ann" });
+});
+
+test("a member that is cut off does not call a token invalid that is in use elsewhere", async () => {
+  const token = await start();
+  await untilEqual(cluster);
+  cluster.isolate(follower);
+  await useLongerThanTtl(leader, token);
+  const stream = at(leader, token).stream(Lease.method.leaseKeepAlive, { ID: 1n });
+  expect(await read(follower, token)).toStartWith(`${Code.UNAVAILABLE} `);
+  cluster.network.heal();
+  expect(await read(follower, token)).toBe(VALID);
+  stream.cancel(new RpcError(Code.CANCELED, "closed"));
+});
+
+test("the time for which a member is down counts, also if it returns with a longer TTL", async () => {
+  const token = await start(1);
+  await cluster.clock.advance(2000);
+  kill(leader);
+  await cluster.clock.advance(TTL_MS - 2000);
+  await startStopped({ tokenTtlMs: 10 * TTL_MS });
+  await expectEverywhere(token, INVALID);
+});
+
+test("a forced cluster begins without tokens, and its next start does not bring them back", async () => {
+  const token = await start(1);
+  for (const forcesNewCluster of [true, false]) {
+    await cluster.clock.advance(2000);
+    kill(leader);
+    await startStopped({ forcesNewCluster });
+    await expectEverywhere(token, INVALID);
+  }
+});
+
+test.each([-3_600_000, 3_600_000])("a new token works at a member whose clock is off by %d ms", async (offsetMs) => {
+  await start();
+  await cluster.stop(follower);
+  const clock = new Proxy(cluster.clock, {
+    get: (real, name: "wallMs") =>
+      name === "wallMs" ? () => real.wallMs() + offsetMs : real[name as "after"].bind(real),
+  });
+  await startStopped({ clock });
+  const token = await logIn();
+  await untilEqual(cluster);
+  await expectEverywhere(token, VALID);
+});
+
+test("neither the file nor a peer's response holds anything that works as a token", async () => {
+  const token = await start();
+  await cluster.clock.advance(2000);
+  const { body } = await cluster.ask(leader, { method: "POST", path: "/keelson/v1/tokens" });
+  for (const text of [latin1(body), latin1(leader.disk.peek(FILE) as Uint8Array)]) {
+    const [prefix, index] = token.split("."), [[digest, username]] = JSON.parse(text.slice(8)).rows;
+    expect(username).toBe("ann");
+    expect(text).not.toContain(prefix);
+    for (const shown of [digest, `${digest}.${index}`]) expect(await read(leader, shown)).toBe(INVALID);
+  }
+});
+
+test("a damaged file costs only a login", async () => {
+  const token = await start(1);
+  await cluster.stop(leader);
+  const file = await cluster.wait(leader.disk.open(FILE, { write: true }));
+  await cluster.wait(file.write(utf8(latin1(leader.disk.peek(FILE) as Uint8Array).replace('"ann"', '"root"')), 0));
+  await startStopped();
+  await expectEverywhere(token, INVALID);
+  await expectEverywhere(await logIn(), VALID);
+});
+
+test("invalid tokens cause no request and no read at another member", async () => {
+  await start();
+  await cluster.clock.advance(2000);
+  const respond = spyOn(cluster.network.endpoints.get(leader.running.id)!.handler, "respond");
+  let readCount = 0;
+  cluster.network.filter = ({ type }) => (readCount += Number(type === MessageType.READ_INDEX), true);
+  const startMs = cluster.clock.nowMs;
+  for (let i = 0; i < 20; i++) expect(await read(follower, `forged.${i % 5}`)).toBe(INVALID);
+  for (const token of ["forged", "forged.999999"]) expect(await read(follower, token)).toBe(INVALID);
+  expect(cluster.clock.nowMs - startMs).toBeLessThan(1200);
+  expect(readCount).toBe(0);
+  // One regular request of each peer.
+  expect(respond.mock.calls.filter(([{ path }]) => path.endsWith("/tokens"))).toHaveLength(2);
+});
