@@ -55,7 +55,9 @@ export function withBuiltOnServices(
   checkCluster: () => Promise<void>,
 ): Method[] {
   const local = LocalServices.ofProxy(methods, clock);
-  const derived = derivedMethods({ local, clock, member: undefined, checkCluster });
+  const derived = derivedMethods({ local, clock, member: undefined, checkCluster }).filter((method) =>
+    !method.needsMember
+  );
   return [...methods, ...derived.map((method) => calledBy(ANONYMOUS, method))];
 }
 

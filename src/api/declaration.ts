@@ -58,6 +58,10 @@ export interface Declaration<Request, Response> {
   readonly inQuarantine?: true;
   /** A member that has fallen behind for lack of space serves it. For methods that diagnose that, or remedy it. */
   readonly whileBehind?: true;
+  /** The gRPC proxy does not serve it, although it runs the rest of its service. */
+  readonly needsMember?: true;
+  /** Every call requires a leader, as if it had the metadata `hasleader`. */
+  readonly needsLeader?: true;
   /**
    * For clients that require a leader (the metadata `hasleader`). By default, their calls are refused while there is none,
    * and their streams end if no election succeeds in time.

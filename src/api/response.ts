@@ -13,7 +13,13 @@ import {
 } from "../state/apply/mod.ts";
 import { Reservation, Use } from "../transport/admission/mod.ts";
 import { WireWriter } from "../base/varint.ts";
-import { RESPONSE_DROPPED, type RpcError, type StreamCall, type UnaryCall } from "../transport/rpc/call/mod.ts";
+import {
+  type Call,
+  RESPONSE_DROPPED,
+  type RpcError,
+  type StreamCall,
+  type UnaryCall,
+} from "../transport/rpc/call/mod.ts";
 import type { StateFacade } from "../member/mod.ts";
 import { type Part, Parts } from "../transport/wire/mod.ts";
 import { fromApply } from "./errors.ts";
@@ -74,13 +80,18 @@ export function replyWithHeader(
 }
 
 /** A copy would then leave its reservation behind, and the next response could take the same space. */
-function isShortOfSpace({ budget }: UnaryCall): boolean {
+function isShortOfSpace({ budget }: Call): boolean {
   return budget.isTight === true || budget.isCrowded === true;
+}
+
+/** Whether records are copied into their response at once, and not while the client reads. */
+export function isCopied(call: Call, found: FoundRange): boolean {
+  return found.size <= RESPONSE_COPY_SIZE_MAX && found.isInMemory && !isShortOfSpace(call);
 }
 
 /** Responds with a range that was found under the reservation `held`, which ends with the response. */
 export function replyWithRange(call: UnaryCall, facade: StateFacade, found: FoundRange, held: Reservation): void {
-  if (found.size > RESPONSE_COPY_SIZE_MAX || !found.isInMemory || isShortOfSpace(call)) {
+  if (!isCopied(call, found)) {
     return replyWithHeader(call, facade, found.headerRevision, rangeBody(found), held);
   }
   replyWithSmallRange(call, facade, found);

@@ -417,6 +417,10 @@ export {
   Namespaces,
 } from "./keelson/v1/namespace_pb.ts";
 export {
+  type ObserveRequest,
+  ObserveRequestSchema,
+  type ObserveResponse,
+  ObserveResponseSchema,
   type WatchRequest as KeelsonWatchRequest,
   WatchRequestSchema as KeelsonWatchRequestSchema,
   type WatchChangeRequest,
@@ -461,3 +465,9 @@ export {
   UnlockResponseSchema,
   Lock,
 } from "./v3lockpb/lock_pb.ts";
+export {
+  type ErrorInfo,
+  ErrorInfoSchema,
+  type RetryInfo,
+  RetryInfoSchema,
+} from "./google/rpc/error_details_pb.ts";

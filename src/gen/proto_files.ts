@@ -2131,19 +2131,24 @@ message NamespaceResponse {
   repeated string warnings = 5;
 }
 `,
-  "keelson/v1/watch.proto": `// Watching from a browser, where a stream of requests cannot be sent.
+  "keelson/v1/watch.proto": `// Following changes of keys with server-streaming calls, which work on gRPC, Connect and gRPC-Web, and so in browsers.
 syntax = "proto3";
 
 package keelson.v1;
 
 import "etcdserverpb/watch.proto";
 import "keelson/options/v1/options.proto";
+import "mvccpb/kv.proto";
 
-// etcdserverpb.Watch without a stream of requests.
+// Follows changes of keys. Use Observe to keep a live copy of a key or prefix. Watch and Change offer all options of
+// etcdserverpb.Watch to clients that cannot stream requests, and leave reading the state and resuming to the client.
 service Watch {
-  // Opens every watcher of the request on one stream, in order, and responds to each as etcd would. Ending the call ends
-  // them all. A heartbeat comes at least every 15 seconds, so that a silent stream is a broken one. The stream ends by
-  // itself when its last watcher was canceled by the server, unless it has a \`stream_id\`.
+  // Opens etcd watchers on one stream, in the order of the request. Canceling the call cancels them all. As in etcd, a
+  // watcher that is refused or canceled gets a response with \`canceled\`, which is not an error of the call. The call ends
+  // with success after its last watcher was canceled, unless it has a \`stream_id\`.
+  //
+  // A message arrives at least every 15 seconds, so treat a longer silence as a broken stream. A member that has lost its
+  // leader sends no heartbeats. With the request header \`hasleader: true\`, it ends the call with UNAVAILABLE instead.
   rpc Watch(WatchRequest) returns (stream WatchResponse) {
     option (keelson.options.v1.client) = {
       repeatable: false
@@ -2151,54 +2156,113 @@ service Watch {
     };
     option (keelson.options.v1.gateway) = {};
   }
-  // Cancels and creates watchers of an open stream, without disturbing its others. Their responses arrive on that stream.
-  // Any member takes the request, and passes it on. After NOT_FOUND, open a new stream.
+  // Cancels and creates watchers on an open Watch call that has a \`stream_id\`. Their responses arrive on that call, and its
+  // other watchers continue. Any member accepts the request. NOT_FOUND means that the stream is gone: call Watch again.
   rpc Change(WatchChangeRequest) returns (WatchChangeResponse) {
     option (keelson.options.v1.client) = {repeatable: true};
     option (keelson.options.v1.gateway) = {};
   }
+  // Keeps a live copy of one key, or of all keys with a prefix: sends their current state, and then every change in order.
+  // ObserveResponse says how to apply the messages to a map.
+  //
+  // The call never ends with success, so give it no deadline. After UNAUTHENTICATED, log in and call again.
+  // PERMISSION_DENIED and INVALID_ARGUMENT are permanent. After any other error, usually UNAVAILABLE, wait about a second
+  // and call again with the last \`position\`, at any member. A message arrives at least every 15 seconds, so treat a longer
+  // silence as such an error.
+  rpc Observe(ObserveRequest) returns (stream ObserveResponse) {
+    option (keelson.options.v1.client) = {
+      repeatable: false
+      endless: true
+    };
+    option (keelson.options.v1.gateway) = {};
+  }
+}
+
+// Set exactly one of \`key\` and \`prefix\`. The caller needs permission to read all that it names.
+message ObserveRequest {
+  // Follows this key, which need not exist. It must not be empty.
+  optional bytes key = 1;
+  // Follows all keys that begin with these bytes. If it is set and empty, that is every key.
+  optional bytes prefix = 2;
+  // The \`position\` of the last message that you applied, from a call for the same key or prefix. The stream then continues
+  // with the changes after it. If it is empty or cannot be used, for example after a compaction or a restore, the stream
+  // begins with \`reset\` and the state.
+  string position = 3;
+}
+
+// Apply every message to your map in the same five steps:
+//
+//  1. If \`reset\` is true, clear the map.
+//  2. Store each of \`entries\`.
+//  3. For each of \`events\`, delete its key if its type is DELETE, and store its \`kv\` otherwise.
+//  4. Remember \`position\` for the next call, even if it is empty.
+//  5. If \`synced\` is true, show or use the map.
+//
+// A large state or revision is divided into messages of about 256 KiB. A single key with its value is never divided.
+message ObserveResponse {
+  // Forget all keys: the whole state follows. Only the first message of a call can have it. In Go, the field is \`Reset_\`.
+  bool reset = 1;
+  // A part of the state, in the order of the keys.
+  repeated mvccpb.KeyValue entries = 2;
+  // Changes, in the order in which they happened. Those of one transaction have the same \`kv.mod_revision\`. A message may
+  // have several revisions, and its last one is complete if \`synced\` is true. \`prev_kv\` is never set.
+  repeated mvccpb.Event events = 11;
+  // This message completes the state or a revision: your map now equals the store as it was at \`revision\`.
+  bool synced = 3;
+  // A heartbeat, which leaves your map as it is. A call that continues from a position also begins with one.
+  bool progress = 4;
+  // An opaque text that stands for the contents of your map after this message. It is empty while the map has only a part
+  // of the state or of a revision, so that a call which is interrupted there is followed by a reset.
+  string position = 5;
+  // With \`synced\` or \`progress\`, the store's revision up to which you have every change; a heartbeat may have 0 instead.
+  // In other messages it is 0.
+  int64 revision = 6;
 }
 
 message WatchRequest {
-  // At least one. What etcd says of a single create request holds for each: ids, start revisions, filters, fragments.
+  // The watchers to open: at least one. All fields work as in etcdserverpb.Watch.
   repeated etcdserverpb.WatchCreateRequest creates = 1;
-  // 16 random bytes, if the stream is to be changed. Keep them secret: they let a caller cancel its watchers.
+  // To use Change on this stream, set this to 16 random bytes. Keep them secret: anyone who has them can cancel your watchers.
   bytes stream_id = 2;
-  // Asks for a heartbeat every 2 seconds, so that a failed member is noticed sooner. The additional ones have revision 0.
+  // Requests a heartbeat every 2 seconds, so that you notice a failed member sooner. The additional ones have revision 0.
   optional bool frequent_heartbeats = 3;
 }
 
-// At most 64 KiB.
+// The encoded request may have at most 64 KiB.
 message WatchChangeRequest {
-  // They are created after the cancellations, with the permissions of this request's caller.
+  // The watchers to open. They are created after the cancellations, with the permissions of this request's caller.
   repeated etcdserverpb.WatchCreateRequest creates = 1;
+  // The \`stream_id\` that you gave to Watch.
   bytes stream_id = 2;
-  // From the stream's first response.
+  // The \`member_id\` from the first response of that call.
   uint64 member_id = 3;
-  // Counts the changes of the stream, from 1. A number that does not rise is ignored, so a request may be repeated.
+  // 1 for the first change of a stream, and one more for each further change. A request whose number is not higher than the
+  // last one is ignored, so it is safe to send a request again.
   uint64 sequence = 4;
-  // The IDs of the watchers to cancel.
+  // The \`watch_id\` of each watcher to cancel.
   repeated int64 cancels = 5;
 }
 
+// The change was accepted. The result for each watcher arrives on the stream.
 message WatchChangeResponse {}
 
 message WatchResponse {
   oneof message {
-    // A response of one of the watchers, told apart by its watch_id.
+    // A response for one watcher, which its \`watch_id\` names.
     etcdserverpb.WatchResponse response = 1;
+    // Shows that the stream still works.
     Heartbeat heartbeat = 2;
-    // The first response, if the stream can be changed by its \`stream_id\`: the member that holds it, or 0 for a proxy.
+    // The first response of a stream that has a \`stream_id\`: the member that serves it, or 0 for a gRPC proxy. Pass it to Change.
     uint64 member_id = 3;
   }
-  // Set beside \`member_id\` if the server sends the frequent heartbeats that were requested.
+  // True beside \`member_id\` if the server will send the frequent heartbeats that you requested.
   optional bool frequent_heartbeats = 4;
 }
 
-// Nothing else was sent for a while.
+// Sent on a Watch call that has been idle.
 message Heartbeat {
-  // Every event up to this revision was sent to all watchers of the stream: where to resume after a lost connection
-  // (start_revision = revision + 1). 0 if some watcher is still catching up.
+  // All watchers of the stream have received every event up to this revision. After a lost connection, create them again with
+  // \`start_revision = revision + 1\`. If it is 0, keep the revision that you had.
   int64 revision = 1;
 }
 `,

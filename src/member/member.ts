@@ -207,6 +207,11 @@ export class Member implements MemberDatabase {
     return this.#parts.leading.leadership.isLost;
   }
 
+  get electionTimeoutMs(): number {
+    const { electionTicks, tickMs } = this.#parts.core.options;
+    return electionTicks * tickMs;
+  }
+
   /** For how long there has been no leader; 0: there is one. */
   get leaderlessMs(): number {
     return this.#parts.leading.leadership.leaderlessTicks * this.#parts.core.options.tickMs;

@@ -114,4 +114,10 @@ export { type Permission, PermissionType } from "../state/auth/mod.ts";
 export { mayCreateKeys, OldRequestError } from "../state/apply/mod.ts";
 export { LEASE_COST } from "../state/keyspace/mod.ts";
 export type { LeaseListing, LeaseStatus } from "../state/lease/mod.ts";
-export { type WatchCreateRequest, watcherCost, type WatchOwner, type WatchStream } from "../state/watch/mod.ts";
+export {
+  type WatchBody,
+  type WatchCreateRequest,
+  watcherCost,
+  type WatchOwner,
+  type WatchStream,
+} from "../state/watch/mod.ts";

@@ -430,9 +430,7 @@ function clientSettings(config: Config, member: Member): ClientSettings {
     maxRequestSize: config.maxRequestBytes + WATCH_FRAGMENT_OVERHEAD,
     txnOperationsMax: config.maxTxnOps,
     hasGateway: config.enableGrpcGateway,
-    keys: config.httpKeys
-      ? { clusterId: idText(member.clusterId), marks: member.marks, valueSizeMax: config.maxRequestBytes }
-      : undefined,
+    keys: config.httpKeys ? { clusterId: idText(member.clusterId), valueSizeMax: config.maxRequestBytes } : undefined,
     cors: config.cors,
     hostWhitelist: config.hostWhitelist,
     ownHosts: [hostname(), ...[...config.advertiseClientUrls, ...config.listenClientUrls].map(({ host }) => host)],

@@ -16,7 +16,7 @@ const CONNECT = { ":path": "/keelson.v1.Watch/Watch", "content-type": "applicati
 
 let member: TestServer;
 beforeEach(async () => {
-  member = await startServer({ keys: { clusterId: "1", marks: {}, valueSizeMax: 1024 } });
+  member = await startServer({ keys: { clusterId: "1", valueSizeMax: 1024 } });
 });
 afterEach(() => member.stop());
 

@@ -1,14 +1,16 @@
 /** Many pages read one prefix at once. */
 import { fromBinary } from "@bufbuild/protobuf";
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { Buffer } from "node:buffer";
 import { connect } from "node:net";
 import { gunzipSync } from "node:zlib";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV, RangeRequestSchema, RangeResponseSchema } from "../../src/gen/etcdserverpb/kv_pb.ts";
-import { statePageOf } from "../../src/http/routes/keys/state_pages.ts";
+import { ObserveResponseSchema } from "../../src/gen/keelson/v1/watch_pb.ts";
+import { encodeUpdate } from "../../src/http/routes/keys/updates.ts";
+import { StateReads } from "../../src/member/facade/state_reads.ts";
 import { Budget, BUFFERED_BYTES_MIN, Reservation, Use } from "../../src/transport/admission/mod.ts";
-import { type Method, pathOf, type UnaryCall } from "../../src/transport/rpc/call/mod.ts";
+import { type Call, pathOf } from "../../src/transport/rpc/call/mod.ts";
 import { until } from "../harness/until.ts";
 import { bytes, Client, encode, text } from "../processes/client.ts";
 import { ask, RawConnection, startServer } from "./support.ts";
@@ -21,20 +23,19 @@ const REQUESTS = {
 };
 
 /** A member with the smallest budget. With `parked`, its ranges wait there, as a follower's do for a slow leader. */
-async function startMember(stateSize: number, parked?: { call: UnaryCall; resume(): void }[]) {
-  const park = (method: Method): Method =>
-    parked === undefined || method.kind !== "unary" || method.path !== RANGE ? method : {
-      ...method,
-      handle(call: UnaryCall, request: Uint8Array) {
-        const kept = request.slice();
-        parked.push({ call, resume: () => void method.handle(call, kept) });
-      },
-    };
-  const keys = { clusterId: "c1", marks: {}, valueSizeMax: 1 << 20 }, budget = new Budget(BUFFERED_BYTES_MIN);
-  const server = await startServer((methods) => ({ keys, budget, methods: methods.map(park) }));
+async function startMember(stateSize: number, parked?: { call: Pick<Call, "isClosed">; resume(): void }[]) {
+  const keys = { clusterId: "c1", valueSizeMax: 1 << 20 }, budget = new Budget(BUFFERED_BYTES_MIN);
+  const server = await startServer({ keys, budget });
   const grpc = await Client.open(server.port);
   await grpc.call(KV.method.put, { key: bytes("app/a"), value: bytes("the end".padStart(stateSize, "v")) });
-  return { ...server, grpc, [Symbol.asyncDispose]: () => (grpc.close(), server.stop()) };
+  const { range } = StateReads.prototype;
+  const parking = parked && spyOn(StateReads.prototype, "range").mockImplementation(
+    function (this: StateReads, caller, call, request, settle) {
+      const kept = structuredClone(request);
+      parked.push({ call, resume: () => range.call(this, caller, call, kept, settle) });
+    },
+  );
+  return { ...server, grpc, [Symbol.asyncDispose]: () => (parking?.mockRestore(), grpc.close(), server.stop()) };
 }
 
 test.each(
@@ -77,12 +78,12 @@ test("nothing is read for a stream that is refused, and the read of a page that 
   expect(parked).toHaveLength(1);
 });
 
-test("equal states share one text, and each has its own revision and values", () => {
-  const pageOf = (revision: bigint, middle: string, requested?: bigint) => {
-    const kvs = [{ key: bytes("a"), value: bytes("x".repeat(200) + middle + "x".repeat(200)) }];
-    return statePageOf(encode(RangeResponseSchema, { header: { revision }, kvs }), requested).text;
+test("states that share their text each have their own revision and values", () => {
+  const pageOf = (revision: bigint, middle: string) => {
+    const entries = [{ key: bytes("a"), value: bytes("x".repeat(200) + middle + "x".repeat(200)) }];
+    return encodeUpdate(Buffer.concat([{ revision }, { entries }].map((part) => encode(ObserveResponseSchema, part))));
   };
-  expect(pageOf(5n, "A")).toBe(pageOf(6n, "A", 5n));
+  expect(text(pageOf(5n, "A"))).toMatch(/xAx.*"revision":5}\n\n$/);
   expect(text(pageOf(6n, "A"))).toMatch(/xAx.*"revision":6}\n\n$/);
   expect(text(pageOf(6n, "B"))).toMatch(/xBx.*"revision":6}\n\n$/);
 });

@@ -78,7 +78,7 @@ endOnFault((fault) => lastFault = String(fault));
 
 const options = {
   log: { ...silentLogger, error: (_: string, fields?: object) => print({ stack: Object(fields)["error-stacktrace"] }) },
-  keys: { clusterId: "c1", marks: {}, valueSizeMax: 1000 },
+  keys: { clusterId: "c1", valueSizeMax: 1000 },
 };
 
 // An exception that was meant to end the process leaves a server in any state, and the scheduler of its clock too. So each

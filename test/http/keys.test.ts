@@ -12,7 +12,7 @@ import { ask, RawConnection, type RawRequest, startDoors, startServer } from "./
 
 const VALUE_SIZE_MAX = 1.5 * 1024 * 1024;
 const DATE = "Thu, 01 Jan 2026 00:00:00 GMT";
-const keys = { clusterId: "c1", marks: {}, valueSizeMax: VALUE_SIZE_MAX };
+const keys = { clusterId: "c1", valueSizeMax: VALUE_SIZE_MAX };
 const server = await startServer({ keys });
 const grpc = await Client.open(server.port);
 afterAll(async () => {

@@ -10,7 +10,7 @@ import { until } from "../harness/until.ts";
 import { bytes, Client } from "../processes/client.ts";
 import { ask, RawConnection, startServer } from "./support.ts";
 
-const server = await startServer({ keys: { clusterId: "c1", marks: {}, valueSizeMax: 1 << 20 } });
+const server = await startServer({ keys: { clusterId: "c1", valueSizeMax: 1 << 20 } });
 const grpc = await Client.open(server.port);
 afterAll(async () => {
   grpc.close();

@@ -9,7 +9,7 @@ import { bytes, Client } from "../processes/client.ts";
 import { gateway } from "../processes/gateway.ts";
 import { ask, startServer } from "./support.ts";
 
-const keys = { clusterId: "c1", marks: {}, valueSizeMax: 1 << 20 };
+const keys = { clusterId: "c1", valueSizeMax: 1 << 20 };
 const budget = new Budget(undefined, { requestsMax: 1e9 }), server = await startServer({ keys, budget });
 const grpc = await Client.open(server.port);
 afterAll(async () => {

@@ -1,20 +1,26 @@
 import { afterAll, expect, test } from "bun:test";
 import { Buffer } from "node:buffer";
+import { ApiError, fromApply } from "../../src/api/errors.ts";
+import { withStandardCode } from "../../src/api/services/observe_call.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
-import { encodeResponse, Positions } from "../../src/http/routes/keys/events.ts";
-import { Code, RpcError, tryLater } from "../../src/transport/rpc/call/mod.ts";
-import { WatchResponseSchema } from "../../src/gen/keelson/v1/watch_pb.ts";
+import { endText } from "../../src/http/routes/keys/events.ts";
+import { encodeUpdate } from "../../src/http/routes/keys/updates.ts";
+import { Code, ownError, RpcError, tryLater } from "../../src/transport/rpc/call/mod.ts";
+import { ObserveResponseSchema } from "../../src/gen/keelson/v1/watch_pb.ts";
 import { until } from "../harness/until.ts";
 import { bytes, Client, encode, text } from "../processes/client.ts";
 import { ask, RawConnection, startDoors, startServer } from "./support.ts";
 
-const keys = { clusterId: "c1", marks: { a: "f0" }, valueSizeMax: 1.5 * 1024 * 1024 };
+const keys = { clusterId: "c1", valueSizeMax: 1.5 * 1024 * 1024 };
 const server = await startServer({ keys });
 const grpc = await Client.open(server.port);
 afterAll(async () => {
   grpc.close();
   await server.stop();
 });
+
+const { body: opening } = await ask(server.url, "/kv/a?watch", { lines: 8 });
+const [, ORIGIN, CLUSTER, MARK] = /^id: ((\w+)-(\w{12}))-1$/m.exec(opening)!;
 
 /** Writes all in one revision, and returns that. A key without a value is deleted. */
 async function write(...pairs: [key: string | Uint8Array, value?: string | Uint8Array][]): Promise<number> {
@@ -34,7 +40,7 @@ class Stream extends RawConnection {
 
   /** Waits for the event with this ID, and closes. */
   async eventsUpTo(revision: number) {
-    await this.until((text) => text.endsWith("\n\n") && text.includes(`id: c1-000af0-${revision}\n`));
+    await this.until((text) => text.endsWith("\n\n") && text.includes(`id: ${ORIGIN}-${revision}\n`));
     this.socket.destroy();
     const blocks = Buffer.from(this.text.split("\r\n\r\n")[1], "latin1").toString().trimEnd().split("\n\n");
     expect(blocks[0]).toMatch(/^retry: \d+\nevent: |^retry: \d+\nid: none\n/);
@@ -58,9 +64,9 @@ test("a watch has the state in pages without an ID, and then one event for each 
     { event: "reset", id: "none" },
     { event: "message", id: undefined, entries: [{ key: "a/1" }] },
     { event: "message", id: undefined, entries: [{ key: "a/2" }] },
-    { event: "synced", id: `c1-000af0-${start}` },
-    { id: `c1-000af0-${start + 1}`, entries: [{ key: "a/1", deleted: true }, { key: "a/3", value: "new\n\nline" }] },
-    { id: `c1-000af0-${start + 2}`, revision: start + 2, entries: [{ key: "a/2", value: "", version: 2 }] },
+    { event: "synced", id: `${ORIGIN}-${start}` },
+    { id: `${ORIGIN}-${start + 1}`, entries: [{ key: "a/1", deleted: true }, { key: "a/3", value: "new\n\nline" }] },
+    { id: `${ORIGIN}-${start + 2}`, revision: start + 2, entries: [{ key: "a/2", value: "", version: 2 }] },
   ]);
 });
 
@@ -70,19 +76,19 @@ test("it resumes behind an ID, unless that is compacted, of another cluster or i
   await grpc.call(KV.method.compact, { revision: BigInt(first + 1) });
   const after = (id: string) => new Stream("/kv/c?watch", id).eventsUpTo(first + 3);
   // Another member may know other marks, or none.
-  for (const origin of ["c1-000af0", "c1-000cf2.000af0", "c1-000cf2", "c1-"]) {
+  for (const origin of [ORIGIN, `${CLUSTER}-000cf2.${MARK}`, `${CLUSTER}-000cf2`, `${CLUSTER}-`]) {
     expect(await after(`${origin}-${first + 1}`)).toMatchObject([
-      { event: "progress", id: `c1-000af0-${first + 1}` },
+      { event: "progress", id: `${ORIGIN}-${first + 1}` },
       { entries: [{ value: "3" }] },
       { entries: [{ value: "4" }] },
     ]);
   }
   for (
     const id of [
-      `c1-000af0-${first}`,
-      `c2-000af0-${first + 1}`,
-      `c1-000cf2.000af1-${first + 1}`,
-      `c1-000af0-${first + 4}`,
+      `${ORIGIN}-${first}`,
+      `c2-${MARK}-${first + 1}`,
+      `${CLUSTER}-000cf2.${MARK.slice(0, 4)}f1-${first + 1}`,
+      `${ORIGIN}-${first + 4}`,
       "nonsense",
     ]
   ) {
@@ -95,9 +101,9 @@ test("the parameter lastEventId is the position, unless the header has one", asy
   for (const value of ["2", "3"]) await write(["d", value]);
   const names = async (parameter: string, header = "") =>
     namesOf(await new Stream(`/kv/d?watch&_=1&lastEventId=${parameter}`, header).eventsUpTo(first + 2));
-  expect(await names(`c1-000af0-${first}`)).toBe("progress message message");
-  expect(await names(`c1-000af0-${first}`, `c1-000af0-${first + 1}`)).toBe("progress message");
-  expect(await names(`c1-000af0-${first}`, "none")).toBe("reset message synced");
+  expect(await names(`${ORIGIN}-${first}`)).toBe("progress message message");
+  expect(await names(`${ORIGIN}-${first}`, `${ORIGIN}-${first + 1}`)).toBe("progress message");
+  expect(await names(`${ORIGIN}-${first}`, "none")).toBe("reset message synced");
   expect(await names("")).toBe("reset message synced");
 });
 
@@ -126,7 +132,7 @@ test("a large event has the same entries as a list", async () => {
     query = page.next;
   }
   await write([`${longKey}/gone`], ["large/d", "x".repeat(100_000)]);
-  const [, puts, deletes] = await new Stream("/kv?prefix=large/&watch", `c1-000af0-${start}`).eventsUpTo(start + 2);
+  const [, puts, deletes] = await new Stream("/kv?prefix=large/&watch", `${ORIGIN}-${start}`).eventsUpTo(start + 2);
   expect(puts.entries).toEqual(entries.filter(({ modRevision }: { modRevision: number }) => modRevision > start));
   expect(puts.entries).toHaveLength(5);
   expect(deletes.entries[0]).toEqual({ key: `${longKey}/gone`, deleted: true, modRevision: start + 2 });
@@ -145,8 +151,8 @@ test("a member that stops says so, and leaves the response incomplete", async ()
 test("a transient failure is a 200 that says when to return, and a permanent one has its status", async () => {
   let failure = tryLater("RATE_LIMIT_EXCEEDED", { waitMs: 7000 });
   const failing = await startDoors([{
-    kind: "unary",
-    path: "/etcdserverpb.KV/Range",
+    kind: "server_streaming",
+    path: "/keelson.v1.Watch/Observe",
     handle: () => Promise.reject(failure),
   }], { keys });
   const body = expect.stringMatching(/^retry: [89]\d{3}\nevent: interrupted\ndata: .*RATE_LIMIT_EXCEEDED.*\n\n$/);
@@ -158,23 +164,23 @@ test("a transient failure is a 200 that says when to return, and a permanent one
   await failing.stop();
 });
 
-test.each(
-  [
-    [{ case: "heartbeat", value: { revision: 7n } }, /^event: progress\n.*\nid: c1--7\n\n$/],
-    [{ case: "heartbeat", value: {} }, /^event: progress\ndata: {}\n\n$/],
-    [{ case: "response", value: { canceled: true, compactRevision: 7n } }, /^event: interrupted\n.*COMPACTED/],
-    [
-      { case: "response", value: { cancelReason: "keelson: too many watchers" } },
-      /^event: interrupted\n.*TOO_MANY_WATCHERS/,
-    ],
-    [
-      {
-        case: "response",
-        value: { cancelReason: "rpc error: code = PermissionDenied desc = etcdserver: permission denied" },
-      },
-      /^event: failed\n.*"status":403/,
-    ],
-  ] as const,
-)("a message without events becomes its own kind of event: %#", (message, expected) => {
-  expect(text(encodeResponse(new Positions("c1", {}), encode(WatchResponseSchema, { message })))).toMatch(expected);
+test.each([
+  [7n, 'event: progress\ndata: {"revision":7}\nid: c1--7\n\n'],
+  [0n, "event: progress\ndata: {}\n\n"],
+])("a heartbeat has an ID only if it has a revision: %#", (revision, expected) => {
+  expect(text(encodeUpdate(encode(ObserveResponseSchema, { progress: true, position: "c1--7", revision })))).toBe(
+    expected,
+  );
+});
+
+test.each([
+  ["interrupted", 410, ApiError.COMPACTED],
+  ["interrupted", 429, ApiError.TOO_MANY_REQUESTS],
+  ["interrupted", 429, ownError("TOO_MANY_WATCHERS")],
+  ["interrupted", 503, ApiError.LEARNER_UNSUPPORTED],
+  ["interrupted", 503, ownError("WATCH_CREDENTIALS_EXPIRED")],
+  ["failed", 401, fromApply("user_empty")],
+  ["failed", 403, fromApply("permission_denied")],
+])("an error of Observe is the event %s with the status %d", (event, status, error) => {
+  expect(endText(withStandardCode(error))).toMatch(new RegExp(`^event: ${event}\n.*"status":${status}`));
 });

@@ -89,7 +89,7 @@ test("a watch that finds no memory is told which flag to raise, and other stream
 });
 
 test.each(HTTP_VERSIONS)("on %s, every stream tells proxies not to compress or buffer it", async (_, ask) => {
-  const server = await startServer({ keys: { clusterId: "c1", marks: {}, valueSizeMax: 1000 } });
+  const server = await startServer({ keys: { clusterId: "c1", valueSizeMax: 1000 } });
   const watch = "/keelson.v1.Watch/Watch", json = encodeEnvelope(0, utf8('{"creates":[{"key":"YQ=="}]}'));
   const binary = encodeEnvelope(
     0,

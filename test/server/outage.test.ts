@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { ApiError } from "../../src/api/mod.ts";
-import { type WatchedMember, watchOutages } from "../../src/server/outage.ts";
+import type { WatchedMember } from "../../src/api/outage.ts";
+import { watchOutages } from "../../src/server/outage.ts";
 import { SimulatedClock } from "../harness/simulated_clock.ts";
 
 const SERVING: WatchedMember = {

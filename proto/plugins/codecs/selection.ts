@@ -47,6 +47,7 @@ export const NUMBERED: readonly string[] = [
   "google.rpc.RetryInfo",
   "google.rpc.Status",
   "keelson.v1.Heartbeat",
+  "keelson.v1.ObserveResponse",
   "keelson.v1.WatchRequest",
   "keelson.v1.WatchResponse",
   "leasepb.Lease",

@@ -31,7 +31,7 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
       checkServing(method, request, member);
       checkMetadata(method, call, member, metrics.streamCalls);
       streams.all.add(call);
-      if (optionsOf(call.metadata).wantsLeader && method.withoutLeader !== "stream_continues") {
+      if ((method.needsLeader || optionsOf(call.metadata).wantsLeader) && method.withoutLeader !== "stream_continues") {
         streams.leaderless.add(call);
       }
       const caller = callerOf(method, call, member);
@@ -96,7 +96,7 @@ function checkMetadata(method: ServiceMethod, call: Call, member: Member, counts
   const { version, isVersionValid, wantsLeader } = optionsOf(call.metadata);
   if (!isVersionValid) throw ApiError.INVALID_CLIENT_API_VERSION;
   counts.add(version);
-  if (!wantsLeader) return;
+  if (!wantsLeader && !method.needsLeader) return;
   const waits = method.withoutLeader === "waits_for_election";
   if (waits ? member.isLeaderLost : member.raftStatus.leader === 0n) throw ApiError.NO_LEADER;
 }

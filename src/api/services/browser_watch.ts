@@ -1,6 +1,7 @@
-/** keelson.v1.Watch: etcd's Watch for clients that cannot stream their requests. */
+/** keelson.v1.Watch: etcd's Watch for clients that cannot stream their requests, and Observe, which adds the state. */
+import { assert } from "../../base/assert.ts";
 import { Watch as EtcdWatch } from "../../gen/etcdserverpb/watch_pb.ts";
-import { Watch } from "../../gen/keelson/v1/watch_pb.ts";
+import { ObserveRequestSchema, Watch } from "../../gen/keelson/v1/watch_pb.ts";
 import { TXN_STEP_OPERATIONS } from "../../state/apply/mod.ts";
 import { ownError } from "../../transport/rpc/call/mod.ts";
 import {
@@ -11,10 +12,17 @@ import {
   watchStreamOptionsIn,
 } from "../../transport/wire/mod.ts";
 import type { AuditedKey } from "../declaration.ts";
+import { ApiError } from "../errors.ts";
 import { implement } from "../implement.ts";
 import { encoded } from "../implementation.ts";
+import { outageOf } from "../outage.ts";
+import { decoderOf } from "../request.ts";
 import { BrowserWatch, Heartbeats } from "./browser_watch_stream.ts";
 import type { DerivedHost } from "./local_services.ts";
+import { observedRange, SELF_CONTAINED_METADATA, withStandardCode } from "./observe_call.ts";
+import { ObservedChanges } from "./observe_changes.ts";
+import { ObservedState } from "./observe_state.ts";
+import { Positions } from "./positions.ts";
 import { WatchChanges } from "./watch_changes.ts";
 
 /** A change may be relayed, and this is the limit for a request between members. */
@@ -24,7 +32,8 @@ const AUDITED_CREATES_MAX = TXN_STEP_OPERATIONS;
 
 const setUp = ({ local, clock, member }: DerivedHost) => ({
   local,
-  heartbeats: new Heartbeats(clock),
+  member,
+  heartbeats: new Heartbeats(clock, () => member && outageOf(member, member.electionTimeoutMs)),
   changes: new WatchChanges(member),
 });
 
@@ -56,6 +65,30 @@ export const browserWatchService = implement(Watch, setUp, {
     },
     handle: ({ memberId }, context) => context.changes.deliver(memberId, context).then(() => ({})),
   },
+  // Its entries and events are copied from the stored records.
+  observe: encoded(decoderOf(ObserveRequestSchema), {
+    access: "request",
+    servesGuests: true,
+    effect: "read",
+    audit: (request) => ({ keys: [{ use: "watch", ...observedRange(request) }] }),
+    needsMember: true,
+    needsLeader: true,
+    // The handler refuses it, with a status after which clients try another member.
+    onLearner: true,
+    handle(request, { local, member, heartbeats, call, caller }) {
+      assert(member !== undefined, "a proxy does not serve Observe");
+      if (member.isLearner) throw withStandardCode(ApiError.LEARNER_UNSUPPORTED);
+      const observation = {
+        range: observedRange(request),
+        positions: Positions.of(member),
+        isSelfContained: call.metadata.get(SELF_CONTAINED_METADATA) === "true",
+      };
+      const follow = (revision: number): void =>
+        new ObservedChanges(call, heartbeats, observation, revision)
+          .start(local.stream(EtcdWatch.method.watch, caller), undefined);
+      new ObservedState(member.facade, caller, call, observation, follow).start(request.position);
+    },
+  }),
 });
 
 /** A million empty creates fit into one request, so each is decoded only when its turn comes. */

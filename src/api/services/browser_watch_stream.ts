@@ -1,7 +1,7 @@
 /** One stream of keelson.v1.Watch, which runs on the handler of etcd's Watch and adds heartbeats. */
 import { create, toBinary } from "@bufbuild/protobuf";
 import type { Handles } from "../../base/handles.ts";
-import { varintSize, WIRE_BYTES, WireReader, wireTag, WireWriter, writeVarint } from "../../base/varint.ts";
+import { WIRE_BYTES, WireReader, wireTag, WireWriter } from "../../base/varint.ts";
 import {
   WatchProgressRequestSchema,
   WatchRequestSchema as EtcdWatchRequestSchema,
@@ -24,6 +24,7 @@ import {
   type StreamMethod,
 } from "../../transport/rpc/call/mod.ts";
 import { Parts, responseRevision } from "../../transport/wire/mod.ts";
+import { PrefixedBody } from "./prefixed_body.ts";
 import type { ChangeableStream } from "./watch_changes.ts";
 
 /** Silence after which a heartbeat is sent in any case; the protocol promises 15 s. */
@@ -45,7 +46,6 @@ const HEARTBEATS_PER_STEP = 32;
 true satisfies Handles<typeof WatchResponseField, "response" | "heartbeat" | "memberId" | "frequentHeartbeats">;
 true satisfies Handles<typeof HeartbeatField, "revision">;
 
-const RESPONSE_TAG = wireTag(WatchResponseField.response, WIRE_BYTES);
 /** The events come last in a response. */
 const EVENTS_TAG = wireTag(EtcdWatchResponseField.events, WIRE_BYTES);
 
@@ -66,11 +66,14 @@ export class Heartbeats {
   readonly clock: Clock;
   /** The time of the last tick. Streams note it instead of reading the clock for each event. */
   nowMs = 0;
+  readonly #outage: () => RpcError | undefined;
   readonly #watches = new Set<BrowserWatch>();
   #timer: Timer | undefined = undefined;
   #isVisiting = false;
 
-  constructor(clock: Clock) {
+  /** `outage` says why this member cannot serve at present, if so. */
+  constructor(clock: Clock, outage: () => RpcError | undefined) {
+    this.#outage = outage;
     this.clock = clock;
   }
 
@@ -95,8 +98,13 @@ export class Heartbeats {
   }
 
   *#visit(): Generator<undefined, void> {
+    const outage = this.#outage();
     let count = 0;
-    for (const watch of this.#watches) if (watch.breakSilence() && ++count % HEARTBEATS_PER_STEP === 0) yield;
+    for (const watch of this.#watches) {
+      if (outage !== undefined) watch.onOutage(outage);
+      else if (!watch.breakSilence()) continue;
+      if (++count % HEARTBEATS_PER_STEP === 0) yield;
+    }
   }
 }
 
@@ -173,6 +181,9 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
     return true;
   }
 
+  /** For the timer, in place of `breakSilence`. The stream stays open, as in etcd, but a heartbeat would make it look current. */
+  onOutage(_cause: RpcError): void {}
+
   #sendBareHeartbeat(): boolean {
     const { nowMs } = this.#heartbeats;
     if (nowMs - Math.max(this.#lastSentMs, this.#lastBareMs) < FREQUENT_HEARTBEAT_MS) return false;
@@ -217,15 +228,13 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
   override send(message: Uint8Array): boolean {
     const revision = this.#note(message);
     if (revision !== undefined) return this.#heartbeat(revision);
-    scratch.reset();
-    scratch.messageField(WatchResponseField.response, message);
-    return this.#noteSent(this.target.send(scratch.view()));
+    return this.#noteSent(this.sendResponse(message));
   }
 
   /** Under memory pressure even a response without events is a body, whose head is the whole message. */
   override sendBody(body: MessageBody): boolean {
     const revision = body instanceof Parts && body.head?.length === body.size ? this.#note(body.head) : undefined;
-    if (revision === undefined) return this.#noteSent(this.target.sendBody(new WrappedBody(body)));
+    if (revision === undefined) return this.#noteSent(this.sendResponseBody(body));
     body.close();
     return this.#heartbeat(revision);
   }
@@ -238,6 +247,28 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
   override fail(code: Code, message: string, details?: Uint8Array): void {
     this.target.fail(code, message, details);
     this.#close(CANCELED);
+  }
+
+  /** Sends a response of etcd's Watch in the form of this RPC. Like the next two, it returns whether the client takes more. */
+  protected sendResponse(response: Uint8Array): boolean {
+    scratch.reset();
+    scratch.messageField(WatchResponseField.response, response);
+    return this.target.send(scratch.view());
+  }
+
+  protected sendResponseBody(body: MessageBody): boolean {
+    const head = new WireWriter(16);
+    head.tag(WatchResponseField.response, WIRE_BYTES);
+    head.varint(body.size);
+    return this.target.sendBody(new PrefixedBody(head.view(), body));
+  }
+
+  protected sendHeartbeat(revision: number): boolean {
+    heartbeat.reset();
+    heartbeat.integerField(HeartbeatField.revision, revision);
+    scratch.reset();
+    scratch.messageField(WatchResponseField.heartbeat, heartbeat.view());
+    return this.target.send(scratch.view());
   }
 
   /** Counts the watchers that a response opens or ends. Returns its revision if it reports the progress of all of them. */
@@ -293,11 +324,7 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
 
   /** etcd responds to a progress request only if all watchers have caught up: that response is the heartbeat with a revision. */
   #heartbeat(revision: number): boolean {
-    heartbeat.reset();
-    heartbeat.integerField(HeartbeatField.revision, revision);
-    scratch.reset();
-    scratch.messageField(WatchResponseField.heartbeat, heartbeat.view());
-    return this.#noteSent(this.target.send(scratch.view()));
+    return this.#noteSent(this.sendHeartbeat(revision));
   }
 
   #noteSent(isFlowing: boolean): boolean {
@@ -306,40 +333,5 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
     this.#isBlocked ||= !isFlowing;
     if (this.#pendingCount + this.#openCount === 0 && !this.#isChangeable) this.end();
     return isFlowing;
-  }
-}
-
-/** A large response of etcd's Watch, as the field `response` of ours. */
-class WrappedBody implements MessageBody {
-  readonly size: number;
-  readonly rewind: (() => void) | undefined;
-  readonly whenReadable: (() => Promise<void>) | undefined;
-  readonly #body: MessageBody;
-  readonly #prefix: Uint8Array;
-  #prefixRead = 0;
-
-  constructor(body: MessageBody) {
-    this.#body = body;
-    this.#prefix = new Uint8Array(1 + varintSize(body.size));
-    this.#prefix[0] = RESPONSE_TAG;
-    writeVarint(this.#prefix, 1, body.size);
-    this.size = this.#prefix.length + body.size;
-    this.whenReadable = body.whenReadable?.bind(body);
-    this.rewind = body.rewind && (() => {
-      this.#prefixRead = 0;
-      body.rewind?.();
-    });
-  }
-
-  read(target: Uint8Array): number {
-    if (this.#prefixRead === this.#prefix.length) return this.#body.read(target);
-    const part = this.#prefix.subarray(this.#prefixRead, this.#prefixRead + target.length);
-    target.set(part);
-    this.#prefixRead += part.length;
-    return part.length;
-  }
-
-  close(): void {
-    this.#body.close();
   }
 }

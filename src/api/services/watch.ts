@@ -1,5 +1,6 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { Watch, WatchRequestSchema } from "../../gen/etcdserverpb/watch_pb.ts";
+import { Watch as BrowserWatch } from "../../gen/keelson/v1/watch_pb.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../../base/limits.ts";
 import { type LastingLimit, Reservation, Use } from "../../transport/admission/mod.ts";
 import { ownError, pathOf, type RpcError, type StreamCall, tryLater } from "../../transport/rpc/call/mod.ts";
@@ -22,6 +23,10 @@ import { encoded } from "../implementation.ts";
 /** What a response that is sent under a reservation counts: its bytes up to the size of a block, and its objects. */
 const RESPONSE_SIZE_MAX = 256 * 1024;
 const RESPONSE_COST = 512;
+
+const OBSERVE_PATH = pathOf(BrowserWatch.method.observe);
+/** Even as JSON, and whatever `--max-request-bytes` is, this stays below the 4 MiB that gRPC clients accept by default. */
+const OBSERVED_FRAGMENT_SIZE = 256 * 1024;
 
 const tooMany = (detail: string): RpcError => ownError("TOO_MANY_WATCHERS", { detail });
 const NO_ROOM: Record<LastingLimit, RpcError> = {
@@ -85,7 +90,9 @@ class WatchSession implements WatchOwner {
     this.#stream = facade.watch({
       owner: this,
       isGuest: caller.proof === "guest",
-      responseSizeMax: host.requestSizeMax + WATCH_FRAGMENT_OVERHEAD,
+      responseSizeMax: call.path === OBSERVE_PATH
+        ? OBSERVED_FRAGMENT_SIZE
+        : host.requestSizeMax + WATCH_FRAGMENT_OVERHEAD,
       progressIntervalMs: host.watchProgressIntervalMs,
       denialText: (denied, key, rangeEnd) => {
         call.refused?.(encodeCreate(key, rangeEnd), fromApply(denied));

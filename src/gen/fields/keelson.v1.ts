@@ -10,6 +10,28 @@ export enum HeartbeatTag {
   revision = 8,
 }
 
+/** The field numbers of keelson.v1.ObserveResponse. */
+export enum ObserveResponseField {
+  reset = 1,
+  entries = 2,
+  events = 11,
+  synced = 3,
+  progress = 4,
+  position = 5,
+  revision = 6,
+}
+
+/** The tags (field number and wire type) of keelson.v1.ObserveResponse. */
+export enum ObserveResponseTag {
+  reset = 8,
+  entries = 18,
+  events = 90,
+  synced = 24,
+  progress = 32,
+  position = 42,
+  revision = 48,
+}
+
 /** The field numbers of keelson.v1.WatchRequest. */
 export enum WatchRequestField {
   creates = 1,

@@ -15,7 +15,7 @@ import type { MiddlewareHandler } from "hono";
 import type { Clock } from "../../io/clock.ts";
 import type { MemoryBudget } from "../../transport/admission/mod.ts";
 import { Code, RpcError } from "../../transport/rpc/call/mod.ts";
-import { StreamResponse } from "../call/mod.ts";
+import { OBSERVE_PATH, StreamResponse } from "../call/mod.ts";
 import { type HttpEnvironment, type HttpRequest, KEYS_PATH, wholeResponse } from "../exchange/mod.ts";
 import { problemContent } from "../routes/mod.ts";
 
@@ -74,7 +74,9 @@ export class Availability {
       context.res = wholeResponse(request, problemContent(this.#error, request.method));
     } else await next();
     const response = context.res;
-    if (response instanceof StreamResponse && (isKeys || wantsLeader)) response.endWatchAt(this.#serving.signal);
+    if (response instanceof StreamResponse && (response.path === OBSERVE_PATH || wantsLeader)) {
+      response.endWatchAt(this.#serving.signal);
+    }
     const nowMs = this.#clock.monotonicMs();
     if (isServed(response, request)) connection.servedMs = nowMs;
     else if (this.#error !== undefined && nowMs >= connection.keptUntilMs) request.outlet.retireConnection();

@@ -16,8 +16,11 @@ import {
 } from "../../transport/rpc/call/mod.ts";
 import type { Lifetime } from "../exchange/mod.ts";
 
+export const OBSERVE_PATH: string = pathOf(BrowserWatch.method.observe);
 /** The methods that watch keys. Their memory is limited by rules of its own. */
-export const WATCH_PATHS: ReadonlySet<string> = new Set([Watch.method.watch, BrowserWatch.method.watch].map(pathOf));
+export const WATCH_PATHS: ReadonlySet<string> = new Set(
+  [Watch.method.watch, BrowserWatch.method.watch, BrowserWatch.method.observe].map(pathOf),
+);
 
 /** What the headers of a request say about its call. */
 export interface CallContext extends Pick<Call, "part"> {

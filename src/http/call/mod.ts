@@ -32,7 +32,7 @@
  * stream.
  */
 
-export { awaitResponse, type CallContext } from "./calls.ts";
+export { awaitResponse, type CallContext, OBSERVE_PATH } from "./calls.ts";
 export { gzipPieces, gzipShared, gzipWhole, gzipWithSize } from "./gzip.ts";
 export { chain, collectPieces, mapPieces, messagePieces, sizeOf, whenReadable } from "./pieces.ts";
 export { GrowingBytes, readBody, readBytes } from "./read_body.ts";

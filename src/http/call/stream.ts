@@ -19,8 +19,8 @@ import {
   type StreamReceiver,
   tryLater,
 } from "../../transport/rpc/call/mod.ts";
-import { DirectResponse, type HttpRequest, type Lifetime, type Outlet, type OutletListener } from "../exchange/mod.ts";
-import { type CallContext, callOptions, cancelAtDeadline, WATCH_PATHS } from "./calls.ts";
+import { DirectResponse, type HttpRequest, type Outlet, type OutletListener } from "../exchange/mod.ts";
+import { type CallContext, callOptions, cancelAtDeadline, OBSERVE_PATH, WATCH_PATHS } from "./calls.ts";
 import { KeptMetadata } from "./metadata.ts";
 import { sizeOf } from "./pieces.ts";
 import { ConversionRoom } from "./room.ts";
@@ -58,15 +58,16 @@ export interface StreamOptions {
 /** Begins a stream. An exception or a rejection ends it with that error. */
 type Start = (stream: HttpStream) => void | Promise<void>;
 
-/** Converts a whole message to the bytes that are written for it. */
-type Encode = (message: Uint8Array) => readonly Uint8Array[];
-
 export class StreamResponse extends DirectResponse {
   readonly #options: StreamOptions;
 
   constructor(options: StreamOptions, start: Start) {
     super(200, (request) => void new HttpStream(request, options).run(start));
     this.#options = options;
+  }
+
+  get path(): string {
+    return this.#options.path;
   }
 
   /** If this is a watch, `signal` takes the place of its `stopSignal`. */
@@ -87,6 +88,11 @@ function streamsOf(stopSignal: AbortSignal): Set<HttpStream> {
   return streams;
 }
 
+/** Whether the message is no more than a position in the history. */
+function isPosition(message: LocalMessage): boolean {
+  return !(message instanceof Uint8Array) && message.rewind !== undefined;
+}
+
 export class HttpStream implements StreamReceiver, OutletListener {
   readonly #outlet: Outlet;
   readonly #format: StreamFormat;
@@ -99,8 +105,6 @@ export class HttpStream implements StreamReceiver, OutletListener {
   readonly #held: Reservation;
   /** As `HttpRequest.responseFields`. Undefined once the head is sent. */
   #addedFields: readonly HttpField[] | undefined;
-  /** The lifetime of the call of `sendRead`. */
-  #reading: Reservation | undefined = undefined;
   #call: LocalStreamCall | undefined = undefined;
   #deadline: Timer | undefined = undefined;
   /** For the message that is not sent at once. */
@@ -139,22 +143,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
 
   // --- For the code that has made the response.
 
-  /**
-   * Sends the response of a unary call, before `call`. `read` makes that call, and cancels it when `lifetime` ends. `encode` runs
-   * when there is space for its result, and nothing waits between it and the write. Resolves when the client takes more. Rejects
-   * if the stream is over.
-   */
-  async sendRead(read: (lifetime: Lifetime) => Promise<LocalMessage>, encode: Encode): Promise<void> {
-    // A variable for the message or its call would keep it in memory while the client pauses.
-    const { drained } = await read(this.#reading = new Reservation(this.#budget)).then((message) => {
-      this.#reading = undefined;
-      return this.#writeWithRoom(message, encode);
-    });
-    await drained;
-    if (this.#held.isOver) throw CANCELED;
-  }
-
-  /** Calls `method`, whose responses are the rest of the stream. `request` is as for `startStream`. */
+  /** Calls `method`, whose responses are the stream. `request` is as for `startStream`. */
   call(method: StreamMethod, request: Uint8Array | undefined, context: CallContext): LocalStreamCall {
     const metadata = new KeptMetadata(context.metadata);
     this.hold((request?.length ?? 0) + metadata.size);
@@ -195,7 +184,9 @@ export class HttpStream implements StreamReceiver, OutletListener {
   // --- From the call.
 
   take(message: LocalMessage): boolean {
-    if (!(message instanceof Uint8Array) || message.length > WHOLE_MESSAGE_SIZE_MAX) {
+    // The first reads of a crowd end at once, and each state has to wait for space and for its client's turn.
+    const isFirstRead = this.#addedFields !== undefined && this.#path === OBSERVE_PATH;
+    if (isFirstRead || !(message instanceof Uint8Array) || message.length > WHOLE_MESSAGE_SIZE_MAX) {
       void this.#sendLater(message instanceof Uint8Array ? message.slice() : message);
       return false;
     }
@@ -238,7 +229,6 @@ export class HttpStream implements StreamReceiver, OutletListener {
     streamsOf(this.#stopSignal).delete(this);
     this.#held.end();
     this.#room?.end();
-    this.#reading?.end();
     this.#deadline?.cancel();
     this.#call?.cancel(CANCELED);
     this.onDrain();
@@ -251,7 +241,10 @@ export class HttpStream implements StreamReceiver, OutletListener {
 
   #write(bytes: Uint8Array): boolean {
     if (this.#held.isOver) return true;
-    if (this.#addedFields !== undefined) this.#respond(200, [...this.#format.fields, ...STREAM_FIELDS]);
+    if (this.#addedFields !== undefined) {
+      this.#respond(200, [...this.#format.fields, ...STREAM_FIELDS]);
+      if (this.#format.opening !== undefined) this.#outlet.write(this.#format.opening());
+    }
     return bytes.length === 0 || this.#outlet.write(bytes);
   }
 
@@ -275,10 +268,12 @@ export class HttpStream implements StreamReceiver, OutletListener {
   /** Sends a message that is large, or whose bytes are not at hand. */
   async #sendLater(message: LocalMessage): Promise<void> {
     const size = sizeOf(message);
+    // A page of the state is large only for one value. Pieces would leave each paused client with a copy of it.
+    const isPage = this.#path === OBSERVE_PATH && !isPosition(message);
     let drained: Promise<void> | undefined;
     try {
-      if (size > WHOLE_MESSAGE_SIZE_MAX) await this.#sendPieces(message, size);
-      else ({ drained } = await this.#writeWithRoom(message, (whole) => [sharedEncoding(this.#format, whole)]));
+      if (size > WHOLE_MESSAGE_SIZE_MAX && !isPage) await this.#sendPieces(message, size);
+      else ({ drained } = await this.#writeWithRoom(message));
     } catch (reason) {
       this.end(statusOfFault(reason));
     }
@@ -286,10 +281,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
   }
 
   /** Resolves once the outlet has the bytes, and counts them. */
-  async #writeWithRoom(
-    message: LocalMessage,
-    encode: Encode,
-  ): Promise<{ readonly drained: Promise<void> | undefined }> {
+  async #writeWithRoom(message: LocalMessage): Promise<{ readonly drained: Promise<void> | undefined }> {
     const room = this.#room = new ConversionRoom(this.#budget, this.#path);
     try {
       await room.holdWhole(message);
@@ -297,8 +289,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
       // Space is granted to many streams at once, and each conversion has to count as its own client's time.
       await Scheduler.of(this.#clock).pace(this.#budget.time);
       if (this.#held.isOver) throw CANCELED;
-      let isFlowing = true;
-      for (const bytes of encode(whole)) isFlowing = this.#write(bytes) && isFlowing;
+      const isFlowing = this.#write(sharedEncoding(this.#format, whole));
       return { drained: isFlowing ? undefined : this.#drained() };
     } finally {
       this.#room = room.end();
@@ -308,15 +299,14 @@ export class HttpStream implements StreamReceiver, OutletListener {
   /** The client of a watch may pause in the middle of a message for as long as it likes. */
   async #sendPieces(message: LocalMessage, size: number): Promise<void> {
     const room = this.#room = new ConversionRoom(this.#budget, this.#path);
-    const isPosition = !(message instanceof Uint8Array) && message.rewind !== undefined;
     let hasBegun = false, unsent: Unsent | undefined, shared: ArrayBufferLike | undefined;
     const onBlocked = (): void => {
-      const keptSize = shared?.byteLength ?? STREAMED_MESSAGE_COST + (isPosition ? 0 : size);
+      const keptSize = shared?.byteLength ?? STREAMED_MESSAGE_COST + (isPosition(message) ? 0 : size);
       unsent = room.exchange(shared ?? room, keptSize, () => this.#abort());
     };
     try {
-      await (isPosition ? room.holdPieces(message) : room.holdWhole(message));
-      const source = isPosition ? message : await gatherMessage(message);
+      await (isPosition(message) ? room.holdPieces(message) : room.holdWhole(message));
+      const source = isPosition(message) ? message : await gatherMessage(message);
       if (!(source instanceof Uint8Array)) room.keep(source);
       const pieces = source instanceof Uint8Array
         ? this.#format.pieces(source)[Symbol.iterator]()

@@ -28,6 +28,8 @@ export const STREAM_FIELDS: readonly HttpField[] = [
 export interface StreamFormat {
   /** Of the response, beside STREAM_FIELDS. */
   readonly fields: readonly HttpField[];
+  /** Precedes the first message. It alone may differ between streams. */
+  opening?(): Uint8Array;
   /** A whole message. `message` is valid only until this returns. Empty: nothing is sent for it. */
   encode(message: Uint8Array): Uint8Array;
   /** A large message, in pieces of about STREAMED_PIECE_SIZE. A number is the argument for `Outlet.beginFrame`. */

@@ -25,6 +25,10 @@ export interface Recipient {
 export interface WatchBody {
   /** Exact size of the message in bytes. */
   readonly size: number;
+  /** Bytes before the first event. */
+  readonly headSize: number;
+  /** After this message the watcher has every event up to this revision, and no later one. 0: it ends inside a revision. */
+  readonly completeRevision: number;
   /**
    * Writes the next bytes at the start of `target`; 0 at the end, and until `whenReadable`. Throws CompactedError when they are
    * gone, and the error of a value that cannot be read.
@@ -49,6 +53,7 @@ export class LargeResponse {
   readonly eventCount: number;
   readonly #history: WatchedStore;
   readonly #firstMain: number;
+  readonly #lastMain: number;
   readonly #compactRevision: number;
   /** It has previous values, or maybe a key that was deleted and put again in one transaction. */
   readonly #dependsOnEarlier: boolean;
@@ -69,6 +74,7 @@ export class LargeResponse {
     this.eventCount = batch.eventCount(recipient.selection, mark);
     this.#history = history;
     this.#firstMain = mark === undefined ? batch.firstMain : mark.main;
+    this.#lastMain = batch.lastMain;
     this.#compactRevision = history.compactRevision;
     const isMixed = batch.putCount > 0 && batch.deleteCount > 0;
     this.#dependsOnEarlier = isMixed || (recipient.selection & SELECT_PREVIOUS) !== 0;
@@ -110,35 +116,38 @@ export class LargeResponse {
   nextFragment(header: Uint8Array, sizeMax: number): WatchBody {
     const { id, selection } = this.#recipient;
     let size = header.length + watchIdSize(id) + FRAGMENT_MARK_SIZE;
-    let count = 0;
+    let count = 0, main = 0;
     const end = this.#rows.copy();
     for (; count < this.#left; end.next()) {
       if (!isSelected(this.#history, end.row!, selection)) continue;
       const grown = size + selectedSize(this.#history, end.row!, selection);
       if (count > 0 && grown >= sizeMax) break;
       size = grown;
+      main = this.#history.rowMain(end.row!);
       count++;
     }
     const isLast = count === this.#left;
-    return this.#take(count, end, header, !isLast, isLast ? size - FRAGMENT_MARK_SIZE : size);
+    const isComplete = isLast || this.#history.rowMain(end.row!) > main;
+    return this.#take(count, end, header, isComplete ? main : 0, isLast ? size - FRAGMENT_MARK_SIZE : size);
   }
 
   /** The whole response as one message. */
   body(header: Uint8Array): WatchBody {
     const size = header.length + watchIdSize(this.#recipient.id) + this.size;
-    return this.#take(this.#left, this.#rows, header, false, size);
+    return this.#take(this.#left, this.#rows, header, this.#lastMain, size);
   }
 
   /**
    * A message of the next `count` events. The next message begins at `end`; it may be asked for while this one is still
    * being read.
    */
-  #take(count: number, end: RowReader, header: Uint8Array, isFragment: boolean, size: number): WatchBody {
+  #take(count: number, end: RowReader, header: Uint8Array, completeRevision: number, size: number): WatchBody {
     const { id, selection } = this.#recipient;
     const history = this.#history;
     const first = this.#rows.copy();
     this.#rows = end;
     this.#left -= count;
+    const isFragment = this.#left > 0;
     const head = new Uint8Array(header.length + watchIdSize(id) + (isFragment ? FRAGMENT_MARK_SIZE : 0));
     head.set(header);
     const headEnd = writeWatchId(id, head, header.length);
@@ -151,6 +160,8 @@ export class LargeResponse {
     let loadedCount = 0;
     return {
       size,
+      headSize: head.length,
+      completeRevision,
       read: (target) => {
         let at = 0;
         while (at < target.length) {

@@ -39,7 +39,7 @@ export interface OutboxOptions {
   /** A guest's stream is served after those of users, and what it has queued does not limit them. Default: false. */
   readonly isGuest?: boolean;
   readonly header: HeaderWriter;
-  /** A watcher that asked for fragments gets no larger message: max-request-bytes and 512 KiB. */
+  /** A watcher that asked for fragments gets no larger message, unless it has only one event. */
   readonly responseSizeMax: number;
 }
 

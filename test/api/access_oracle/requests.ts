@@ -220,6 +220,10 @@ const SOURCES = [
     const value = random.chance(0.1) ? { rangeEnd: utf8(random.pick(["", "a", "\0"])) } : range(random);
     return { requestUnion: { case: "createRequest" as const, value: { ...value, prevKv: random.chance(0.3) } } };
   }, (message) => refusalOf(fromBinary(WatchResponseSchema, message!))),
+  source(3, BrowserWatch.method.observe, (random) => {
+    const { key } = range(random);
+    return random.pick([{ key }, { prefix: key }, { prefix: key.subarray(0, -1) }]);
+  }),
   source(1, BrowserWatch.method.change, NOTHING),
   source(3, BrowserWatch.method.watch, (random) => ({ creates: [range(random)] }), (message) => {
     const { message: answer } = fromBinary(BrowserWatchResponseSchema, message!);

@@ -218,6 +218,7 @@ const GUEST_METHODS = [
   KV.method.txn,
   Watch.method.watch,
   BrowserWatch.method.watch,
+  BrowserWatch.method.observe,
   Inspect.method.listFolder,
 ].map(pathOf);
 
@@ -262,6 +263,11 @@ rule(Watch.method.watch, ({ requestUnion }) => {
   return requestUnion.case === "createRequest" ? watch(requestUnion.value) : [];
 });
 rule(BrowserWatch.method.watch, ({ creates }) => creates.flatMap(watch));
+rule(BrowserWatch.method.observe, ({ key, prefix }) => {
+  if (prefix === undefined) return [read({ key: key!, rangeEnd: new Uint8Array() })];
+  if (prefix.length === 0) return [{ kind: "read", key: "\0", rangeEnd: "\0" }];
+  return [read({ key: prefix, rangeEnd: prefix.with(-1, prefix.at(-1)! + 1) })];
+});
 // The secret ID of a stream is enough to cancel its watchers. Creates are checked on that stream, as those of Watch are.
 rule(BrowserWatch.method.change, () => "open");
 

@@ -93,4 +93,5 @@ export const Namespaces = /* @__PURE__ */ removable(() => ({
 export const KeelsonWatch = /* @__PURE__ */ removable(() => ({
   watch: { path: "/keelson.v1.Watch/Watch", request: tables.KeelsonWatchRequest, response: tables.KeelsonWatchResponse, isRepeatable: false },
   change: { path: "/keelson.v1.Watch/Change", request: tables.WatchChangeRequest, response: tables.WatchChangeResponse, isRepeatable: true },
+  observe: { path: "/keelson.v1.Watch/Observe", request: tables.ObserveRequest, response: tables.ObserveResponse, isRepeatable: false },
 } as const));

@@ -1022,3 +1022,21 @@ export type WatchChangeRequest = Of<typeof WatchChangeRequest>;
 
 export const WatchChangeResponse = /* @__PURE__ */ schema("WatchChangeResponse", () => ({}));
 export type WatchChangeResponse = Of<typeof WatchChangeResponse>;
+
+export const ObserveRequest = /* @__PURE__ */ schema("ObserveRequest", () => ({
+  key: optional(bytes(1)),
+  prefix: optional(bytes(2)),
+  position: string(3),
+}));
+export type ObserveRequest = Of<typeof ObserveRequest>;
+
+export const ObserveResponse = /* @__PURE__ */ schema("ObserveResponse", () => ({
+  reset: bool(1),
+  entries: repeated(message(2, () => KeyValue)),
+  events: repeated(message(11, () => Event)),
+  synced: bool(3),
+  progress: bool(4),
+  position: string(5),
+  revision: int64(6),
+}));
+export type ObserveResponse = Of<typeof ObserveResponse>;

@@ -78,7 +78,7 @@ export class Calls {
   }
 
   /** Returns the encoded response, whose memory the caller has to count. The call is canceled when `lifetime` ends. */
-  async callEncoded<In extends DescMessage>(
+  async #callEncoded<In extends DescMessage>(
     rpc: DescMethodUnary<In>,
     request: MessageInitShape<In>,
     lifetime?: Lifetime,
@@ -106,7 +106,7 @@ export class Calls {
     lifetime?: Lifetime,
   ): Promise<MessageShape<Out>> {
     this.#room?.end();
-    const message = await this.callEncoded(rpc, request, lifetime);
+    const message = await this.#callEncoded(rpc, request, lifetime);
     this.#room = new ConversionRoom(this.budget, pathOf(rpc), this.#request);
     return fromBinary(rpc.output, await gatherResponse(this.#request, message, this.#room));
   }

@@ -33,6 +33,7 @@ const STATUSES: Readonly<Record<string, number>> = {
   UNKNOWN_HOST: 421,
   TOO_MANY_REQUESTS: 429,
   RPC_NOT_SUPPORTED_FOR_LEARNER: 503,
+  WATCH_CREDENTIALS_EXPIRED: 503,
 };
 
 export interface Problem {

@@ -18,52 +18,26 @@
  */
 
 import { Buffer } from "node:buffer";
-import { fromBinary } from "@bufbuild/protobuf";
-import { ApiError } from "../../../api/mod.ts";
-import { utf8 } from "../../../base/bytes.ts";
-import { parseGoError } from "../../../base/errors/texts.ts";
-import { WatchResponseSchema } from "../../../gen/keelson/v1/watch_pb.ts";
+import { positionAt } from "../../../api/mod.ts";
+import type { ObserveResponse } from "../../../gen/keelson/v1/watch_pb.ts";
 import { type Event, Event_EventType as EventType, type KeyValue } from "../../../gen/mvccpb/kv_pb.ts";
-import { Code, RpcError } from "../../../transport/rpc/call/mod.ts";
+import type { RpcError } from "../../../transport/rpc/call/mod.ts";
 import { bytesJson, entryJson } from "./entries.ts";
 import { problemOf } from "./errors.ts";
 
 export const RESET = "id: none\nevent: reset\ndata: {}\n\n";
-const HEARTBEAT = "event: progress\ndata: {}\n\n";
+export const HEARTBEAT = "event: progress\ndata: {}\n\n";
 
 /** Bytes of entries in one message of the state, unless it has only one. Go's libraries refuse an event above 64 KiB. */
 const STATE_MESSAGE_SIZE_MAX = 60 * 1024;
 
-/**
- * Event IDs: `CLUSTER-MARKS-REVISION`. A cluster that is wiped or restored repeats its ID and its revisions, but not the marks
- * of its initial members (cluster/membership/incarnation.ts). Each mark is four digits of a member's ID and eight of its own.
- * Members may know different ones, or none, so only two marks of one member prove two clusters.
- */
-export class Positions {
-  readonly #clusterId: string;
-  readonly #marks: readonly string[];
+/** The last lines of an event. The ID comes last, so that a reader which ignores the blank line never takes it early. */
+function eventEnd(position: string): string {
+  return `id: ${position}\n\n`;
+}
 
-  constructor(clusterId: string, marks: Readonly<Record<string, string>>) {
-    this.#clusterId = clusterId;
-    this.#marks = Object.entries(marks).map(([member, mark]) => member.padStart(4, "0").slice(-4) + mark.slice(0, 8));
-  }
-
-  /** The last lines of an event. The ID comes last, so that a reader which ignores the blank line never takes it early. */
-  end(revision: bigint): string {
-    return `id: ${this.#clusterId}-${this.#marks.join(".")}-${revision}\n\n`;
-  }
-
-  event(name: "synced" | "progress", revision: bigint): string {
-    return `event: ${name}\ndata: {"revision":${revision}}\n${this.end(revision)}`;
-  }
-
-  /** Undefined for an ID that is known to be of another cluster. */
-  revisionOf(id: string): bigint | undefined {
-    const [, cluster, marks, revision] = /^(\w+)-([\w.]*)-([1-9]\d{0,14})$/.exec(id) ?? [], own = this.#marks;
-    const contradicts = (mark: string): boolean =>
-      !own.includes(mark) && own.some((one) => one.slice(0, 4) === mark.slice(0, 4));
-    return cluster === this.#clusterId && !marks.split(".").some(contradicts) ? BigInt(revision) : undefined;
-  }
+export function positionEvent(name: "synced" | "progress", { revision, position }: ObserveResponse): string {
+  return `event: ${name}\ndata: {"revision":${revision}}\n${eventEnd(position)}`;
 }
 
 /** A page of the state, as any number of messages. Each lacks its `stateMessageEnd`. */
@@ -98,12 +72,13 @@ export function endText(error: RpcError): string {
 
 /** Joins the changes of each revision into one event: a client that resumed inside a transaction would lose its rest. */
 export class Revisions {
-  readonly #positions: Positions;
+  readonly #position: string;
   /** That of the open event; 0: there is none. */
   #revision = 0n;
 
-  constructor(positions: Positions) {
-    this.#positions = positions;
+  /** `position` is that of the message which has the changes. */
+  constructor(position: string) {
+    this.#position = position;
   }
 
   change({ type, kv }: Event): string {
@@ -120,30 +95,12 @@ export class Revisions {
   }
 
   end(): string {
-    return this.#revision === 0n ? "" : `],"revision":${this.#revision}}\n${this.#positions.end(this.#revision)}`;
+    return this.#revision === 0n
+      ? ""
+      : `],"revision":${this.#revision}}\n${eventEnd(positionAt(this.#position, this.#revision))}`;
   }
 }
 
 export function deletionJson({ modRevision }: KeyValue): string {
   return `"deleted":true,"modRevision":${modRevision}`;
-}
-
-/** A keelson.v1.WatchResponse as events. */
-export function encodeResponse(positions: Positions, bytes: Uint8Array): Uint8Array {
-  const { message } = fromBinary(WatchResponseSchema, bytes);
-  if (message.case !== "response") {
-    // A heartbeat has no revision while the watcher is behind, and before the cluster's first write since it began.
-    const revision = message.case === "heartbeat" ? message.value.revision : 0n;
-    return utf8(revision ? positions.event("progress", revision) : HEARTBEAT);
-  }
-  const { events, compactRevision, cancelReason } = message.value, revisions = new Revisions(positions);
-  if (compactRevision > 0) return utf8(endText(ApiError.COMPACTED));
-  if (cancelReason !== "") return utf8(endText(cancellationOf(cancelReason)));
-  return utf8(events.map((event) => revisions.change(event)).join("") + revisions.end());
-}
-
-/** A reason without a status is that of a limit on watchers. */
-function cancellationOf(reason: string): RpcError {
-  const { status, message } = parseGoError(reason);
-  return new RpcError(message === reason ? Code.RESOURCE_EXHAUSTED : Code[status as keyof typeof Code], message);
 }

@@ -1,20 +1,20 @@
 /**
- * A large response of a watch, converted piece by piece while the client reads, so that a paused client holds one piece.
+ * A message of Observe with large changes, converted piece by piece while the client reads, so that a paused client holds one piece.
  *
  * The name of a field says whether its bytes are UTF-8, and an entry's revision decides what precedes it. Both are known only
  * after its bytes, so the response is read twice.
  */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import { base64, EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
-import { WatchResponseSchema } from "../../../gen/etcdserverpb/watch_pb.ts";
+import { base64, EMPTY_BYTES, utf8, utf8Text } from "../../../base/bytes.ts";
+import { ObserveResponseField } from "../../../gen/fields/keelson.v1.ts";
 import { EventSchema, type KeyValue, KeyValueSchema } from "../../../gen/mvccpb/kv_pb.ts";
 import type { LocalMessage } from "../../../transport/rpc/call/mod.ts";
 import { BodyWindow, FIELD_HEAD_SIZE_MAX } from "../json/mod.ts";
 import { sizeOf, whenReadable } from "../../call/mod.ts";
 import type { Piece } from "../../exchange/mod.ts";
 import { numbersJson } from "./entries.ts";
-import { deletionJson, type Positions, Revisions } from "./events.ts";
+import { deletionJson, Revisions } from "./events.ts";
 
 /** A multiple of three, so that base64 needs no padding between pieces. A smaller event is converted whole. */
 const PIECE_SIZE = 12 * 1024;
@@ -29,7 +29,7 @@ interface LargeEvent {
   readonly texts: Partial<Record<"key" | "value", { start: number; size: number; isUtf8: boolean }>>;
 }
 
-export function* responsePieces(positions: Positions, message: LocalMessage): Pieces {
+export function* responsePieces(message: LocalMessage): Pieces {
   const largeEvents: LargeEvent[] = [];
   let cursor = new Cursor(message);
   for (let size; (size = yield* nextEvent(cursor)) > 0;) {
@@ -39,7 +39,9 @@ export function* responsePieces(positions: Positions, message: LocalMessage): Pi
   if (!(message instanceof Uint8Array)) message.rewind!();
 
   cursor = new Cursor(message);
-  const revisions = new Revisions(positions);
+  const revisions = new Revisions(
+    utf8Text(yield* cursor.take(yield* nextField(cursor, ObserveResponseField.position))),
+  );
   let text = "";
   for (let size; (size = yield* nextEvent(cursor)) > 0;) {
     const event = size > PIECE_SIZE ? largeEvents.shift() : undefined;
@@ -54,12 +56,15 @@ export function* responsePieces(positions: Positions, message: LocalMessage): Pi
   yield utf8(text + revisions.end());
 }
 
-/** Moves to the contents of the next event, and returns their size; 0 at the end. The only outer field is etcd's response. */
-function* nextEvent(cursor: Cursor): Pieces<number> {
-  if (cursor.position === 0) yield* cursor.field();
+function nextEvent(cursor: Cursor): Pieces<number> {
+  return nextField(cursor, ObserveResponseField.events);
+}
+
+/** Moves to the contents of the next such field, and returns their size; 0 at the end. The position precedes the events. */
+function* nextField(cursor: Cursor, wanted: number): Pieces<number> {
   while (cursor.position < cursor.size) {
     const { field, size } = yield* cursor.field();
-    if (field === WatchResponseSchema.field.events.number) return size;
+    if (field === wanted) return size;
     yield* cursor.take(size);
   }
   return 0;

@@ -11,19 +11,19 @@
  * 3. A value is never served as anything that a browser executes: the console shares this origin.
  * 4. A response holds at most one page of entries in memory, which counts against the client's budget. The store
  *    ends the page, so no more is read or charged than is sent.
- * 5. A position stands for a complete state. A client that has only a part of one has no position.
+ * 5. A watch is a format of keelson.v1.Watch/Observe, which alone reads the state and judges positions.
  * 6. Limits admit a request once, at its first call (`RequestPart`). A renewal is exempt, like any keep-alive.
  *
  * Known limits: a URL above 16 KiB gets 414, as does a page's `next` after a key of several KiB. A serializable page gets 400
- * from a member that lacks its revision. A PUT without `ttl` leaves the key's earlier lease to expire. An older copy of a data
- * directory has the same marks, so its event IDs are accepted. A front thread cancels all calls of a closed connection, so a PUT
+ * from a member that lacks its revision. A PUT without `ttl` leaves the key's earlier lease to expire.
+ * A front thread cancels all calls of a closed connection, so a PUT
  * whose client leaves may then leave an unused lease, until its TTL ends. A member that stops aborts a watch after the event
  * `interrupted`, because some libraries reconnect only after an error. Chromium on HTTP/2 may then drop that event.
  *
  * Absent on purpose: transactions, deletes by prefix, and any credential that a browser sends by itself.
  *
  * Read: routes, request (path and query), errors, unary_format (entries), etags, calls, reads, writes, leases, renewals,
- * watches, stream_format (events, large_events), state_pages.
+ * watches, stream_format (events, updates, large_events).
  */
 
 export { problemContent } from "./errors.ts";

@@ -13,19 +13,16 @@ import {
 import type { ServiceOptions } from "../service_options.ts";
 import { Calls } from "./calls.ts";
 import { badRequest, problemContent } from "./errors.ts";
-import { Positions } from "./events.ts";
 import { get, list, listChildren } from "./reads.ts";
 import { renew } from "./renewals.ts";
 import { isSet, queryOf } from "./request.ts";
-import { Watches } from "./watches.ts";
+import { watch } from "./watches.ts";
 import { put, remove } from "./writes.ts";
 
 /** Can be sent to another thread. */
 export interface KeysOptions {
   /** In hexadecimal. */
   readonly clusterId: string;
-  /** As `Member.marks`. */
-  readonly marks: Readonly<Record<string, string>>;
   /** `--max-request-bytes` */
   readonly valueSizeMax: number;
 }
@@ -55,7 +52,6 @@ export function keysRoutes(options: KeysRouteOptions): HttpApp {
 
 function routeOf(keys: KeysOptions, { methods, checkHost, stopSignal }: KeysRouteOptions): Route {
   const services = { methods: new Map(methods.map((method) => [method.path, method])), clusterId: keys.clusterId };
-  const watches = new Watches(new Positions(keys.clusterId, keys.marks), stopSignal);
   return (request) => {
     // A page's GET to its own origin has no Origin header, so only the host shows DNS rebinding.
     const unknownHost = request.isBrowser && !request.isSecure ? checkHost(request.host) : undefined;
@@ -66,7 +62,7 @@ function routeOf(keys: KeysOptions, { methods, checkHost, stopSignal }: KeysRout
     if (method === "PUT") return put(request, query, calls, keys.valueSizeMax);
     if (method === "DELETE") return remove(request, query, calls);
     if (method !== "GET" && method !== "HEAD") throw ownError("METHOD_NOT_ALLOWED");
-    if (isSet(query, "watch")) return watches.respond(request, query, calls);
+    if (isSet(query, "watch")) return watch(request, query, calls, stopSignal);
     if (!("prefix" in query)) return get(request, query, calls);
     return isSet(query, "children") ? listChildren(query, calls) : list(query, calls);
   };

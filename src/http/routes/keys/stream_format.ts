@@ -6,9 +6,10 @@ import { retryAfterMs, type RpcError } from "../../../transport/rpc/call/mod.ts"
 import { STREAM_FIELDS, type StreamFormat } from "../../call/mod.ts";
 import type { Content } from "../../exchange/mod.ts";
 import { problemContent, problemOf } from "./errors.ts";
-import { encodeResponse, endText, isTransient, type Positions } from "./events.ts";
+import { endText, isTransient } from "./events.ts";
 import { responsePieces } from "./large_events.ts";
 import { INERT_FIELDS } from "./unary_format.ts";
+import { encodeUpdate } from "./updates.ts";
 
 /** A client reconnects after one to two times this, so that those of a failed member do not all arrive at once. */
 const RETRY_MS = 1000;
@@ -17,20 +18,19 @@ const GUEST_RETRY_MS = 10_000;
 
 const FIELDS: readonly HttpField[] = [...INERT_FIELDS, ["content-type", "text/event-stream; charset=utf-8"]];
 
-export function eventFormat(positions: Positions): StreamFormat {
-  return {
-    fields: FIELDS,
-    // fetch-event-source and r3labs/sse do not reconnect after a complete response.
-    abortsAtStop: true,
-    encode: (message) => encodeResponse(positions, message),
-    pieces: (message) => responsePieces(positions, message),
-    end: (error) => error === undefined ? EMPTY_BYTES : utf8(endText(error)),
-    empty: (error) => error && refusalOf(error),
-  };
-}
+export const EVENT_FORMAT: StreamFormat = {
+  fields: FIELDS,
+  // fetch-event-source and r3labs/sse do not reconnect after a complete response.
+  abortsAtStop: true,
+  opening: () => utf8(retryText()),
+  encode: encodeUpdate,
+  pieces: responsePieces,
+  end: (error) => error === undefined ? EMPTY_BYTES : utf8(endText(error)),
+  empty: (error) => error && refusalOf(error),
+};
 
 /** A field of the event that must follow it. */
-export function retryText(waitMs = 0, retryMs: number = RETRY_MS): string {
+function retryText(waitMs = 0, retryMs: number = RETRY_MS): string {
   return `retry: ${Math.round(waitMs + retryMs * (1 + Math.random()))}\n`;
 }
 

@@ -112,7 +112,7 @@ export const ROUTES: ReadonlyMap<DescMethod, Route> = new Map([
   ...rows(Health, { check: BUILT_ON, list: BUILT_ON, watch: BUILT_ON }),
   ...rows(ServerReflection, { serverReflectionInfo: BUILT_ON }),
   ...rows(ServerReflectionAlpha, { serverReflectionInfo: BUILT_ON }),
-  ...rows(BrowserWatch, { watch: BUILT_ON, change: BUILT_ON }),
+  ...rows(BrowserWatch, { watch: BUILT_ON, change: BUILT_ON, observe: NOT_SERVED }),
   ...rows(BrowserLease, { keepAlive: BUILT_ON }),
   ...rows(Inspect, {
     whoAmI: NOT_SERVED,

@@ -68,6 +68,7 @@ export const KEELSON_V1_NAMESPACES_CHECK_PLAN = "/keelson.v1.Namespaces/CheckPla
 export const KEELSON_V1_NAMESPACES_DELETE = "/keelson.v1.Namespaces/Delete";
 export const KEELSON_V1_WATCH_WATCH = "/keelson.v1.Watch/Watch";
 export const KEELSON_V1_WATCH_CHANGE = "/keelson.v1.Watch/Change";
+export const KEELSON_V1_WATCH_OBSERVE = "/keelson.v1.Watch/Observe";
 export const V3ELECTIONPB_ELECTION_CAMPAIGN = "/v3electionpb.Election/Campaign";
 export const V3ELECTIONPB_ELECTION_PROCLAIM = "/v3electionpb.Election/Proclaim";
 export const V3ELECTIONPB_ELECTION_LEADER = "/v3electionpb.Election/Leader";
@@ -85,6 +86,7 @@ export const STREAMS: ReadonlySet<string> = /* @__PURE__ */ new Set([
   "/keelson.v1.Inspect/Space",
   "/keelson.v1.Inspect/SlowCalls",
   "/keelson.v1.Watch/Watch",
+  "/keelson.v1.Watch/Observe",
 ]);
 
 /** Those that stay open until the caller ends them. */
@@ -92,4 +94,5 @@ export const ENDLESS_STREAMS: ReadonlySet<string> = /* @__PURE__ */ new Set([
   "/keelson.v1.Inspect/Overview",
   "/keelson.v1.Inspect/SlowCalls",
   "/keelson.v1.Watch/Watch",
+  "/keelson.v1.Watch/Observe",
 ]);

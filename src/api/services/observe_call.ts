@@ -1,0 +1,48 @@
+/** What both phases of an Observe call share: its request, and the status with which it ends. */
+import { EMPTY_BYTES, prefixEnd } from "../../base/bytes.ts";
+import { detailsOf } from "../../base/errors/details.ts";
+import type { ObserveRequest } from "../../gen/keelson/v1/watch_pb.ts";
+import { Code, errorWithDetails, factsOf, ownError, type RpcError } from "../../transport/rpc/call/mod.ts";
+import type { Positions } from "./positions.ts";
+
+/**
+ * Metadata of `/kv?watch`, which converts each message without knowing the others. Every page of the state then has its revision,
+ * the last one is `synced`, and no revision is divided.
+ */
+export const SELF_CONTAINED_METADATA = "keelson-self-contained";
+
+export interface KeyRange {
+  readonly key: Uint8Array;
+  readonly rangeEnd: Uint8Array;
+}
+
+export interface Observation {
+  readonly range: KeyRange;
+  readonly positions: Positions;
+  /** See SELF_CONTAINED_METADATA. */
+  readonly isSelfContained: boolean;
+}
+
+/** By reason, where the status that etcd's clients expect would mislead a client that knows only the standard ones. */
+const STANDARD_CODES: Readonly<Record<string, Code>> = {
+  USER_NAME_IS_EMPTY: Code.UNAUTHENTICATED,
+  REVISION_OF_AUTH_STORE_IS_OLD: Code.UNAUTHENTICATED,
+  WATCH_CREDENTIALS_EXPIRED: Code.UNAUTHENTICATED,
+  REQUIRED_REVISION_HAS_BEEN_COMPACTED: Code.UNAVAILABLE,
+  RPC_NOT_SUPPORTED_FOR_LEARNER: Code.UNAVAILABLE,
+  TOO_MANY_REQUESTS: Code.UNAVAILABLE,
+};
+
+export function withStandardCode(error: RpcError): RpcError {
+  const code = STANDARD_CODES[factsOf(error).reason];
+  return code === undefined ? error : errorWithDetails(code, error.message, detailsOf(error.details));
+}
+
+/** Throws an RpcError unless the request names either a key or a prefix. */
+export function observedRange({ key, prefix }: ObserveRequest): KeyRange {
+  if (key !== undefined && key.length > 0 && prefix === undefined) return { key, rangeEnd: EMPTY_BYTES };
+  if (key === undefined && prefix !== undefined) {
+    return { key: prefix.length === 0 ? Uint8Array.of(0) : prefix, rangeEnd: prefixEnd(prefix) };
+  }
+  throw ownError("INVALID_REQUEST", { detail: "set either a key that is not empty, or a prefix" });
+}

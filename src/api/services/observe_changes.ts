@@ -1,0 +1,118 @@
+/** The second phase of an Observe call: one watcher, whose events are passed on as they are encoded, behind a position. */
+import { create, toBinary } from "@bufbuild/protobuf";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import type { Handles } from "../../base/handles.ts";
+import { WireReader, WireWriter } from "../../base/varint.ts";
+import { WatchRequestSchema } from "../../gen/etcdserverpb/watch_pb.ts";
+import { WatchResponseField, WatchResponseTag } from "../../gen/fields/etcdserverpb.ts";
+import { ObserveResponseField } from "../../gen/fields/keelson.v1.ts";
+import { EventTag, KeyValueTag } from "../../gen/fields/mvccpb.ts";
+import type { WatchBody } from "../../member/mod.ts";
+import type { MessageBody, RpcError, StreamCall } from "../../transport/rpc/call/mod.ts";
+import { Parts } from "../../transport/wire/mod.ts";
+import { ApiError } from "../errors.ts";
+import { fail } from "../response.ts";
+import { BrowserWatch, type Heartbeats } from "./browser_watch_stream.ts";
+import { type Observation, withStandardCode } from "./observe_call.ts";
+import type { Positions } from "./positions.ts";
+import { PrefixedBody } from "./prefixed_body.ts";
+
+true satisfies Handles<
+  typeof ObserveResponseField,
+  "reset" | "entries" | "events" | "synced" | "progress" | "position" | "revision"
+>;
+// An event is encoded with the tag of its field.
+`${ObserveResponseField.events}` as const satisfies `${WatchResponseField.events}`;
+
+/** One buffer for all small responses: a call copies a message before the next one is written. */
+const scratch = new WireWriter(4096);
+const reader = new WireReader(EMPTY_BYTES);
+
+export class ObservedChanges extends BrowserWatch {
+  readonly #positions: Positions;
+  /** That of the client's position; 0 while it has only a part of a revision. */
+  #revision: number;
+  #refusal: RpcError | undefined = undefined;
+
+  /** The client has every change up to `revision`. */
+  constructor(call: StreamCall, heartbeats: Heartbeats, observation: Observation, revision: number) {
+    const value = { ...observation.range, startRevision: BigInt(revision + 1), fragment: !observation.isSelfContained };
+    const request = create(WatchRequestSchema, { requestUnion: { case: "createRequest", value } });
+    super(call, heartbeats, [toBinary(WatchRequestSchema, request)].values(), 1);
+    this.#positions = observation.positions;
+    this.#revision = revision;
+  }
+
+  /** The watcher's cancellation follows. The audit log then records the end of the call. */
+  override refused(_request: Uint8Array, reason: RpcError): void {
+    this.#refusal = reason;
+  }
+
+  /** The watcher was canceled. Unless it was refused, a compaction has passed it. */
+  override end(): void {
+    fail(this, withStandardCode(this.#refusal ?? ApiError.COMPACTED));
+  }
+
+  override abort(cause: RpcError): void {
+    super.abort(withStandardCode(cause));
+  }
+
+  override onOutage(cause: RpcError): void {
+    this.abort(cause);
+  }
+
+  protected override sendResponse(response: Uint8Array): boolean {
+    const events = eventsOf(response);
+    if (events === undefined) return true;
+    scratch.reset();
+    scratch.raw(this.#advance(events.completeRevision));
+    scratch.raw(response.subarray(events.headSize));
+    return this.target.send(scratch.view());
+  }
+
+  protected override sendResponseBody(body: MessageBody): boolean {
+    const events = body instanceof Parts ? eventsOf(body.head!) : body as WatchBody;
+    if (events !== undefined) {
+      return this.target.sendBody(new PrefixedBody(this.#advance(events.completeRevision), body, events.headSize));
+    }
+    body.close();
+    return true;
+  }
+
+  protected override sendHeartbeat(revision: number): boolean {
+    if (revision === 0) return this.target.send(this.#positions.heartbeat(this.#revision));
+    this.#revision = revision;
+    return this.target.send(this.#positions.progress(revision));
+  }
+
+  /** Returns the fields that precede the events. */
+  #advance(completeRevision: number): Uint8Array {
+    this.#revision = completeRevision;
+    return completeRevision === 0 ? EMPTY_BYTES : this.#positions.synced(completeRevision);
+  }
+}
+
+/**
+ * Undefined for a response without events. The revision is that of the last event, because the header has the store's, which is
+ * ahead while a watcher catches up.
+ */
+function eventsOf(response: Uint8Array): Pick<WatchBody, "headSize" | "completeRevision"> | undefined {
+  let headSize = 0, lastEvent = 0;
+  reader.reset(response);
+  for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
+    if (tag === WatchResponseTag.events) lastEvent = reader.position;
+    reader.skip(tag);
+    if (lastEvent === 0) headSize = reader.position;
+  }
+  if (lastEvent === 0) return undefined;
+  reader.position = lastEvent;
+  enterUpTo(EventTag.kv);
+  enterUpTo(KeyValueTag.modRevision);
+  return { headSize, completeRevision: reader.int64() };
+}
+
+/** Moves `reader` from the length of a message to the value of one of its fields. */
+function enterUpTo(wanted: number): void {
+  reader.length();
+  for (let tag = reader.nextTag(); tag !== wanted; tag = reader.nextTag()) reader.skip(tag);
+}

@@ -1,0 +1,43 @@
+/** A whole message of Observe as events. */
+
+import { fromBinary } from "@bufbuild/protobuf";
+import { concatBytes, utf8 } from "../../../base/bytes.ts";
+import { WireReader } from "../../../base/varint.ts";
+import { ObserveResponseTag } from "../../../gen/fields/keelson.v1.ts";
+import { ObserveResponseSchema } from "../../../gen/keelson/v1/watch_pb.ts";
+import { sharedEncoding } from "../../call/mod.ts";
+import { HEARTBEAT, positionEvent, RESET, Revisions, stateMessageEnd, stateMessageStarts } from "./events.ts";
+
+/** The entries of a page as JSON, which all streams with equal entries share. At another revision they are only copied. */
+const ENTRIES = {
+  encode(entries: Uint8Array): { readonly starts: readonly Uint8Array[]; readonly byteLength: number } {
+    const starts = stateMessageStarts(fromBinary(ObserveResponseSchema, entries).entries).map((text) => utf8(text));
+    return { starts, byteLength: starts.reduce((sum, { length }) => sum + length, 0) };
+  },
+};
+
+export function encodeUpdate(message: Uint8Array): Uint8Array {
+  const entriesStart = entriesStartOf(message);
+  const update = fromBinary(ObserveResponseSchema, message.subarray(0, entriesStart));
+  if (update.progress) return utf8(update.revision > 0n ? positionEvent("progress", update) : HEARTBEAT);
+  if (update.events.length > 0) {
+    const revisions = new Revisions(update.position);
+    return utf8(update.events.map((event) => revisions.change(event)).join("") + revisions.end());
+  }
+  const end = utf8(stateMessageEnd(update.revision));
+  return concatBytes([
+    utf8(update.reset ? RESET : ""),
+    ...sharedEncoding(ENTRIES, message.subarray(entriesStart)).starts.flatMap((start) => [start, end]),
+    utf8(update.synced ? positionEvent("synced", update) : ""),
+  ]);
+}
+
+/** The entries come last in a message. Without any, this is its size. */
+function entriesStartOf(message: Uint8Array): number {
+  const reader = new WireReader(message);
+  for (;;) {
+    const start = reader.position, tag = reader.nextTag();
+    if (tag === 0 || tag === ObserveResponseTag.entries) return start;
+    reader.skip(tag);
+  }
+}
