@@ -1,5 +1,5 @@
 /** The programs that a member may run, and what a pod must mount to run them. */
-import { existsSync, mkdirSync, realpathSync, symlinkSync } from "node:fs";
+import { existsSync, mkdirSync, realpathSync, rmSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
 import { programPath } from "../../interop/tools.ts";
 import type { Mount } from "../../robustness/pods/pod.ts";
@@ -23,8 +23,10 @@ export function builtCheckoutOf(commit: string): string {
   installOnce(directory, commit, () => {
     mkdirSync(directory, { recursive: true });
     runSetup(["sh", "-c", `git archive ${commit} | tar -x -C "$0"`, directory], PROJECT_DIRECTORY);
-    symlinkSync(join(PROJECT_DIRECTORY, "node_modules"), join(directory, "node_modules"));
+    // From its own lock file: this checkout may have dropped or upgraded a library that the commit needs.
+    runSetup(["npm", "ci", "--omit=dev", "--omit=optional", "--ignore-scripts", "--no-audit"], directory);
     runSetup([process.execPath, "build.ts"], directory);
+    rmSync(join(directory, "node_modules"), { recursive: true });
   });
   return realpathSync(directory);
 }
