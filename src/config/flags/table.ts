@@ -337,7 +337,7 @@ const SECURITY = group("Security", [
 
 const AUTHENTICATION = group("Authentication", [
   etcd("auth-token", "string", "simple", "Token type: simple, or jwt with its options."),
-  etcd("auth-token-ttl", "uint", "300", "TTL of simple tokens in seconds.", { unit: "s" }),
+  etcd("auth-token-ttl", "uint", "300", "Seconds without use after which a simple token expires.", { unit: "s" }),
   etcd("bcrypt-cost", "uint", "10", "bcrypt cost of password hashes."),
   own("auth-cert-username", "choice", "cn", "Field of a client certificate that holds the user name: cn, uri or dns.", {
     choices: ["cn", "uri", "dns"],

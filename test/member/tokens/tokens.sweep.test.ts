@@ -70,15 +70,12 @@ async function startStopped(options: Partial<MemberOptions> = {}): Promise<void>
   leader = await cluster.untilLeader();
 }
 
-const SHORT_LOG = { snapshotCount: 5, snapshotCatchUpEntries: 1 };
+const SHORT_LOG = { snapshotCatchUpEntries: 1 };
 
 /** Makes the leader send a snapshot to a member that is absent now. */
 async function outrunLog(): Promise<void> {
   const root = await asRoot();
-  for (let i = 0; i < 40; i++) await root.call(KV.method.put, { key: KEY, value: new Uint8Array(20_000) });
-  const { header } = await root.call(KV.method.deleteRange, { key: KEY });
-  await root.call(KV.method.compact, { revision: header!.revision, physical: true });
-  await cluster.wait(leader.running.defragment());
+  for (let i = 0; i < 200; i++) await root.call(KV.method.put, { key: KEY });
 }
 
 test("a token that is used at one member stays valid at all, and then expires at all", async () => {
