@@ -40,6 +40,8 @@ export interface Scale {
   /** Tenants of the row fleet-tenants, which adds more for so many seconds. */
   readonly tenants: number;
   readonly addingSeconds: number;
+  /** Logins of the rows tokens-*. */
+  readonly tokens: number;
   /** Connections of the rows browsers-*. */
   readonly browsers: number;
   /** Those of the rows pages-*. */
@@ -71,6 +73,7 @@ export const FULL: Scale = {
   protocolSeconds: 2,
   tenants: 2000,
   addingSeconds: 15,
+  tokens: 20_000,
   browsers: 15_000,
   pages: 10_000,
   takeoverMegabytes: 2000,
@@ -100,6 +103,7 @@ export const SMOKE: Scale = {
   protocolSeconds: 0.5,
   tenants: 50,
   addingSeconds: 1,
+  tokens: 500,
   browsers: 300,
   pages: 300,
   takeoverMegabytes: 100,

@@ -18,6 +18,7 @@ import { START_GROUPS, START_ROWS } from "./start_rows.ts";
 import { TAKEOVER_GROUPS, TAKEOVER_ROWS } from "./takeover_rows.ts";
 import { THREAD_GROUPS, THREAD_ROWS } from "./thread_rows.ts";
 import { TLS_GROUPS, TLS_ROWS } from "./tls_rows.ts";
+import { TOKEN_GROUPS, TOKEN_ROWS } from "./token_rows.ts";
 
 export const ROWS: Row[] = [
   ...MEMBER_ROWS,
@@ -25,6 +26,7 @@ export const ROWS: Row[] = [
   ...START_ROWS,
   ...HTTP_KEYS_ROWS,
   ...PROTOCOL_ROWS,
+  ...TOKEN_ROWS,
   ...BROWSER_ROWS,
   ...PAGE_ROWS,
   ...MEMORY_ROWS,
@@ -45,6 +47,7 @@ export const GROUPS: (Group | ClusterGroup)[] = [
   ...START_GROUPS,
   ...HTTP_KEYS_GROUPS,
   ...PROTOCOL_GROUPS,
+  ...TOKEN_GROUPS,
   ...BROWSER_GROUPS,
   ...PAGE_GROUPS,
   ...MEMORY_GROUPS,
