@@ -6,13 +6,13 @@ import { putCost } from "../../state/apply/mod.ts";
 import { type Keyspace, LEASE_COST } from "../../state/keyspace/mod.ts";
 import { BudgetShare } from "../../transport/admission/mod.ts";
 import type { DeleteRangeRequest, PutRequest, TxnRequest } from "../../transport/wire/mod.ts";
-import type { Caller, MemberOptions, Replica, WaitingCall } from "../core/mod.ts";
+import { type Caller, clientNameOf, type MemberOptions, type Replica, type WaitingCall } from "../core/mod.ts";
 import { Directory, type DirectoryParts } from "./directory.ts";
 import { type KeyedLoad, TenantForecast } from "./forecast.ts";
 import { Grantors, TenantSet } from "./grantors.ts";
 import { LeaseAccount, LeaseOwners } from "./lease_owners.ts";
 import { Permissions } from "./permissions.ts";
-import { type NamespaceRefusal, refuse, RESERVED, tenantText } from "./refusal.ts";
+import { type NamespaceRefusal, NO_TENANT_LEASES, refuse, RESERVED, tenantText } from "./refusal.ts";
 import { type NamespaceReport, reportOf } from "./report.ts";
 import { Shares } from "./shares.ts";
 import { type Growth, NO_GROWTH, Tenant } from "./tenant.ts";
@@ -278,6 +278,10 @@ export class NamespaceGate {
     const charged = isForPut
       ? key
       : this.#grantors.find(this.#keyspace.auth, directory, caller, tenantOf(call)?.prefix);
+    const user = clientNameOf(caller);
+    const writesNothing = charged instanceof TenantSet && charged.limits.size === 0 &&
+      this.permissions.spansOf(caller, "write").length === 0;
+    if (writesNothing && leases.countOf(user) >= this.#grantors.lowestLimit(directory)) return NO_TENANT_LEASES;
     const tenant = charged instanceof TenantSet
       ? leases.obtainAccount(charged)
       : charged && directory.find(charged)?.obtain(charged);
@@ -294,7 +298,7 @@ export class NamespaceGate {
       return refusal;
     }
     if (isForPut) tenant.countRequest(nowMs);
-    leases.add(id, tenant);
+    leases.add(id, tenant, user);
     return new AdmittedWrite(this.#shares, tenant, LEASE_GROWTH, {
       end: () => void (this.#keyspace.lessor.has(id) || leases.delete(id)),
     });

@@ -1,6 +1,7 @@
 /**
  * Finds what a lease counts for when it is granted, since a grant names no key. That follows from the caller's permissions:
- * a caller with one tenant is charged to it, and one with several to an account of those tenants (`lease_owners.ts`).
+ * a caller with one tenant is charged to it, and one with several to an account of those tenants (`lease_owners.ts`). Users
+ * without a tenant have the account of the empty set, or taking a tenant's role away would let its user fill the quota.
  */
 import { bytesFromLatin1, latin1 } from "../../base/bytes.ts";
 import type { AuthStore, KeySpan } from "../../state/auth/mod.ts";
@@ -32,7 +33,10 @@ export class TenantSet {
 /** Tenants that a refusal names. */
 const NAMED_MAX = 3;
 
+const NO_TENANTS = new TenantSet(new Map());
+
 export class Grantors {
+  readonly #lowestLimits = new WeakMap<readonly Namespace[], number>();
   /** By a user's spans, which are replaced when its permissions change, as the list of namespaces is when one does. */
   readonly #known = new WeakMap<readonly KeySpan[], { namespaces: readonly Namespace[]; tenants: TenantSet }>();
 
@@ -51,7 +55,24 @@ export class Grantors {
     if (tenants.limits.size > 1) return tenants;
     // Root, or a permission that spans tenants, names none of them. The requests of the connection do.
     const isUsualWritable = usual !== undefined && lists.flat().some((span) => spanReachesInto(span, usual));
-    return isUsualWritable ? usual : tenants.prefixes[0];
+    if (isUsualWritable) return usual;
+    if (tenants.limits.size === 1) return tenants.prefixes[0];
+    const isExempt = directory.namespaces.length === 0 || users.some((user) => auth.checkAdmin(user) === undefined);
+    return isExempt ? undefined : NO_TENANTS;
+  }
+
+  /**
+   * The leases that a user may hold who may write no key: no more than with the role of any tenant. Infinity if none has a
+   * limit. Such a user still needs some, as for the session with which Go's client observes an election.
+   */
+  lowestLimit({ namespaces }: Directory): number {
+    let lowest = this.#lowestLimits.get(namespaces);
+    if (lowest === undefined) {
+      lowest = namespaces.flatMap(({ definition }) => [definition, ...definition.children])
+        .reduce((least, { limits }) => Math.min(least, limits.leases || Infinity), Infinity);
+      this.#lowestLimits.set(namespaces, lowest);
+    }
+    return lowest;
   }
 
   #tenantsOf(directory: Directory, spans: readonly KeySpan[]): TenantSet {

@@ -24,9 +24,17 @@ export class LeaseAccount extends Tenant {
   }
 }
 
+/** The leases of one user that count for one tenant. They share this object. */
+interface Holding {
+  readonly user: string;
+  readonly tenant: Tenant;
+  count: number;
+}
+
 export class LeaseOwners {
   count = 0;
-  readonly #maps = Array.from({ length: Number(LEASE_MAP_COUNT) }, () => new Map<bigint, Tenant>());
+  readonly #maps = Array.from({ length: Number(LEASE_MAP_COUNT) }, () => new Map<bigint, Holding>());
+  readonly #byUser = new Map<string, Map<Tenant, Holding>>();
   readonly #accounts = new Map<string, LeaseAccount>();
   readonly #accountOwner: TenantOwner = {
     name: EMPTY_BYTES,
@@ -62,23 +70,36 @@ export class LeaseOwners {
     return this.#mapOf(id).has(id);
   }
 
-  add(id: bigint, tenant: Tenant): void {
+  /** The leases that a user was granted, whichever tenants they count for. */
+  countOf(user: string): number {
+    let sum = 0;
+    for (const { count } of this.#byUser.get(user)?.values() ?? []) sum += count;
+    return sum;
+  }
+
+  add(id: bigint, tenant: Tenant, user: string): void {
     assert(!this.has(id), "a lease counts for one tenant");
-    this.#mapOf(id).set(id, tenant);
+    const holdings = this.#byUser.get(user) ?? new Map<Tenant, Holding>();
+    const holding = holdings.get(tenant) ?? { user, tenant, count: 0 };
+    if (holding.count++ === 0) this.#byUser.set(user, holdings.set(tenant, holding));
+    this.#mapOf(id).set(id, holding);
     this.count++;
     tenant.leaseCount++;
   }
 
   delete(id: bigint): void {
-    const map = this.#mapOf(id), tenant = map.get(id);
-    if (tenant === undefined) return;
+    const map = this.#mapOf(id), holding = map.get(id);
+    if (holding === undefined) return;
+    const { user, tenant } = holding, holdings = this.#byUser.get(user)!;
+    if (--holding.count === 0) holdings.delete(tenant);
+    if (holdings.size === 0) this.#byUser.delete(user);
     map.delete(id);
     this.count--;
     tenant.leaseCount--;
     tenant.owner.release(tenant);
   }
 
-  #mapOf(id: bigint): Map<bigint, Tenant> {
+  #mapOf(id: bigint): Map<bigint, Holding> {
     return this.#maps[Number(id & (LEASE_MAP_COUNT - 1n))];
   }
 }

@@ -21,6 +21,12 @@ export class NamespaceRefusal {
 
 export const RESERVED: NamespaceRefusal = new NamespaceRefusal("reserved", "", 0);
 
+export const NO_TENANT_LEASES: NamespaceRefusal = new NamespaceRefusal(
+  "leases",
+  "a user who may write no key has the lowest --leases of any tenant; revoke its leases, or grant it a tenant's role",
+  0,
+);
+
 /** Counts the refusal. */
 export function refuse(tenant: Tenant, cause: RefusalCause, waitMs = 0): NamespaceRefusal {
   tenant.refusals[cause]++;
@@ -45,6 +51,7 @@ function reasonOf({ limits, storedSize }: Tenant, cause: RefusalCause): string {
 }
 
 function accountText({ tenants: { prefixes, limits } }: LeaseAccount): string {
+  if (limits.size === 0) return "the group of users without a tenant";
   const rest = limits.size > prefixes.length ? ` and ${limits.size - prefixes.length} more` : "";
   return `the group of users who may write ${prefixes.map((prefix) => quoted(prefix)).join(", ")}${rest}`;
 }

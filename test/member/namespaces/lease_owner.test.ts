@@ -85,3 +85,35 @@ test("without a limit, a leak ends at the team's share of the quota, and the oth
   await expect(world.run(leak())).rejects.toThrow(/share exceeded.*teams.red/);
   await put(bob, `${COMMON}bob`, await grant(bob));
 });
+
+test("a user who loses all its tenants gets no more leases than it could have before", async () => {
+  await start();
+  await world.limit({ leases: 2n });
+  await world.call(Auth.userRevokeRole, { name: "ann", role: "common" });
+  const leases = [await grant(world.ann), await grant(world.ann)];
+  await world.call(Auth.userRevokeRole, { name: "ann", role: "ann" });
+  for (const ID of leases) {
+    await expect(grant(world.ann)).rejects.toThrow("a user who may write no key");
+    await world.call(Lease.revoke, { ID });
+    await grant(world.ann);
+  }
+  await expect(grant(world.ann)).rejects.toThrow("a user who may write no key");
+  expect(await counts()).toEqual({});
+  for (let i = 0; i < 3; i++) await grant(world.root);
+});
+
+test("the leak of a user who writes only outside the namespaces ends at a share of the quota", async () => {
+  await start({ quotaBackendBytes: 64 << 10 });
+  await world.limit({ leases: 2n });
+  await put(bob, `${BLUE}a`, 0n);
+  await world.permit("/other/", 2);
+  await world.call(Auth.roleRevokePermission, { role: "ann", ...prefixRange(utf8(RED)) });
+  await world.call(Auth.userRevokeRole, { name: "ann", role: "common" });
+  const leak = async () => {
+    for (let i = 0; i < 100; i++) {
+      await Promise.all(Array.from({ length: 20 }, () => world.ann.call(Lease.grant, { TTL: 600n })));
+    }
+  };
+  await expect(world.run(leak())).rejects.toThrow(/share exceeded.*users without a tenant/);
+  await put(bob, `${BLUE}b`, await grant(bob));
+});
