@@ -41,7 +41,9 @@ export function services(member: Member, options: ServiceOptions): Method[] {
   const derived = derivedMethods({ local, clock, member, checkCluster: (call) => checkMember(member, call) });
 
   const limited = withClientLimits([...own, ...derived], clock);
-  const audited = audit === undefined ? limited : withAudit(limited, { log: audit, clock });
+  const audited = audit === undefined
+    ? limited
+    : withAudit(limited, { log: audit, clock, access: member.facade.access });
   const checked = withMetadataChecks(audited, member, metrics);
   const traced = tracer === undefined ? checked : withStreamSpans(checked, tracer, clock);
   return withSlowCallWarning(traced, { clock, log, warningMs, phases: member.phases, tracer, slowCalls })

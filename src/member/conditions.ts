@@ -6,7 +6,7 @@ import { QUOTA_WARNING_RATIO } from "../base/thresholds.ts";
 import { idText } from "../cluster/membership/mod.ts";
 import type { Core } from "./core/mod.ts";
 import type { ClusterSubsystem } from "./cluster/mod.ts";
-import { type FacadeSubsystem, guestCondition } from "./facade/mod.ts";
+import { type FacadeSubsystem, guestConditions } from "./facade/mod.ts";
 import type { IntegritySubsystem } from "./integrity/mod.ts";
 import type { LeadershipSubsystem } from "./leadership/mod.ts";
 import { capacityConditions, type SpaceSubsystem } from "./space/mod.ts";
@@ -47,7 +47,7 @@ export function conditionsOf({ core, space, integrity, cluster, leading, serving
       quotaBytes: quota.limit,
       prefixes: prefixes.length > 0 ? prefixes.map(({ prefix, size }) => `${prefix} (${formatSize(size)})`) : undefined,
     }),
-    options.guestRole !== undefined && guestCondition(auth, options.guestRole),
+    ...guestConditions(auth, options),
     ...options.processConditions?.() ?? [],
   ].filter((one) => one !== false);
 }

@@ -7,7 +7,7 @@
  * Read: metrics/, audit/, tracing, certificate_watch, log_metrics, process_statistics.
  */
 
-export { auditMetrics, type AuditSettings, type AuditTrail, HandshakeAudit, openAuditTrail } from "./audit/mod.ts";
+export { auditHandshake, auditMetrics, type AuditSettings, type AuditTrail, openAuditTrail } from "./audit/mod.ts";
 export { CertificateWatch } from "./certificate_watch.ts";
 export { logMetrics } from "./log_metrics.ts";
 export { allMetrics, conditionMetrics, MetricsPage, namespaceMetrics, ProcessMetrics } from "./metrics/mod.ts";

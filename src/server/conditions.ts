@@ -82,7 +82,7 @@ function certificateConditions(expiries: readonly Expiry[], nowMs: number): Cond
  * that the autopilot sees before the member serves, since no login could get that.
  */
 export function publicConditions({ conditions, facade }: Member): Condition[] {
-  if (!facade.access.isEnabled) return conditions;
+  if (facade.access.isOpen) return conditions;
   const isExempt = (one: Condition): boolean => isConflict(one) && find(conditions, "STARTING") !== undefined;
   return conditions.map((one) => {
     if (isAutopilots(one) && !isExempt(one)) return { ...one, facts: {}, text: "see its log", remedy: undefined };

@@ -62,7 +62,7 @@ export function operationsOptions(parts: OperationsParts): OperationsOptions {
       systemClock,
       () => [
         ...allMetrics(sources),
-        ...namespaceMetrics(facade.namespaces.report(), isOperator || !facade.access.isEnabled),
+        ...namespaceMetrics(facade.namespaces.report(), isOperator || facade.access.isOpen),
         ...certificates.metrics(),
         ...logMetrics(log),
         ...auditMetrics(audit),

@@ -32,9 +32,9 @@ import { type Transport, urlAsker } from "../cluster/peer/mod.ts";
 import { accessOptions } from "./access.ts";
 import { AuthenticationSetup } from "./authentication/mod.ts";
 import {
+  auditHandshake,
   type AuditTrail,
   CertificateWatch,
-  HandshakeAudit,
   openAuditTrail,
   processStatistics,
   startTracing,
@@ -64,7 +64,7 @@ import { warnIfMoved } from "./moved_member.ts";
 import { awaitQuorum, processConditions, publicConditions, recoverCommand } from "./conditions.ts";
 import { openSecurity } from "./security.ts";
 import type { RunningServer } from "./signals.ts";
-import type { RefusedHandshake, Security } from "../transport/tls/mod.ts";
+import { namesUser, type RefusedHandshake, type Security } from "../transport/tls/mod.ts";
 import { withSharedPorts } from "./networks.ts";
 import { withoutSync } from "./unsafe_disk.ts";
 
@@ -86,7 +86,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
   const tasks = new TaskGroup(systemClock);
   const authentication = await AuthenticationSetup.open({ tasks, log, config, environment: process.env });
   const audit = config.audit && await openAuditTrail(config.audit, systemClock, log);
-  const onHandshakeRefused = audit && new HandshakeAudit(audit, systemClock).onRefused;
+  const onHandshakeRefused = audit && auditHandshake.bind(undefined, audit);
   const security = await openSecurity(config, log, onHandshakeRefused);
   const tracing = await startTracing(config, log);
   const writeAudit = () => audit?.writeNow();
@@ -158,7 +158,8 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
         }),
       conditions: () => {
         const isUsersFileFailing = authentication.isFileFailing === true;
-        const guestLimit = budget.guests.recentLimit(systemClock.monotonicMs());
+        // Without a guest role, those callers would have been refused anyway.
+        const guestLimit = budget.limits.hasGuests ? budget.guests.recentLimit(systemClock.monotonicMs()) : undefined;
         const state = { isReady, expiries: expiries(), isUsersFileFailing, isShortOf: budget.isShortOf, guestLimit };
         return member === undefined
           ? []
@@ -258,6 +259,7 @@ function openFront(
   const budget = new Budget(settings.bytesMax, settings.limits);
   return ClientServer.open({
     ...where,
+    namesUser,
     network: sharesPorts ? withSharedPorts(systemNetwork) : systemNetwork,
     budget,
     onConnectionRefused: () => tellConnectionRefused(budget, log),

@@ -30,7 +30,7 @@ afterEach(() => server.stop());
 async function start(member: Partial<MemberOptions> = {}) {
   clock = new SimulatedClock();
   server = await TestMember.start({ clock, member: { guestRole: "guest", ...member } });
-  await enableAccess(server, { guest: ["rw p/-p0"], ann: ["rw a"] });
+  await enableAccess(server, { guest: ["rw p/-p0"], ann: ["rw a"] }, { certificate: utf8("root") });
   root = await logIn(server, "root");
 }
 
@@ -138,8 +138,28 @@ test("the member's conditions say what is public, or why the flag has no effect"
   expect(conditions()).toEqual([
     'PUBLIC_KEYS: guests may read the key "a", the range ["c", "f"), the prefix "p/", all keys from "x"',
   ]);
+  const perm = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
+  await server.call(Auth.method.roleGrantPermission, { name: "guest", perm }, root);
+  expect(server.member.conditions[1]).toMatchObject({ code: "ALL_KEYS_PUBLIC", severity: "warning" });
   await server.call(Auth.method.authDisable, {}, root);
-  expect(conditions()[0]).toStartWith("GUESTS_UNRESTRICTED");
+  expect(server.member.conditions).toMatchObject([{ code: "GUESTS_UNRESTRICTED", severity: "problem" }]);
+  expect(await server.errorOf(KV.method.put, KEY)).toBe("no error");
+});
+
+test("a confined guest's open stream gains nothing by `auth disable`, and still loses what is revoked", async () => {
+  await start({ confinesGuests: true, certificateUser: latin1 });
+  const stream = await watch();
+  root = { certificate: utf8("root") };
+  await server.call(Auth.method.authDisable, {}, root);
+  expect(server.member.conditions[0]).toMatchObject({ code: "LOGINS_DISABLED", severity: "problem" });
+  stream.send({ requestUnion: { case: "createRequest", value: { key: utf8("a") } } });
+  expect(await stream.next()).toMatchObject({ canceled: true });
+  await server.call(KV.method.put, KEY, root);
+  expect((await stream.next())!.events).toHaveLength(1);
+  await revoke();
+  await server.call(KV.method.put, KEY, root);
+  await clock.advance(WATCH_SUSPENSION_MS + 1000);
+  expect(await stream.next()).toMatchObject({ canceled: true, events: [] });
 });
 
 test("status names the public keys once, and warns if a member lacks the flag", async () => {

@@ -12,18 +12,19 @@ export type PermissionText = string;
 export async function enableAccess(
   server: TestMember,
   users: Readonly<Record<string, readonly PermissionText[]>>,
+  shown?: Shown,
 ): Promise<void> {
   for (const [name, permissions] of Object.entries(users)) {
-    await server.call(Auth.method.userAdd, { name, password: name });
-    await server.call(Auth.method.roleAdd, { name });
-    await server.call(Auth.method.userGrantRole, { user: name, role: name });
+    await server.call(Auth.method.userAdd, { name, password: name }, shown);
+    await server.call(Auth.method.roleAdd, { name }, shown);
+    await server.call(Auth.method.userGrantRole, { user: name, role: name }, shown);
     for (const text of permissions) {
-      await server.call(Auth.method.roleGrantPermission, { name, perm: permissionOf(text) });
+      await server.call(Auth.method.roleGrantPermission, { name, perm: permissionOf(text) }, shown);
     }
   }
-  await server.call(Auth.method.userAdd, { name: "root", password: "root" });
-  await server.call(Auth.method.userGrantRole, { user: "root", role: "root" });
-  await server.call(Auth.method.authEnable, {});
+  await server.call(Auth.method.userAdd, { name: "root", password: "root" }, shown);
+  await server.call(Auth.method.userGrantRole, { user: "root", role: "root" }, shown);
+  await server.call(Auth.method.authEnable, {}, shown);
 }
 
 export function permissionOf(text: PermissionText) {

@@ -90,7 +90,8 @@ test("with authentication, the pages without a login name no directory or backup
     condition("BELOW_FLOOR", { members: ["a"], ownRevision: 1, witness: "c", witnessRevision: 2, recoverCommand }),
     condition("QUORUM_AWAY", { members: ["b", "c"], neededCount: 2, voterCount: 3, recoverCommand }),
   ];
-  const shown = (isEnabled: boolean) => publicConditions({ conditions, facade: { access: { isEnabled } } } as Member);
+  const shown = (isEnabled: boolean) =>
+    publicConditions({ conditions, facade: { access: { isOpen: !isEnabled } } } as Member);
   expect(shown(false)).toEqual(conditions);
   expect(shown(true)).toMatchObject([{}, { code: "BELOW_FLOOR", facts: { witness: "c" } }, { code: "QUORUM_AWAY" }]);
   expect(JSON.stringify(shown(true))).not.toContain("private");

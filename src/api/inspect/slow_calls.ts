@@ -102,7 +102,6 @@ export class SlowCalls {
   /** Root sees every call. Other users see their own, and those about keys that they may read. */
   #isVisible({ keys, message: { user } }: Noted, caller: Caller): boolean {
     const { access } = this.#facade;
-    // Anonymous calls differ from those with a certificate that has no name.
     const isOwn = user !== "" && clientNameOf(caller) === user;
     return isOwn || access.checkAdmin(caller) === undefined ||
       keys !== undefined && access.checkRead(caller, keys.key, keys.rangeEnd) === undefined;

@@ -24,7 +24,7 @@ export function whoAmI(
   const { access } = member.facade;
   const users = access.checkUser(caller) === undefined ? usersOf(caller) : [];
   const names = typeof users === "string" ? [] : users.map(({ username }) => username), [user = ""] = names;
-  const isKnown = !access.isEnabled || user !== "";
+  const isKnown = !access.restricts(caller) || user !== "";
   return {
     user,
     isAccessControlEnabled: access.isEnabled,

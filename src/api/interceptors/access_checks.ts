@@ -9,7 +9,7 @@ export function withAccessChecks(methods: readonly ServiceMethod[], facade: Stat
     if (required === "open" || required === "request") return method;
     const handle = (call: EitherCall, request: Uint8Array, caller: Caller) => {
       const denied = required === "admin" ? facade.access.checkAdmin(caller) : facade.access.checkUser(caller);
-      if (denied !== undefined) throw fromApply(denied);
+      if (denied !== undefined && !(method.servesProxies && caller.proof === "certificate")) throw fromApply(denied);
       return method.handle(call, request, caller);
     };
     return { ...method, handle };

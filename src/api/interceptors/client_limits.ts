@@ -11,8 +11,9 @@ import {
   type UnaryCall,
 } from "../../transport/rpc/call/mod.ts";
 import { type Caller, clientNameOf } from "../../member/mod.ts";
-import { fromApply } from "../errors.ts";
 import type { ServiceMethod } from "../service.ts";
+import { GuestLimits } from "./guest_limits.ts";
+import { PendingCaller } from "./pending_caller.ts";
 
 /** Bytes that a request moves, either way, for which it counts as one more request of its client. */
 const REQUEST_COST_SIZE = 4096;
@@ -26,12 +27,13 @@ const LIMIT_REASONS = {
 } as const;
 
 /** Refuses clients that exceed a limit. From here on, what the connection holds counts for the identified user. */
-export function withClientLimits(methods: readonly ServiceMethod[], clock: MonotonicClock): ServiceMethod[] {
+export function withClientLimits(methods: readonly ServiceMethod[], clock: Clock): ServiceMethod[] {
+  const guests = new GuestLimits(clock);
   return methods.map((method): ServiceMethod => {
     if (method.isExemptFromLimits && method.access === "open") return method;
     if (method.kind === "unary") {
       const handle = (call: UnaryCall, request: Uint8Array, caller: Caller) => {
-        const share = admit(method, call, caller, clock);
+        const share = admit(method, call, caller, clock, guests);
         if (share === undefined) return method.handle(call, request, caller);
         const work = new WorkCounter(share, caller, clock);
         work.count(request.length);
@@ -40,7 +42,9 @@ export function withClientLimits(methods: readonly ServiceMethod[], clock: Monot
       return { ...method, handle };
     }
     const handle = (call: StreamCall, request: Uint8Array, caller: Caller) => {
-      const share = admit(method, call, caller, clock);
+      const share = caller instanceof PendingCaller
+        ? admitWhenKnown(method, call, caller, clock, guests)
+        : admit(method, call, caller, clock, guests);
       return method.handle(
         share ? new CountedStreamCall(call, new WorkCounter(share, caller, clock)) : call,
         request,
@@ -54,17 +58,20 @@ export function withClientLimits(methods: readonly ServiceMethod[], clock: Monot
 /** Throws why the client has to wait. Returns the share on which its work has to be counted; undefined: on none. */
 function admit(
   method: ServiceMethod,
-  { budget, part }: Call,
+  call: Call,
   caller: Caller,
   clock: MonotonicClock,
+  guests: GuestLimits,
 ): BudgetShare | undefined {
+  const { budget, part } = call;
   // What this process asks of itself has no share.
   if (!(budget instanceof BudgetShare)) return undefined;
-  if (caller.proof === "guest") {
-    budget.noteGuestCall();
-    admitGuest(method, budget, part, clock.monotonicMs());
+  if (caller.refusal !== undefined) {
+    const wait = guests.admit(method, call, caller, budget);
+    if (wait !== undefined) throw refusal(wait);
     return budget.countsRequests ? budget : undefined;
   }
+  // A login comes here too, so the guests cannot use up what it needs.
   budget.noteUserCall();
   if (method.isExemptFromLimits) return undefined;
   const { credential } = caller, { kind } = method;
@@ -81,19 +88,17 @@ function admit(
   return budget.countsRequests ? budget : undefined;
 }
 
-/** Throws why a guest has to wait. No method is exempt for guests, who have no lease to renew. */
-function admitGuest(
-  { kind, servesGuests }: ServiceMethod,
-  share: BudgetShare,
-  part: Call["part"],
-  nowMs: number,
-): void {
-  if (part?.isFollowUp && kind === "unary") return;
-  const limit = part?.isFollowUp ? share.admitGuestCall(nowMs) : share.admitGuestRequest(nowMs);
-  if (limit === undefined) return;
-  // Waiting would not help this call, and a client that has a password logs in when it gets this error.
-  if (!servesGuests) throw fromApply("user_empty");
-  throw typeof limit === "string" ? tryLater("GUEST_LIMIT_EXCEEDED", { detail: limit }) : refusal(limit);
+/** As `admit`, but it ends the stream later: only the token tells whose limits apply. */
+function admitWhenKnown(
+  method: ServiceMethod,
+  call: Call,
+  caller: PendingCaller,
+  clock: MonotonicClock,
+  guests: GuestLimits,
+): BudgetShare | undefined {
+  const { budget } = call;
+  caller.onKnown = () => admit(method, call, caller, clock, guests);
+  return budget instanceof BudgetShare && budget.countsRequests && !method.isExemptFromLimits ? budget : undefined;
 }
 
 function refusal({ limit, waitMs }: Wait): RpcError {
@@ -103,18 +108,18 @@ function refusal({ limit, waitMs }: Wait): RpcError {
 /** Counts what a call moves, as so many requests more. */
 class WorkCounter {
   readonly #share: BudgetShare;
-  readonly #isGuest: boolean;
+  readonly #caller: Caller;
   readonly #clock: MonotonicClock;
 
   constructor(share: BudgetShare, caller: Caller, clock: MonotonicClock) {
-    this.#isGuest = caller.proof === "guest";
+    this.#caller = caller;
     this.#share = share;
     this.#clock = clock;
   }
 
   count(size: number): void {
     const count = size / REQUEST_COST_SIZE, nowMs = this.#clock.monotonicMs();
-    if (this.#isGuest) this.#share.countGuestRequests(count, nowMs);
+    if (this.#caller.refusal !== undefined) this.#share.countGuestRequests(count, nowMs);
     else this.#share.countRequests(count, nowMs);
   }
 }

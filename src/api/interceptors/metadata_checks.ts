@@ -1,13 +1,13 @@
 import { bytesFromLatin1, EMPTY_BYTES } from "../../base/bytes.ts";
-import type { Call, Metadata, Method, RpcError, StreamCall, UnaryCall } from "../../transport/rpc/call/mod.ts";
-import { ANONYMOUS, type Caller, type Member, ReplaceableCaller } from "../../member/mod.ts";
+import type { Call, Metadata, Method, StreamCall, UnaryCall } from "../../transport/rpc/call/mod.ts";
+import { ANONYMOUS, type Caller, type Member } from "../../member/mod.ts";
 import { ApiError, fromLogin } from "../errors.ts";
 import type { ApiMetrics, VersionCounts } from "../api_metrics.ts";
 import { OpenStreams } from "./open_streams.ts";
+import { PendingCaller } from "./pending_caller.ts";
 import type { ServiceMethod } from "../service.ts";
 
 const strictDecoder = new TextDecoder("utf-8", { fatal: true });
-const UNVERIFIED: Caller = { proof: "none", credential: undefined, identify: () => "invalid_auth_token" };
 
 /**
  * Makes the `Method`s that transports call. In etcd's order, they refuse a call that this member cannot serve in its present
@@ -37,7 +37,7 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
       const caller = callerOf(method, call, member);
       if (!(caller instanceof Promise)) return method.handle(call, request, caller);
       if (method.kind === "server_streaming") return handleLater(method, call, request.slice(), caller);
-      return method.handle(call, request, awaited(call, caller));
+      return method.handle(call, request, new PendingCaller(call, caller));
     };
     return { kind: method.kind, path, handle };
   });
@@ -60,17 +60,6 @@ function handleLater<Own extends Call>(
   verified: Promise<Caller>,
 ): Promise<void> {
   return verified.then((caller) => method.handle(call, request, caller));
-}
-
-/** The caller of a stream whose token is still being verified: meanwhile no message of the call is read. */
-function awaited(call: StreamCall, verified: Promise<Caller>): Caller {
-  const caller = new ReplaceableCaller(UNVERIFIED);
-  call.pause();
-  verified.then((found) => {
-    caller.current = found;
-    call.resume();
-  }, (error: RpcError) => call.abort(error));
-  return caller;
 }
 
 /** Streams that end when something happens to this member. (One that is opened afterwards is refused anyway.) */

@@ -3,7 +3,8 @@
  *
  * They know nothing of what a particular service does.
  *
- * Read: access_checks, metadata_checks (open_streams), client_limits, audit/, read_only, slow_calls, stream_spans.
+ * Read: access_checks, metadata_checks (open_streams, pending_caller), client_limits (guest_limits),
+ * audit/, read_only, slow_calls, stream_spans.
  */
 
 export { withAccessChecks } from "./access_checks.ts";

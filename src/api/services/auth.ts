@@ -1,5 +1,5 @@
 /**
- * As in etcd, every request becomes a WAL entry, even a read. Its response is then as new as every acknowledged change. The
+ * As in etcd, every request of a user becomes a WAL entry, even a read. Its response is then as new as every acknowledged change. The
  * state machine checks the caller's permission when it applies the entry.
  */
 import {
@@ -11,7 +11,7 @@ import {
 } from "@bufbuild/protobuf";
 import { utf8 } from "../../base/bytes.ts";
 import { Permission_Type } from "../../gen/authpb/auth_pb.ts";
-import { Auth, AuthenticateResponseSchema } from "../../gen/etcdserverpb/auth_pb.ts";
+import { Auth, AuthenticateResponseSchema, type AuthStatusResponseSchema } from "../../gen/etcdserverpb/auth_pb.ts";
 import { PASSWORD_SIZE_MAX } from "../../io/passwords.ts";
 import type { LoginError } from "../../member/mod.ts";
 import { Code, ownError, type RpcError, tryLater } from "../../transport/rpc/call/mod.ts";
@@ -29,6 +29,7 @@ const LOGIN_COST = 1024;
 const TOO_MANY_LOGINS = tryLater("TOO_MANY_LOGINS");
 const NOT_REDUCED = ownError("PERMISSION_NOT_REDUCED");
 
+const proposeStatus = replicated(Auth.method.authStatus, RaftOperation.AUTH_STATUS);
 const addUser = replicated(Auth.method.userAdd, RaftOperation.AUTH_USER_ADD);
 const changePassword = replicated(Auth.method.userChangePassword, RaftOperation.AUTH_USER_CHANGE_PASSWORD);
 const grantPermission = replicated(Auth.method.roleGrantPermission, RaftOperation.AUTH_ROLE_GRANT_PERMISSION);
@@ -47,7 +48,9 @@ export const authService = implement(Auth, ({ member: { facade } }: MemberHost) 
   authStatus: {
     access: "request",
     effect: "read",
-    handle: replicated(Auth.method.authStatus, RaftOperation.AUTH_STATUS),
+    // It needs no user, but a caller without one must not cause an entry.
+    handle: (request, context) =>
+      context.caller.refusal === "user_empty" ? readStatus(context) : proposeStatus(request, context),
   },
   authenticate: {
     access: "open",
@@ -169,6 +172,12 @@ function replicated<In extends DescMessage, Out extends DescMessage>(
   operation: number,
 ): (request: MessageShape<In>, context: WriteContext) => PendingResponse<MessageInitShape<Out>> {
   return (request, context) => replicate(context, operation, toBinary(input, request), output);
+}
+
+async function readStatus({ facade, call }: WriteContext): Promise<MessageInitShape<typeof AuthStatusResponseSchema>> {
+  const status = await facade.access.readStatus(call);
+  if (typeof status === "string") throw fromMember(status);
+  return { enabled: status.isEnabled, authRevision: BigInt(status.revision) };
 }
 
 function aboutUser({ name }: { readonly name: string }): AuditSubject {

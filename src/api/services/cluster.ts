@@ -48,6 +48,8 @@ export const clusterService = implement(Cluster, setUp, {
   },
   memberList: {
     access: "user",
+    // For --endpoints-auto-sync-interval.
+    servesProxies: true,
     effect: "read",
     whileBehind: true,
     async handle({ linearizable }, { member, call }) {

@@ -86,7 +86,7 @@ export class WatchChanges {
     if (this.#member === undefined) return opener;
     if (!credentials.startsWith(BY_TOKEN)) return credentials === credentialsOf(stream, opener) ? opener : "gone";
     const metadata = metadataFromPairs([["token", decodeURIComponent(credentials.slice(BY_TOKEN.length))]]);
-    const caller = await this.#member.facade.callerOf({ metadata, certificate: undefined, isClosed: false });
+    const caller = await this.#member.facade.callerOf({ metadata, certificate: undefined, isClosed: false }, "reader");
     if (typeof caller === "string") return "busy";
     const user = caller.identify();
     return user === "invalid_auth_token" || user === "auth_old_revision" ? "invalid_auth_token" : caller;
@@ -97,7 +97,7 @@ export class WatchChanges {
 function credentialsOf(call: Call, { proof, credential }: Caller): string {
   const token = shownToken(call);
   if (token) return BY_TOKEN + encodeURIComponent(token);
-  return BY_USER + (proof === "certificate" ? encodeURIComponent(String(credential)) : "");
+  return BY_USER + (proof === "certificate" ? encodeURIComponent(String(credential ?? "")) : "");
 }
 
 function* requestsOf(cancels: readonly bigint[], change: Uint8Array): Generator<Uint8Array, void> {

@@ -82,8 +82,18 @@ export const MEMBER_ROWS = {
     "the guest role {role} does not exist, or may read no key",
     "run `role add {role}` and `role grant-permission {role} read --prefix PREFIX`, or remove --auth-guest-role",
   ],
-  GUESTS_UNRESTRICTED: [
+  ALL_KEYS_PUBLIC: [
     "warning",
+    "lets guests read every key, including those that are added later",
+    "run `role get {role}`, and replace its permissions with ones for the public prefixes",
+  ],
+  LOGINS_DISABLED: [
+    "problem",
+    "authentication is disabled, so a client with a user's certificate has full access, and all others are only guests",
+    "run `auth enable --secret-file FILE`",
+  ],
+  GUESTS_UNRESTRICTED: [
+    "problem",
     "--auth-guest-role is set, but authentication is disabled, so every client may read and write every key",
     "run `auth enable`",
   ],

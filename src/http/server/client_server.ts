@@ -24,6 +24,7 @@ import { EarlyConnections } from "./early_connections.ts";
 import { type AppOf, createHttp1Server, http2Handler } from "./engines.ts";
 import type { Acceptor, Listener, ListenerSecurity, ListenUrl } from "./listener.ts";
 import { openListeners } from "./listeners.ts";
+import { UnusedCertificates } from "./unused_certificates.ts";
 
 /** Opens sockets early, so that a port in use is found before the data directory is touched. */
 export interface ClientUrls {
@@ -36,6 +37,8 @@ export interface ClientUrls {
   readonly isGrpcApart?: boolean;
   /** For `https` and `unixs`. */
   readonly security?: ListenerSecurity;
+  /** Whether a client certificate looks like a login: see `UnusedCertificates`. Default: none does. */
+  readonly namesUser?: (certificate: Uint8Array) => boolean;
   /** What clients may take; connections beyond it are refused. Default: one with nothing but a limit on bytes. */
   readonly budget?: Budget;
   /** Called when a connection was closed because there were too many. */
@@ -82,12 +85,14 @@ export class ClientServer {
   readonly budget: Budget;
   readonly #early = new EarlyConnections(systemClock);
   readonly #stop = new AbortController();
+  readonly #certificates: UnusedCertificates;
   #listeners: readonly Listener[] = [];
   #availability: Availability | undefined;
   #http1: Http1Server | undefined;
   #http2: Http2Server | undefined;
 
-  private constructor(budget: Budget) {
+  private constructor(budget: Budget, certificates: UnusedCertificates) {
+    this.#certificates = certificates;
     this.budget = budget;
   }
 
@@ -105,7 +110,7 @@ export class ClientServer {
       refusedMax: Math.min(Math.max(4, budget.connections.limit / 200), 256),
       handshakesOf: budget.handshakesOf.bind(budget),
     };
-    const server = new ClientServer(budget), early = server.#early;
+    const server = new ClientServer(budget, new UnusedCertificates(options.namesUser)), early = server.#early;
     server.#listeners = await openListeners(
       [[urls, isGrpcApart ? "grpc" : "grpc+http"], [httpUrls, "http"]],
       { network, limit, security },
@@ -131,7 +136,9 @@ export class ClientServer {
       });
     }
     const availability = this.#availability = new Availability(stopSignal, clock);
-    const app = createClientApp({ ...settings, ...options, stopSignal, access, availability });
+    const certificates = this.#certificates;
+    const methods = options.methods.map((method) => certificates.explaining(method));
+    const app = createClientApp({ ...settings, ...options, methods, stopSignal, access, availability });
     let refusal: HttpApp | undefined;
     const appOf: AppOf = (request) =>
       request.tryAdmit() ? app : refusal ??= createRefusalApp(tryLater("TOO_MANY_HTTP_REQUESTS"), access);
@@ -152,6 +159,7 @@ export class ClientServer {
       serve(version, stream, head) {
         if (version === "http2" && stream.security === undefined && !isServing()) return stream.destroy();
         const share = budget.share(stream.remoteAddress);
+        certificates.note(share, stream.security?.certificates[0]);
         engines[version].serve(adopt(stream, share), head, share);
         arrivals.noteBegun(share.time, options.afterCoreTurn?.bind(undefined, share));
       },

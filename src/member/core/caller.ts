@@ -12,11 +12,20 @@ export interface Caller {
   readonly credential: unknown;
   /** Only for OIDC: the names of the person and of its groups, whether or not there are such users. */
   readonly usernames?: readonly string[];
+  /** Set if the caller is unidentified: the error of its requests, by which its client knows to log in. */
+  readonly refusal?: AuthError;
+  /** It is unidentified, and gains nothing while authentication is disabled. */
+  readonly isConfined?: boolean;
   /**
    * Through its groups a caller may be several users, but it makes each request as one: the first that `may` make it, or
    * else the first of all. That user's permissions must still be checked. Without `may`: the user of the last request.
    */
   identify(may?: (requester: Requester) => boolean): Requester | AuthError;
+}
+
+/** Whether permissions apply to the caller. Otherwise it may do everything. */
+export function isRestricted(auth: AuthStore, caller: Caller): boolean {
+  return auth.isEnabled || caller.isConfined === true;
 }
 
 /** Every user that the caller may act as. For showing and charging; a request needs one user. */
@@ -43,7 +52,7 @@ export function permittedSpans(auth: AuthStore, caller: Caller, kind: "read" | "
 
 /** A value that changes whenever the caller may have lost a permission. A long read fails if it differs at its end. */
 export function accessVersion(auth: AuthStore, caller: Caller): unknown {
-  if (!auth.isEnabled) return 0;
+  if (!isRestricted(auth, caller)) return 0;
   // Any change ends such a token, as in etcd.
   if (caller.proof === "jwt") return auth.revision;
   if (caller.usernames !== undefined) return caller.usernames.map((name) => auth.lossRevisionOf(name)).join();
@@ -55,7 +64,7 @@ export function accessVersion(auth: AuthStore, caller: Caller): unknown {
 /** "guest" is "none" while a guest role is set. */
 export type Proof = "none" | "guest" | "simple token" | "jwt" | "oidc" | "certificate";
 
-/** A caller without credentials. */
+/** The caller where none is needed: while authentication is disabled, and in methods that are open to all. */
 export const ANONYMOUS: Caller = { proof: "none", credential: undefined, identify: () => NO_USER };
 
 /** The caller of a stream, which may become known or be replaced while the stream is open. */
@@ -76,6 +85,14 @@ export class ReplaceableCaller implements Caller {
 
   get usernames(): readonly string[] | undefined {
     return this.current.usernames;
+  }
+
+  get refusal(): AuthError | undefined {
+    return this.current.refusal;
+  }
+
+  get isConfined(): boolean | undefined {
+    return this.current.isConfined;
   }
 
   identify(may?: (requester: Requester) => boolean): Requester | AuthError {

@@ -19,6 +19,7 @@ export {
   type Caller,
   clientNameOf,
   isPatient,
+  isRestricted,
   NO_DEADLINE,
   type Patience,
   permittedSpans,

@@ -62,6 +62,8 @@ export interface AccessOptions {
   readonly keepsWatches?: boolean;
   /** Callers without a credential may read and watch what this role may read. Default: none may. */
   readonly guestRole?: string;
+  /** While authentication is disabled, only a certificate that names a user gives more than `guestRole`. Default: false. */
+  readonly confinesGuests?: boolean;
 }
 
 /** The machine and the settings of a member. Durations are in milliseconds. */

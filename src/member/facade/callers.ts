@@ -10,8 +10,8 @@ import {
   type Patience,
   type Proof,
 } from "../core/mod.ts";
-import { type Guests, guestsOf } from "./guests.ts";
 import type { SimpleTokens } from "../tokens/mod.ts";
+import { UnidentifiedCaller } from "./unidentified.ts";
 
 export interface CallersParts extends Pick<Core, "clock" | "log" | "replica"> {
   readonly tokens: SimpleTokens;
@@ -24,35 +24,61 @@ export type Credentials = Patience & Pick<Call, "metadata" | "certificate">;
 /** Why a token could not be checked. It may well be valid. */
 export type CallerError = MemberError | "provider_unavailable";
 
+/** "reader": the method serves guests. In any other, a caller without a credential has no permission. */
+export type GuestUse = "reader" | "other";
+
 /** Finds out who calls, by a token or a certificate. */
 export class Callers {
   readonly #parts: CallersParts;
   readonly #people: People;
-  readonly #guests: Guests | undefined;
+  readonly #guests: Readonly<Record<GuestUse, Caller>>;
 
   constructor(parts: CallersParts) {
     this.#parts = parts;
     this.#people = new People(parts);
-    this.#guests = parts.access.guestRole === undefined ? undefined : guestsOf(parts.access.guestRole);
+    const { guestRole } = parts.access, proof = guestRole === undefined ? "none" : "guest";
+    this.#guests = {
+      reader: new UnidentifiedCaller(parts, proof, "user_empty", guestRole),
+      other: new UnidentifiedCaller(parts, proof, "user_empty"),
+    };
   }
 
   /** Costs nothing while access control is disabled. A promise where what the call shows has to be looked at first. */
-  callerOf(call: Credentials, guest: keyof Guests): Caller | Promise<Caller | CallerError> {
-    const { replica, access: { certificateUser } } = this.#parts;
-    if (!replica.keyspace.auth.isEnabled) return ANONYMOUS;
+  callerOf(call: Credentials, use: GuestUse): Caller | Promise<Caller | CallerError> {
+    const { replica: { keyspace: { auth } }, access } = this.#parts;
+    if (!auth.isEnabled && !access.confinesGuests) return ANONYMOUS;
     const shown = shownToken(call);
-    if (shown === undefined) {
-      // A gateway shows its own certificate, for every client.
-      const isOwn = call.metadata.get(GATEWAY_SIGN) === undefined;
-      const named = isOwn && call.certificate ? certificateUser?.(call.certificate) : undefined;
-      const username = named && call.metadata.get(PROXY_METADATA) !== undefined ? "" : named;
-      if (!username && this.#guests !== undefined) return this.#guests[guest];
-      // As in etcd, a certificate with an empty name is a user without any permission.
-      if (username === undefined) return ANONYMOUS;
-      return new CertifiedCaller(this.#parts, username);
-    }
+    // While authentication is disabled a token proves nothing, and is ignored as in etcd.
+    if (shown === undefined || !auth.isEnabled) return this.#certified(call) ?? this.#guests[use];
     const token = withoutScheme(shown);
-    return this.#isSimple(token) ? this.#simple(token, call) : this.#signed(token);
+    if (!this.#isSimple(token)) return this.#signed(token);
+    // A valid token is looked up only once here.
+    if (this.#parts.tokens.userOf(token) !== undefined) return new SimpleTokenCaller(this.#parts, token);
+    return this.#unlessRefused(this.#simple(token, call));
+  }
+
+  /** A gateway or a proxy shows its own certificate for every client, so that names none of them. */
+  #certified({ metadata, certificate }: Credentials): Caller | undefined {
+    if (certificate === undefined) return undefined;
+    if (metadata.get(GATEWAY_SIGN) !== undefined || metadata.get(PROXY_METADATA) !== undefined) return undefined;
+    const { certificateUser, guestRole } = this.#parts.access, username = certificateUser?.(certificate);
+    if (username) return new CertifiedCaller(this.#parts, username);
+    if (username === undefined || guestRole !== undefined) return undefined;
+    return new UnidentifiedCaller(this.#parts, "certificate", "user_empty");
+  }
+
+  /** The caller of a token that names no user now is unidentified for the whole call. */
+  #unlessRefused(caller: Caller | Promise<Caller | CallerError>): Caller | Promise<Caller | CallerError> {
+    if (caller instanceof Promise) {
+      return caller.then<Caller | CallerError>((found) =>
+        typeof found === "string" ? found : this.#unlessRefused(found)
+      );
+    }
+    const user = caller.identify();
+    if (typeof user === "string") return new UnidentifiedCaller(this.#parts, caller.proof, user);
+    // Authentication may have been disabled while the token was checked.
+    const isUnchecked = user === NO_USER && this.#parts.access.confinesGuests;
+    return isUnchecked ? new UnidentifiedCaller(this.#parts, caller.proof, "invalid_auth_token") : caller;
   }
 
   #isSimple(token: string): boolean {
@@ -64,9 +90,14 @@ export class Callers {
   #signed(token: string): Caller | Promise<Caller | CallerError> {
     const { signedTokens, providerTokens } = this.#parts.access;
     const claims = signedTokens?.known(token);
-    if (claims !== undefined) return new SignedTokenCaller(this.#parts, claims);
+    if (claims !== undefined) {
+      const caller = new SignedTokenCaller(this.#parts, claims);
+      return claims.authRevision < this.#parts.replica.keyspace.auth.revision ? this.#unlessRefused(caller) : caller;
+    }
     const person = providerTokens?.known(token);
-    return person === undefined ? this.#verified(token) : this.#people.callerOf(person);
+    if (person === undefined) return this.#unlessRefused(this.#verified(token));
+    const caller = this.#people.callerOf(person);
+    return this.#people.usersOf(person).length === 0 ? this.#unlessRefused(caller) : caller;
   }
 
   async #verified(token: string): Promise<Caller | CallerError> {
@@ -102,13 +133,14 @@ export function shownToken({ metadata }: Pick<Call, "metadata">): string | undef
   return metadata.get("token") ?? metadata.get("authorization");
 }
 
+/** The case of a scheme does not matter (RFC 9110, section 11.1). No token has a space, so most skip the pattern. */
 function withoutScheme(shown: string): string {
-  return shown.startsWith(BEARER) ? shown.slice(BEARER.length) : shown;
+  return shown[BEARER.length - 1] === " " && ANY_BEARER.test(shown) ? shown.slice(BEARER.length).trimStart() : shown;
 }
 
 /** What grpc-gateway makes of its client's `Accept`: by this etcd tells its calls, too. */
 const GATEWAY_SIGN = "grpcgateway-accept";
-const BEARER = "Bearer ";
+const BEARER = "Bearer ", ANY_BEARER = /^bearer /i;
 /** Three parts, as a simple token never has. */
 const SIGNED_TOKEN = /^[^.]*\.[^.]*\.[^.]*$/;
 
@@ -183,13 +215,18 @@ class People {
     return { proof: "oidc", credential: person, usernames: person.usernames, identify };
   }
 
+  usersOf(person: Person): readonly Requester[] {
+    let found = this.#found.get(person);
+    const { revision } = this.#parts.replica.keyspace.auth;
+    if (found?.authRevision !== revision) this.#found.set(person, found = this.#find(person));
+    return found.users;
+  }
+
   #identify(person: Person, may: (requester: Requester) => boolean): Requester | AuthError {
     const { clock, replica: { keyspace: { auth } } } = this.#parts;
     if (!auth.isEnabled) return NO_USER;
     if (clock.wallMs() >= person.untilMs) return "invalid_auth_token";
-    let found = this.#found.get(person);
-    if (found?.authRevision !== auth.revision) this.#found.set(person, found = this.#find(person));
-    const { users } = found;
+    const users = this.usersOf(person);
     if (users.length === 0) return "permission_denied";
     return (users.length > 1 ? users.find(may) : undefined) ?? users[0];
   }

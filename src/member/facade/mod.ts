@@ -4,7 +4,7 @@
  *
  * It knows nothing of transports. The MVCC store, the lessor and the watch hub are not exposed.
  *
- * Read: callers, logins (password_queue, verified_passwords), state_access, watch_rights, response_headers, state_reads,
+ * Read: callers (unidentified), logins (password_queue, verified_passwords), state_access, watch_rights, response_headers, state_reads,
  * state_leases, state_usage, applied_operations, revision_times, state_facade; assemble.
  */
 
@@ -17,4 +17,4 @@ export type { ReadError } from "./state_reads.ts";
 export type { StateUsage } from "./state_usage.ts";
 export { LEASES_PER_STEP } from "./state_leases.ts";
 export { assembleFacade, type FacadeSubsystem } from "./assemble.ts";
-export { guestCondition } from "./guests.ts";
+export { guestConditions } from "./guests.ts";

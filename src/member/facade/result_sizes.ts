@@ -29,7 +29,7 @@ export class ResultSizes {
 
   /** For the current records of a key or a range. */
   ofRecords(caller: Caller, key: Uint8Array, rangeEnd: Uint8Array = EMPTY_BYTES, rowsMax: number = Infinity): number {
-    if (this.#access.isEnabled && this.#access.checkRead(caller, key, rangeEnd) !== undefined) return 0;
+    if (this.#access.restricts(caller) && this.#access.checkRead(caller, key, rangeEnd) !== undefined) return 0;
     const { store } = this.#keyspace;
     if (rangeEnd.length === 0) {
       const row = store.getRow(key, 0);

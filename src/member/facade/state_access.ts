@@ -1,14 +1,23 @@
 import { prefixEnd } from "../../base/bytes.ts";
 import { type AuthError, failsToReduce, type Permission } from "../../state/auth/mod.ts";
-import type { Caller, MemberError, Patience, Replica } from "../core/mod.ts";
+import {
+  type AccessOptions,
+  type Caller,
+  isRestricted,
+  type MemberError,
+  type Patience,
+  type Replica,
+} from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 
 /** What callers may do, as far as that does not depend on the state that a request is about to read or change. */
 export class StateAccess {
   readonly #replica: Replica;
   readonly #requests: Requests;
+  readonly #options: AccessOptions;
 
-  constructor(replica: Replica, requests: Requests) {
+  constructor(replica: Replica, requests: Requests, options: AccessOptions) {
+    this.#options = options;
     this.#requests = requests;
     this.#replica = replica;
   }
@@ -18,9 +27,24 @@ export class StateAccess {
     return this.#replica.keyspace.auth.isEnabled;
   }
 
+  /** A caller without a credential may do everything, so pages that need no login have nothing to hide. */
+  get isOpen(): boolean {
+    return !this.isEnabled && !this.#options.confinesGuests;
+  }
+
+  /** Whether permissions apply to the caller. */
+  restricts(caller: Caller): boolean {
+    return isRestricted(this.#replica.keyspace.auth, caller);
+  }
+
+  /** The state of authentication as of every acknowledged change, without an entry in the WAL. */
+  async readStatus(call: Patience): Promise<{ readonly isEnabled: boolean; readonly revision: number } | MemberError> {
+    return await this.#catchUp(call) ?? { isEnabled: this.isEnabled, revision: this.#replica.keyspace.auth.revision };
+  }
+
   /** Whether the caller is authenticated. */
   checkUser(caller: Caller): AuthError | undefined {
-    if (!this.isEnabled) return undefined;
+    if (!this.restricts(caller)) return undefined;
     const requester = caller.identify();
     if (typeof requester === "string") return requester;
     return requester.authRevision === 0 ? "user_empty" : undefined;
@@ -49,18 +73,20 @@ export class StateAccess {
     granted: Permission,
     call: Patience,
   ): Promise<"not_reduced" | MemberError | undefined> {
-    const unreadable = await new Promise<MemberError | undefined>((resolve) =>
-      this.#requests.linearizableRead(resolve, call)
-    );
+    const unreadable = await this.#catchUp(call);
     if (unreadable !== undefined) return unreadable;
     return failsToReduce(this.#replica.keyspace.auth.permissions(role) ?? [], granted) ? "not_reduced" : undefined;
   }
 
   /** Whether the caller may administer. */
   checkAdmin(caller: Caller): AuthError | undefined {
-    if (!this.isEnabled) return undefined;
+    if (!this.restricts(caller)) return undefined;
     const { auth } = this.#replica.keyspace;
     const requester = caller.identify((user) => auth.checkAdmin(user) === undefined);
     return typeof requester === "string" ? requester : auth.checkAdmin(requester);
+  }
+
+  #catchUp(call: Patience): Promise<MemberError | undefined> {
+    return new Promise((resolve) => this.#requests.linearizableRead(resolve, call));
   }
 }

@@ -9,7 +9,7 @@ import { alarmName, type Keyspace } from "../../state/keyspace/mod.ts";
 import type { KeyValueHash } from "../../state/mvcc/mod.ts";
 import { type WatchCreateRequest, WatchStream } from "../../state/watch/mod.ts";
 import { RaftOperation, type RangeRequest, type TxnRequest } from "../../transport/wire/mod.ts";
-import { type CallerError, Callers, type CallersParts, type Credentials } from "./callers.ts";
+import { type CallerError, Callers, type CallersParts, type Credentials, type GuestUse } from "./callers.ts";
 import type { Capacity, CompactionQueue, SpaceAlarm } from "../space/mod.ts";
 import { Inspection } from "../inspection/mod.ts";
 import type { Job } from "../../base/steps.ts";
@@ -23,7 +23,6 @@ import {
   type WaitingCall,
 } from "../core/mod.ts";
 import type { HashSettle, KvHashSettle } from "../integrity/mod.ts";
-import type { Guests } from "./guests.ts";
 import { Logins, type LoginsParts } from "./logins.ts";
 import { MaintenanceWrites } from "./maintenance_writes.ts";
 import { NamespaceAdministration, NamespaceGate } from "../namespaces/mod.ts";
@@ -104,7 +103,7 @@ export class StateFacade {
     this.capacity = parts.capacity;
     this.#reads = new StateReads(parts);
     this.leases = new StateLeases(parts);
-    this.access = new StateAccess(parts.replica, parts.requests);
+    this.access = new StateAccess(parts.replica, parts.requests, parts.access);
     this.logins = new Logins(parts);
     this.inspection = new Inspection(parts);
     this.resultSizes = new ResultSizes(this.#keyspace, this.access);
@@ -137,7 +136,7 @@ export class StateFacade {
   }
 
   /** Who makes a call: a promise where what it shows has to be looked at first, which may fail. */
-  callerOf(call: Credentials, guest: keyof Guests = "other"): Caller | Promise<Caller | CallerError> {
+  callerOf(call: Credentials, guest: GuestUse = "other"): Caller | Promise<Caller | CallerError> {
     return this.#callers.callerOf(call, guest);
   }
 
@@ -148,6 +147,7 @@ export class StateFacade {
 
   /** Whether the token is that of an administrator, or undefined if that is not known. Without authentication every caller is one. */
   async isAdministrator(token: string | undefined): Promise<boolean | undefined> {
+    if (!this.access.isEnabled) return true;
     const metadata = metadataFromPairs(token === undefined ? [] : [["token", token]]);
     const caller = await this.callerOf({ metadata, certificate: undefined, isClosed: false });
     return typeof caller === "string" ? undefined : this.access.checkAdmin(caller) === undefined;
@@ -189,10 +189,8 @@ export class StateFacade {
     reservation?: Reservation,
     call?: Patience,
   ): void {
-    // Applying would refuse it too, but a public port must not let anyone fill the WAL. AuthStatus needs no user.
-    if (caller.proof === "guest" && operation !== RaftOperation.AUTH_STATUS) {
-      return settle(failed("user_empty"), undefined);
-    }
+    // A public port must not let anyone fill the WAL.
+    if (caller.refusal !== undefined) return settle(failed(caller.refusal), undefined);
     const requester = caller.proof === "oidc" ? this.#chooseUser(caller, operation, body) : caller.identify();
     if (typeof requester === "string") return settle(failed(requester), undefined);
     this.#parts.requests.propose(operation, body, settle, reservation, requester, call);

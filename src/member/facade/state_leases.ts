@@ -4,7 +4,7 @@ import type { AuthError, Requester } from "../../state/auth/mod.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { LeaseListing, LeaseStatus } from "../../state/lease/mod.ts";
-import type { Caller, Core, MemberError, Patience } from "../core/mod.ts";
+import { type Caller, type Core, isRestricted, type MemberError, type Patience } from "../core/mod.ts";
 import type { LeaseDuties } from "../leases/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 
@@ -43,7 +43,7 @@ export class StateLeases {
    */
   renew(caller: Caller, id: bigint, settle: LeaseRenewalSettle, call?: Patience): void {
     const { duties } = this.#parts;
-    this.#check(this.#renewalAccess(caller, id), (denied) => {
+    this.#check(caller, this.#renewalAccess(caller, id), (denied) => {
       if (denied === undefined) duties.renewLease(id, settle, call);
       else settle(0, denied);
     });
@@ -93,13 +93,13 @@ export class StateLeases {
   /** Checks the caller's permission, and then begins a list of all leases. On the leader, those that expire first come first. */
   *list(caller: Caller): Steps<LeaseListing | AuthError> {
     const { keyspace } = this.#parts.replica;
-    const denied = keyspace.auth.isEnabled ? yield* this.#listAccess(caller) : undefined;
+    const denied = isRestricted(keyspace.auth, caller) ? yield* this.#listAccess(caller) : undefined;
     return denied ?? keyspace.lessor.list();
   }
 
   #checkKeys(caller: Caller, keys: readonly Uint8Array[]): AuthError | undefined {
     const { auth } = this.#parts.replica.keyspace;
-    if (!auth.isEnabled) return undefined;
+    if (!isRestricted(auth, caller)) return undefined;
     const check = (user: Requester): AuthError | undefined => {
       if (auth.checkAdmin(user) === undefined) return undefined;
       for (const key of keys) {
@@ -136,8 +136,8 @@ export class StateLeases {
   }
 
   /** Runs a check to its end: nearly always it has one step. Without access control there is none. */
-  #check(steps: Steps<AuthError | undefined>, settle: (denied: AuthError | undefined) => void): void {
-    if (!this.#parts.replica.keyspace.auth.isEnabled) return settle(undefined);
+  #check(caller: Caller, steps: Steps<AuthError | undefined>, settle: (denied: AuthError | undefined) => void): void {
+    if (!isRestricted(this.#parts.replica.keyspace.auth, caller)) return settle(undefined);
     const job = jobOf(steps, settle);
     if (job.step() === "running") this.#parts.runJob(job);
   }

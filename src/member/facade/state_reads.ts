@@ -22,6 +22,7 @@ import {
   type Caller,
   type Core,
   type EntryTimeline,
+  isRestricted,
   type MemberError,
   READ_ONLY_TXN,
   type WaitingCall,
@@ -205,7 +206,7 @@ export class StateReads {
   /** Why the caller may not read this; undefined if it may. */
   #check(caller: Caller, request: RangeRequest): ApplyError | undefined {
     const { auth } = this.#parts.replica.keyspace;
-    return auth.isEnabled ? checkRead(auth, caller, request) : undefined;
+    return isRestricted(auth, caller) ? checkRead(auth, caller, request) : undefined;
   }
 
   /** Opens a range at the revision asked for, or at the newest complete one. */
@@ -235,7 +236,7 @@ export class StateReads {
   *#txnSteps(caller: Caller, request: TxnRequest, held: Reservation): Steps<Outcome> {
     const { keyspace } = this.#parts.replica;
     const version = accessVersion(keyspace.auth, caller), authRevision = keyspace.auth.revision;
-    if (keyspace.auth.isEnabled) {
+    if (isRestricted(keyspace.auth, caller)) {
       const check = (user: Requester) => checkAccess(keyspace, { kind: "txn", txn: request }, user);
       const requester = caller.identify((user) => isPermittedSoFar(check(user)));
       if (typeof requester === "string") return failed(requester);

@@ -1,7 +1,7 @@
 import type { AuthError, Requester } from "../../state/auth/mod.ts";
 import type { Verdict, WatchCreateRequest, WatchOwner, WatchStream } from "../../state/watch/mod.ts";
 import type { JobState } from "../../base/steps.ts";
-import type { AccessOptions, Caller, Core } from "../core/mod.ts";
+import { type AccessOptions, type Caller, type Core, isRestricted } from "../core/mod.ts";
 import type { Timer } from "../../io/clock.ts";
 
 /**
@@ -59,7 +59,7 @@ interface Open {
 export class WatchRights {
   readonly #parts: WatchRightsParts;
   readonly #streams = new Map<WatchStream, Open>();
-  /** The revision of users and roles, 0 while they do not count. */
+  /** The revision of users and roles, negated while authentication is disabled. */
   #seen = 0;
   /** What guests might read at that revision. */
   #guestRanges: unknown;
@@ -105,7 +105,7 @@ export class WatchRights {
   /** Why the caller may not create such a watcher. */
   check(stream: WatchStream, caller: Caller, { key, rangeEnd }: WatchCreateRequest): AuthError | undefined {
     const { auth } = this.#parts.replica.keyspace;
-    if (!auth.isEnabled) return undefined;
+    if (!isRestricted(auth, caller)) return undefined;
     const denied = (user: Requester) => auth.checkRead(user, key.length === 0 ? SMALLEST_KEY : key, rangeEnd);
     const requester = caller.identify((user) => denied(user) === undefined);
     if (typeof requester === "string") return requester;
@@ -129,7 +129,7 @@ export class WatchRights {
   /** Users or roles may have changed, or whether they count. */
   onChanged(): void {
     const { replica: { keyspace: { auth } }, access: { keepsWatches, guestRole } } = this.#parts;
-    const changes = auth.takeChanges(), seen = auth.isEnabled ? auth.revision : 0;
+    const changes = auth.takeChanges(), seen = auth.isEnabled ? auth.revision : -auth.revision;
     if (keepsWatches === true && guestRole === undefined || seen === this.#seen) return;
     this.#seen = seen;
     const guestRanges = auth.guestRanges(guestRole);
@@ -214,8 +214,8 @@ export class WatchRights {
   /** A token that has expired in the meantime ends nothing: it was valid when the watcher was created. */
   #accessOf(open: Open, key: Uint8Array, rangeEnd: Uint8Array): "allowed" | "stale" | "denied" {
     const { auth } = this.#parts.replica.keyspace;
-    if (!auth.isEnabled) return "allowed";
     const { requesters, usesPassword } = open, guest = guestOf(open);
+    if (!auth.isEnabled && !guest?.isConfined) return "allowed";
     // `keepsWatches` is etcd's behavior for users. It never keeps keys public.
     if (guest === undefined ? this.#parts.access.keepsWatches : auth.checkRead(guest, key, rangeEnd) === undefined) {
       return "allowed";

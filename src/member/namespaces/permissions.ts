@@ -3,7 +3,7 @@ import { MAINTENANCE_METADATA } from "../../base/namespace_limits.ts";
 import { isPermittedSoFar, leaseAccess } from "../../state/apply/mod.ts";
 import type { AuthError, KeySpan, Requester } from "../../state/auth/mod.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
-import { type Caller, permittedSpans, type WaitingCall } from "../core/mod.ts";
+import { type Caller, isRestricted, permittedSpans, type WaitingCall } from "../core/mod.ts";
 
 export type AccessKind = "read" | "write";
 
@@ -16,15 +16,15 @@ export class Permissions {
 
   /** False for a guest, whose reads must not use up a tenant's limits. Guests have limits of their own. */
   may(caller: Caller, kind: AccessKind, key: Uint8Array, rangeEnd: Uint8Array): boolean {
-    if (!this.#keyspace.auth.isEnabled) return true;
-    if (caller.proof === "guest") return false;
+    if (!isRestricted(this.#keyspace.auth, caller)) return true;
+    if (caller.refusal !== undefined) return false;
     const requester = caller.identify((user) => this.#permits(user, kind, key, rangeEnd));
     return typeof requester !== "string" && this.#permits(requester, kind, key, rangeEnd);
   }
 
   /** Whether the caller may attach a key to a lease, as far as one step over the lease's keys tells. */
   mayAttach(caller: Caller, id: bigint): boolean {
-    if (!this.#keyspace.auth.isEnabled) return true;
+    if (!isRestricted(this.#keyspace.auth, caller)) return true;
     const permits = (user: Requester): boolean => isPermittedSoFar(leaseAccess(this.#keyspace, user, id));
     const requester = caller.identify(permits);
     return typeof requester !== "string" && permits(requester);
@@ -32,7 +32,7 @@ export class Permissions {
 
   checkAdmin(caller: Caller): AuthError | undefined {
     const { auth } = this.#keyspace;
-    if (!auth.isEnabled) return undefined;
+    if (!isRestricted(auth, caller)) return undefined;
     const requester = caller.identify((user) => auth.checkAdmin(user) === undefined);
     return typeof requester === "string" ? requester : auth.checkAdmin(requester);
   }

@@ -8,7 +8,8 @@ import type { SpaceAlarm } from "./space_alarm.ts";
 /** The largest of them that are named, in the log and as metrics. */
 const SURVEY_NAMED_MAX = 5;
 
-export interface SpaceMonitorParts extends Pick<Core, "tasks" | "log" | "keyspace" | "memberId" | "runJob"> {
+export interface SpaceMonitorParts
+  extends Pick<Core, "tasks" | "log" | "keyspace" | "memberId" | "runJob" | "options"> {
   readonly alarm: SpaceAlarm;
   /** Whether the alarm is cleared once there is space again. */
   readonly quotaAlarmAutoDisarm: boolean;
@@ -51,10 +52,11 @@ export class SpaceMonitor {
 
   /**
    * The prefixes that held the most bytes at the last warning; empty when nothing is warned of. Metrics and health show them to
-   * any client, so with authentication enabled only the log names keys.
+   * any client, so where keys are private only the log names keys.
    */
   get largestPrefixes(): readonly PrefixSize[] {
-    return this.#warnings === 0 || this.#parts.keyspace.auth.isEnabled ? [] : this.#largestPrefixes;
+    const { keyspace, options } = this.#parts;
+    return this.#warnings === 0 || keyspace.auth.isEnabled || options.confinesGuests ? [] : this.#largestPrefixes;
   }
 
   /** Whether the usage is exact. If a running compaction inflates it, a job measures it. */

@@ -7,10 +7,11 @@
  * 1. No request waits for it. Lines wait for a disk or a reader, in bounded memory.
  * 2. A line that is lost is counted, in the log itself and in a metric; with --audit-strict none is.
  * 3. What the operator does to the file (moving, emptying, removing it) loses at most what is written in the next second.
+ * 4. Lines that any client can cause are sampled, so that a year of them does not fill the files that are kept.
  *
- * Read: time, trail, file, stream, settings, handshakes, metrics. observability/log rotates.
+ * Read: time, sampler, trail, file, stream, settings, handshakes, metrics. observability/log rotates.
  */
-export { HandshakeAudit } from "./handshakes.ts";
+export { auditHandshake } from "./handshakes.ts";
 export { auditMetrics } from "./metrics.ts";
 export { type AuditSettings, openAuditTrail } from "./settings.ts";
 export { AuditTrail } from "./trail.ts";

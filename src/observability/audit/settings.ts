@@ -15,9 +15,9 @@ export interface AuditSettings {
 
 /** Rejects with an Error that names the place, where nothing can be written to it. */
 export async function openAuditTrail(settings: AuditSettings, clock: Clock, log: Logger): Promise<AuditTrail> {
-  const { target, isStrict } = settings;
+  const { target, isStrict, rotation: retention } = settings;
   try {
-    return new AuditTrail({ output: await openOutput(settings, clock), clock, log, isStrict });
+    return new AuditTrail({ output: await openOutput(settings, clock), clock, log, isStrict, retention });
   } catch (error) {
     throw new Error(`cannot open the audit log ${target}: ${(error as Error).message}`, { cause: error });
   }

@@ -1,8 +1,9 @@
 import { Buffer } from "node:buffer";
 import { AUDIT_RETRY_MS } from "./limits.ts";
-import type { AuditLog } from "../../io/audit.ts";
+import type { AuditLog, SampledKind } from "../../io/audit.ts";
 import { type Clock, sleep } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
+import { type Retention, Sampler } from "./sampler.ts";
 import { TimeText } from "./time.ts";
 
 /** Bytes of a block of lines, which is one write... */
@@ -26,7 +27,11 @@ export interface AuditTrailOptions {
   readonly log: Logger;
   /** `--audit-strict`: calls are refused while lines cannot be written, so that none is lost. */
   readonly isStrict: boolean;
+  /** How much the output keeps. Default: everything. */
+  readonly retention?: Retention;
 }
+
+const UNLIMITED: Retention = { sizeMax: Infinity, backupsMax: Infinity };
 
 /** Lines that are written at once. */
 class Block {
@@ -72,6 +77,7 @@ export class AuditTrail implements AuditLog {
   isFailing = false;
   readonly #options: AuditTrailOptions;
   readonly #time = new TimeText();
+  readonly #samplers: Partial<Record<SampledKind, Sampler>> = {};
   /** The first of them is being written; lines are added to the last one, if that is another. */
   readonly #blocks: Block[] = [];
   /** One that was written, to be used again: fresh memory costs more than what is done with it. */
@@ -90,7 +96,14 @@ export class AuditTrail implements AuditLog {
     return !this.#options.isStrict || !this.isFailing && this.#blocks.length < AUDIT_BLOCKS_MAX;
   }
 
-  write(fields: string): void {
+  write(fields: string, sampled?: SampledKind): void {
+    if (sampled === undefined) return this.#add(fields);
+    const { clock, retention = UNLIMITED } = this.#options;
+    const taken = (this.#samplers[sampled] ??= new Sampler(retention)).take(fields, clock.monotonicMs());
+    if (taken !== undefined) this.#add(taken);
+  }
+
+  #add(fields: string): void {
     // Nothing comes between the lines that are lost and the word of them.
     const isLosing = this.#unsaidCount > 0 && this.#blocks.length >= AUDIT_BLOCKS_MAX;
     if (this.#unsaidCount > 0 && !isLosing) this.#sayLost();

@@ -75,7 +75,8 @@ export class AuthenticationSetup {
     }
     const isExpected = this.#hasRootCredential || requiresAuthentication(environment) || this.#file !== undefined;
     if (isExpected && !member.facade.access.isEnabled) {
-      log.warn("authentication is disabled: every client that can connect has full access", {
+      const who = member.facade.access.isOpen ? "that can connect" : "with a user's certificate";
+      log.warn(`authentication is disabled: every client ${who} has full access`, {
         reason: this.#whyDisabled(provisioner),
         remedy: "give the clients users, add the user root with the role root, then run: keelson auth enable",
       });

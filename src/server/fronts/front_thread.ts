@@ -7,7 +7,7 @@ import { ClientServer, type ClientUrls, frontOptions, ListenError } from "../../
 import type { LogFields, Logger, LogLevel } from "../../io/log.ts";
 import { systemClock, systemNetwork, systemWaker } from "../../io/system/mod.ts";
 import { FrontRelay } from "../../transport/rpc/relay/mod.ts";
-import { Security } from "../../transport/tls/mod.ts";
+import { namesUser, Security } from "../../transport/tls/mod.ts";
 import { tellConnectionRefused } from "../../config/mod.ts";
 import { consoleFiles } from "../console_page.ts";
 import type { FrontSetup, Order, Report } from "./messages.ts";
@@ -66,6 +66,7 @@ async function listen(order: Order & { kind: "listen" }, security: Security | un
       ...order,
       network: frontNetwork(systemNetwork, order.sharing),
       security: security && tellingOfChanges(security),
+      namesUser,
       budget,
       onConnectionRefused: () => tellConnectionRefused(budget, log),
     });

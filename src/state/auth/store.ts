@@ -31,6 +31,8 @@ export interface Requester {
   readonly authRevision: number;
   /** A guest has no user, and may read what this role may read. No entry of the WAL carries it. */
   readonly guestRole?: string;
+  /** It is checked even while authentication is disabled. No entry of the WAL carries this either. */
+  readonly isConfined?: boolean;
 }
 
 /** No user: every caller while authentication is disabled, and the members themselves. */
@@ -252,9 +254,9 @@ export class AuthStore {
 
   // --- what a user may do, as the state machine asks it; undefined: it is allowed
 
-  /** Whether the requester may administer. Every caller may while access control is disabled. */
-  checkAdmin({ username }: Requester): AuthError | undefined {
-    if (!this.#isEnabled) return undefined;
+  /** Whether the requester may administer. While access control is disabled, all may that are not confined. */
+  checkAdmin({ username, isConfined }: Requester): AuthError | undefined {
+    if (!this.#isEnabled && !isConfined) return undefined;
     if (username === "") return "user_empty";
     const rights = this.#rightsOf(username);
     if (rights === undefined) return "user_not_found";
@@ -273,10 +275,10 @@ export class AuthStore {
 
   /** All that the requester may read or write, as spans in order that do not meet. */
   permittedKeys(
-    { username, authRevision, guestRole }: Requester,
+    { username, authRevision, guestRole, isConfined }: Requester,
     kind: keyof UserRanges,
   ): readonly KeySpan[] | AuthError {
-    if (!this.#isEnabled) return ALL_KEYS;
+    if (!this.#isEnabled && !isConfined) return ALL_KEYS;
     if (authRevision === 0) return kind === "read" && this.guestRanges(guestRole)?.spans || "user_empty";
     if (authRevision < this.#revision) return "auth_old_revision";
     const rights = this.#rightsOf(username);
@@ -356,12 +358,12 @@ export class AuthStore {
   }
 
   #check(
-    { username, authRevision, guestRole }: Requester,
+    { username, authRevision, guestRole, isConfined }: Requester,
     key: Uint8Array,
     rangeEnd: Uint8Array,
     kind: keyof UserRanges,
   ): AuthError | undefined {
-    if (!this.#isEnabled) return undefined;
+    if (!this.#isEnabled && !isConfined) return undefined;
     if (authRevision === 0) {
       return kind === "read" && this.guestRanges(guestRole)?.covers(key, rangeEnd) ? undefined : "user_empty";
     }

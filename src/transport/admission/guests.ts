@@ -1,5 +1,5 @@
 /**
- * The limits of guests: callers without a credential, who may read public keys.
+ * The limits of guests: here, all callers who are no user, whether they read public keys or show a token that is not valid.
  *
  * A guest is admitted only while half of each limit is free, whichever client uses the rest. A limit on what guests hold would
  * not be enough: a transport takes memory before it knows the caller, and a proxy sends guests and users on one connection.

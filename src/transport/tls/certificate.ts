@@ -148,3 +148,9 @@ export function normalAddress(text: string): string {
   const [high, low] = [parseInt(mapped[1], 16), parseInt(mapped[2], 16)];
   return [high >> 8, high & 255, low >> 8, low & 255].join(".");
 }
+
+/** Whether it has a common name or a URI, such as a SPIFFE ID. The certificates of proxies and gateways have neither. */
+export function namesUser(certificate: Uint8Array): boolean {
+  const { commonName, uris } = readCertificate(certificate);
+  return commonName !== "" || uris.length > 0;
+}

@@ -26,7 +26,7 @@
  *   take up to a second. A port cannot have a public certificate beside a secret.
  */
 
-export { type Certificate, readCertificate } from "./certificate.ts";
+export { type Certificate, namesUser, readCertificate } from "./certificate.ts";
 export { openSslCiphers, warnOfUnsupportedSuites } from "./cipher_suites.ts";
 export { type Expiry, type RefusedHandshake, Security, type SecurityOptions } from "./security.ts";
 export { derivedBundle, DerivedCa, isDerivedCaName } from "./derived_ca.ts";

@@ -105,6 +105,9 @@ test("the handshake proves the key was read, and answers the protocol that carri
   expect(plain.text).not.toContain("Sec-WebSocket-Protocol");
   const bearer = await open("/v3/watch", "Sec-WebSocket-Protocol: Bearer, token\r\n");
   expect(bearer.text).toContain("Sec-WebSocket-Protocol: Bearer\r\n");
+  const lower = await open("/v3/watch", "Sec-WebSocket-Protocol: bearer, token\r\n");
+  expect(lower.text).toContain("Sec-WebSocket-Protocol: bearer\r\n");
+  lower.socket.destroy();
   plain.socket.destroy();
   bearer.socket.destroy();
 });

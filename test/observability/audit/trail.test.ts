@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { utf8Text } from "../../../src/base/bytes.ts";
+import { Sampler } from "../../../src/observability/audit/sampler.ts";
 import { AUDIT_BLOCKS_MAX, type AuditOutput, AuditTrail } from "../../../src/observability/audit/trail.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
@@ -150,4 +151,22 @@ test("a process that ends at once still writes what waits", () => {
   trail.write("a");
   trail.writeNow();
   expect(output.lines).toEqual(["a"]);
+});
+
+test("each kind of sampled line gets 20 a second, and the next one counts the rest", async () => {
+  const { output, clock, trail } = start(true);
+  for (let i = 0; i < 1000; i++) trail.write('"a":1', "request");
+  trail.write('"b":1', "login");
+  trail.write('"c":1');
+  await clock.advance(1000);
+  for (let i = 0; i < 2; i++) trail.write('"a":2', "request");
+  await settle(clock, output);
+  expect(output.lines.slice(19)).toEqual(['"a":1', '"b":1', '"c":1', '"a":2,"leftOut":980', '"a":2']);
+});
+
+test("a year of long sampled lines takes less than a third of the old files, and some are written to the end", () => {
+  const retention = { sizeMax: 1 << 20, backupsMax: 2 }, sampler = new Sampler(retention), line = "x".repeat(4000);
+  const sizes = Array.from({ length: 365 * 24 }, (_, hour) => sampler.take(line, hour * 3_600_000)?.length ?? 0);
+  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(retention.sizeMax * retention.backupsMax / 3);
+  expect(sizes.slice(-7 * 24).some(Boolean)).toBe(true);
 });

@@ -19,9 +19,6 @@ import { subjectText } from "./subject.ts";
 /** Requests of reads that are kept until their response, in case that is a refusal; of a larger one its text is made at once. */
 const AUDIT_REQUEST_KEPT_SIZE_MAX = 4 * 1024;
 
-/** Lines for the refused watchers of one stream without a user. One request could otherwise displace the whole audit log. */
-const ANONYMOUS_REFUSALS_MAX = 16;
-
 const NO_AUDIT = tryLater("AUDIT_LOG_UNAVAILABLE");
 
 /** Records every write, and every call that is refused. */
@@ -34,7 +31,8 @@ export function withAudit(methods: readonly ServiceMethod[], options: AuditOptio
     if (method.kind === "unary") {
       const handle = (call: UnaryCall, request: Uint8Array, caller: Caller) => {
         checkLog(call);
-        const subject = new Subject(method, request), record = new AuditRecord(options, call, caller, subject.isChange);
+        const subject = new Subject(method, request),
+          record = new AuditRecord(options, method, call, caller, subject.isChange);
         const audited = new AuditedUnaryCall(call, record, subject, method);
         return watched(audited, () => method.handle(audited, request, caller));
       };
@@ -42,7 +40,8 @@ export function withAudit(methods: readonly ServiceMethod[], options: AuditOptio
     }
     const handle = (call: StreamCall, request: Uint8Array, caller: Caller) => {
       checkLog(call);
-      const subject = new Subject(method, request), record = new AuditRecord(options, call, caller, subject.isChange);
+      const subject = new Subject(method, request),
+        record = new AuditRecord(options, method, call, caller, subject.isChange);
       const audited = new AuditedStreamCall(call, record, subject, method);
       return watched(audited, () => method.handle(audited, request, caller));
     };
@@ -151,7 +150,6 @@ class AuditedStreamCall extends ForwardedStreamCall {
   readonly #subject: Subject;
   readonly #method: DeclaredMethod;
   #isWritten = false;
-  #refusalCount = 0;
 
   constructor(call: StreamCall, record: AuditRecord, subject: Subject, method: DeclaredMethod) {
     super(call);
@@ -178,7 +176,6 @@ class AuditedStreamCall extends ForwardedStreamCall {
   }
 
   override refused(request: Uint8Array, { code, message }: RpcError): void {
-    if (++this.#refusalCount > ANONYMOUS_REFUSALS_MAX && !this.#record.hasUser) return;
     this.#record.write(describe(this.#method, request), { code, error: message, revision: 0, isHeard: true });
   }
 

@@ -11,21 +11,23 @@
  *     keysLeftOut       the operations after 8 KiB of keys, up to 512
  *     about             the user, role, lease, member, revision or action concerned
  *     handshake, name   the port that rejected a handshake; the certificate's common name
- *     leftOut           the rejected handshakes beyond 20 a second
+ *     leftOut           in a sampled line: how many of its kind were not recorded since the last one
  *     unheard           the client disconnected before the result
  *
- * `keys` lists both branches of a transaction. Of a stream without a user, only the first 16 denied watchers are recorded.
+ * `keys` lists both branches of a transaction.
  * Recording adds about a fifth to a write's CPU time, and almost nothing to a read's.
  */
-import type { AuditLog } from "../../../io/audit.ts";
+import type { AuditLog, SampledKind } from "../../../io/audit.ts";
 import type { Clock } from "../../../io/clock.ts";
 import { type Call, Code } from "../../../transport/rpc/call/mod.ts";
-import type { Caller } from "../../../member/mod.ts";
+import type { Caller, StateFacade } from "../../../member/mod.ts";
+import type { DeclaredMethod } from "../../service.ts";
 import { nameText } from "./subject.ts";
 
 export interface AuditOptions {
   readonly log: AuditLog;
   readonly clock: Clock;
+  readonly access: StateFacade["access"];
 }
 
 /** What became of a call. */
@@ -58,6 +60,7 @@ export function isRefusal(code: Code): boolean {
 /** One call on its way into the log. */
 export class AuditRecord {
   readonly #options: AuditOptions;
+  readonly #method: DeclaredMethod;
   readonly #call: Call;
   readonly #caller: Caller;
   readonly #startMs: number;
@@ -65,16 +68,13 @@ export class AuditRecord {
   readonly #username: string | undefined;
 
   /** `isChange`: it will be written, whatever becomes of the call. */
-  constructor(options: AuditOptions, call: Call, caller: Caller, isChange: boolean) {
+  constructor(options: AuditOptions, method: DeclaredMethod, call: Call, caller: Caller, isChange: boolean) {
     this.#options = options;
+    this.#method = method;
     this.#call = call;
     this.#caller = caller;
     this.#startMs = options.clock.monotonicMs();
     this.#username = isChange ? usernameOf(caller) : undefined;
-  }
-
-  get hasUser(): boolean {
-    return usernameOf(this.#caller) !== "";
   }
 
   /** `fields`: what the request is about, as JSON without braces. */
@@ -91,7 +91,17 @@ export class AuditRecord {
       `"user":${JSON.stringify(username)},"proof":"${this.#caller.proof}","remote":"${this.#call.peer}",` +
         `"method":"${this.#call.path}",${about}${revisionText}"code":"${CODE_NAMES[code]}",${errorText}` +
         `${isHeard ? "" : '"unheard":true,'}"ms":${ms}`,
+      username === "" ? this.#sampledKind(code) : undefined,
     );
+  }
+
+  /** For a line without a user. It is always written if the call may have changed something. */
+  #sampledKind(code: Code): SampledKind | undefined {
+    if (this.#caller.refusal !== undefined) return "request";
+    if (code === Code.OK) return undefined;
+    if (this.#method.access === "open") return "login";
+    // A stream can outlive its token.
+    return this.#options.access.checkUser(this.#caller) === undefined ? undefined : "request";
   }
 }
 

@@ -12,7 +12,7 @@ import { CloseCode, isWebSocket, Opcode, postOf, upgradeResponse, WebSocketOutle
 import { statusJson } from "./errors.ts";
 
 /** Behind it, among the subprotocols, stands a token. */
-const TOKEN_PROTOCOL = "Bearer,";
+const TOKEN_PROTOCOL = "bearer,";
 const LINE_FEED = 0x0a;
 
 /** Accepts a WebSocket, and gives `app` the equivalent POST request. */
@@ -37,14 +37,15 @@ export function webSocketRefusal(request: HttpRequest, error: RpcError): Respons
 }
 
 function chosenProtocol({ headers }: HttpRequest): string | undefined {
-  return headers.get("sec-websocket-protocol")?.startsWith("Bearer") ? "Bearer" : undefined;
+  // A browser accepts only the spelling that it has offered.
+  return /^bearer/i.exec(headers.get("sec-websocket-protocol") ?? "")?.[0];
 }
 
 /** The headers that reach the call: the token, and where the page came from. */
 function fieldsOf(headers: ReadonlyMap<string, string>): HttpField[] {
   const fields: HttpField[] = [...headers].filter(([name]) => name === "origin" || name === "referer");
   // Not by a pattern: one that is anchored at the end takes seconds for 64 KB of blanks.
-  const protocol = headers.get("sec-websocket-protocol") ?? "", at = protocol.indexOf(TOKEN_PROTOCOL);
+  const protocol = headers.get("sec-websocket-protocol") ?? "", at = protocol.toLowerCase().indexOf(TOKEN_PROTOCOL);
   const token = /(?:^|; *)token=([^;]*)/.exec(headers.get("cookie") ?? "")?.[1] ??
     (at < 0 ? undefined : protocol.slice(at + TOKEN_PROTOCOL.length));
   return token === undefined ? fields : [...fields, ["authorization", copyOfText(`Bearer ${token.trim()}`)]];

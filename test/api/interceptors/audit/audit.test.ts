@@ -13,10 +13,10 @@ import { Watch } from "../../../../src/gen/etcdserverpb/watch_pb.ts";
 import { Health } from "../../../../src/gen/grpc/health/v1/health_pb.ts";
 import { Election } from "../../../../src/gen/v3electionpb/election_pb.ts";
 import { Lock } from "../../../../src/gen/v3lockpb/lock_pb.ts";
-import type { AuditLog } from "../../../../src/io/audit.ts";
+import type { AuditLog, SampledKind } from "../../../../src/io/audit.ts";
 import { Code, RpcError } from "../../../../src/transport/rpc/call/call.ts";
 import { type Shown, TestMember } from "../../../harness/member.ts";
-import { enableAccess, logIn } from "../../../harness/users.ts";
+import { enableAccess, logIn, withToken } from "../../../harness/users.ts";
 import { WATCH_SUSPENSION_MS } from "../../../../src/member/facade/watch_rights.ts";
 
 type Line = Record<string, unknown>;
@@ -24,8 +24,10 @@ type Line = Record<string, unknown>;
 class Lines implements AuditLog {
   takesCalls = true;
   readonly texts: string[] = [];
+  readonly kinds: (SampledKind | undefined)[] = [];
 
-  write(fields: string): void {
+  write(fields: string, sampled?: SampledKind): void {
+    this.kinds.push(sampled);
     this.texts.push(`{${fields}}`);
   }
 
@@ -155,13 +157,18 @@ describe("with users", () => {
     ]);
   });
 
-  test("a stream without a user gets few lines, however many of its watchers are denied", async () => {
-    for (const [shown, count] of [[undefined, 16], [ann, 50]] as const) {
-      const watch = server.stream(Watch.method.watch, undefined, shown);
-      for (let i = 0; i < 50; i++) watch.send({ requestUnion: { case: "createRequest", value: { key: utf8("z") } } });
-      for (let i = 0; i < 50; i++) await watch.next();
-      expect(lines.take()).toHaveLength(count);
+  test("only the refusals of unidentified callers and failed logins are sampled", async () => {
+    expect(new Set(lines.kinds.splice(0))).toEqual(new Set([undefined]));
+    for (const [shown, kind] of [[undefined, "request"], [withToken("x.1"), "request"], [ann, undefined]] as const) {
+      const watch = server.stream(Watch.method.watch, undefined, shown), denied = { key: utf8("z") };
+      watch.send({ requestUnion: { case: "createRequest", value: denied } });
+      await watch.next();
+      await server.errorOf(KV.method.put, denied, shown);
+      await server.errorOf(KV.method.range, denied, shown);
+      expect(lines.kinds.splice(0)).toEqual([kind, kind, kind]);
     }
+    await server.errorOf(Auth.method.authenticate, { name: "ann", password: "wrong" });
+    expect(lines.kinds).toEqual(["login"]);
   });
 
   test("who disables access control is named, and who deletes himself", async () => {

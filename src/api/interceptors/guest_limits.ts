@@ -1,0 +1,48 @@
+import type { Clock } from "../../io/clock.ts";
+import type { Caller } from "../../member/mod.ts";
+import type { BudgetShare, Wait } from "../../transport/admission/mod.ts";
+import { type Call, ownError, type StreamCall, tryLater } from "../../transport/rpc/call/mod.ts";
+import { fromApply } from "../errors.ts";
+import type { ServiceMethod } from "../service.ts";
+
+/** Watch streams that may exceed the guests' limits to be told that they must log in, and for how long. */
+export const GRACE_STREAMS_MAX = 32, GRACE_MS = 500;
+
+/** UNAVAILABLE, after which clients open their stream again. */
+const REOPEN = ownError("WATCH_CREDENTIALS_EXPIRED");
+
+/** Applies the guests' limits to every unidentified caller. No method is exempt for them, since they have no lease to renew. */
+export class GuestLimits {
+  readonly #clock: Clock;
+  #graceCount = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Throws the refusal, or returns the wait at a limit that all clients have. */
+  admit({ kind, servesGuests }: ServiceMethod, call: Call, caller: Caller, share: BudgetShare): Wait | undefined {
+    const isFollowUp = call.part?.isFollowUp, nowMs = this.#clock.monotonicMs();
+    share.noteGuestCall();
+    if (isFollowUp && kind === "unary") return undefined;
+    const limit = isFollowUp ? share.admitGuestCall(nowMs) : share.admitGuestRequest(nowMs);
+    if (limit === undefined) return undefined;
+    if (servesGuests && caller.proof === "guest") {
+      if (typeof limit === "string") throw tryLater("GUEST_LIMIT_EXCEEDED", { detail: limit });
+      return limit;
+    }
+    if (servesGuests && kind === "bidi_streaming") return this.#admitBriefly(call as StreamCall);
+    // Waiting would not help this call, and a client that has a password logs in when it gets this error.
+    throw fromApply(caller.refusal!);
+  }
+
+  /** etcd's clients expect the error as a watcher's cancel reason. As the status of the stream, it ends their watches for good. */
+  #admitBriefly(call: StreamCall): undefined {
+    if (this.#graceCount >= GRACE_STREAMS_MAX) throw REOPEN;
+    this.#graceCount++;
+    this.#clock.after(GRACE_MS, () => {
+      this.#graceCount--;
+      if (!call.isClosed) call.abort(REOPEN);
+    });
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * Over HTTP a client certificate is no login, because a browser shows it for the requests of any page. A client that relies on
+ * one would only be told "user name is empty", so this adds the cause to that error.
+ */
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import type { MemoryBudget } from "../../transport/admission/mod.ts";
+import {
+  type Call,
+  Code,
+  factsOf,
+  ForwardedStreamCall,
+  ForwardedUnaryCall,
+  type Method,
+  RpcError,
+  type StreamCall,
+  type UnaryCall,
+} from "../../transport/rpc/call/mod.ts";
+
+/** The text up to the comma is the reason, by which a client that also has a password knows to log in. */
+const NO_LOGIN = new RpcError(
+  Code.INVALID_ARGUMENT,
+  "etcdserver: user name is empty, because a client certificate is a login only over gRPC " +
+    "(a browser would show it for any page); log in, and send the token in the Authorization header",
+);
+
+export class UnusedCertificates {
+  /** By the budget of a connection: its certificate until the first call without a token, and then whether that has a name. */
+  readonly #shown = new WeakMap<MemoryBudget, Uint8Array | boolean>();
+  readonly #namesUser: (certificate: Uint8Array) => boolean;
+
+  constructor(namesUser: (certificate: Uint8Array) => boolean = () => false) {
+    this.#namesUser = namesUser;
+  }
+
+  note(connection: MemoryBudget, certificate: Uint8Array | undefined): void {
+    if (certificate !== undefined) this.#shown.set(connection, certificate);
+  }
+
+  /** The method as the protocols of HTTP call it. */
+  explaining(method: Method): Method {
+    if (method.kind === "unary") {
+      const handle = (call: UnaryCall, request: Uint8Array) =>
+        this.#isReliedOn(call)
+          ? handleExplained(method, new ExplainedUnaryCall(call), request)
+          : method.handle(call, request);
+      return { ...method, handle };
+    }
+    const handle = (call: StreamCall, request: Uint8Array = EMPTY_BYTES) =>
+      this.#isReliedOn(call)
+        ? handleExplained(method, new ExplainedStreamCall(call), request)
+        : method.handle(call, request);
+    return { ...method, handle };
+  }
+
+  /** etcd's gateway requires a certificate without a common name, and its clients keep etcd's exact text. */
+  #isReliedOn({ budget, metadata }: Call): boolean {
+    const shown = this.#shown.get(budget);
+    if (!shown || (metadata.get("token") ?? metadata.get("authorization")) !== undefined) return false;
+    if (shown === true) return true;
+    const hasName = this.#namesUser(shown);
+    this.#shown.set(budget, hasName);
+    return hasName;
+  }
+}
+
+function handleExplained<Own extends Call>(
+  method: { handle(call: Own, request: Uint8Array): void | Promise<void> },
+  call: Own,
+  request: Uint8Array,
+): void | Promise<void> {
+  try {
+    return method.handle(call, request)?.catch((reason) => Promise.reject(explained(reason)));
+  } catch (reason) {
+    throw explained(reason);
+  }
+}
+
+function explained<Reason>(reason: Reason): Reason | RpcError {
+  return reason instanceof RpcError && factsOf(reason).reason === "USER_NAME_IS_EMPTY" ? NO_LOGIN : reason;
+}
+
+class ExplainedUnaryCall extends ForwardedUnaryCall {
+  override fail(code: Code, message: string, details?: Uint8Array): void {
+    super.fail(code, explained(new RpcError(code, message, details)).message, details);
+  }
+}
+
+class ExplainedStreamCall extends ForwardedStreamCall {
+  override fail(code: Code, message: string, details?: Uint8Array): void {
+    super.fail(code, explained(new RpcError(code, message, details)).message, details);
+  }
+
+  override abort(cause: RpcError): void {
+    super.abort(explained(cause));
+  }
+}

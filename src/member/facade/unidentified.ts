@@ -1,0 +1,34 @@
+import { type AuthError, NO_USER, type Requester } from "../../state/auth/mod.ts";
+import { type AccessOptions, type Caller, type Core, isRestricted, type Proof } from "../core/mod.ts";
+
+export interface UnidentifiedParts extends Pick<Core, "replica"> {
+  readonly access: AccessOptions;
+}
+
+/**
+ * A caller who is no user: it shows no credential, a certificate without a name, or a token that is not valid.
+ *
+ * All such callers count against the guests' limits and against no tenant's, propose no entry, and are only sampled in the
+ * audit log. They differ in the error that they get, and in that those without a token may read the public keys.
+ */
+export class UnidentifiedCaller implements Caller {
+  readonly proof: Proof;
+  readonly credential: undefined = undefined;
+  readonly refusal: AuthError;
+  readonly isConfined: boolean;
+  readonly #parts: UnidentifiedParts;
+  readonly #identity: Requester | AuthError;
+
+  /** It may read what `guestRole` may read. */
+  constructor(parts: UnidentifiedParts, proof: Proof, refusal: AuthError, guestRole?: string) {
+    this.#parts = parts;
+    this.proof = proof;
+    this.refusal = refusal;
+    this.isConfined = parts.access.confinesGuests === true;
+    this.#identity = refusal === "user_empty" ? { ...NO_USER, guestRole, isConfined: this.isConfined } : refusal;
+  }
+
+  identify(): Requester | AuthError {
+    return isRestricted(this.#parts.replica.keyspace.auth, this) ? this.#identity : NO_USER;
+  }
+}
