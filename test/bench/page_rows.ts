@@ -3,6 +3,7 @@
  * watchers. The run fails if any of them is refused. etcd serves a range and a watch through its gateway, in one run for all rows.
  *
  * EventSource is one request on HTTP/1.1. `observe` is a Range with gzip and then a watch, over Connect on one HTTP/2 connection.
+ * The Observe RPC is one call on such a connection, without compression, as connect-web makes it.
  * CPU time is that of all the server's threads, from the first connection until the last page has its state.
  */
 import { mkdtempSync } from "node:fs";
@@ -26,6 +27,7 @@ interface Load {
 const LOADS: Record<string, Load & { readonly title: string }> = {
   "pages-events": { title: "EventSource", protocol: "events" },
   "pages-observe": { title: "observe", protocol: "connect" },
+  "pages-rpc": { title: "Observe RPC", protocol: "observe" },
   "pages-events-guests": { title: "EventSource, guests", protocol: "events", isGuest: true },
   "pages-observe-guests": { title: "observe, guests", protocol: "connect", isGuest: true },
   "pages-events-fronts": { title: "EventSource, 2 fronts", protocol: "events", frontCount: 2 },

@@ -73,6 +73,14 @@ test("GOAWAY precedes the end of a Connect watch, and one that needs no leader c
   await kept("later");
 });
 
+test("Observe ends, and is refused, without asking for a leader", async () => {
+  const headers = { ...CONNECT, ":path": "/keelson.v1.Watch/Observe", hasleader: "false" };
+  const ended = await new Session().watch(headers);
+  member.server.setOutage(OUTAGE);
+  const refused = await new Session().watch(headers);
+  await Promise.all([ended('"unavailable"'), refused('"unavailable"')]);
+});
+
 test("a native gRPC stream continues, even on a connection that it shares with Connect", async () => {
   const session = new Session(), [native, ended] = [await session.watch(GRPC), await session.watch(CONNECT)];
   member.server.setOutage(OUTAGE);

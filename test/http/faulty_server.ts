@@ -55,11 +55,11 @@ function fail(call: Call, send: (body: MessageBody) => void): void | Promise<voi
 const RANGE = "/etcdserverpb.KV/Range";
 const METHODS: Method[] = [
   { kind: "unary", path: RANGE, handle: (call) => fail(call, (body) => call.replyBody(body)) },
-  {
+  ...["/v3electionpb.Election/Observe", "/keelson.v1.Watch/Observe"].map((path): Method => ({
     kind: "server_streaming",
-    path: "/v3electionpb.Election/Observe",
+    path,
     handle: (call) => fail(call, (body) => call.sendBody(body)),
-  },
+  })),
   {
     kind: "bidi_streaming",
     path: "/etcdserverpb.Watch/Watch",

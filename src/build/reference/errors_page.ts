@@ -20,11 +20,15 @@ Every error has a gRPC status and a text; the command line prints the remedy bel
 **reason**, which never changes. **Applied** says whether a failed write has taken effect. After "maybe", read before you
 repeat it. Commands in this page are those of \`keelson\` and \`etcdctl\`.
 
+[Observe](../consistency.md#observe) keeps these reasons and texts, but reports every problem with credentials as UNAUTHENTICATED,
+and a compaction, a learner or TOO_MANY_REQUESTS as UNAVAILABLE.
+
 ## Keelson's own
 
 Each carries a \`google.rpc.ErrorInfo\` with the domain \`keelson\`, the reason, and \`applied\` in its metadata. That may say
 "no" where this table says "maybe". NAMESPACE_QUOTA_EXCEEDED also names its \`limit\` there. Where waiting helps, a
-\`google.rpc.RetryInfo\` or the header \`Retry-After\` says for how long.
+\`google.rpc.RetryInfo\` or the header \`Retry-After\` says for how long. \`keelson/descriptors\` exports \`ErrorInfoSchema\` and
+\`RetryInfoSchema\`; other languages have both in Google's common protos.
 
 | protocol | where the \`ErrorInfo\` is |
 | --- | --- |

@@ -90,6 +90,8 @@ async function checkWhatNginxPasses(): Promise<void> {
     [200, "/kv/config/0"],
     [200, "/etcdserverpb.KV/Range", ...post, "-H", `origin: ${appUrl}`],
     [403, "/etcdserverpb.KV/Range", ...post, "-H", "origin: https://foreign.localhost"],
+    // The member refuses the content type of a unary call, so nginx has passed the request.
+    [415, "/keelson.v1.Watch/Observe", ...post],
     [401, "/kv/private"],
     [200, "/kv/config/0", "-u", "visitor:password"],
     [401, "/kv/config/0", "-H", "authorization: Bearer wrong"],

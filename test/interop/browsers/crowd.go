@@ -45,6 +45,7 @@ var pages = map[string]func(conn io.ReadWriter, input *scanner, state [][]byte){
 	"gateway": openGatewayPage,
 	"events":  openEventsPage,
 	"connect": openObservingPage,
+	"observe": openGeneratedPage,
 }
 
 // runCrowd is the load of the rows pages-*. Nothing is retried, so any refusal of a page or of the bystander ends it with an error.
@@ -153,15 +154,18 @@ func openObservingPage(conn io.ReadWriter, input *scanner, state [][]byte) {
 	input.skipPast(createdFields(1))
 }
 
+// openGeneratedPage makes the one call that a generated client needs.
+func openGeneratedPage(conn io.ReadWriter, _ *scanner, state [][]byte) {
+	if keyCount := observe(conn, conn); keyCount != len(state) {
+		log.Fatalf("a page has got %d keys", keyCount)
+	}
+}
+
 func readHTTP2Body(conn io.Reader) (body []byte) {
 	for framer := http2.NewFramer(nil, conn); ; {
-		switch frame := must(framer.ReadFrame()).(type) {
-		case *http2.RSTStreamFrame, *http2.GoAwayFrame:
-			log.Fatalf("a page was refused: %v", frame)
-		case *http2.DataFrame:
-			if body = append(body, frame.Data()...); frame.StreamEnded() {
-				return body
-			}
+		frame := nextData(framer)
+		if body = append(body, frame.Data()...); frame.StreamEnded() {
+			return body
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"log"
 	"strings"
 
 	"golang.org/x/net/http2"
@@ -31,12 +32,16 @@ var protocols = map[string]protocol{
 	"grpc-web":  {"http/1.1", openGrpcWeb, asItIs},
 	"connect":   {"h2", openConnect, asItIs},
 	"events":    {"http/1.1", openEvents, asItIs},
+	"observe":   {"h2", openObserve, asItIs},
 }
 
 const watchPath = "/keelson.v1.Watch/Watch"
 
 // Of keelson.v1.WatchRequest, for which no Go code is generated.
 const createsField, streamIDField = 1, 2
+
+// Of keelson.v1.ObserveRequest and ObserveResponse.
+const prefixField, entriesField, syncedField = 2, 2, 3
 
 // What Chromium adds to a request. The server may keep these for as long as the watch lasts.
 var browserFields = [][2]string{
@@ -81,6 +86,51 @@ func openGrpcWeb(conn io.Writer, input *scanner) {
 func openConnect(conn io.Writer, input *scanner) {
 	newHTTP2Client(conn).post(watchPath, "application/connect+proto", []byte(envelopedCreates()))
 	awaitBinaryCreates(input)
+}
+
+// openObserve has one call for all prefixes, like openEvents.
+func openObserve(conn io.Writer, input *scanner) { observe(conn, input.source) }
+
+// observe calls keelson.v1.Watch/Observe, reads up to the end of the state, and returns the number of its keys.
+func observe(conn io.Writer, source io.Reader) (keyCount int) {
+	request := protowire.AppendString(protowire.AppendTag(nil, prefixField, protowire.BytesType), statePrefix)
+	newHTTP2Client(conn).post("/keelson.v1.Watch/Observe", "application/connect+proto", enveloped(request))
+	framer := http2.NewFramer(nil, source)
+	var body []byte
+	take := func(size int) (taken []byte) {
+		for len(body) < size {
+			body = append(body, nextData(framer).Data()...)
+		}
+		taken, body = body[:size], body[size:]
+		return taken
+	}
+	for {
+		head := take(5)
+		message := take(int(binary.BigEndian.Uint32(head[1:])))
+		if head[0] != 0 {
+			log.Fatalf("Observe has ended: %.200q", message)
+		}
+		for len(message) > 0 {
+			field, _, size := protowire.ConsumeField(message)
+			switch message = message[size:]; field {
+			case entriesField:
+				keyCount++
+			case syncedField:
+				return keyCount
+			}
+		}
+	}
+}
+
+func nextData(framer *http2.Framer) *http2.DataFrame {
+	for {
+		switch frame := must(framer.ReadFrame()).(type) {
+		case *http2.RSTStreamFrame, *http2.GoAwayFrame:
+			log.Fatalf("a page was refused: %v", frame)
+		case *http2.DataFrame:
+			return frame
+		}
+	}
 }
 
 type http2Client struct {
