@@ -1,4 +1,5 @@
 /** What a service declares about each of its methods. The interceptors act on it, and know no method by name. */
+import type { RpcError } from "../transport/rpc/call/mod.ts";
 
 /** The permission that a method requires while authentication is enabled. */
 export type Access =
@@ -60,6 +61,8 @@ export interface Declaration<Request, Response> {
   readonly inQuarantine?: true;
   /** A member that has fallen behind for lack of space serves it. For methods that diagnose that, or remedy it. */
   readonly whileBehind?: true;
+  /** For a stream whose statuses are not etcd's. It replaces the error with which an interceptor refuses a call. */
+  readonly restate?: (refusal: RpcError) => RpcError;
   /** The gRPC proxy does not serve it, although it runs the rest of its service. */
   readonly needsMember?: true;
   /** Every call requires a leader, as if it had the metadata `hasleader`. */

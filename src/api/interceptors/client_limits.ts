@@ -74,7 +74,7 @@ function admit(
   // A login comes here too, so the guests cannot use up what it needs.
   budget.noteUserCall();
   if (method.isExemptFromLimits) return undefined;
-  const { credential } = caller, { kind } = method;
+  const { credential } = caller;
   if (credential !== undefined && credential !== budget.credential) {
     budget.credential = credential;
     budget.setUser(clientNameOf(caller) || undefined);
@@ -82,8 +82,8 @@ function admit(
   // What cannot be refused must not be counted either, or it could use up the rate that all clients share.
   if (part?.isRenewal) return undefined;
   // A request is admitted once. Otherwise its first call takes the allowance that its second needs, and under load none
-  // completes. A stream lasts, so it still needs a place among the open calls.
-  const wait = !part?.isFollowUp ? budget.admitRequest(clock) : kind === "unary" ? undefined : budget.admitCall();
+  // completes.
+  const wait = part?.isFollowUp ? undefined : budget.admitRequest(clock);
   if (wait !== undefined) throw refusal(wait);
   return budget.countsRequests ? budget : undefined;
 }

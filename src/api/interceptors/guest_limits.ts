@@ -22,10 +22,9 @@ export class GuestLimits {
 
   /** Throws the refusal, or returns the wait at a limit that all clients have. */
   admit({ kind, servesGuests }: ServiceMethod, call: Call, caller: Caller, share: BudgetShare): Wait | undefined {
-    const isFollowUp = call.part?.isFollowUp, nowMs = this.#clock.monotonicMs();
     share.noteGuestCall();
-    if (isFollowUp && kind === "unary") return undefined;
-    const limit = isFollowUp ? share.admitGuestCall(nowMs) : share.admitGuestRequest(nowMs);
+    if (call.part?.isFollowUp) return undefined;
+    const limit = share.admitGuestRequest(this.#clock.monotonicMs());
     if (limit === undefined) return undefined;
     if (servesGuests && caller.proof === "guest") {
       if (typeof limit === "string") throw tryLater("GUEST_LIMIT_EXCEEDED", { detail: limit });

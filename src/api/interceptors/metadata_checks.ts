@@ -1,5 +1,12 @@
 import { bytesFromLatin1, EMPTY_BYTES } from "../../base/bytes.ts";
-import type { Call, Metadata, Method, StreamCall, UnaryCall } from "../../transport/rpc/call/mod.ts";
+import {
+  type Call,
+  type Metadata,
+  type Method,
+  RpcError,
+  type StreamCall,
+  type UnaryCall,
+} from "../../transport/rpc/call/mod.ts";
 import { ANONYMOUS, type Caller, type Member } from "../../member/mod.ts";
 import { ApiError, fromLogin } from "../errors.ts";
 import type { ApiMetrics, VersionCounts } from "../api_metrics.ts";
@@ -39,8 +46,20 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
       if (method.kind === "server_streaming") return handleLater(method, call, request.slice(), caller);
       return method.handle(call, request, new PendingCaller(call, caller));
     };
-    return { kind: method.kind, path, handle };
+    return { kind: method.kind, path, handle: method.restate ? restating(method.restate, handle) : handle };
   });
+}
+
+type StreamHandler = (call: StreamCall, request?: Uint8Array) => void | Promise<void>;
+
+function restating(restate: (refusal: RpcError) => RpcError, handle: StreamHandler): StreamHandler {
+  return async (call, request) => {
+    try {
+      await handle(call, request);
+    } catch (reason) {
+      throw reason instanceof RpcError ? restate(reason) : reason;
+    }
+  };
 }
 
 /** Rejects with an RpcError if the call's token cannot be checked. */

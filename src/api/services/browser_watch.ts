@@ -12,7 +12,6 @@ import {
   watchStreamOptionsIn,
 } from "../../transport/wire/mod.ts";
 import type { AuditedKey } from "../declaration.ts";
-import { ApiError } from "../errors.ts";
 import { implement } from "../implement.ts";
 import { encoded } from "../implementation.ts";
 import { outageOf } from "../outage.ts";
@@ -73,11 +72,9 @@ export const browserWatchService = implement(Watch, setUp, {
     audit: (request) => ({ keys: [{ use: "watch", ...observedRange(request) }] }),
     needsMember: true,
     needsLeader: true,
-    // The handler refuses it, with a status after which clients try another member.
-    onLearner: true,
+    restate: withStandardCode,
     handle(request, { local, member, heartbeats, call, caller }) {
       assert(member !== undefined, "a proxy does not serve Observe");
-      if (member.isLearner) throw withStandardCode(ApiError.LEARNER_UNSUPPORTED);
       const observation = {
         range: observedRange(request),
         positions: Positions.of(member),

@@ -24,6 +24,7 @@
  * - A small message is recognized by its bytes (`sharedEncoding`), so sharing also works on front threads.
  * - A large one is converted piece by piece, while the client reads. Where its size must precede it, JSON or gzip is
  *   made twice, the first time only to learn that size.
+ * - A page of Observe's state is shared like a small message, even if its one value is large.
  * - Once many streams are in the middle of equal large messages, further ones share a whole encoding (`sharedPieces`).
  *
  * A shared encoding counts once in the `UnsentPool`, however many clients have yet to read it.
@@ -38,7 +39,7 @@ export { chain, collectPieces, mapPieces, messagePieces, sizeOf, whenReadable } 
 export { GrowingBytes, readBody, readBytes } from "./read_body.ts";
 export { ConversionRoom, RequestRoom } from "./room.ts";
 export { sharedEncoding, splitRange } from "./shared_encoding.ts";
-export { type HttpStream, StreamResponse } from "./stream.ts";
+export { StreamResponse } from "./stream.ts";
 export { emptyStream, STREAM_FIELDS, STREAMED_PIECE_SIZE, type StreamFormat, withSize } from "./stream_format.ts";
 export { call, gatherResponse, respond } from "./unary.ts";
 export {

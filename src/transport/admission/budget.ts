@@ -371,7 +371,7 @@ export class BudgetShare implements MemoryBudget {
   }
 
   /** Admits a call that has just begun, and counts its connection as used. Otherwise counts and returns the refusal. */
-  admitCall(): Wait | undefined {
+  #admitCall(): Wait | undefined {
     const budget = this.#budget;
     if (!budget.limitsCalls) return undefined;
     const client = this.#client, { clientConnectionsMax, clientCallsMax } = budget.limits;
@@ -386,7 +386,7 @@ export class BudgetShare implements MemoryBudget {
 
   /** The same, and also applies the rate limit, against which an admitted request is counted. */
   admitRequest(clock: { monotonicMs(): number }): Wait | undefined {
-    const budget = this.#budget, wait = this.admitCall();
+    const budget = this.#budget, wait = this.#admitCall();
     if (wait !== undefined || !budget.limitsRequests) return wait;
     const client = this.#client, { clientRequestsMax, requestsMax } = budget.limits, nowMs = clock.monotonicMs();
     budget.pruneAccounts(nowMs);
@@ -432,8 +432,8 @@ export class BudgetShare implements MemoryBudget {
     return this.#refuseGuest("bytes", "--max-buffered-bytes", nowMs);
   }
 
-  /** As `admitCall`, for a guest. */
-  admitGuestCall(nowMs: number): GuestLimit | Wait | undefined {
+  /** As `#admitCall`, for a guest. */
+  #admitGuestCall(nowMs: number): GuestLimit | Wait | undefined {
     const { guests, limits } = this.#budget;
     if (guests.areCallsFull) return this.#refuseGuest("calls", "--max-calls", nowMs);
     if (this.#client.callCount > Math.ceil(GUEST_FRACTION * limits.clientCallsMax)) {
@@ -444,12 +444,12 @@ export class BudgetShare implements MemoryBudget {
     // Checked last, since guests that another limit keeps out stay connected.
     // Refusing one of several calls would free no connection.
     if (this.#callCount <= 1 && this.isSurplus) return this.#refuseGuest("connections", "--max-connections", nowMs);
-    return this.admitCall();
+    return this.#admitCall();
   }
 
   /** As `admitRequest`, for a guest. */
   admitGuestRequest(nowMs: number): GuestLimit | Wait | undefined {
-    const budget = this.#budget, refusal = this.admitGuestCall(nowMs);
+    const budget = this.#budget, refusal = this.#admitGuestCall(nowMs);
     if (refusal !== undefined || !budget.limitsRequests) return refusal;
     budget.pruneAccounts(nowMs);
     const { clientRequestsMax, requestsMax } = budget.limits;

@@ -1,10 +1,11 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { afterEach, expect, test } from "bun:test";
+import { afterEach, expect, spyOn, test } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Namespaces } from "../../../src/gen/keelson/v1/namespace_pb.ts";
 import { type ObserveResponse, Watch } from "../../../src/gen/keelson/v1/watch_pb.ts";
+import { BudgetShare } from "../../../src/transport/admission/mod.ts";
 import { CANCELED, Code, factsOf, type RpcError } from "../../../src/transport/rpc/call/mod.ts";
 import { LiveMap } from "../../harness/live_map.ts";
 import { type Shown, TestMember, type TestMemberOptions } from "../../harness/member.ts";
@@ -185,6 +186,14 @@ test("a refusal has the standard status and one line in the audit log, with or w
       ]);
     }
   }
+});
+
+test("a caller without a token is told to log in even when the limits for such callers are reached", async () => {
+  await start();
+  await enableAccess(server, {});
+  using limit = spyOn(BudgetShare.prototype, "admitGuestRequest").mockReturnValue({ limit: "requests", waitMs: 1000 });
+  expect(await endOf(observe())).toBe("UNAUTHENTICATED USER_NAME_IS_EMPTY");
+  expect(limit).toHaveBeenCalledTimes(1);
 });
 
 test("an open call fails when its permission or its password is gone", async () => {
