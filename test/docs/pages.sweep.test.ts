@@ -9,6 +9,7 @@ const PAGES = [
   "docs/start.md",
   "docs/concepts.md",
   "docs/consistency.md",
+  "docs/browsers.md",
   "docs/http.md",
   "docs/protocols.md",
   "docs/maintenance.md",

@@ -13,6 +13,8 @@ export function pythonWith(name: string, ...packages: string[]): InstalledProgra
   return { provide, path };
 }
 
+export const PYTHON_GENERATOR: InstalledProgram = pythonWith("generator", "grpcio-tools==1.85.1");
+
 export const PYTHON_CLIENTS: InstalledProgram = pythonWith(
   "clients",
   ...["aetcd==1.0.0", "etcd3gw==2.7.0", "grpcio==1.85.1", "protobuf==7.36.2", "requests==2.34.2"],

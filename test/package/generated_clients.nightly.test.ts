@@ -1,4 +1,4 @@
-/** The examples of the README and docs/protocols.md, from the installed client package and `keelson proto`, against the executable. */
+/** The examples of the README, from the installed client package and `keelson proto`, against the executable. */
 
 import { $ } from "bun";
 import { afterAll, expect, test } from "bun:test";
@@ -9,11 +9,10 @@ import { serviceDescriptors } from "../../src/api/mod.ts";
 import { makeClientPackage } from "../../src/build/release/npm.ts";
 import { blocksOf } from "../docs/page.ts";
 import { freePorts } from "../harness/free_ports.ts";
-import { pythonWith } from "../interop/python.ts";
+import { PYTHON_GENERATOR as PYTHON } from "../interop/python.ts";
+import { Process } from "../processes/process.ts";
 import { builtExecutable } from "../runner/executable.ts";
 import { testWith } from "../runner/test_with.ts";
-
-const PYTHON = pythonWith("generator", "grpcio-tools==1.85.1");
 
 const root = join(import.meta.dirname, "../..");
 const keelson = builtExecutable();
@@ -31,8 +30,7 @@ for (const name of ["@bufbuild/protobuf", "@connectrpc", "@types/node"]) {
 
 const [port, peerPort] = await freePorts(2);
 const url = `http://localhost:${port}`;
-const PAGES = ["README.md", "docs/protocols.md"];
-const read = (page: string) => readFileSync(join(root, page), "utf8").replaceAll("2379", String(port));
+const readme = readFileSync(join(root, "README.md"), "utf8").replaceAll("2379", String(port));
 const flags = [`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`];
 const member = Bun.spawn([keelson, ...flags, `--listen-peer-urls=http://localhost:${peerPort}`], {
   cwd: directory,
@@ -43,12 +41,14 @@ afterAll(async () => {
   await member.exited;
   rmSync(directory, { recursive: true });
 });
-await shell`${keelson} put greeting hello --endpoints ${url} --dial-timeout 2m --command-timeout 2m`;
+const greet = (text: string) =>
+  shell`${keelson} put greeting ${text} --endpoints ${url} --dial-timeout 2m --command-timeout 2m`.quiet();
+await greet("hello");
 
-async function runTyped(program: string): Promise<string> {
+/** Writes program.js. */
+async function compile(program: string): Promise<void> {
   writeFileSync(join(directory, "program.ts"), program);
   await shell`${root}/node_modules/.bin/tsc --strict --module nodenext --target es2022 --types node program.ts`;
-  return await shell`node program.js`.text();
 }
 
 const TRANSPORTS = [
@@ -56,16 +56,24 @@ const TRANSPORTS = [
   ["connect-web", "createGrpcWebTransport"],
   ["connect-node", "createGrpcTransport"],
 ];
-const PROGRAMS = PAGES.flatMap((page) => TRANSPORTS.map((transport) => [page, ...transport]));
 
-test.each(PROGRAMS)("the program of %s compiles and runs with %s's %s", async (page, library, transport) => {
-  const [example] = blocksOf(read(page), "ts");
-  const program = example.replace("connect-web", library).replaceAll("createConnectTransport", transport);
-  expect(await runTyped(program)).toBe("hello\n");
+test.each(TRANSPORTS)("the program follows a key with %s's %s", async (library, transport) => {
+  const [example] = blocksOf(readme, "ts");
+  await compile(example.replace("connect-web", library).replaceAll("createConnectTransport", transport));
+  const program = new Process(join(directory, "program.log")).launch(["node", "program.js"], { directory });
+  try {
+    await program.logs("hello\n");
+    await greet("goodbye");
+    await program.logs("goodbye\n");
+    expect(program.logLines()).toEqual(["hello", "goodbye"]);
+  } finally {
+    await program.stop();
+    await greet("hello");
+  }
 });
 
 test("every service is exported, with types, schemas and enums", async () => {
-  const output = await runTyped(`import { create } from "@bufbuild/protobuf";
+  await compile(`import { create } from "@bufbuild/protobuf";
     import { createClient } from "@connectrpc/connect";
     import { createGrpcTransport } from "@connectrpc/connect-node";
     import * as api from "keelson/descriptors";
@@ -77,6 +85,7 @@ test("every service is exported, with types, schemas and enums", async () => {
     const { TTL } = await createClient(api.KeelsonLease, transport).keepAlive({ ID });
     const names = Object.values<object>(api).flatMap((each) => "methods" in each && "typeName" in each ? [each.typeName] : []);
     console.log(TTL, api.Event_EventType.DELETE, names.sort().join());`);
+  const output = await shell`node program.js`.text();
   expect(output).toBe(`60n 1 ${serviceDescriptors.map(({ typeName }) => typeName).sort().join()}\n`);
 });
 
@@ -85,18 +94,15 @@ test("Buf compiles and lints the .proto files", async () => {
   expect(await shell`${root}/node_modules/.bin/buf lint linted`.text()).toBe("");
 });
 
-for (const name of PAGES) {
-  testWith([PYTHON], `the Python client of ${name} is generated and runs`, async () => {
-    const page = read(name);
-    const commands = blocksOf(page, "bash").filter((block) => block.includes("keelson proto")).join("").replace(
-      "dist/",
-      "",
-    );
-    const PATH = [dirname(keelson), dirname(PYTHON.path), process.env["PATH"]].join(":");
-    await shell`bash -ec ${commands}`.env({ ...process.env, PATH }).quiet();
-    const program = `${blocksOf(page, "python")[0]}
+testWith([PYTHON], "the Python client is generated and runs", async () => {
+  const commands = blocksOf(readme, "bash").filter((block) => block.includes("keelson proto")).join("").replace(
+    "dist/",
+    "",
+  );
+  const PATH = [dirname(keelson), dirname(PYTHON.path), process.env["PATH"]].join(":");
+  await shell`bash -ec ${commands}`.env({ ...process.env, PATH }).quiet();
+  const program = `${blocksOf(readme, "python")[0]}
 from keelson.v1 import inspect_pb2, inspect_pb2_grpc
 print(inspect_pb2_grpc.InspectStub(grpc.insecure_channel("localhost:${port}")).WhoAmI(inspect_pb2.WhoAmIRequest()).is_admin)`;
-    expect(await shell`${PYTHON.path} -c ${program}`.text()).toBe("hello\nTrue\n");
-  });
-}
+  expect(await shell`${PYTHON.path} -c ${program}`.text()).toBe("hello\nTrue\n");
+});

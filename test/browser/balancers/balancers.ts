@@ -41,8 +41,11 @@ export class Balancers {
   readonly #members: readonly Pod[];
   readonly #haproxy: Process;
   readonly #nginx: Process;
+  readonly #routes: string;
 
-  constructor(directory: string, members: readonly Pod[]) {
+  /** `routes` are further lines for the `map` of the requests that nginx passes. */
+  constructor(directory: string, members: readonly Pod[], routes = "") {
+    this.#routes = routes;
     this.#directory = directory;
     this.#members = members;
     this.#haproxy = new Process(join(directory, "haproxy.log"));
@@ -61,7 +64,8 @@ export class Balancers {
     this.#haproxy.launch([HAPROXY.program.path, "-db", "-f", "haproxy.cfg"], { directory });
 
     const stream = this.#recipe("docs/protocols.md", "nginx").replace("listen 2379", `listen ${portsOf("nginx")}`);
-    const http = this.#recipe("docs/http.md", "nginx").replace("/var/www/app", "www");
+    const http = this.#recipe("docs/browsers.md", "nginx").replace("/var/www/app", "www")
+      .replace("default 1;", (line) => line + this.#routes);
     const types = "types { text/html html; text/javascript js; }";
     const args = nginxArguments(directory, types + http, `load_module ${streamModule()}; ${stream}`);
     await this.#nginx.launch([NGINX.program.path, ...args]).listensAt(FIRST_PORTS.nginx);

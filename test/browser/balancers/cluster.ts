@@ -46,10 +46,10 @@ export class Cluster {
       write(`${name}.crt`, certificate);
       write(`${name}.key`, key);
     }
-    write("secret", await this.#keelson("secret new"));
-    write("keelson-ca.crt", await this.#keelson("cert ca --secret-file secret"));
+    write("secret", await this.keelson("secret new"));
+    write("keelson-ca.crt", await this.keelson("cert ca --secret-file secret"));
     await this.heal();
-    for (const line of SETUP) await this.#keelson(`${line} --secret-file secret`);
+    for (const line of SETUP) await this.keelson(`${line} --secret-file secret`);
   }
 
   /** A client that calls one member directly. */
@@ -88,7 +88,7 @@ export class Cluster {
     ]);
   }
 
-  async #keelson(line: string): Promise<string> {
+  async keelson(line: string): Promise<string> {
     const environment = { ETCDCTL_ENDPOINTS: `https://${this.members[0].address}:2379` };
     const { directory } = this.#context;
     return (await executeOrThrow(builtExecutable(), line.split(" "), { directory, environment })).stdout;

@@ -7,48 +7,28 @@
  * Needs root, Node.js and Chromium. It runs in a network namespace of its own, so it can use fixed ports.
  */
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import process from "node:process";
 import { readOptions } from "../../harness/options.ts";
-import { HAPROXY, NGINX } from "../../interop/reverse_proxies.ts";
-import { ip } from "../../robustness/pods/pod.ts";
 import type { PodContext } from "../../robustness/pods/pod_network.ts";
-import { builtExecutable, ROOT_USER } from "../../runner/mod.ts";
-import { Balancers, streamModule } from "./balancers.ts";
+import { Balancers } from "./balancers.ts";
 import { Cluster, FAULTS, gaugeOf } from "./cluster.ts";
 import { Fleet } from "./fleet.ts";
+import { runIsolated } from "./isolated.ts";
 import { KINDS, Round } from "./round.ts";
 
-const flags = readOptions({ only: { type: "string", default: "" }, inside: { type: "boolean" } });
+const flags = readOptions({ only: { type: "string", default: "" } });
 const rounds = FAULTS.flatMap((fault) =>
   ["follower", "leader"].map((role) => ({ fault, role, name: `${role}-${fault}` }))
 )
   .filter(({ name }) => name.includes(flags.only));
 if (rounds.length === 0) throw new Error(`no round is named like ${flags.only}`);
 
-if (!flags.inside) {
-  // Nothing can be installed from inside the namespace.
-  for (const requirement of [ROOT_USER, HAPROXY.program, NGINX.program]) await requirement.provide();
-  streamModule();
-  builtExecutable();
-  const env = { ...process.env, no_proxy: "*", NO_PROXY: "*" };
-  const child = Bun.spawn(["unshare", "--net", ...process.argv, "--inside"], { env, stdout: "inherit" });
-  process.on("SIGTERM", () => child.kill());
-  process.exit(await child.exited);
-}
-
-const directory = mkdtempSync(join(tmpdir(), "keelson-balancers-")), cleanups: (() => unknown)[] = [];
-const context: PodContext = { directory, id: 1, onEnd: (cleanup) => void cleanups.unshift(cleanup) };
 const printRow = (...cells: string[]): void => console.log(`| ${cells.join(" | ")} |`);
 const seconds = (ms: number): string => ms === Infinity ? "waits" : (ms / 1000).toFixed(1);
 
-/** Returns what went wrong. */
-async function run(): Promise<string[]> {
+async function run(context: PodContext): Promise<void> {
+  const { directory } = context;
   const cluster = new Cluster(context), balancers = new Balancers(directory, cluster.members), fleet = new Fleet();
   context.onEnd(() => balancers.stop());
-  await ip(["link", "set", "lo", "up"]);
   await cluster.start();
   await balancers.start();
   await fleet.start(context);
@@ -72,18 +52,8 @@ async function run(): Promise<string[]> {
     await balancers.stop();
     await balancers.start();
   }
-  return problems;
+  if (problems.length > 0) throw new Error(`these rounds failed: ${problems.join(", ")}`);
+  console.log("\nok     no lock, registration or change was lost");
 }
 
-const interrupted = new Promise<string[]>((resolve) => {
-  for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => resolve([signal]));
-});
-const problems = await Promise.race([run(), interrupted]).catch((error) => [error.stack]);
-for (const cleanup of cleanups) await cleanup();
-if (problems.length > 0) {
-  console.error(`\nFAILED\n${problems.join("\n")}\nThe logs are in ${directory}`);
-  process.exit(1);
-}
-rmSync(directory, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 });
-console.log("\nok     no lock, registration or change was lost");
-process.exit(0);
+await runIsolated([], run);

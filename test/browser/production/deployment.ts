@@ -1,4 +1,4 @@
-/** Three members and nginx, set up with the blocks of "A page in production" in docs/http.md. Only names, ports and paths differ. */
+/** Three members and nginx, set up with the blocks of "Go to production" in docs/browsers.md. Only names, ports and paths differ. */
 
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -34,7 +34,7 @@ export class Deployment {
     this.#nginxPort = nginxPort;
     this.#peers = CLIENT_HOSTS.map((_, i) => `127.0.0.${i + 1}:${peerPort}`);
     this.#endpoints = CLIENT_HOSTS.map((host) => `${host}:${clientPort}`);
-    this.#section = readFileSync(join(PROJECT_DIRECTORY, "docs/http.md"), "utf8").split("## A page in production")[1]
+    this.#section = readFileSync(join(PROJECT_DIRECTORY, "docs/browsers.md"), "utf8").split("## Go to production")[1]
       // The direct page has an origin of its own, so that --cors cannot be what admits the page behind nginx.
       .replace("--cors https://app.example.com", `--cors ${this.otherAppUrl}`)
       .replaceAll("example.com", "localhost")
