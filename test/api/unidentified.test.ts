@@ -124,6 +124,11 @@ test("AuthStatus tells a caller without a credential what it tells root", async 
   expect(await server.call(Auth.method.authStatus, {})).toEqual(await server.call(Auth.method.authStatus, {}, ROOT));
 });
 
+test("as in etcd, a caller without a credential who asks about itself is not found", async () => {
+  await start();
+  expect(await server.errorOf(Auth.method.userGet, { name: "" })).toBe("9 etcdserver: user name not found");
+});
+
 test("a proxy lists the members for itself, but not for a client without a token", async () => {
   await start();
   expect(await ask(Cluster.method.memberList, NAMELESS)).toBe("");

@@ -30,6 +30,7 @@ const TOO_MANY_LOGINS = tryLater("TOO_MANY_LOGINS");
 const NOT_REDUCED = ownError("PERMISSION_NOT_REDUCED");
 
 const proposeStatus = replicated(Auth.method.authStatus, RaftOperation.AUTH_STATUS);
+const getUser = replicated(Auth.method.userGet, RaftOperation.AUTH_USER_GET);
 const addUser = replicated(Auth.method.userAdd, RaftOperation.AUTH_USER_ADD);
 const changePassword = replicated(Auth.method.userChangePassword, RaftOperation.AUTH_USER_CHANGE_PASSWORD);
 const grantPermission = replicated(Auth.method.roleGrantPermission, RaftOperation.AUTH_ROLE_GRANT_PERMISSION);
@@ -81,7 +82,11 @@ export const authService = implement(Auth, ({ member: { facade } }: MemberHost) 
     access: "request",
     effect: "read",
     audit: aboutUser,
-    handle: replicated(Auth.method.userGet, RaftOperation.AUTH_USER_GET),
+    handle(request, context) {
+      // In etcd every caller may ask about itself, even the one with the empty name.
+      if (request.name === "" && context.caller.refusal === "user_empty") throw fromApply("user_not_found");
+      return getUser(request, context);
+    },
   },
   userList: {
     access: "request",
