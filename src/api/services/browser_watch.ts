@@ -69,7 +69,7 @@ export const browserWatchService = implement(Watch, setUp, {
     access: "request",
     servesGuests: true,
     effect: "read",
-    audit: (request) => ({ keys: [{ use: "watch", ...observedRange(request) }] }),
+    audit: (request) => ({ keys: (["watch", "read"] as const).map((use) => ({ use, ...observedRange(request) })) }),
     needsMember: true,
     needsLeader: true,
     restate: withStandardCode,

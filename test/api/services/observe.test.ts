@@ -182,7 +182,11 @@ test("a refusal has the standard status and one line in the audit log, with or w
       lines.length = 0;
       expect(await endOf(observe({ prefix, position }, shown))).toBe(end);
       expect(lines.map((fields) => JSON.parse(`{${fields}}`))).toMatchObject([
-        { method: "/keelson.v1.Watch/Observe", keys: [{ do: "watch", key: "p/", end: "p0" }], code: end.split(" ")[0] },
+        {
+          method: "/keelson.v1.Watch/Observe",
+          keys: ["watch", "read"].map((use) => ({ do: use, key: "p/", end: "p0" })),
+          code: end.split(" ")[0],
+        },
       ]);
     }
   }
