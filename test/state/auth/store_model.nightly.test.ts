@@ -150,10 +150,8 @@ function perform(store: AuthStore, step: Action): string | undefined {
       return store.grantPermission(step.role, permissionOf(step));
     case "revoke":
       return store.revokePermission(step.role, utf8(step.key), utf8(step.rangeEnd));
-    case "authenticate": {
-      const answer = store.authenticate(step.user, { tokenPrefix: "", index: 1, nowMs: 0 });
-      return typeof answer === "string" ? answer : undefined;
-    }
+    case "authenticate":
+      return store.checkLogin(step.user);
     case "restart":
       return undefined;
   }
