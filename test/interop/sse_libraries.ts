@@ -2,11 +2,11 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
-import { installOnce, stampOf } from "../runner/cache.ts";
-import { CACHE_ROOT, onPath, type Requirement, runSetup } from "../runner/mod.ts";
+import { onPath, type Requirement } from "../runner/mod.ts";
 import { librariesFromNpm } from "../runner/packages.ts";
 import type { Context } from "./context.ts";
 import { Program } from "./forms.ts";
+import { javaProgram } from "./java.ts";
 import { pythonWith } from "./python.ts";
 import { goProgram, INTEROP_DIRECTORY, programPath } from "./tools.ts";
 
@@ -16,7 +16,7 @@ export interface Follower {
 }
 
 const SOURCES = join(INTEROP_DIRECTORY, "clients", "sse");
-const JARS = join(CACHE_ROOT, "programs", "maven-spring-webflux");
+const SPRING = javaProgram("sse", "Follow.java");
 const PYTHON = pythonWith("sse", "httpx==0.28.1", "httpx-sse==0.4.3", "requests==2.34.2", "sseclient-py==2.1.2");
 const NPM_VERSIONS = {
   "event-source-polyfill": "1.0.31",
@@ -25,19 +25,8 @@ const NPM_VERSIONS = {
 };
 type NpmLibrary = keyof typeof NPM_VERSIONS;
 
-const SPRING: Requirement = {
-  provide: () =>
-    installOnce(JARS, stampOf(SOURCES, ["pom.xml"]), () => {
-      const goal = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies";
-      runSetup(
-        ["mvn", "-B", "-q", `-Dmaven.repo.local=${JARS}/repository`, `-DoutputDirectory=${JARS}`, goal],
-        SOURCES,
-      );
-    }),
-};
-
 export const SSE_LIBRARIES: Requirement[] = [
-  ...["node", "java"].map(onPath),
+  onPath("node"),
   PYTHON,
   goProgram("sse"),
   SPRING,
@@ -72,10 +61,9 @@ export async function followWithAll(context: Context, url: string, openPage: () 
 /** Starts the libraries that limit the size of an event. */
 export function followWithLimited(context: Context, url: string, eventSizeMax?: number): Follower[] {
   const args = eventSizeMax === undefined ? [url] : [url, String(eventSizeMax)];
-  const java = ["java", "-XX:TieredStopAtLevel=1", "-cp", `${JARS}/*`, join(SOURCES, "Follow.java")];
   return [
     ...["r3labs/sse", "go-sse"].map((name) => launch(context, name, [programPath("sse"), name, ...args])),
-    launch(context, "WebClient", [...java, ...args]),
+    launch(context, "WebClient", [...SPRING.command, ...args]),
   ];
 }
 

@@ -101,7 +101,7 @@ export async function hostile(trial: Trial): Promise<void> {
 }
 
 /** Access control with the key app/theme, which alice may read. Passwords are the names of the users. */
-async function guard(url: string): Promise<Client> {
+export async function guard(url: string): Promise<Client> {
   const open = connect(url);
   await open.put("app/theme", "dark");
   for (const name of USERS) {
@@ -114,7 +114,7 @@ async function guard(url: string): Promise<Client> {
   return connect(url, { user: "root", password: "root" });
 }
 
-async function signIn(page: Page, url: string, name: string): Promise<void> {
+export async function signIn(page: Page, url: string, name: string): Promise<void> {
   await page.goto(`${url}/console/`);
   await page.getByLabel("User").fill(name);
   await page.getByLabel("Password").fill(name);

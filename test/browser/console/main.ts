@@ -16,6 +16,7 @@ import { useEveryScreen } from "./every_screen.ts";
 import { everyday } from "./everyday.ts";
 import { hostile, NAMES } from "./hostile.ts";
 import { much } from "./much.ts";
+import { restart } from "./restart.ts";
 import { rollback } from "./rollback.ts";
 import { secret } from "./secret.ts";
 import { Trial } from "./trial.ts";
@@ -34,7 +35,7 @@ setTimeout(() => {
 
 try {
   await useEveryScreen(trial, isWanted);
-  for (const story of [everyday, drafts, secret, rollback, cluster, hostile, much]) {
+  for (const story of [everyday, drafts, restart, secret, rollback, cluster, hostile, much]) {
     await trial.clear();
     if (isWanted(story.name)) await story(trial);
   }

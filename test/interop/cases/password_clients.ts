@@ -1,0 +1,65 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { until } from "../../harness/until.ts";
+import { Process } from "../../processes/process.ts";
+import { expectMatch, SecretCluster } from "../cluster/secret_cluster.ts";
+import type { Case } from "../context.ts";
+import { javaProgram } from "../java.ts";
+import { CLIENT_DIRECTORY, NODE_ETCD3 } from "./node_client.ts";
+
+const JETCD = javaProgram("jetcd", "Hold.java");
+const COMMANDS = { etcd3: ["node", join(CLIENT_DIRECTORY, "hold.mjs")], jetcd: JETCD.command };
+const TTL_SECONDS = 15;
+/** Both clients renew after a third of the TTL, so this many renewals outlast it. */
+const RENEWAL_COUNT = 4;
+
+/** Neither client logs in again for a keep-alive, so each depends on the token of its first login. */
+export const passwordClients: Case[] = Object.entries(COMMANDS).map(([client, command]) => ({
+  name: `${client}_rolling_restart`,
+  about: `${client} with a password keeps its lease and its watch through a rolling restart of a cluster with a secret`,
+  nightly: "needs an outside client, and waits for a lease's TTL",
+  needs: [client === "jetcd" ? JETCD : NODE_ETCD3],
+  isTimed: true,
+  async run(context) {
+    const cluster = new SecretCluster(context), flags = ["--secret-file", cluster.secretFile];
+    await cluster.setSecrets(await cluster.keelson("secret", "new"));
+    await cluster.found(cluster.seats, "https", flags);
+    await cluster.asRoot("role", "add", "app");
+    await cluster.asRoot("role", "grant-permission", "app", "--prefix", "read", "app/");
+    await cluster.asRoot("user", "add", "app:word");
+    await cluster.asRoot("user", "grant-role", "app", "app");
+    const ca = cluster.path("ca.crt"), urls = cluster.seats.map((seat) => `https://${seat.client}`).join();
+    writeFileSync(ca, await cluster.keelson("cert", "ca", ...flags));
+
+    const holder = context.adopt(new Process(cluster.path(`${client}.log`)));
+    holder.launch([...command, urls, ca, "app", "word", "app/", `${TTL_SECONDS}`]);
+    const printed = (start: string) => holder.logLines().filter((line) => line.startsWith(start));
+    const renews = (count: number) => {
+      const total = printed("renewed").length + count;
+      return holder.reaches(() => printed("renewed").length >= total, "renews its lease", {});
+    };
+    await renews(1);
+    await until(async () => {
+      await cluster.asRoot("put", "app/ready", "");
+      return printed("app/ready").length > 0;
+    }, `${client} watches`);
+
+    const keys: string[] = [];
+    const put = async (key: string) => {
+      await cluster.asRoot("put", key, "");
+      keys.push(key);
+    };
+    for (const seat of cluster.seats) {
+      await cluster.launch(seat, ["https"], flags);
+      await cluster.ready(seat);
+      await put(`app/after-${seat.name}`);
+    }
+    await renews(RENEWAL_COUNT);
+    await put("app/after-ttl");
+    await holder.logs("app/after-ttl");
+
+    expectMatch("the events", printed("app/after-").join(), new RegExp(`^${keys.join()}$`));
+    const lease = BigInt(printed("renewed")[0].split(" ")[1]).toString(16);
+    expectMatch("the first lease", await cluster.asRoot("lease", "timetolive", lease), /remaining\(\d+s\)/);
+  },
+}));
