@@ -157,8 +157,12 @@ export class Connection {
   }
 
   /** One unary call; the answer is undefined unless the code is 0. */
-  async unary(path: string, request: Uint8Array): Promise<{ status: Status; answer: Uint8Array | undefined }> {
-    const stream = this.open(path);
+  async unary(
+    path: string,
+    request: Uint8Array,
+    fields: Fields = [],
+  ): Promise<{ status: Status; answer: Uint8Array | undefined }> {
+    const stream = this.open(path, fields);
     let answer: Uint8Array | undefined;
     stream.onMessage = (message) => answer = message.slice();
     stream.sendMessage(request, true);
@@ -248,6 +252,7 @@ export class Connection {
     this.#block = [];
     const fields = new Map(this.#decoder.decode(block, 0, block.length).fields.map(({ name, value }) => [name, value]));
     const code = fields.get("grpc-status");
+    if (code !== undefined && stream !== undefined) stream.trailers = fields;
     if (code !== undefined) stream?.finish(Number(code), decodeURIComponent(fields.get("grpc-message") ?? ""));
     else if (isEnd) stream?.finish(LOST, `HTTP status ${fields.get(":status")}`);
     else stream?.onHeaders?.(fields);
@@ -292,6 +297,7 @@ export class ClientStream {
   onMessage: ((message: Uint8Array) => void) | undefined;
   /** Instead of `onMessage`: the bytes as they come, prefixes included. */
   onData: ((bytes: Uint8Array) => void) | undefined;
+  trailers: Iterable<[string, string]> = [];
   /** Bytes of DATA frames so far. */
   receivedSize = 0;
   consumed = 0;
