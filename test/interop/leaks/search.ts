@@ -38,7 +38,8 @@ interface Call {
   readonly path: string;
   readonly send: Send;
   readonly isStream: boolean;
-  readonly isRead: boolean;
+  /** Root can send it too, without changing what the caller gets. */
+  readonly isShareable: boolean;
   /** It asks for one thing, so its first message shows that all of it has begun. */
   readonly isSingle: boolean;
   describe(): string;
@@ -122,11 +123,12 @@ class Search {
     const { input, methodKind } = method, path = pathOf(method);
     const { effect } = declaredMethods.get(path)!;
     const request = this.#requests.message(input), isStream = methodKind !== "unary";
+    const claimsStreamId = "streamId" in request && (request.streamId as Uint8Array).length > 0;
     return {
       path,
       send: PROTOCOLS[protocol](method, [request]),
       isStream,
-      isRead: effect === "read",
+      isShareable: effect === "read" && !claimsStreamId,
       isSingle: isStream && isSingle(input, request),
       describe: () => `over ${protocol}: ${toJsonString(input, request)}`,
     };
@@ -138,7 +140,7 @@ class Search {
       path,
       send: plainHttp(path, init),
       isStream: path.includes("&watch"),
-      isRead: init.method === "GET",
+      isShareable: init.method === "GET",
       isSingle: true,
       describe: () => JSON.stringify(init),
     };
@@ -146,7 +148,7 @@ class Search {
 
   async #compare(call: Call, caller: string, endpoint: Endpoint): Promise<{ difference: string; isServed: boolean }> {
     // Root goes first, so that caches and shared streams hold what the caller must not get.
-    const ofRoot = call.isRead && this.#draw.chance(0.3) ? await this.#begin(call, "root", endpoint) : [];
+    const ofRoot = call.isShareable && this.#draw.chance(0.3) ? await this.#begin(call, "root", endpoint) : [];
     const views = await this.#begin(call, caller, endpoint);
     if (call.isStream) await this.#writeDuring(call, views);
     const result = { difference: differenceOf(views), isServed: views[0].messageCount > 0 };
