@@ -50,6 +50,8 @@ test.each([0, 1])("with %d front threads, a client certificate over HTTP is told
     expect(await curl(path, ...flags)).toContain('user name is empty"');
     expect(await curl(path, ...flags, ...certificate)).toContain("a login only over gRPC");
   }
+  // Patroni logs in with its password only after this exact message.
+  expect(await curl(calls[0], ...json, ...certificate)).toContain('"message":"etcdserver: user name is empty"');
   expect(await curl("/kv/a", "--http1.1", ...certificate)).toMatch(/ 401 .*only over gRPC.*"USER_NAME_IS_EMPTY"/s);
 }, 60_000);
 

@@ -6,7 +6,7 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { MemoryBudget } from "../../transport/admission/mod.ts";
 import {
   type Call,
-  Code,
+  type Code,
   factsOf,
   ForwardedStreamCall,
   ForwardedUnaryCall,
@@ -14,14 +14,11 @@ import {
   RpcError,
   type StreamCall,
   type UnaryCall,
+  withHint,
 } from "../../transport/rpc/call/mod.ts";
 
-/** The text up to the comma is the reason, by which a client that also has a password knows to log in. */
-const NO_LOGIN = new RpcError(
-  Code.INVALID_ARGUMENT,
-  "etcdserver: user name is empty, because a client certificate is a login only over gRPC " +
-    "(a browser would show it for any page); log in, and send the token in the Authorization header",
-);
+const HINT = "because a client certificate is a login only over gRPC (a browser would show it for any page); " +
+  "log in, and send the token in the Authorization header";
 
 export class UnusedCertificates {
   /** By the budget of a connection: its certificate until the first call without a token, and then whether that has a name. */
@@ -52,7 +49,7 @@ export class UnusedCertificates {
     return { ...method, handle };
   }
 
-  /** etcd's gateway requires a certificate without a common name, and its clients keep etcd's exact text. */
+  /** A certificate without a name, as etcd's gateway requires it, is not meant as a login. */
   #isReliedOn({ budget, metadata }: Call): boolean {
     const shown = this.#shown.get(budget);
     if (!shown || (metadata.get("token") ?? metadata.get("authorization")) !== undefined) return false;
@@ -76,18 +73,22 @@ function handleExplained<Own extends Call>(
 }
 
 function explained<Reason>(reason: Reason): Reason | RpcError {
-  return reason instanceof RpcError && factsOf(reason).reason === "USER_NAME_IS_EMPTY" ? NO_LOGIN : reason;
+  return reason instanceof RpcError && factsOf(reason).reason === "USER_NAME_IS_EMPTY"
+    ? withHint(reason, HINT)
+    : reason;
 }
 
 class ExplainedUnaryCall extends ForwardedUnaryCall {
   override fail(code: Code, message: string, details?: Uint8Array): void {
-    super.fail(code, explained(new RpcError(code, message, details)).message, details);
+    const error = explained(new RpcError(code, message, details));
+    super.fail(code, error.message, error.details);
   }
 }
 
 class ExplainedStreamCall extends ForwardedStreamCall {
   override fail(code: Code, message: string, details?: Uint8Array): void {
-    super.fail(code, explained(new RpcError(code, message, details)).message, details);
+    const error = explained(new RpcError(code, message, details));
+    super.fail(code, error.message, error.details);
   }
 
   override abort(cause: RpcError): void {

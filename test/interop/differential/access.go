@@ -413,7 +413,7 @@ func (a *accessGenerator) closeStream(at int) {
 	a.streams = slices.Delete(a.streams, at, at+1)
 }
 
-// restart ends both servers: simple tokens end with them, users and roles do not.
+// restart ends both servers: the sessions lose their simple tokens, and users and roles stay.
 func (a *accessGenerator) restart(kill bool) {
 	a.attempt(func() error { return a.generator.restart(kill) })
 	for session := range nobodySession {

@@ -378,6 +378,14 @@ func (e *executor) restart(s *step) error {
 		// etcd applies again, at its next start, what it has not saved by now, logins included.
 		time.Sleep(2 * batchInterval)
 	}
+	// A restart ends etcd's simple tokens, but not the subject's. So its sessions get one that was never issued.
+	tokens := &e.pair.servers[SUBJECT].tokens
+	tokens.Range(func(session, token any) bool {
+		if tokenPattern.MatchString(token.(string)) {
+			tokens.Store(session, "0"+token.(string)[1:])
+		}
+		return true
+	})
 	return e.pair.restart(signal)
 }
 

@@ -6,6 +6,7 @@ import type { HttpField } from "../../../io/net.ts";
 import {
   Code,
   errorInfoJson,
+  messageWithoutHint,
   retryAfterHeader,
   retryAfterMs,
   RpcError,
@@ -22,9 +23,9 @@ export function httpStatusOf(code: Code): number {
   return HTTP_STATUS[code] ?? 500;
 }
 
-/** `{"code":5,"message":"Not Found"}`: a google.rpc.Status. Only Keelson's own errors have details. */
+/** `{"code":5,"message":"Not Found"}`: a google.rpc.Status. Only Keelson's own errors and hints have details. */
 export function statusJson(status: RpcError): string {
-  const message = status.message === "" ? "" : `,"message":${JSON.stringify(status.message)}`;
+  const message = status.message === "" ? "" : `,"message":${JSON.stringify(messageWithoutHint(status))}`;
   const info = errorInfoJson(status);
   const details = info
     ? `,"details":${JSON.stringify([{ "@type": `type.googleapis.com/${ERROR_INFO}`, ...info }])}`

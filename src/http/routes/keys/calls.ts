@@ -46,8 +46,7 @@ export class Calls {
     this.budget = budget;
     this.#request = request;
     const token = headers.get("authorization"), trace = headers.get("traceparent");
-    // In HTTP, the case of a scheme does not matter.
-    if (token !== undefined) this.metadata.set("authorization", token.replace(/^bearer +/i, "Bearer "));
+    if (token !== undefined) this.metadata.set("authorization", token);
     if (trace !== undefined) this.metadata.set("traceparent", trace);
     if (headers.get("hasleader") === "true") this.metadata.set("hasleader", "true");
   }

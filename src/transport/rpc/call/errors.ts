@@ -36,15 +36,22 @@ export interface OwnErrorOptions {
 
 export function ownError(reason: OwnReason, { detail = "", metadata, waitMs }: OwnErrorOptions = {}): RpcError {
   const { status, applied, text } = REASONS[reason];
-  const info = new WireWriter(128);
-  info.bytesField(ErrorInfoField.reason, utf8(reason));
-  info.bytesField(ErrorInfoField.domain, utf8(ERROR_DOMAIN));
-  for (const [name, value] of Object.entries({ applied, ...metadata })) {
-    info.messageField(ErrorInfoField.metadata, pair(name, utf8(value)));
-  }
-  const details = new Map([[ERROR_INFO, info.view()]]);
+  const details = new Map([[ERROR_INFO, errorInfo(reason, { applied, ...metadata })]]);
   if (waitMs !== undefined) details.set(RETRY_INFO, retryInfo(Math.ceil(waitMs)));
   return errorWithDetails(Code[status], text.replace("#", () => String(detail)), details);
+}
+
+/** One of etcd's errors, with `hint` at the end of its message and in its `ErrorInfo`. */
+export function withHint(error: RpcError, hint: string): RpcError {
+  const { reason, applied } = factsOf(error);
+  const details = new Map([[ERROR_INFO, errorInfo(reason, { applied, hint })]]);
+  return errorWithDetails(error.code, `${error.message}, ${hint}`, details);
+}
+
+/** For etcd's clients, some of which compare the whole text. */
+export function messageWithoutHint({ message, details }: RpcError): string {
+  const hint = errorInfoOf(detailsOf(details))?.metadata.hint;
+  return hint === undefined ? message : message.slice(0, -`, ${hint}`.length);
 }
 
 /** The client has too much of something, or the server too much to do. */
@@ -80,6 +87,16 @@ export function retryAfterMs(details: Uint8Array | undefined): number | undefine
 /** The value of an HTTP header Retry-After, which counts in whole seconds. */
 export function retryAfterHeader(waitMs: number): string {
   return String(Math.max(1, Math.ceil(waitMs / 1000)));
+}
+
+function errorInfo(reason: string, metadata: Readonly<Record<string, string>>): Uint8Array {
+  const info = new WireWriter(128);
+  info.bytesField(ErrorInfoField.reason, utf8(reason));
+  info.bytesField(ErrorInfoField.domain, utf8(ERROR_DOMAIN));
+  for (const [name, value] of Object.entries(metadata)) {
+    info.messageField(ErrorInfoField.metadata, pair(name, utf8(value)));
+  }
+  return info.view();
 }
 
 function retryInfo(waitMs: number): Uint8Array {

@@ -25,10 +25,12 @@ export {
   errorInfoJson,
   errorWithDetails,
   factsOf,
+  messageWithoutHint,
   ownError,
   retryAfterHeader,
   retryAfterMs,
   tryLater,
+  withHint,
 } from "./errors.ts";
 export { logFaultsTo, reportFault, statusOf, statusOfFault } from "./faults.ts";
 export { ForwardedStreamCall, ForwardedUnaryCall } from "./forward.ts";
