@@ -172,7 +172,6 @@ export function assemble(
     replicatesWith: (id) =>
       peers.isActiveSince(id, Infinity) && integrity.firstContact.admits(id) && !integrity.forkGuard.isForked(id),
     ask: (to, request) => peerClient.tokens(to, request),
-    saveState: () => checkpointer.saveNow(),
   });
 
   const serving: FacadeSubsystem = assembleFacade(core, {

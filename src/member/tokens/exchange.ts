@@ -26,7 +26,7 @@ interface Peer {
   /** When the last finished fetch began, and the last successful one. */
   askedMs: number;
   heardMs: number;
-  /** The end of its log at that time; Infinity if it does not say. */
+  /** The end of its log at that time; Infinity if it runs etcd or an earlier release. */
   lastIndex: number;
 }
 
@@ -47,6 +47,11 @@ export class TokenExchange {
   constructor(parts: TokenExchangeParts) {
     this.#parts = parts;
     this.#startedMs = parts.tasks.wallMs();
+  }
+
+  /** A peer is known to run etcd or an earlier release. */
+  get hasOtherProgram(): boolean {
+    return this.#peers.values().some(({ lastIndex }) => lastIndex === Infinity);
   }
 
   /** Responds to a peer. */
@@ -72,7 +77,7 @@ export class TokenExchange {
     await Promise.all(
       membership.list().filter(({ id }) => id !== memberId).map(({ id }) => {
         const peer = this.#peers.get(id) ??
-          { cursor: WHOLE_TABLE, fetching: undefined, askedMs: -Infinity, heardMs: -Infinity, lastIndex: Infinity };
+          { cursor: WHOLE_TABLE, fetching: undefined, askedMs: -Infinity, heardMs: -Infinity, lastIndex: 0 };
         this.#peers.set(id, peer);
         return peer.fetching ??= this.#fetch(id, peer);
       }),

@@ -51,6 +51,8 @@ export class TokenFile {
   /** Durable once it resolves. Rejects with DiskError. */
   async remove(): Promise<void> {
     const { disk, dataDirectory } = this.#parts.options;
+    while (this.#writing !== undefined) await this.#writing;
+    this.#rewritten = undefined;
     if (await disk.stat(this.#path) === undefined) return;
     await disk.remove(this.#path);
     await disk.syncDirectory(`${dataDirectory}/member`);

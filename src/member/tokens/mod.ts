@@ -11,7 +11,7 @@
  * 1. A revocation is never exchanged. Each member derives it from its own log (`AuthStore.keepsTokens`), so an old row from a
  *    file or from a peer that was cut off cannot revive a token.
  * 2. Only a use extends a token's life. Sending, saving or loading a row does not, and neither does applying its login late.
- *    The exception is a login that etcd or an earlier release has proposed, whose time is unknown.
+ *    The time of a login that etcd or an earlier release has proposed is unknown, so its token follows etcd's rules.
  * 3. A row leaves the process only with a digest in the place of its token.
  * 4. A member reports an unknown token as invalid only when it has heard from its peers, or tried to. It asks them at a fixed
  *    interval, whatever tokens its clients present.

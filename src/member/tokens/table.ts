@@ -36,8 +36,10 @@ interface Row {
   expiresMs: number;
   /** No change of users up to this auth revision has revoked the token. */
   authRevision: number;
-  /** `expiresMs` at the last publication. Undefined while that is only a guess, which no peer must adopt. */
-  publishedMs: number | undefined;
+  /** `expiresMs` at the last publication. */
+  publishedMs: number;
+  /** Its login has no stamp, so the token may have expired long before this member applied it. It is neither sent nor saved. */
+  isLocal: boolean;
   /** Of its latest occurrence in the list of publications. */
   position: number;
   isRenewed: boolean;
@@ -78,15 +80,19 @@ export class TokenTable {
     return this.#firstPosition + this.#publications.length;
   }
 
+  /** The users who have a valid token. */
+  get usernames(): Set<string> {
+    const nowMs = this.#clock.monotonicMs();
+    return new Set(this.#byDigest.values().filter((row) => this.#isValid(row, nowMs)).map(({ username }) => username));
+  }
+
   addLogin({ token, username, request, isReplay, isWaitedFor }: AppliedLogin): void {
     const nowMs = this.#clock.monotonicMs(), { revision } = this.#keyspace.auth, stamp = stampOf(request);
     if (stamp === undefined) {
       if (isReplay) return;
-      // As in etcd, the TTL begins now. The login may be much older, so the row is not shared until the token is used.
+      // As in etcd, the TTL begins now.
       const digest = this.#digestOf(token);
-      if (!this.#byDigest.has(digest)) {
-        this.#add(digest, username, nowMs + this.ttlMs, revision).publishedMs = undefined;
-      }
+      if (!this.#byDigest.has(digest)) this.#add(digest, username, nowMs + this.ttlMs, revision).isLocal = true;
       return this.onLogin(token, this.ttlMs);
     }
     const remainingMs = Math.min(stamp.ttlMs, this.ttlMs) - (isWaitedFor ? 0 : this.ageOf(stamp.wallMs));
@@ -125,9 +131,9 @@ export class TokenTable {
         if (expiresMs > nowMs) this.#add(digest, username, expiresMs, authRevision);
         continue;
       }
-      const wasValid = this.#isValid(row, nowMs), isGuess = row.publishedMs === undefined && !row.isRenewed;
+      const wasValid = this.#isValid(row, nowMs);
       row.authRevision = Math.max(row.authRevision, authRevision);
-      if (isGuess || expiresMs > row.expiresMs) this.#renew(row, expiresMs);
+      if (expiresMs > row.expiresMs) this.#renew(row, expiresMs);
       // Readers have skipped it while it was invalid.
       if (!wasValid && this.#isValid(row, nowMs)) this.#publish(row);
     }
@@ -139,7 +145,7 @@ export class TokenTable {
     let next = Math.max(position, this.#firstPosition);
     for (; next < this.endPosition && rows.length < ROWS_PER_READ; next++) {
       const row = this.#publications[next - this.#firstPosition];
-      if (row.position !== next || row.publishedMs === undefined || !this.#isValid(row, nowMs)) continue;
+      if (row.position !== next || row.isLocal || !this.#isValid(row, nowMs)) continue;
       rows.push([row.digest, row.username, Math.floor(row.expiresMs - nowMs), row.authRevision]);
     }
     return { rows, next, hasMore: next < this.endPosition };
@@ -149,10 +155,15 @@ export class TokenTable {
   publishRenewals(ageMs: number): void {
     const dueMs = this.#clock.monotonicMs() + this.ttlMs - ageMs;
     this.#renewed = this.#renewed.filter((row) => {
-      if ((row.publishedMs ?? dueMs) > dueMs) return true;
+      if (row.publishedMs > dueMs) return true;
       if (this.#byDigest.get(row.digest) === row) this.#publish(row);
       return row.isRenewed = false;
     });
+  }
+
+  /** Ends the tokens whose logins have no stamp. */
+  expireLocal(): void {
+    for (const row of this.#byDigest.values()) if (row.isLocal) row.expiresMs = -Infinity;
   }
 
   /** Drops the tokens that expire by `endMs`, as far as they are the least recently published, and those above the limit. */
@@ -187,7 +198,8 @@ export class TokenTable {
       token: undefined,
       expiresMs,
       authRevision,
-      publishedMs: undefined,
+      publishedMs: expiresMs,
+      isLocal: false,
       position: 0,
       isRenewed: false,
     };

@@ -1,5 +1,9 @@
+import { create, toBinary } from "@bufbuild/protobuf";
+import { base64 } from "../../base/bytes.ts";
 import { hasServed } from "../../cluster/membership/mod.ts";
+import { AuthUserChangePasswordRequestSchema } from "../../gen/etcdserverpb/auth_pb.ts";
 import { within } from "../../io/clock.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { Core, MemberError, Patience } from "../core/mod.ts";
 import { TokenExchange, type TokenExchangeParts } from "./exchange.ts";
 import { TokenFile, type TokenFileParts } from "./file.ts";
@@ -15,10 +19,10 @@ const WAITERS_MAX = 16_384;
 const SIMPLE_TOKEN = /^[^.]{0,64}\.(\d{1,20})$/;
 
 export interface SimpleTokensParts
-  extends TokenFileParts, Omit<TokenExchangeParts, "onFetched">, Pick<Core, "replica" | "linearizableRead"> {
-  /** Makes a checkpoint. */
-  readonly saveState: () => Promise<void>;
-}
+  extends
+    TokenFileParts,
+    Omit<TokenExchangeParts, "onFetched">,
+    Pick<Core, "replica" | "linearizableRead" | "propose"> {}
 
 interface Waiter {
   readonly sinceMs: number;
@@ -56,28 +60,23 @@ export class SimpleTokens {
     return this.#table.ttlMs;
   }
 
-  /** Reads the file. A new, restored or forced cluster begins without tokens. Rejects with DiskError. */
+  /** Reads the file. A new or restored cluster begins without tokens. Rejects with DiskError. */
   async load(): Promise<void> {
-    const { options, raft } = this.#parts;
-    await (hasServed(raft.term) && !options.forcesNewCluster ? this.#file.load() : this.#file.remove());
+    await (hasServed(this.#parts.raft.term) ? this.#file.load() : this.#file.remove());
     this.#phase = "loaded";
   }
 
   /** Call it once this member has caught up with the log, and before it serves clients. */
   async start(): Promise<void> {
-    const { options, tasks, table, saveState } = this.#parts;
+    const { options, tasks, table } = this.#parts;
     if (options.signedTokens !== undefined) return;
-    if (options.forcesNewCluster && table.count > 0) {
-      // The replay has issued tokens whose revocation may be among the lost entries. No later start must replay them.
-      table.dropExpired(Infinity);
-      await this.#file.saveAll();
-      await this.#file.remove();
-      await saveState();
-    }
+    if (options.forcesNewCluster) await this.#revokeAll();
     this.#phase = "started";
     tasks.every(table.publishIntervalMs, () => this.#renewOpenStreams());
     tasks.every(Math.min(INTERVAL_MS, table.publishIntervalMs), () => this.#tick());
     await this.fetchAll();
+    // The log may hold logins of any age from before an upgrade. Beside etcd, some of their tokens may be in use.
+    if (!this.#exchange.hasOtherProgram) table.expireLocal();
   }
 
   /** Renews a token, and returns its user. Undefined if it is not valid, as far as this member knows. */
@@ -124,6 +123,26 @@ export class SimpleTokens {
   stop(): Promise<void> {
     this.#table.publishRenewals(0);
     return this.save();
+  }
+
+  /**
+   * A forced cluster may have lost the entries that revoked a token, and its log still has the logins. Setting each password to
+   * its current hash revokes the tokens in that log, so also at members that join later.
+   */
+  async #revokeAll(): Promise<void> {
+    const { keyspace, table, propose, log } = this.#parts, schema = AuthUserChangePasswordRequestSchema;
+    for (const name of table.usernames) {
+      const user = keyspace.auth.user(name);
+      if (user === undefined) continue;
+      const request = toBinary(schema, create(schema, { name, hashedPassword: base64(user.password) }));
+      const error = await new Promise<string | undefined>((resolve) =>
+        propose(RaftOperation.AUTH_USER_CHANGE_PASSWORD, request, (outcome, error) => resolve(error ?? outcome?.error))
+      );
+      if (error !== undefined) log.warn("cannot revoke a user's tokens; set its password", { user: name, error });
+    }
+    // A row may have come from a peer that was ahead, and its auth revision would hide these revocations.
+    table.dropExpired(Infinity);
+    await this.#file.remove();
   }
 
   #tick(): void {

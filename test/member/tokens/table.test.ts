@@ -22,14 +22,12 @@ function logIn(token: string, fields: object = {}): boolean {
   return table.recognize(token);
 }
 
-test("a login of etcd is shared only after a use, and is not replayed", () => {
+test("a login of etcd is neither replayed nor shared, since its age is unknown", () => {
   expect(logIn("old.1", { request: EMPTY_BYTES, isReplay: true })).toBe(false);
   logIn("new.2", { request: EMPTY_BYTES });
+  expect(table.use("new.2")).toBe("ann");
   table.publishRenewals(0);
   expect(table.read(0).rows).toEqual([]);
-  expect(table.use("new.2")).toBe("ann");
-  table.publishRenewals(table.publishIntervalMs);
-  expect(table.read(0).rows).toHaveLength(1);
 });
 
 test("a token in constant use is published ten times in a TTL", async () => {

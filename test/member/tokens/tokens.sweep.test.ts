@@ -1,12 +1,15 @@
+import { create, toBinary } from "@bufbuild/protobuf";
 import { afterEach, expect, spyOn, test } from "bun:test";
 import { latin1, utf8 } from "../../../src/base/bytes.ts";
 import { MessageType } from "../../../src/cluster/raft/mod.ts";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
+import { InternalAuthenticateRequestSchema } from "../../../src/gen/etcdserverpb/raft_internal_pb.ts";
 import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
-import type { Member, MemberOptions } from "../../../src/member/mod.ts";
+import { ANONYMOUS, type Member, type MemberOptions } from "../../../src/member/mod.ts";
 import { Code, RpcError } from "../../../src/transport/rpc/call/mod.ts";
+import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 import { MEMBER_DEFAULTS } from "../../harness/member.ts";
@@ -204,6 +207,32 @@ test("a forced cluster begins without tokens, and its next start does not bring 
     await startStopped({ forcesNewCluster });
     await expectEverywhere(token, INVALID);
   }
+});
+
+test("a member that joins a forced cluster revives no token, and passwords still work", async () => {
+  const token = await start(1, { tokenTtlMs: 10 * TTL_MS });
+  kill(leader);
+  await startStopped({ forcesNewCluster: true });
+  await cluster.add("m2", false, leader);
+  await cluster.ready();
+  await cluster.clock.advance(2000);
+  await expectEverywhere(token, INVALID);
+  await expectEverywhere(await logIn(), VALID);
+});
+
+test("a member that joins after an upgrade revives no token of the earlier release", async () => {
+  await start(1);
+  const schema = InternalAuthenticateRequestSchema;
+  const login = toBinary(schema, create(schema, { name: "ann", simpleToken: "old" }));
+  const token = `old.${leader.running.raftStatus.appliedIndex}`;
+  await cluster.clockUntilSettled((done) =>
+    leader.running.facade.propose(ANONYMOUS, RaftOperation.AUTHENTICATE, login, done)
+  );
+  await expectEverywhere(token, VALID);
+  await cluster.clock.advance(TTL_MS);
+  await cluster.add("m2", false, leader);
+  await cluster.ready();
+  await expectEverywhere(token, INVALID);
 });
 
 test.each([-3_600_000, 3_600_000])("a new token works at a member whose clock is off by %d ms", async (offsetMs) => {
