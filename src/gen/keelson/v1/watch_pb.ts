@@ -335,9 +335,9 @@ export const Watch: GenService<{
    * ObserveResponse says how to apply the messages to a map.
    *
    * The call never ends with success, so give it no deadline. After UNAUTHENTICATED, log in and call again.
-   * PERMISSION_DENIED and INVALID_ARGUMENT are permanent. After any other error, usually UNAVAILABLE, wait about a second
-   * and call again with the last `position`, at any member. A message arrives at least every 15 seconds, so treat a longer
-   * silence as such an error.
+   * PERMISSION_DENIED is permanent. After any other error, usually UNAVAILABLE, wait about a second and call again with the
+   * last `position`, at any member. That includes INVALID_ARGUMENT for a request that has worked, since some libraries report
+   * a broken connection that way. A message arrives at least every 15 seconds, so treat a longer silence as an error too.
    *
    * @generated from rpc keelson.v1.Watch.Observe
    */
