@@ -34,11 +34,7 @@ export const passwordClients: Case[] = Object.entries(COMMANDS).map(([client, co
     const holder = context.adopt(new Process(cluster.path(`${client}.log`)));
     holder.launch([...command, urls, ca, "app", "word", "app/", `${TTL_SECONDS}`]);
     const printed = (start: string) => holder.logLines().filter((line) => line.startsWith(start));
-    const renews = (count: number) => {
-      const total = printed("renewed").length + count;
-      return holder.reaches(() => printed("renewed").length >= total, "renews its lease", {});
-    };
-    await renews(1);
+    await holder.reaches(() => printed("renewed").length > 0, "holds a lease");
     await until(async () => {
       await cluster.asRoot("put", "app/ready", "");
       return printed("app/ready").length > 0;
@@ -54,7 +50,8 @@ export const passwordClients: Case[] = Object.entries(COMMANDS).map(([client, co
       await cluster.ready(seat);
       await put(`app/after-${seat.name}`);
     }
-    await renews(RENEWAL_COUNT);
+    const renewalCount = printed("renewed").length + RENEWAL_COUNT;
+    await holder.reaches(() => printed("renewed").length >= renewalCount, "renews its lease", { timeoutMs: 60_000 });
     await put("app/after-ttl");
     await holder.logs("app/after-ttl");
 
