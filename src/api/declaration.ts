@@ -39,7 +39,7 @@ export interface Declaration<Request, Response> {
   readonly access: Access;
   /** A guest may use it to read the keys that `--auth-guest-role` makes public. In other methods a guest has no permission. */
   readonly servesGuests?: true;
-  /** A gRPC proxy may call it on its own behalf, although its certificate names no user. */
+  /** A trusted certificate is enough even if it names no user, as that of a gRPC proxy or of a health check. */
   readonly servesProxies?: true;
   readonly effect: Effect | ((request: Request) => "read" | "write");
   /** Default: the audit log records only the method, the caller and the result. */

@@ -77,7 +77,7 @@ export { type AutopilotEvent, Level, neededCapacity, neededMemory, unevictableSi
 export { needsOf } from "./database/mod.ts";
 export { Member } from "./member.ts";
 export { type Declarations, type DeclaredRole, Provisioner, type ProvisioningReport } from "./provisioning/mod.ts";
-export { ANONYMOUS, type Caller, clientNameOf, ReplaceableCaller, usersOf } from "./core/mod.ts";
+export { ANONYMOUS, type Caller, clientNameOf, isNameless, ReplaceableCaller, usersOf } from "./core/mod.ts";
 export {
   LEASES_PER_STEP,
   type LoginError,

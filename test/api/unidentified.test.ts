@@ -8,6 +8,7 @@ import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { Cluster } from "../../src/gen/etcdserverpb/cluster_pb.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../src/gen/etcdserverpb/lease_pb.ts";
+import { Maintenance } from "../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../src/gen/etcdserverpb/watch_pb.ts";
 import type { MemberOptions } from "../../src/member/mod.ts";
 import type { ClientLimits } from "../../src/transport/admission/mod.ts";
@@ -16,6 +17,7 @@ import { type Shown, TestMember } from "../harness/member.ts";
 import { enableAccess, logIn, plainReason, withToken } from "../harness/users.ts";
 
 const NO_USER = "etcdserver: user name is empty", INVALID = "etcdserver: invalid auth token";
+const DENIED = "etcdserver: permission denied";
 const TOKEN_TTL_MS = 10_000, key = utf8("a"), A = { key };
 const CREATE = { requestUnion: { case: "createRequest", value: A } } as const;
 const NAMELESS = { certificate: utf8("") }, ROOT = { certificate: utf8("root") };
@@ -77,13 +79,13 @@ async function askAll(shown: Shown): Promise<Record<string, string>> {
 
 describe.each<[string, () => Shown | Promise<Shown>, string]>([
   ["no credential", () => ({}), NO_USER],
-  ["a certificate without a name", () => NAMELESS, NO_USER],
-  ["a proxy's certificate", () => ({ ...ROOT, ...PROXIED }), NO_USER],
+  ["a certificate without a name", () => NAMELESS, DENIED],
+  ["a proxy's certificate", () => ({ ...ROOT, ...PROXIED }), DENIED],
   ["a wrong token", () => withToken("wrong.1"), INVALID],
   ["a token from the future", () => withToken("wrong.99999"), INVALID],
   ["an expired token", expiredToken, INVALID],
   ["a wrong signature", () => withToken("a.b.c"), INVALID],
-  ["an OIDC token without a user", () => withToken("of.a.stranger"), "etcdserver: permission denied"],
+  ["an OIDC token without a user", () => withToken("of.a.stranger"), DENIED],
 ])("a caller with %s", (_, show, refusal) => {
   test("causes no entry by any method, and uses no lease", async () => {
     await start();
@@ -129,10 +131,27 @@ test("as in etcd, a caller without a credential who asks about itself is not fou
   expect(await server.errorOf(Auth.method.userGet, { name: "" })).toBe("9 etcdserver: user name not found");
 });
 
-test("a proxy lists the members for itself, but not for a client without a token", async () => {
+test("a certificate without a name passes etcd's health checks, also through a proxy", async () => {
   await start();
-  expect(await ask(Cluster.method.memberList, NAMELESS)).toBe("");
-  expect(await ask(Cluster.method.memberList, { ...NAMELESS, ...PROXIED })).toBe(NO_USER);
+  for (const shown of [NAMELESS, { ...NAMELESS, ...PROXIED }]) {
+    expect(await ask(KV.method.range, shown)).toBe(DENIED);
+    for (const rpc of [Cluster.method.memberList, Maintenance.method.alarm, Maintenance.method.status]) {
+      expect(await ask(rpc, shown)).toBe("");
+    }
+  }
+});
+
+test("where guests are confined, `auth disable` gives a token's open streams nothing", async () => {
+  await start({ guestRole: "guest", confinesGuests: true });
+  const ann = await logIn(server, "ann");
+  const [watching, empty] = [0, 1].map(() => server.stream(Watch.method.watch, undefined, ann));
+  watching.send(CREATE);
+  await watching.next();
+  await server.call(Auth.method.authDisable, {}, ROOT);
+  await server.call(KV.method.put, A, ROOT);
+  await expect(watching.next()).rejects.toMatchObject({ code: Code.UNAVAILABLE });
+  empty.send(CREATE);
+  expect(plainReason((await empty.next())!.cancelReason)).toBe(INVALID);
 });
 
 test("no method gives a confined guest more after `auth disable`", async () => {

@@ -1,4 +1,4 @@
-import type { Caller, StateFacade } from "../../member/mod.ts";
+import { type Caller, isNameless, type StateFacade } from "../../member/mod.ts";
 import { fromApply } from "../errors.ts";
 import type { EitherCall, ServiceMethod } from "../service.ts";
 
@@ -9,7 +9,7 @@ export function withAccessChecks(methods: readonly ServiceMethod[], facade: Stat
     if (required === "open" || required === "request") return method;
     const handle = (call: EitherCall, request: Uint8Array, caller: Caller) => {
       const denied = required === "admin" ? facade.access.checkAdmin(caller) : facade.access.checkUser(caller);
-      if (denied !== undefined && !(method.servesProxies && caller.proof === "certificate")) throw fromApply(denied);
+      if (denied !== undefined && !(method.servesProxies && isNameless(caller))) throw fromApply(denied);
       return method.handle(call, request, caller);
     };
     return { ...method, handle };

@@ -13,7 +13,7 @@ import { utf8 } from "../../base/bytes.ts";
 import { Permission_Type } from "../../gen/authpb/auth_pb.ts";
 import { Auth, AuthenticateResponseSchema, type AuthStatusResponseSchema } from "../../gen/etcdserverpb/auth_pb.ts";
 import { PASSWORD_SIZE_MAX } from "../../io/passwords.ts";
-import type { LoginError } from "../../member/mod.ts";
+import { isNameless, type LoginError } from "../../member/mod.ts";
 import { Code, ownError, type RpcError, tryLater } from "../../transport/rpc/call/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { AuditSubject } from "../declaration.ts";
@@ -51,7 +51,9 @@ export const authService = implement(Auth, ({ member: { facade } }: MemberHost) 
     effect: "read",
     // It needs no user, but a caller without one must not cause an entry.
     handle: (request, context) =>
-      context.caller.refusal === "user_empty" ? readStatus(context) : proposeStatus(request, context),
+      context.caller.refusal === "user_empty" || isNameless(context.caller)
+        ? readStatus(context)
+        : proposeStatus(request, context),
   },
   authenticate: {
     access: "open",

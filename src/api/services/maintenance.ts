@@ -12,15 +12,15 @@ import {
   SnapshotRequestSchema,
   type StatusResponseSchema,
 } from "../../gen/etcdserverpb/maintenance_pb.ts";
-import { type Member, shortVersion } from "../../member/mod.ts";
+import { isNameless, type Member, shortVersion } from "../../member/mod.ts";
 import { statusOfFault } from "../../transport/rpc/call/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import { ApiError, completion, fromApply, fromDowngrade, fromTransfer } from "../errors.ts";
+import { ApiError, completion, fromApply, fromDowngrade, fromMember, fromTransfer } from "../errors.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
 import { encoded } from "../implementation.ts";
 import { decoderOf } from "../request.ts";
-import { replicate } from "../writes/mod.ts";
+import { replicate, type WriteContext } from "../writes/mod.ts";
 import { Snapshots } from "./snapshot.ts";
 
 const setUp = (host: MemberHost) => {
@@ -35,6 +35,7 @@ export const maintenanceService = implement(Maintenance, setUp, {
     audit: ({ action, memberID }) => ({ about: { action: AlarmAction[action], member: idText(memberID) } }),
     handle(request, context) {
       const { facade, caller } = context, isRead = request.action === AlarmAction.GET;
+      if (isRead && isNameless(caller)) return readAlarms(request.alarm, context);
       const denied = isRead ? facade.access.checkUser(caller) : facade.access.checkAdmin(caller);
       if (denied !== undefined) throw fromApply(denied);
       return replicate(context, RaftOperation.ALARM, toBinary(AlarmRequestSchema, request), AlarmResponseSchema);
@@ -42,6 +43,7 @@ export const maintenanceService = implement(Maintenance, setUp, {
   },
   status: {
     access: "user",
+    servesProxies: true,
     effect: "read",
     onLearner: true,
     inQuarantine: true,
@@ -157,4 +159,14 @@ function memberStatus(member: Member): MessageInitShape<typeof StatusResponseSch
     storageVersion: member.storageVersion,
     downgradeInfo: downgrade?.isEnabled ? { enabled: true, targetVersion: downgrade.targetVersion } : {},
   };
+}
+
+/** `endpoint health` lists the alarms, and a caller who is no user must not cause an entry. */
+async function readAlarms(
+  type: number,
+  { facade, call }: WriteContext,
+): Promise<MessageInitShape<typeof AlarmResponseSchema>> {
+  const alarms = await facade.access.readAlarms(type, call);
+  if (typeof alarms === "string") throw fromMember(alarms);
+  return { alarms: alarms.map(({ memberId, type }) => ({ memberID: memberId, alarm: type })) };
 }

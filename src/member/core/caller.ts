@@ -14,7 +14,7 @@ export interface Caller {
   readonly usernames?: readonly string[];
   /** Set if the caller is unidentified: the error of its requests, by which its client knows to log in. */
   readonly refusal?: AuthError;
-  /** It is unidentified, and gains nothing while authentication is disabled. */
+  /** It gains nothing while authentication is disabled. */
   readonly isConfined?: boolean;
   /**
    * Through its groups a caller may be several users, but it makes each request as one: the first that `may` make it, or
@@ -26,6 +26,11 @@ export interface Caller {
 /** Whether permissions apply to the caller. Otherwise it may do everything. */
 export function isRestricted(auth: AuthStore, caller: Caller): boolean {
   return auth.isEnabled || caller.isConfined === true;
+}
+
+/** The caller has a trusted certificate that names no user. It may still ask for the cluster's members and health. */
+export function isNameless({ proof, refusal }: Caller): boolean {
+  return proof === "certificate" && refusal !== undefined;
 }
 
 /** Every user that the caller may act as. For showing and charging; a request needs one user. */

@@ -18,6 +18,7 @@ export {
   ANONYMOUS,
   type Caller,
   clientNameOf,
+  isNameless,
   isPatient,
   isRestricted,
   NO_DEADLINE,

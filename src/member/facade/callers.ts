@@ -60,11 +60,12 @@ export class Callers {
   /** A gateway or a proxy shows its own certificate for every client, so that names none of them. */
   #certified({ metadata, certificate }: Credentials): Caller | undefined {
     if (certificate === undefined) return undefined;
-    if (metadata.get(GATEWAY_SIGN) !== undefined || metadata.get(PROXY_METADATA) !== undefined) return undefined;
+    if (metadata.get(GATEWAY_SIGN) !== undefined) return undefined;
     const { certificateUser, guestRole } = this.#parts.access, username = certificateUser?.(certificate);
-    if (username) return new CertifiedCaller(this.#parts, username);
+    if (username && metadata.get(PROXY_METADATA) === undefined) return new CertifiedCaller(this.#parts, username);
     if (username === undefined || guestRole !== undefined) return undefined;
-    return new UnidentifiedCaller(this.#parts, "certificate", "user_empty");
+    // As in etcd. Health checks read a key, and take this error for success.
+    return new UnidentifiedCaller(this.#parts, "certificate", "permission_denied");
   }
 
   /** The caller of a token that names no user now is unidentified for the whole call. */
@@ -75,10 +76,7 @@ export class Callers {
       );
     }
     const user = caller.identify();
-    if (typeof user === "string") return new UnidentifiedCaller(this.#parts, caller.proof, user);
-    // Authentication may have been disabled while the token was checked.
-    const isUnchecked = user === NO_USER && this.#parts.access.confinesGuests;
-    return isUnchecked ? new UnidentifiedCaller(this.#parts, caller.proof, "invalid_auth_token") : caller;
+    return typeof user === "string" ? new UnidentifiedCaller(this.#parts, caller.proof, user) : caller;
   }
 
   #isSimple(token: string): boolean {
@@ -144,7 +142,12 @@ const BEARER = "Bearer ", ANY_BEARER = /^bearer /i;
 /** Three parts, as a simple token never has. */
 const SIGNED_TOKEN = /^[^.]*\.[^.]*\.[^.]*$/;
 
-type CallerParts = Pick<CallersParts, "clock" | "replica" | "tokens">;
+type CallerParts = Pick<CallersParts, "clock" | "replica" | "tokens" | "access">;
+
+/** The identity of a token whose call was open when authentication was disabled. */
+function whileDisabled({ access }: Pick<CallersParts, "access">): Requester | AuthError {
+  return access.confinesGuests ? "invalid_auth_token" : NO_USER;
+}
 
 class SimpleTokenCaller implements Caller {
   readonly credential: string;
@@ -159,9 +162,13 @@ class SimpleTokenCaller implements Caller {
     return "simple token";
   }
 
+  get isConfined(): boolean | undefined {
+    return this.#parts.access.confinesGuests;
+  }
+
   identify(): Requester | AuthError {
     const { tokens, replica: { keyspace: { auth } } } = this.#parts;
-    if (!auth.isEnabled) return NO_USER;
+    if (!auth.isEnabled) return whileDisabled(this.#parts);
     const username = tokens.userOf(this.credential);
     return username === undefined ? "invalid_auth_token" : auth.requesterOf(username);
   }
@@ -180,9 +187,13 @@ class SignedTokenCaller implements Caller {
     return "jwt";
   }
 
+  get isConfined(): boolean | undefined {
+    return this.#parts.access.confinesGuests;
+  }
+
   identify(): Requester | AuthError {
     const { clock, replica: { keyspace: { auth } } } = this.#parts;
-    if (!auth.isEnabled) return NO_USER;
+    if (!auth.isEnabled) return whileDisabled(this.#parts);
     const claims = this.credential;
     if (claims === undefined || clock.wallMs() >= claims.untilMs) return "invalid_auth_token";
     // Whatever changed since, it may be this user's password. etcd overlooks that where no key is concerned.
@@ -197,11 +208,11 @@ class SignedTokenCaller implements Caller {
  * request is made on behalf of a group that may make it.
  */
 class People {
-  readonly #parts: Pick<CallersParts, "clock" | "log" | "replica">;
+  readonly #parts: CallersParts;
   /** Looked up once after every change of users and roles. */
   readonly #found = new WeakMap<Person, FoundUsers>();
 
-  constructor(parts: Pick<CallersParts, "clock" | "log" | "replica">) {
+  constructor(parts: CallersParts) {
     this.#parts = parts;
   }
 
@@ -212,7 +223,8 @@ class People {
       if (typeof found !== "string") last = found.username;
       return found;
     };
-    return { proof: "oidc", credential: person, usernames: person.usernames, identify };
+    const isConfined = this.#parts.access.confinesGuests;
+    return { proof: "oidc", credential: person, usernames: person.usernames, isConfined, identify };
   }
 
   usersOf(person: Person): readonly Requester[] {
@@ -224,7 +236,7 @@ class People {
 
   #identify(person: Person, may: (requester: Requester) => boolean): Requester | AuthError {
     const { clock, replica: { keyspace: { auth } } } = this.#parts;
-    if (!auth.isEnabled) return NO_USER;
+    if (!auth.isEnabled) return whileDisabled(this.#parts);
     if (clock.wallMs() >= person.untilMs) return "invalid_auth_token";
     const users = this.usersOf(person);
     if (users.length === 0) return "permission_denied";

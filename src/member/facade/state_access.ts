@@ -1,5 +1,6 @@
 import { prefixEnd } from "../../base/bytes.ts";
 import { type AuthError, failsToReduce, type Permission } from "../../state/auth/mod.ts";
+import type { Alarm } from "../../state/keyspace/mod.ts";
 import {
   type AccessOptions,
   type Caller,
@@ -40,6 +41,11 @@ export class StateAccess {
   /** The state of authentication as of every acknowledged change, without an entry in the WAL. */
   async readStatus(call: Patience): Promise<{ readonly isEnabled: boolean; readonly revision: number } | MemberError> {
     return await this.#catchUp(call) ?? { isEnabled: this.isEnabled, revision: this.#replica.keyspace.auth.revision };
+  }
+
+  /** The same for the alarms of one type, or of all for NONE. */
+  async readAlarms(type: number, call: Patience): Promise<readonly Alarm[] | MemberError> {
+    return await this.#catchUp(call) ?? this.#replica.keyspace.alarms.list(type);
   }
 
   /** Whether the caller is authenticated. */

@@ -38,6 +38,8 @@ interface Open {
   readonly requesters: Map<string, Requester>;
   /** A caller has logged in with a password. A certificate or an OIDC token does not depend on it. */
   usesPassword: boolean;
+  /** A user has created watchers who is only a guest while authentication is disabled. */
+  hasConfinedUser: boolean;
   /** A change concerns its watchers, and not all of them have been reviewed since. */
   isDue: boolean;
   /** The last review has suspended a watcher, so a permission that is granted concerns the stream too. */
@@ -81,6 +83,7 @@ export class WatchRights {
       watch,
       requesters: new Map(),
       usesPassword: false,
+      hasConfinedUser: false,
       isDue: false,
       hasSuspended: false,
       review: undefined,
@@ -114,6 +117,7 @@ export class WatchRights {
     open.requesters.set(username, requester);
     this.#byUser.set(username, (this.#byUser.get(username) ?? new Set<Open>()).add(open));
     open.usesPassword ||= caller.proof === "simple token" || caller.proof === "jwt";
+    open.hasConfinedUser ||= caller.isConfined === true && caller.refusal === undefined;
     return denied(requester);
   }
 
@@ -215,6 +219,7 @@ export class WatchRights {
   #accessOf(open: Open, key: Uint8Array, rangeEnd: Uint8Array): "allowed" | "stale" | "denied" {
     const { auth } = this.#parts.replica.keyspace;
     const { requesters, usesPassword } = open, guest = guestOf(open);
+    if (!auth.isEnabled && open.hasConfinedUser) return "stale";
     if (!auth.isEnabled && !guest?.isConfined) return "allowed";
     // `keepsWatches` is etcd's behavior for users. It never keeps keys public.
     if (guest === undefined ? this.#parts.access.keepsWatches : auth.checkRead(guest, key, rangeEnd) === undefined) {

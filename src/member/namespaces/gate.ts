@@ -281,7 +281,10 @@ export class NamespaceGate {
     const user = clientNameOf(caller);
     const writesNothing = charged instanceof TenantSet && charged.limits.size === 0 &&
       this.permissions.spansOf(caller, "write").length === 0;
-    if (writesNothing && leases.countOf(user) >= this.#grantors.lowestLimit(directory)) return NO_TENANT_LEASES;
+    if (writesNothing) {
+      const limit = this.#grantors.readerLimit(directory, this.permissions.spansOf(caller, "read"));
+      if (leases.countOf(user) >= limit) return NO_TENANT_LEASES;
+    }
     const tenant = charged instanceof TenantSet
       ? leases.obtainAccount(charged)
       : charged && directory.find(charged)?.obtain(charged);

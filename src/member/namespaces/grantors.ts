@@ -62,10 +62,15 @@ export class Grantors {
   }
 
   /**
-   * The leases that a user may hold who may write no key: no more than with the role of any tenant. Infinity if none has a
-   * limit. Such a user still needs some, as for the session with which Go's client observes an election.
+   * The leases that a user may hold who may write no key, and may read `spans`: what write access to them would allow. If it
+   * may read nothing either, no more than the role of any tenant would allow. A reader needs leases, as for the session with
+   * which Go's client observes an election.
    */
-  lowestLimit({ namespaces }: Directory): number {
+  readerLimit(directory: Directory, spans: readonly KeySpan[]): number {
+    return spans.length === 0 ? this.#lowestLimit(directory) : this.#tenantsOf(directory, spans).leasesMax || Infinity;
+  }
+
+  #lowestLimit({ namespaces }: Directory): number {
     let lowest = this.#lowestLimits.get(namespaces);
     if (lowest === undefined) {
       lowest = namespaces.flatMap(({ definition }) => [definition, ...definition.children])

@@ -23,7 +23,8 @@ export const RESERVED: NamespaceRefusal = new NamespaceRefusal("reserved", "", 0
 
 export const NO_TENANT_LEASES: NamespaceRefusal = new NamespaceRefusal(
   "leases",
-  "a user who may write no key has the lowest --leases of any tenant; revoke its leases, or grant it a tenant's role",
+  "a user who may write no key has the --leases of the tenants that it may read, or without any permission " +
+    "the lowest of all; revoke its leases, or raise that limit",
   0,
 );
 

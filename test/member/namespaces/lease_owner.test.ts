@@ -117,3 +117,12 @@ test("the leak of a user who writes only outside the namespaces ends at a share 
   await expect(world.run(leak())).rejects.toThrow(/share exceeded.*users without a tenant/);
   await put(bob, `${BLUE}b`, await grant(bob));
 });
+
+test("a reader of other keys does not get a tenant's limit", async () => {
+  await start();
+  await world.limit({ leases: 2n });
+  await world.permit("/other/", 0);
+  await world.call(Auth.roleRevokePermission, { role: "ann", ...prefixRange(utf8(RED)) });
+  await world.call(Auth.userRevokeRole, { name: "ann", role: "common" });
+  for (let i = 0; i < 5; i++) expect(await grant(world.ann)).toBeGreaterThan(0n);
+});
