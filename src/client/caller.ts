@@ -18,7 +18,9 @@ import {
 } from "./error.ts";
 import { isTokenError, Login, type LoginOptions } from "./login.ts";
 import { MessageQueue } from "./message_queue.ts";
-import { type Init, KeelsonWatch, KV, Lease, type Method } from "./messages/mod.ts";
+import { KEELSON_V1_WATCH_CHANGE } from "./messages/gen/paths/mod.ts";
+import { repeatable } from "./messages/method.ts";
+import { type Init, KV, Lease, type Method, WatchChangeRequest, WatchChangeResponse } from "./messages/mod.ts";
 import { callUnary, type Headers, randomId, REQUIRES_LEADER, type Transport } from "./transport.ts";
 import { pause, sourcesOf, unlessAborted } from "./waiting.ts";
 import { Watches } from "./watchers/mod.ts";
@@ -71,7 +73,9 @@ export class Caller {
     this.watches = new Watches(this.#endpoints, this.#login, (request, signal, onAttempt) => {
       const change = () => {
         onAttempt();
-        return this.call(KeelsonWatch.change, request, { signal });
+        // The table of the service would bring the messages of Observe into every page.
+        const change = repeatable(KEELSON_V1_WATCH_CHANGE, WatchChangeRequest, WatchChangeResponse);
+        return this.call(change, request, { signal });
       };
       return this.persist(change, signal, isPassing);
     });

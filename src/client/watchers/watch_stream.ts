@@ -2,9 +2,11 @@
 
 import { WireError } from "../../base/varint.ts";
 import { EtcdError } from "../error.ts";
+import { KEELSON_V1_WATCH_WATCH } from "../messages/gen/paths/mod.ts";
 import {
   type Init,
-  KeelsonWatch,
+  KeelsonWatchRequest,
+  KeelsonWatchResponse,
   Watch,
   type WatchChangeRequest,
   type WatchCreateRequest,
@@ -165,7 +167,7 @@ class ConnectWatchStream implements WatchStream, CallListener {
 
   constructor(transport: Transport, headers: Headers, listener: WatchStreamListener) {
     this.#heartbeats = transport.isInPage ? {} : { frequent_heartbeats: true };
-    this.#open = () => transport.open(KeelsonWatch.watch.path, headers, this);
+    this.#open = () => transport.open(KEELSON_V1_WATCH_WATCH, headers, this);
     this.#listener = listener;
     this.#reopenAfter(0);
   }
@@ -251,7 +253,7 @@ class ConnectWatchStream implements WatchStream, CallListener {
       this.#expectLife();
       this.#call = this.#open();
       this.#call.send(
-        KeelsonWatch.watch.request.encode({ creates: this.#ask(Infinity), stream_id, ...this.#heartbeats }),
+        KeelsonWatchRequest.encode({ creates: this.#ask(Infinity), stream_id, ...this.#heartbeats }),
       );
       this.#call.end();
     }, delayMs);
@@ -271,7 +273,7 @@ class ConnectWatchStream implements WatchStream, CallListener {
     const address = this.#address!;
     this.#heardMs = performance.now();
     try {
-      const { response, heartbeat, member_id, frequent_heartbeats } = KeelsonWatch.watch.response.decode(message);
+      const { response, heartbeat, member_id, frequent_heartbeats } = KeelsonWatchResponse.decode(message);
       this.isIdle = heartbeat !== undefined;
       if (frequent_heartbeats) this.silenceMsMax = HEARTBEAT_OVERDUE_MS;
       // It comes before any watcher is accepted, so it proves no more than the connection.
