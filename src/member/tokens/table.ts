@@ -118,7 +118,8 @@ export class TokenTable {
   use(token: string): string | undefined {
     const row = this.#byToken.get(token), nowMs = this.#clock.monotonicMs();
     if (row === undefined || !this.#isValid(row, nowMs)) return undefined;
-    this.#renew(row, nowMs + this.ttlMs);
+    row.expiresMs = nowMs + this.ttlMs;
+    this.#markRenewed(row);
     return row.username;
   }
 
@@ -133,7 +134,9 @@ export class TokenTable {
       }
       const wasValid = this.#isValid(row, nowMs);
       row.authRevision = Math.max(row.authRevision, authRevision);
-      if (expiresMs > row.expiresMs) this.#renew(row, expiresMs);
+      // Members date one login or use slightly differently, which is not worth a publication.
+      row.expiresMs = Math.max(row.expiresMs, expiresMs);
+      if (expiresMs > row.publishedMs + this.publishIntervalMs / 10) this.#markRenewed(row);
       // Readers have skipped it while it was invalid.
       if (!wasValid && this.#isValid(row, nowMs)) this.#publish(row);
     }
@@ -208,8 +211,7 @@ export class TokenTable {
     return row;
   }
 
-  #renew(row: Row, expiresMs: number): void {
-    row.expiresMs = expiresMs;
+  #markRenewed(row: Row): void {
     if (row.isRenewed) return;
     row.isRenewed = true;
     this.#renewed.push(row);

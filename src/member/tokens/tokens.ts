@@ -146,13 +146,14 @@ export class SimpleTokens {
   }
 
   #tick(): void {
-    const { clock, tasks, keyspace, table } = this.#parts;
+    const { clock, tasks, table } = this.#parts;
     if (table.count > 0) {
       table.publishRenewals(table.publishIntervalMs);
       table.dropExpired(clock.monotonicMs());
       this.#file.saveChanges();
     }
-    if (keyspace.auth.isEnabled) tasks.run(() => this.#exchange.fetchChanges());
+    // The fetches would add a sixth to the CPU time of an idle cluster whose clients all have certificates.
+    if (table.count > 0 || this.#waiterCount > 0) tasks.run(() => this.#exchange.fetchChanges());
     this.#resumeWaiters();
   }
 

@@ -41,6 +41,13 @@ test("a token in constant use is published ten times in a TTL", async () => {
   expect(table.read(0).rows).toHaveLength(1);
 });
 
+test("a peer's slightly later date of the same login is not published again", () => {
+  logIn("a.1");
+  table.merge(table.read(0).rows, TTL_MS, clock.nowMs + 50);
+  table.publishRenewals(0);
+  expect(table.endPosition).toBe(1);
+});
+
 test("a large table is copied in several reads, and the shorter TTL applies to the copy", async () => {
   for (let i = 0; i < 5000; i++) logIn(`a.${i}`);
   await clock.advance(4000);
