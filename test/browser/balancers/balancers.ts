@@ -36,16 +36,22 @@ export function urlOf(balancer: Balancer, kind: Kind, index: number): string {
   return `https://${isPage(kind) ? "db." : ""}localhost:${FIRST_PORTS[balancer] + index}`;
 }
 
+interface NginxChanges {
+  /** Further lines for the `map` of the requests that nginx passes. */
+  readonly routes: string;
+  /** The block that leads to HAProxy instead of the members. */
+  readonly upstream: string;
+}
+
 export class Balancers {
   readonly #directory: string;
   readonly #members: readonly Pod[];
   readonly #haproxy: Process;
   readonly #nginx: Process;
-  readonly #routes: string;
+  readonly #changes: NginxChanges | undefined;
 
-  /** `routes` are further lines for the `map` of the requests that nginx passes. */
-  constructor(directory: string, members: readonly Pod[], routes = "") {
-    this.#routes = routes;
+  constructor(directory: string, members: readonly Pod[], changes?: NginxChanges) {
+    this.#changes = changes;
     this.#directory = directory;
     this.#members = members;
     this.#haproxy = new Process(join(directory, "haproxy.log"));
@@ -65,7 +71,11 @@ export class Balancers {
 
     const stream = this.#recipe("docs/protocols.md", "nginx").replace("listen 2379", `listen ${portsOf("nginx")}`);
     const http = this.#recipe("docs/browsers.md", "nginx").replace("/var/www/app", "www")
-      .replace("default 1;", (line) => line + this.#routes);
+      .replace("default 1;", (line) => line + (this.#changes?.routes ?? ""))
+      .replace(
+        /^upstream [^}]*}/,
+        (block) => this.#changes?.upstream.replace("2379", `${FIRST_PORTS.HAProxy}`) ?? block,
+      );
     const types = "types { text/html html; text/javascript js; }";
     const args = nginxArguments(directory, types + http, `load_module ${streamModule()}; ${stream}`);
     await this.#nginx.launch([NGINX.program.path, ...args]).listensAt(FIRST_PORTS.nginx);

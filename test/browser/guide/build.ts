@@ -29,8 +29,9 @@ export const LIBRARIES: readonly Requirement[] = [
   { provide: () => runSetup(["go", "mod", "download"], GO_MODULE) },
 ];
 
-/** What the guide adds to nginx for its application. */
-export const NGINX_ROUTES: string = blocksOf(BROWSERS, "nginx")[1];
+const [, routes, upstream] = blocksOf(BROWSERS, "nginx");
+/** What the guide changes in nginx's configuration for its application. */
+export const NGINX_CHANGES = { routes, upstream };
 /** The arguments of the commands that create the guide's role and user. */
 export const USER_COMMANDS: readonly string[] = blocksOf(BROWSERS, "sh")[0].match(
   /(?<=^keelson )(role|user) [^&\n]*$/gm,

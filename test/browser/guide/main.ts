@@ -50,8 +50,21 @@ const STEPS: Record<string, (site: Site) => Promise<void>> = {
     for (const tab of site.tabs) {
       await tab.saveTitle("refused");
       await tab.shows("Editing is turned off.");
+      assert.equal(await tab.page.getByLabel("Title").inputValue(), "refused");
     }
     await site.asRoot("namespace delete app");
+  },
+
+  async "edits succeed while other users are added"(site) {
+    await using root = site.cluster.rootAt(site.cluster.members[0]);
+    let isDone = false;
+    const addUsers = async () => {
+      for (let i = 0; !isDone; i++) {
+        await root.call(Auth.userAdd, { name: `user${i}`, options: { no_password: true } });
+        await Bun.sleep(100);
+      }
+    };
+    await Promise.all([addUsers(), editInEachTab(site).finally(() => isDone = true)]);
   },
 
   "maps and leases survive a rolling restart": (site) => failEachMember(site, "stopped"),
@@ -122,10 +135,27 @@ async function failEachMember(site: Site, fault: "stopped" | "killed" | "partiti
     await (fault === "stopped" ? victim.stop() : cluster.inflict(fault, victim));
     await site.change(survivor);
     await site.expectCurrent(survivor);
+    if (fault === "partitioned") {
+      await until(() => balancers.hasNoticed("HAProxy", victim), `HAProxy avoids ${victim}`);
+      await editInEachTab(site);
+    }
     await cluster.heal();
     await until(() => !balancers.hasNoticed("HAProxy", victim), `HAProxy uses ${victim} again`);
   }
   assert.deepEqual(await leasesOfTabs(site), leases);
+}
+
+/** More edits than there are members, and none is repeated. */
+async function editInEachTab({ tabs }: Site): Promise<void> {
+  for (const tab of tabs) {
+    // Another tab may have changed the title, so this one only reads its revision.
+    await tab.saveTitle("stale");
+    for (let i = 0; i < 4; i++) {
+      const title = crypto.randomUUID();
+      await tab.saveTitle(title);
+      await tab.shows(`app/title=${title}`);
+    }
+  }
 }
 
 function leasesOfTabs(site: Site): Promise<bigint[]> {

@@ -11,7 +11,7 @@ import type { PodContext } from "../../robustness/pods/pod_network.ts";
 import { Balancers, urlOf } from "../balancers/balancers.ts";
 import { Cluster } from "../balancers/cluster.ts";
 import { findBrowser } from "../find_browser.ts";
-import { buildPages, buildPrograms, NGINX_ROUTES, USER_COMMANDS, type Variant } from "./build.ts";
+import { buildPages, buildPrograms, NGINX_CHANGES, USER_COMMANDS, type Variant } from "./build.ts";
 import { type Observer, Program, Tab } from "./observers.ts";
 
 export const PASSWORD = "hers";
@@ -36,7 +36,7 @@ export class Site {
   constructor(context: PodContext) {
     this.#context = context;
     this.cluster = new Cluster(context);
-    this.balancers = new Balancers(context.directory, this.cluster.members, NGINX_ROUTES);
+    this.balancers = new Balancers(context.directory, this.cluster.members, NGINX_CHANGES);
   }
 
   async start(): Promise<void> {
