@@ -279,10 +279,9 @@ export class NamespaceGate {
       ? key
       : this.#grantors.find(this.#keyspace.auth, directory, caller, tenantOf(call)?.prefix);
     const user = clientNameOf(caller);
-    const writesNothing = charged instanceof TenantSet && charged.limits.size === 0 &&
-      this.permissions.spansOf(caller, "write").length === 0;
-    if (writesNothing) {
-      const limit = this.#grantors.readerLimit(directory, this.permissions.spansOf(caller, "read"));
+    if (charged instanceof TenantSet && charged.limits.size === 0) {
+      const spansOf = (kind: "read" | "write") => this.permissions.spansOf(caller, kind);
+      const limit = this.#grantors.limitWithoutTenant(directory, spansOf, leases.prefixesOf(user));
       if (leases.countOf(user) >= limit) return NO_TENANT_LEASES;
     }
     const tenant = charged instanceof TenantSet

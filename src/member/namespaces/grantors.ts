@@ -62,12 +62,20 @@ export class Grantors {
   }
 
   /**
-   * The leases that a user may hold who may write no key, and may read `spans`: what write access to them would allow. If it
-   * may read nothing either, no more than the role of any tenant would allow. A reader needs leases, as for the session with
-   * which Go's client observes an election.
+   * The leases that a user may hold who may write no tenant, so that taking a role away does not lift a limit. `former` are the
+   * tenants for which some of its leases still count. A reader needs leases too, as for the session with which Go's client
+   * observes an election.
    */
-  readerLimit(directory: Directory, spans: readonly KeySpan[]): number {
-    return spans.length === 0 ? this.#lowestLimit(directory) : this.#tenantsOf(directory, spans).leasesMax || Infinity;
+  limitWithoutTenant(
+    directory: Directory,
+    spansOf: (kind: "read" | "write") => readonly KeySpan[],
+    former: readonly Uint8Array[],
+  ): number {
+    const kept = Math.min(...former.map((prefix) => directory.find(prefix)?.find(prefix).limits.leases || Infinity));
+    if (spansOf("write").length > 0) return kept;
+    const readable = spansOf("read");
+    if (readable.length === 0) return this.#lowestLimit(directory);
+    return Math.min(kept, this.#tenantsOf(directory, readable).leasesMax || Infinity);
   }
 
   #lowestLimit({ namespaces }: Directory): number {

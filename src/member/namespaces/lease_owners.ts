@@ -77,6 +77,13 @@ export class LeaseOwners {
     return sum;
   }
 
+  /** The prefixes of the tenants for which a user's leases count. */
+  prefixesOf(user: string): Uint8Array[] {
+    return [...this.#byUser.get(user)?.keys() ?? []].flatMap((tenant) =>
+      tenant instanceof LeaseAccount ? [] : [tenant.prefix]
+    );
+  }
+
   add(id: bigint, tenant: Tenant, user: string): void {
     assert(!this.has(id), "a lease counts for one tenant");
     const holdings = this.#byUser.get(user) ?? new Map<Tenant, Holding>();

@@ -23,8 +23,8 @@ export const RESERVED: NamespaceRefusal = new NamespaceRefusal("reserved", "", 0
 
 export const NO_TENANT_LEASES: NamespaceRefusal = new NamespaceRefusal(
   "leases",
-  "a user who may write no key has the --leases of the tenants that it may read, or without any permission " +
-    "the lowest of all; revoke its leases, or raise that limit",
+  "a user who may write no tenant has the --leases of its former tenant or of those that it reads, and without any " +
+    "permission the lowest of all; revoke its leases, or raise that limit",
   0,
 );
 

@@ -93,11 +93,11 @@ test("a user who loses all its tenants gets no more leases than it could have be
   const leases = [await grant(world.ann), await grant(world.ann)];
   await world.call(Auth.userRevokeRole, { name: "ann", role: "ann" });
   for (const ID of leases) {
-    await expect(grant(world.ann)).rejects.toThrow("a user who may write no key");
+    await expect(grant(world.ann)).rejects.toThrow("a user who may write no tenant");
     await world.call(Lease.revoke, { ID });
     await grant(world.ann);
   }
-  await expect(grant(world.ann)).rejects.toThrow("a user who may write no key");
+  await expect(grant(world.ann)).rejects.toThrow("a user who may write no tenant");
   expect(await counts()).toEqual({});
   for (let i = 0; i < 3; i++) await grant(world.root);
 });
@@ -126,3 +126,19 @@ test("a reader of other keys does not get a tenant's limit", async () => {
   await world.call(Auth.userRevokeRole, { name: "ann", role: "common" });
   for (let i = 0; i < 5; i++) expect(await grant(world.ann)).toBeGreaterThan(0n);
 });
+
+test.each([0, 2])(
+  "a user who keeps a permission of type %d elsewhere keeps the limit of its former tenant",
+  async (type) => {
+    await start();
+    await world.limit({ leases: 2n });
+    await world.permit("/other/", type);
+    await world.call(Auth.userRevokeRole, { name: "ann", role: "common" });
+    await grant(world.ann);
+    await world.call(Auth.roleRevokePermission, { role: "ann", ...prefixRange(utf8(RED)) });
+    await grant(world.ann);
+    await expect(grant(world.ann)).rejects.toThrow("its former tenant");
+    await world.limit({ leases: 3n });
+    await grant(world.ann);
+  },
+);
