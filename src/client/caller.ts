@@ -19,7 +19,6 @@ import {
 import { isTokenError, Login, type LoginOptions } from "./login.ts";
 import { MessageQueue } from "./message_queue.ts";
 import { KEELSON_V1_WATCH_CHANGE } from "./messages/gen/paths/mod.ts";
-import { repeatable } from "./messages/method.ts";
 import { type Init, KV, Lease, type Method, WatchChangeRequest, WatchChangeResponse } from "./messages/mod.ts";
 import { callUnary, type Headers, randomId, REQUIRES_LEADER, type Transport } from "./transport.ts";
 import { pause, sourcesOf, unlessAborted } from "./waiting.ts";
@@ -74,7 +73,12 @@ export class Caller {
       const change = () => {
         onAttempt();
         // The table of the service would bring the messages of Observe into every page.
-        const change = repeatable(KEELSON_V1_WATCH_CHANGE, WatchChangeRequest, WatchChangeResponse);
+        const change = {
+          path: KEELSON_V1_WATCH_CHANGE,
+          request: WatchChangeRequest,
+          response: WatchChangeResponse,
+          isRepeatable: true,
+        };
         return this.call(change, request, { signal });
       };
       return this.persist(change, signal, isPassing);
