@@ -41,6 +41,8 @@ export interface Declaration<Request, Response> {
   readonly servesGuests?: true;
   /** A trusted certificate is enough even if it names no user, as that of a gRPC proxy or of a health check. */
   readonly servesProxies?: true;
+  /** It serves callers without a credential, who learn from it that they must log in. */
+  readonly needsNoUser?: true;
   readonly effect: Effect | ((request: Request) => "read" | "write");
   /** Default: the audit log records only the method, the caller and the result. */
   readonly audit?: (request: Request) => AuditSubject;

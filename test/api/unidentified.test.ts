@@ -10,6 +10,7 @@ import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../src/gen/etcdserverpb/watch_pb.ts";
+import { Inspect } from "../../src/gen/keelson/v1/inspect_pb.ts";
 import type { MemberOptions } from "../../src/member/mod.ts";
 import type { ClientLimits } from "../../src/transport/admission/mod.ts";
 import { Code, metadataFromPairs, PROXY_METADATA } from "../../src/transport/rpc/call/mod.ts";
@@ -138,6 +139,17 @@ test("a certificate without a name passes etcd's health checks, also through a p
     for (const rpc of [Cluster.method.memberList, Maintenance.method.alarm, Maintenance.method.status]) {
       expect(await ask(rpc, shown)).toBe("");
     }
+  }
+});
+
+test("beyond the guests' limits, the calls that precede a login and health checks are still served", async () => {
+  await start({}, { requestsMax: 40 });
+  await server.clock.advance(5000);
+  for (let i = 0; i < 40; i++) await ask(KV.method.put, {});
+  expect(server.budget.guests.recentLimit(server.clock.monotonicMs())).toBe("--max-requests-per-second");
+  for (const rpc of [Inspect.method.whoAmI, Auth.method.authStatus]) expect(await ask(rpc, {})).toBe("");
+  for (const rpc of [Cluster.method.memberList, Maintenance.method.alarm, Maintenance.method.status]) {
+    expect(await ask(rpc, NAMELESS)).toBe("");
   }
 });
 

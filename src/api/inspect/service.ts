@@ -31,7 +31,12 @@ const setUp = (host: InspectHost) => {
 };
 
 export const inspectService = implement(Inspect, setUp, {
-  whoAmI: { ...LOCAL_READ, access: "request", handle: (_, { member, pages, caller }) => whoAmI(member, pages, caller) },
+  whoAmI: {
+    ...LOCAL_READ,
+    access: "request",
+    needsNoUser: true,
+    handle: (_, { member, pages, caller }) => whoAmI(member, pages, caller),
+  },
   overview: {
     ...LOCAL_READ,
     access: "user",

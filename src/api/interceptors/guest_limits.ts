@@ -1,5 +1,5 @@
 import type { Clock } from "../../io/clock.ts";
-import type { Caller } from "../../member/mod.ts";
+import { type Caller, isNameless } from "../../member/mod.ts";
 import type { BudgetShare, Wait } from "../../transport/admission/mod.ts";
 import { type Call, ownError, type StreamCall, tryLater } from "../../transport/rpc/call/mod.ts";
 import { fromApply } from "../errors.ts";
@@ -11,7 +11,7 @@ export const GRACE_STREAMS_MAX = 32, GRACE_MS = 500;
 /** UNAVAILABLE, after which clients open their stream again. */
 const REOPEN = ownError("WATCH_CREDENTIALS_EXPIRED");
 
-/** Applies the guests' limits to every unidentified caller. No method is exempt for them, since they have no lease to renew. */
+/** Applies the guests' limits to every unidentified caller. Renewals are not exempt for them, since they have no lease. */
 export class GuestLimits {
   readonly #clock: Clock;
   #graceCount = 0;
@@ -21,11 +21,14 @@ export class GuestLimits {
   }
 
   /** Throws the refusal, or returns the wait at a limit that all clients have. */
-  admit({ kind, servesGuests }: ServiceMethod, call: Call, caller: Caller, share: BudgetShare): Wait | undefined {
+  admit(method: ServiceMethod, call: Call, caller: Caller, share: BudgetShare): Wait | undefined {
     share.noteGuestCall();
     if (call.part?.isFollowUp) return undefined;
     const limit = share.admitGuestRequest(this.#clock.monotonicMs());
     if (limit === undefined) return undefined;
+    const { kind, servesGuests, servesProxies, needsNoUser } = method;
+    // The console's login form and health checks must work on a busy member. Like a login, they then count against their address.
+    if (needsNoUser || (servesProxies && isNameless(caller))) return share.admitRequest(this.#clock);
     if (servesGuests && caller.proof === "guest") {
       if (typeof limit === "string") throw tryLater("GUEST_LIMIT_EXCEEDED", { detail: limit });
       return limit;

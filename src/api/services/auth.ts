@@ -48,8 +48,9 @@ export const authService = implement(Auth, ({ member: { facade } }: MemberHost) 
   },
   authStatus: {
     access: "request",
+    needsNoUser: true,
     effect: "read",
-    // It needs no user, but a caller without one must not cause an entry.
+    // A caller without a user must not cause an entry.
     handle: (request, context) =>
       context.caller.refusal === "user_empty" || isNameless(context.caller)
         ? readStatus(context)

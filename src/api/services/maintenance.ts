@@ -31,6 +31,7 @@ const setUp = (host: MemberHost) => {
 export const maintenanceService = implement(Maintenance, setUp, {
   alarm: {
     access: "request",
+    servesProxies: true,
     effect: ({ action }) => action === AlarmAction.GET ? "read" : "write",
     audit: ({ action, memberID }) => ({ about: { action: AlarmAction[action], member: idText(memberID) } }),
     handle(request, context) {

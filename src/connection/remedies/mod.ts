@@ -249,7 +249,7 @@ export const ETCD_EXPLANATIONS: Readonly<Record<string, readonly [cause: string,
     "Run the command again. Client libraries log in again automatically.",
   ],
   "etcdserver: invalid auth token": [
-    "The token has expired, or the member that issued it has restarted.",
+    "The token has expired or was revoked, for example by a new password.",
     "Log in again: clients that have the password do so automatically.",
   ],
   "etcdserver: invalid auth management": [

@@ -82,7 +82,9 @@ async function answersOf(context: Context, kind: ServerKind): Promise<string[]> 
       const error = stderr.trimEnd().split("\n").at(-1)!;
       // A deliberate difference: in etcd the empty name is a user without permissions, and here it is no user.
       const isRefused = kind === "etcd" && name === "" && !command.includes("--user") && command[0] !== "alarm";
-      const answer = isRefused ? "1 Error: etcdserver: permission denied" : `${code} ${stdout}${error}`;
+      const answer = isRefused
+        ? `${command[0] === "lease" ? 2 : 1} Error: etcdserver: permission denied`
+        : `${code} ${stdout}${error}`;
       answers.push(`"${name}": ${command.join(" ")}: ${answer}`);
     }
     await expectNobody(`https://127.0.0.1:${secure}`, kind, name, shown);
