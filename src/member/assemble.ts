@@ -172,6 +172,8 @@ export function assemble(
     replicatesWith: (id) =>
       peers.isActiveSince(id, Infinity) && integrity.firstContact.admits(id) && !integrity.forkGuard.isForked(id),
     ask: (to, request) => peerClient.tokens(to, request),
+    proposeAsRoot: (operation, body, settle) =>
+      requests.propose(operation, body, settle, undefined, keyspace.auth.ownRequester),
   });
 
   const serving: FacadeSubsystem = assembleFacade(core, {

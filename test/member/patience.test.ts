@@ -91,7 +91,7 @@ test("a token that is newer than the state is waited for, and a wait that ends d
   await cluster.clock.advance(5000);
   cluster.network.filter = () => true;
   expect(await cluster.wait(patient)).toMatchObject({ username: "root" });
-  expect(await cluster.wait(userOf("forged.999999", HASTY), 1100)).toBe("invalid_auth_token");
+  expect(await cluster.wait(userOf("forged.999999", HASTY), 110)).toBe("invalid_auth_token");
 });
 
 test.each([MessageType.READ_INDEX, MessageType.PROPOSAL])(

@@ -13,8 +13,8 @@
  * 2. Only a use extends a token's life. Sending, saving or loading a row does not, and neither does applying its login late.
  *    The time of a login that etcd or an earlier release has proposed is unknown, so its token follows etcd's rules.
  * 3. A row leaves the process only with a digest in the place of its token.
- * 4. A member reports an unknown token as invalid only when it has heard from its peers, or tried to. It asks them at most
- *    once in an interval, whatever tokens its clients present.
+ * 4. A member reports an unknown token as invalid only when it has heard from its peers, or tried to. It never asks them
+ *    about one token, so their work does not grow with the number of invalid ones.
  *
  * Read: login_stamp, table, page, file, exchange, tokens.
  */

@@ -13,16 +13,17 @@ import type { TokenTable } from "./table.ts";
 const INTERVAL_MS = 1000;
 /** The table is out of date after this long without the peers' changes. A start or a snapshot waits no longer for them. */
 const CURRENT_MS = 3 * INTERVAL_MS;
+/** Between two fetches while calls wait for one. A client with a short deadline must still learn that it has to log in. */
+const AWAITED_INTERVAL_MS = 100;
 /** Calls that wait for the peers' next changes. Further ones wait for a linearizable read instead. */
 const WAITERS_MAX = 16_384;
 
 const SIMPLE_TOKEN = /^[^.]{0,64}\.(\d{1,20})$/;
 
 export interface SimpleTokensParts
-  extends
-    TokenFileParts,
-    Omit<TokenExchangeParts, "onFetched">,
-    Pick<Core, "replica" | "linearizableRead" | "propose"> {}
+  extends TokenFileParts, Omit<TokenExchangeParts, "onFetched">, Pick<Core, "replica" | "linearizableRead"> {
+  readonly proposeAsRoot: Core["propose"];
+}
 
 interface Waiter {
   readonly sinceMs: number;
@@ -40,6 +41,7 @@ export class SimpleTokens {
   /** By token. */
   readonly #waiters = new Map<string, Waiter[]>();
   #waiterCount = 0;
+  #isFetchingForWaiters = false;
   /** When this member last applied a login that seemed too old. Its token may be in use elsewhere, or a clock may be wrong. */
   #lateLoginMs = -Infinity;
   #phase: "new" | "loaded" | "started" = "new";
@@ -130,13 +132,17 @@ export class SimpleTokens {
    * its current hash revokes the tokens in that log, so also at members that join later.
    */
   async #revokeAll(): Promise<void> {
-    const { keyspace, table, propose, log } = this.#parts, schema = AuthUserChangePasswordRequestSchema;
+    const { keyspace, table, proposeAsRoot, log } = this.#parts, schema = AuthUserChangePasswordRequestSchema;
     for (const name of table.usernames) {
       const user = keyspace.auth.user(name);
       if (user === undefined) continue;
       const request = toBinary(schema, create(schema, { name, hashedPassword: base64(user.password) }));
       const error = await new Promise<string | undefined>((resolve) =>
-        propose(RaftOperation.AUTH_USER_CHANGE_PASSWORD, request, (outcome, error) => resolve(error ?? outcome?.error))
+        proposeAsRoot(
+          RaftOperation.AUTH_USER_CHANGE_PASSWORD,
+          request,
+          (outcome, error) => resolve(error ?? outcome?.error),
+        )
       );
       if (error !== undefined) log.warn("cannot revoke a user's tokens; set its password", { user: name, error });
     }
@@ -153,8 +159,7 @@ export class SimpleTokens {
       this.#file.saveChanges();
     }
     // The fetches would add a sixth to the CPU time of an idle cluster whose clients all have certificates.
-    if (table.count > 0 || this.#waiterCount > 0) tasks.run(() => this.#exchange.fetchChanges());
-    this.#resumeWaiters();
+    if (table.count > 0) tasks.run(() => this.#exchange.fetchChanges());
   }
 
   #renewOpenStreams(): void {
@@ -185,7 +190,18 @@ export class SimpleTokens {
     const waiters = this.#waiters.get(token) ?? [];
     this.#waiters.set(token, waiters);
     this.#waiterCount++;
-    return new Promise((resume) => waiters.push({ sinceMs, resume }));
+    const resumed = new Promise<void>((resume) => waiters.push({ sinceMs, resume }));
+    if (!this.#isFetchingForWaiters) this.#fetchForWaiters();
+    return resumed;
+  }
+
+  #fetchForWaiters(): void {
+    const { tasks } = this.#parts;
+    this.#resumeWaiters();
+    this.#isFetchingForWaiters = this.#waiterCount > 0;
+    if (!this.#isFetchingForWaiters) return;
+    tasks.run(() => this.#exchange.fetchChanges());
+    tasks.after(AWAITED_INTERVAL_MS, () => this.#fetchForWaiters());
   }
 
   #isWaitOver(sinceMs: number): boolean {

@@ -202,7 +202,7 @@ test("the time for which a member is down counts, also if it returns with a long
 test("a forced cluster begins without tokens, and its next start does not bring them back", async () => {
   const token = await start(1);
   for (const forcesNewCluster of [true, false]) {
-    await cluster.clock.advance(2000);
+    await (await asRoot()).call(KV.method.put, { key: KEY });
     kill(leader);
     await startStopped({ forcesNewCluster });
     await expectEverywhere(token, INVALID);
@@ -211,8 +211,12 @@ test("a forced cluster begins without tokens, and its next start does not bring 
 
 test("a member that joins a forced cluster revives no token, and passwords still work", async () => {
   const token = await start(1, { tokenTtlMs: 10 * TTL_MS });
+  // A forced start discards the last entry, whose commit is not on disk.
+  await at(leader, token).call(KV.method.put, { key: KEY });
+  const { revision } = leader.running.keyspace.auth;
   kill(leader);
   await startStopped({ forcesNewCluster: true });
+  expect(leader.running.keyspace.auth.revision).toBe(revision + 1);
   await cluster.add("m2", false, leader);
   await cluster.ready();
   await cluster.clock.advance(2000);
@@ -270,17 +274,27 @@ test("a damaged file costs only a login", async () => {
   await expectEverywhere(await logIn(), VALID);
 });
 
-test("invalid tokens cause no request and no read at another member", async () => {
+test("the work of other members does not grow with invalid tokens", async () => {
   await start();
   await cluster.clock.advance(2000);
   const respond = spyOn(cluster.network.endpoints.get(leader.running.id)!.handler, "respond");
   let readCount = 0;
   cluster.network.filter = ({ type }) => (readCount += Number(type === MessageType.READ_INDEX), true);
+  const fetchCount = () => respond.mock.calls.filter(([{ path }]) => path.endsWith("/tokens")).length;
+  // Just after the regular fetches.
+  await cluster.until(() => fetchCount() === 2);
+  for (let i = 0; i < 20; i++) expect(await read(follower, i === 0 ? "forged" : `forged.${i % 5}`)).toBe(INVALID);
+  expect(fetchCount()).toBe(2);
+  // Tokens that may be newer than this member's log share one fetch.
+  const results = await Promise.all(Array.from({ length: 20 }, (_, i) => read(follower, `forged.9999${i}`)));
+  expect(new Set(results)).toEqual(new Set([INVALID]));
+  expect([fetchCount(), readCount]).toEqual([3, 0]);
+});
+
+test("an idle cluster refuses an expired token without waiting for its next tick", async () => {
+  const token = await start();
+  await cluster.clock.advance(2 * TTL_MS);
   const startMs = cluster.clock.nowMs;
-  for (let i = 0; i < 20; i++) expect(await read(follower, `forged.${i % 5}`)).toBe(INVALID);
-  for (const token of ["forged", "forged.999999"]) expect(await read(follower, token)).toBe(INVALID);
-  expect(cluster.clock.nowMs - startMs).toBeLessThan(1200);
-  expect(readCount).toBe(0);
-  // One regular request of each peer.
-  expect(respond.mock.calls.filter(([{ path }]) => path.endsWith("/tokens"))).toHaveLength(2);
+  await expectEverywhere(token, INVALID);
+  expect(cluster.clock.nowMs - startMs).toBeLessThan(100);
 });
