@@ -4,7 +4,8 @@
  */
 
 import type { Socket as NodeSocket } from "node:net";
-import type { ConnectionOptions, DetailedPeerCertificate, TLSSocket } from "node:tls";
+import type { ConnectionOptions, TLSSocket } from "node:tls";
+import { unreportedCertificates } from "../../base/tls/session.ts";
 import type { Target } from "./target.ts";
 
 export interface SocketListener {
@@ -194,20 +195,27 @@ class NodeStreamSocket implements Socket {
   }
 }
 
-/** The certificates that the server has presented. A root names itself as its issuer. */
-function chainOf(socket: TLSSocket): DetailedPeerCertificate[] {
-  const chain = new Set<DetailedPeerCertificate>();
+/** A root names itself as its issuer. */
+interface Presented {
+  readonly raw: Buffer;
+  readonly issuerCertificate?: Presented;
+}
+
+/** The certificates that the server has presented, on Bun. */
+function chainOf(socket: TLSSocket): Presented[] {
+  const chain = new Set<Presented>();
   for (let next = socket.getPeerCertificate(true); next?.raw && !chain.has(next); next = next.issuerCertificate) {
     chain.add(next);
   }
-  return [...chain];
+  const others = unreportedCertificates(socket.getSession(), [...chain].map(({ raw }) => raw));
+  return [...chain, ...others.map((der) => ({ raw: globalThis.Buffer.from(der) }))];
 }
 
 /** The object identifiers, in DER, of RSA (two) and ECDSA with SHA-1. The runtime accepts them; Go does not. */
 const SHA1_SIGNATURES = ["06092a864886f70d010105", "06052b0e03021d", "06072a8648ce3d0401"];
 
 /** A match elsewhere in the certificate only costs a second verification. A root's own signature does not count. */
-function mayHaveSha1Signature(certificate: DetailedPeerCertificate): boolean {
+function mayHaveSha1Signature(certificate: Presented): boolean {
   return certificate.issuerCertificate !== certificate &&
     SHA1_SIGNATURES.some((id) => certificate.raw.includes(id, 0, "hex"));
 }

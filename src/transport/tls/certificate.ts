@@ -4,7 +4,7 @@
  */
 
 import { hex } from "../../base/bytes.ts";
-import { DerError, DerReader, readSerialNumber, readTime, Tag } from "./der.ts";
+import { DerError, DerReader, type DerValue, readSerialNumber, Tag } from "../../base/tls/der.ts";
 
 export interface Certificate {
   /** Hexadecimal, as `readSerialNumber` writes it. */
@@ -153,4 +153,17 @@ export function normalAddress(text: string): string {
 export function namesUser(certificate: Uint8Array): boolean {
   const { commonName, uris } = readCertificate(certificate);
   return commonName !== "" || uris.length > 0;
+}
+
+/** Milliseconds since 1970 of a UTCTime or GeneralizedTime in UTC, the only form that certificates may have. */
+function readTime({ tag, content }: DerValue): number {
+  const text = String.fromCharCode(...content.subarray(0, 16));
+  const match = tag === Tag.GENERALIZED_TIME
+    ? /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/.exec(text)
+    : /^(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/.exec(text);
+  if (match === null) throw new DerError(`${JSON.stringify(text)} is no time`);
+  const [year, month, day, hour, minute, second] = match.slice(1).map(Number);
+  // RFC 5280, section 4.1.2.5.1.
+  const century = tag === Tag.GENERALIZED_TIME ? 0 : year < 50 ? 2000 : 1900;
+  return Date.UTC(century + year, month - 1, day, hour, minute, second);
 }

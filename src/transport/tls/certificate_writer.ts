@@ -6,7 +6,7 @@
 import { Buffer } from "node:buffer";
 import { createHash, type KeyObject, randomBytes, sign } from "node:crypto";
 import { isIP } from "node:net";
-import { DerReader, Tag } from "./der.ts";
+import { DerReader, Tag } from "../../base/tls/der.ts";
 
 const SIGNATURES = { sha256: "2a8648ce3d040302", sha512: "2a8648ce3d040304" } as const;
 const ATTRIBUTES = { CN: "550403", O: "55040a" } as const;

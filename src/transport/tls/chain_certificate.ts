@@ -4,7 +4,7 @@ import { Buffer } from "node:buffer";
 import { X509Certificate } from "node:crypto";
 import { hex } from "../../base/bytes.ts";
 import { type Certificate, certificateOf, type Extension, readCertificateBody } from "./certificate.ts";
-import { DerReader, Tag } from "./der.ts";
+import { DerReader, Tag } from "../../base/tls/der.ts";
 import { type NameConstraints, readNameConstraints } from "./name_constraints.ts";
 
 /** Object identifiers, as the hexadecimal form of their bytes. */

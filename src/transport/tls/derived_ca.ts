@@ -5,7 +5,7 @@
 
 import { createECDH, createHash, hkdfSync, KeyObject } from "node:crypto";
 import * as x509 from "./certificate_writer.ts";
-import { Tag } from "./der.ts";
+import { Tag } from "../../base/tls/der.ts";
 import { generateKeys, type MadeCertificate } from "./self_signed.ts";
 
 /** The port that a CA is for. Their keys are independent, so a client's certificate never opens the peer port. */

@@ -9,7 +9,7 @@
  * 4. What is derived from a secret stays in memory, and the CA for clients never vouches for a peer.
  *
  * Reading order: `security.ts`; `verification.ts` with `name_constraints.ts` (chains, by Go's rules); `admission.ts`; then
- * `pem_files.ts` and `watched_files.ts`. `certificate.ts`, `chain_certificate.ts` and `der.ts` read bytes.
+ * `pem_files.ts` and `watched_files.ts`. `certificate.ts` and `chain_certificate.ts` read bytes.
  * Certificates from a cluster secret: `secret.ts`, `derived_ca.ts`, `secret_credentials.ts`, `public_certificate.ts`.
  *
  * Differences from etcd:

@@ -2,7 +2,7 @@
 
 import { BlockList, isIP } from "node:net";
 import { addressText, asciiOf, type Certificate, NameTag } from "./certificate.ts";
-import { DerError, type DerReader, Tag } from "./der.ts";
+import { DerError, type DerReader, Tag } from "../../base/tls/der.ts";
 
 export interface NameConstraints {
   readonly permitted: readonly Subtree[];

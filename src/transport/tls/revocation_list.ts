@@ -1,4 +1,4 @@
-import { DerReader, readSerialNumber, Tag } from "./der.ts";
+import { DerReader, readSerialNumber, Tag } from "../../base/tls/der.ts";
 
 /**
  * The serial numbers of a revocation list in DER or PEM, as `readSerialNumber` writes them. Signature, dates and issuer are

@@ -2,7 +2,7 @@
 
 import { KeyObject } from "node:crypto";
 import * as x509 from "./certificate_writer.ts";
-import { Tag } from "./der.ts";
+import { Tag } from "../../base/tls/der.ts";
 
 export interface MadeCertificate {
   /** PEM. */

@@ -13,7 +13,7 @@
 import { latin1 } from "../../base/bytes.ts";
 import { type ChainRequest, TlsError } from "../../io/net.ts";
 import { ChainCertificate } from "./chain_certificate.ts";
-import { DerError } from "./der.ts";
+import { DerError } from "../../base/tls/der.ts";
 import { hostMismatch } from "./host_names.ts";
 import { forbiddenName } from "./name_constraints.ts";
 import { certificatesIn } from "./pem_files.ts";

@@ -451,8 +451,9 @@ function protocolList(names: readonly string[]): Uint8Array {
 }
 
 function securityOf(socket: Socket, serverName: string): StreamSecurity {
-  const own = (socket.getPeerCertificate as (isAlone: boolean) => ShownCertificate)(false);
-  return { protocol: socket.alpnProtocol || "", serverName, certificates: shownChain(own) };
+  const own = (socket.getPeerCertificate as (isAlone: boolean) => ShownCertificate | undefined)(false);
+  const session = own?.raw && (socket.getSession as () => Uint8Array | undefined)();
+  return { protocol: socket.alpnProtocol || "", serverName, certificates: shownChain(own, session) };
 }
 
 /** OpenSSL hides its name for the reason at the end of a line: "error:100000c0:SSL routines:OPENSSL_internal:NO_SHARED_CIPHER". */

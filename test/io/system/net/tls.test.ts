@@ -1,6 +1,7 @@
 /** Handshakes of a listening socket and of a client: who is let in, who is refused and why, and what a bad client cannot do. */
 
 import { afterEach, describe, expect, test } from "bun:test";
+import { X509Certificate } from "node:crypto";
 import { connect, type Socket } from "node:net";
 import { Duplex } from "node:stream";
 import * as nodeTls from "node:tls";
@@ -299,10 +300,27 @@ test("on Bun, the acceptor hears once of the end of each handshake that it has s
   expect(greeter.handshakeEndCount).toBe(2);
 });
 
-// Verification tries every path, as Go does. Bun 1.5.0 shows only the first; its `getSession` still has all.
-test("on Bun, a stream has every certificate that the client sent, and not only one path", async () => {
-  const greeter = await Greeter.start(bunNetwork);
-  const cert = `${client.certificate}\n${server.certificate}`;
-  expect(await hearFrom(greeter, { cert, key: client.key })).toBe("hello");
-  expect(greeter.streams[0].security!.certificates).toHaveLength(2);
-});
+// Verification tries every path, as Go does.
+test.each(["1.2", "1.3"] as const)(
+  "on Bun, both sides of TLS %s get every certificate that was sent",
+  async (version) => {
+    const settingsOf = (own: Identity, extra: Identity) => () => ({
+      certificate: [own, extra, trusted].map(({ certificate }) => certificate).join("\n"),
+      key: own.key,
+      caBundle: trusted.certificate,
+      versionMin: version,
+      versionMax: version,
+    });
+    const greeter = await Greeter.start(bunNetwork, { settings: settingsOf(server, client) });
+    const tls = { skipsVerification: false, settings: settingsOf(client, server), admit() {} };
+    const dialed = await bunNetwork.connect({ host: "127.0.0.1", port: greeter.port }, 60_000, tls);
+    cleanups.push(() => dialed.destroy());
+    await until(() => greeter.streams.length === 1);
+    const subjectsOf = ({ security }: ByteStream) =>
+      security!.certificates.map((der) => new X509Certificate(der).subject);
+    expect([dialed, ...greeter.streams].map(subjectsOf)).toEqual([["CN=server", "CN=client"], [
+      "CN=client",
+      "CN=server",
+    ]]);
+  },
+);

@@ -1,6 +1,6 @@
-/** Reads the distinguished encoding of ASN.1 (X.690), as far as certificates and revocation lists need it. */
+/** Reads the distinguished encoding of ASN.1 (X.690), as far as certificates, CRLs and sessions need it. */
 
-import { hex } from "../../base/bytes.ts";
+import { hex } from "../bytes.ts";
 
 export const Tag = {
   BOOLEAN: 0x01,
@@ -69,6 +69,13 @@ export class DerReader {
     return { tag, content: bytes.subarray(position, end) };
   }
 
+  /** The next value with its tag and length. */
+  nextEncoded(): Uint8Array {
+    const begin = this.#position;
+    this.next();
+    return this.#bytes.subarray(begin, this.#position);
+  }
+
   /** The next value's content. Throws if it has another tag. */
   take(tag: number): Uint8Array {
     const begin = this.#position;
@@ -86,19 +93,6 @@ export class DerReader {
   takeIf(tag: number): Uint8Array | undefined {
     return this.nextTag === tag ? this.take(tag) : undefined;
   }
-}
-
-/** Milliseconds since 1970 of a UTCTime or GeneralizedTime in UTC, the only form that certificates may have. */
-export function readTime({ tag, content }: DerValue): number {
-  const text = String.fromCharCode(...content.subarray(0, 16));
-  const match = tag === Tag.GENERALIZED_TIME
-    ? /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/.exec(text)
-    : /^(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/.exec(text);
-  if (match === null) throw new DerError(`${JSON.stringify(text)} is no time`);
-  const [year, month, day, hour, minute, second] = match.slice(1).map(Number);
-  // RFC 5280, section 4.1.2.5.1.
-  const century = tag === Tag.GENERALIZED_TIME ? 0 : year < 50 ? 2000 : 1900;
-  return Date.UTC(century + year, month - 1, day, hour, minute, second);
 }
 
 /** The bytes of an integer without the zeros in front, in hexadecimal, two digits each: serial numbers are compared in this form. */
