@@ -99,6 +99,8 @@ export interface OpenOptions {
   readonly create?: boolean;
   /** With `create`: EEXIST if it exists. */
   readonly exclusive?: boolean;
+  /** On Windows, where a lock can outlive its killed process, first wait briefly until the file is not locked. */
+  readonly awaitsUnlock?: boolean;
 }
 
 export interface Disk {

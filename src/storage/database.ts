@@ -383,7 +383,7 @@ async function run(
 }
 
 async function openLocked(disk: Disk, path: string): Promise<File> {
-  const file = await disk.open(path, { write: true, create: true });
+  const file = await disk.open(path, { write: true, create: true, awaitsUnlock: true });
   try {
     if (await file.tryLock()) return file;
   } catch (error) {

@@ -78,7 +78,7 @@ export class PlanFile implements Spool {
 
   /** Checks the whole file. It stays locked until it is closed. */
   static async open(disk: Disk, path: string): Promise<PlanFile> {
-    const file = await disk.open(path, { write: true });
+    const file = await disk.open(path, { write: true, awaitsUnlock: true });
     try {
       if (!await file.tryLock()) throw new CommandError(ExitCode.ERROR, `${path} is in use by another command`);
       const frames = new FrameReader(file, PLAN);

@@ -142,7 +142,7 @@ export class DiskState {
     const { disk, config: { dataDir } } = this.#parts;
     const path = `${dataDir}/${DATABASE_PATH}`;
     if (await disk.stat(path) === undefined) return;
-    const file = await disk.open(path, { write: true });
+    const file = await disk.open(path, { write: true, awaitsUnlock: true });
     const isFree = await file.tryLock().finally(() => file.close());
     if (!isFree) throw new Error(`another process uses the data directory ${dataDir}: give each member its own`);
   }

@@ -232,7 +232,7 @@ export class Wal {
     const segments: Segment[] = [];
     try {
       for (const name of names) {
-        const file = await disk.open(`${directory}/${name.name}`, { write: true });
+        const file = await disk.open(`${directory}/${name.name}`, { write: true, awaitsUnlock: true });
         segments.push({ name, file });
         await lock(file, `${directory}/${name.name}`);
       }

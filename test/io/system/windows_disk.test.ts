@@ -4,10 +4,11 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Disk, DiskError } from "../../../src/io/disk.ts";
-import { forwardedDisk } from "../../../src/io/disk_forward.ts";
+import { forwardedDisk, forwardedFile } from "../../../src/io/disk_forward.ts";
 import { diskWith } from "../../../src/io/system/disk.ts";
 import { loadLibc } from "../../../src/io/system/libc.ts";
 import { windowsDisk } from "../../../src/io/system/windows/disk.ts";
+import { Database } from "../../../src/storage/database.ts";
 import { writeAdvice } from "../../../src/storage/free_space.ts";
 
 const plain = diskWith(await loadLibc());
@@ -109,4 +110,31 @@ test("the wait for a file that stays held ends with the error", async () => {
 test("the advice for a file that stays held is about the other program, not about free space", () => {
   expect(writeAdvice(new DiskError("EBUSY", "rename", target))).toStartWith("another program");
   expect(writeAdvice(new DiskError("ENOSPC", "write", target))).toStartWith("free space");
+});
+
+/** Runs `action` after the first attempt to lock a file. */
+function afterFirstLock(action: () => Promise<unknown>): Disk {
+  let done: Promise<unknown> | undefined;
+  return {
+    ...forwardedDisk(plain),
+    async open(path, options) {
+      const file = await plain.open(path, options);
+      return { ...forwardedFile(file), tryLock: () => file.tryLock().finally(() => done ??= action()) };
+    },
+  };
+}
+
+test("a start waits for a lock that outlives its process", async () => {
+  const killed = await Database.open(plain, directory);
+  const started = await Database.open(windowsDisk(afterFirstLock(() => killed.close())), directory);
+  await expect(Database.open(plain, directory)).rejects.toThrow("in use by another process");
+  await started.close();
+});
+
+test("a start is refused after the wait, also if the running member has replaced its database meanwhile", async () => {
+  const [old, next] = await Promise.all([target, source].map((path) => plain.open(path, { write: true })));
+  await Promise.all([old.tryLock(), next.tryLock()]);
+  const disk = windowsDisk(afterFirstLock(() => plain.rename(source, target).then(() => old.close())), 0, 50);
+  await expect(Database.open(disk, directory)).rejects.toThrow("in use by another process");
+  await next.close();
 });

@@ -32,11 +32,19 @@ const WITHOUT_DIRECTORY_SYNC = ["EPERM", "EISDIR", "EINVAL", "ENOTSUP"];
 /** How long an operation waits for another program to close a file. After that it fails, as for any other disk error. */
 const SHARING_WAIT_MS = 10_000;
 
-export function windowsDisk(system: Disk, sharingWaitMs: number = SHARING_WAIT_MS): Disk {
+/** How long `awaitsUnlock` waits. A second member on the same directory is refused only after that. */
+const LOCK_WAIT_MS = 3000;
+
+export function windowsDisk(
+  system: Disk,
+  sharingWaitMs: number = SHARING_WAIT_MS,
+  lockWaitMs: number = LOCK_WAIT_MS,
+): Disk {
   const disk = withSharingRetries(system, sharingWaitMs);
   return {
     ...forwardedDisk(disk),
     async open(path, options) {
+      if (options?.awaitsUnlock) await untilUnlocked(disk, path, lockWaitMs);
       // Not `create` at once: that would put an empty file in the place of one that is being replaced.
       const found = options?.exclusive
         ? undefined
@@ -97,6 +105,14 @@ async function retry<T>(operation: () => Promise<T>, code: string, waitMs: numbe
     }
   }
   return await operation();
+}
+
+/** Opens the name again for each attempt: a running member that replaces its database unlocks the old file. */
+async function untilUnlocked(disk: Disk, path: string, waitMs: number): Promise<void> {
+  for (const untilMs = performance.now() + waitMs; performance.now() < untilMs; await sleep(WAIT_MS)) {
+    const file = await disk.open(path, { write: true }).catch(ignoring("ENOENT"));
+    if (file === undefined || await file.tryLock().finally(() => file.close())) return;
+  }
 }
 
 async function stat(disk: Disk, path: string): Promise<FileStat | undefined> {
