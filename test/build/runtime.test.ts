@@ -59,10 +59,21 @@ test("no file of the working directory does so either", async () => {
   expect(await run({}, cwd)).toBe('own code [ "--version" ]\n');
 });
 
+const NAMES = "BUN_OPTIONS BUN_BE_BUN BUN_INSPECT BUN_INSPECT_CONNECT_TO BUN_INSPECT_PRELOAD".replaceAll(" ", "\0");
+
 test("a name that the runtime has twice is changed twice, and a runtime without one is refused", () => {
-  const names = "BUN_OPTIONS BUN_BE_BUN BUN_INSPECT BUN_INSPECT_CONNECT_TO BUN_INSPECT_PRELOAD".replaceAll(" ", "\0");
-  const runtime = Buffer.from(`${names}\0JSC_functionOverrides\0functionOverrides\0`);
+  const runtime = Buffer.from(`${NAMES}\0JSC_functionOverrides\0functionOverrides\0`);
   sealRuntime(runtime);
   expect(runtime.toString()).toEndWith("\0=UN_INSPECT_PRELOAD\0JSC_=unctionOverrides\0=unctionOverrides\0");
   expect(() => sealRuntime(Buffer.from("BUN_OPTIONS\0"))).toThrow("does not ask for BUN_BE_BUN");
+});
+
+test.each([
+  ["macOS", "PATH", "\xcf\xfa\xed\xfe"],
+  ["Windows", "ProgramFiles", "MZ"],
+  ["Linux", "DO_NOT_TRACK", "\x7fELF"],
+])("on %s, the variable %s turns crash reports off", (_system, variable, magic) => {
+  const runtime = Buffer.from(`${magic}\0DO_NOT_TRACK\0${NAMES}\0functionOverrides\0`, "latin1");
+  sealRuntime(runtime);
+  expect(runtime.toString("latin1").split("\0")[1]).toBe(variable);
 });

@@ -48,6 +48,22 @@ export const platformWindows: Case = {
   },
 };
 
+export const platformCrashReports: Case = {
+  name: "platform_crash_reports",
+  about: "on Windows, a crash of the runtime is uploaded only if the user asks for that",
+  release: "needs Wine",
+  timeoutMs: 900_000,
+  needs: [onPath("unshare"), onPath("ip"), WINE, download("bun-windows-x64")],
+  async run(context) {
+    const directory = realpathSync(context.directory);
+    const trial = context.adopt(new Process(join(directory, "trial.log"))).launch([
+      ...["unshare", "--net", "sh", "-ec", 'ip link set lo up; exec "$@"', "sh"],
+      ...[process.execPath, join(import.meta.dirname, "../platform/crash_reports.ts"), directory],
+    ]);
+    strictEqual((await trial.end).code, 0, trial.log());
+  },
+};
+
 function download(runtime: string): Requirement {
   const script = `await (await import("./src/build/release/runtimes.ts")).fetchRuntime("${runtime}")`;
   return { provide: () => void runSetup([process.execPath, "-e", script], PROJECT_DIRECTORY) };

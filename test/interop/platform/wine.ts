@@ -49,18 +49,24 @@ export function windowsPath(path: string): string {
 }
 
 /**
- * The words that run npm, with drive C: in `directory`. Every process of Wine ends with it. Its output must go to a file:
+ * The words that run a program, with drive C: in `directory`. Every process of Wine ends with it. Its output must go to a file:
  * Node.js cannot write to a pipe of Linux.
  */
-export function npmUnderWine(directory: string): string[] {
+export function underWine(directory: string, variables: readonly string[]): string[] {
   const shared = ["/dev", PROJECT_DIRECTORY, CACHE_DIRECTORY, NODE_FOLDER, librariesFromNpm(NPM)];
   return [
     ...["unshare", "--mount", "--pid", "--kill-child", "sh", "-ec", ENTER, "sh", ROOT],
     ...[...shared.map((path) => realpathSync(path)), "--"],
     ...["env", "--unset=TMPDIR", `WINEPREFIX=${realpathSync(directory)}/wine`, "WINEDEBUG=-all", "LC_ALL=C.UTF-8"],
-    // Nothing is downloaded or reported, and no debugger waits after a crash.
-    ...["WINEDLLOVERRIDES=mscoree,mshtml,winemenubuilder.exe,winedbg.exe=", "DO_NOT_TRACK=1"],
-    ...["npm_config_update_notifier=false", "/usr/lib/wine/wine64", windowsPath(join(NODE_FOLDER, "node.exe"))],
+    // Nothing is downloaded, and no debugger waits after a crash.
+    ...["WINEDLLOVERRIDES=mscoree,mshtml,winemenubuilder.exe,winedbg.exe=", ...variables, "/usr/lib/wine/wine64"],
+  ];
+}
+
+export function npmUnderWine(directory: string): string[] {
+  return [
+    ...underWine(directory, ["BUN_ENABLE_CRASH_REPORTING=0", "npm_config_update_notifier=false"]),
+    windowsPath(join(NODE_FOLDER, "node.exe")),
     windowsPath(join(librariesFromNpm(NPM), "node_modules/npm/bin/npm-cli.js")),
   ];
 }
