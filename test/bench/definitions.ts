@@ -35,13 +35,15 @@ export interface Scale {
   readonly callsPerKind: number;
   /** Seconds of each warm-up and measurement in the rows threads-*. */
   readonly threadSeconds: number;
-  /** Seconds of each measurement in the rows protocols-*. Their warm-ups are proportional to it. */
+  /** Seconds of each measurement in the rows protocols-* and client-gets. Their warm-ups are proportional to it. */
   readonly protocolSeconds: number;
   /** Tenants of the row fleet-tenants, which adds more for so many seconds. */
   readonly tenants: number;
   readonly addingSeconds: number;
   /** Logins of the rows tokens-*. */
   readonly tokens: number;
+  /** Clients of the rows client-idle-*. */
+  readonly observers: number;
   /** Connections of the rows browsers-*. */
   readonly browsers: number;
   /** Those of the rows pages-*. */
@@ -74,6 +76,7 @@ export const FULL: Scale = {
   tenants: 2000,
   addingSeconds: 15,
   tokens: 20_000,
+  observers: 1200,
   browsers: 15_000,
   pages: 10_000,
   takeoverMegabytes: 2000,
@@ -104,6 +107,7 @@ export const SMOKE: Scale = {
   tenants: 50,
   addingSeconds: 1,
   tokens: 500,
+  observers: 60,
   browsers: 300,
   pages: 300,
   takeoverMegabytes: 100,
@@ -197,6 +201,7 @@ export interface ClusterGroup {
   /** As in Group. */
   readonly isOursAlone?: true;
   readonly needs?: readonly Program[];
+  readonly requirements?: readonly Requirement[];
   rounds(scale: Scale): number;
   runOnCluster(
     cluster: Cluster,

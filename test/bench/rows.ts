@@ -1,5 +1,6 @@
 /** Every row of the table and every group, in the order in which they are measured. */
 import { BROWSER_GROUPS, BROWSER_ROWS } from "./browser_rows.ts";
+import { CLIENT_GROUPS, CLIENT_ROWS } from "./client_rows.ts";
 import { CLUSTER_GROUPS, CLUSTER_ROWS } from "./cluster_rows.ts";
 import type { ClusterGroup, Group, Row } from "./definitions.ts";
 import { FLEET_GROUPS, FLEET_ROWS } from "./fleet_rows.ts";
@@ -27,6 +28,7 @@ export const ROWS: Row[] = [
   ...HTTP_KEYS_ROWS,
   ...PROTOCOL_ROWS,
   ...TOKEN_ROWS,
+  ...CLIENT_ROWS,
   ...BROWSER_ROWS,
   ...PAGE_ROWS,
   ...MEMORY_ROWS,
@@ -48,6 +50,7 @@ export const GROUPS: (Group | ClusterGroup)[] = [
   ...HTTP_KEYS_GROUPS,
   ...PROTOCOL_GROUPS,
   ...TOKEN_GROUPS,
+  ...CLIENT_GROUPS,
   ...BROWSER_GROUPS,
   ...PAGE_GROUPS,
   ...MEMORY_GROUPS,
