@@ -24,17 +24,22 @@ const REPLACED: Readonly<Record<string, readonly string[]>> = {
   "src/client/": ["openSocket", "openPool"],
 };
 
-/** Call it once in a real process, before anything else imports the sources that `change` changes. */
-export function loadProduct(change: SourceChange): void {
+/**
+ * Call it once in a real process, before anything else imports the sources that `change` changes. The sources of
+ * `otherCheckouts`, such as earlier releases, are loaded in the same way.
+ */
+export function loadProduct(change: SourceChange, otherCheckouts: readonly string[] = []): void {
   replaceGlobals();
   plugin({
     name: "simulated operating system",
     setup(build) {
-      build.onLoad({ filter: new RegExp(`^${join(ROOT, "src")}/.*\\.ts$`) }, ({ path }) => {
-        const file = relative(ROOT, path);
-        const text = change(readFileSync(path, "utf8"), file);
-        return { contents: withHooks(withReplacements(withBuiltins(text), file)), loader: "ts" };
-      });
+      for (const root of [ROOT, ...otherCheckouts]) {
+        build.onLoad({ filter: new RegExp(`^${join(root, "src")}/.*\\.ts$`) }, ({ path }) => {
+          const file = relative(root, path);
+          const text = change(readFileSync(path, "utf8"), file);
+          return { contents: withHooks(withReplacements(withBuiltins(text), file)), loader: "ts" };
+        });
+      }
     },
   });
   setMain(require("../../../src/cli/mod.ts").run);

@@ -35,6 +35,23 @@ export function runPrograms({ seed, tellsStory }: SeedOptions): SeedResult {
   };
 }
 
+/** Waits until the cluster serves, and adds its users if it has any. */
+export async function prepare(stage: Stage, operator: Client): Promise<void> {
+  // Every member serves.
+  for (const endpoint of stage.endpoints) {
+    await using one = connect(endpoint, { connectTimeoutMs: 60_000 });
+    await one.get("key");
+  }
+  await stage.until(() => stage.balancer.downSinceMs.size === 0);
+  if (!stage.hasUsers) return;
+  await operator.call(Auth.roleAdd, { name: "root" });
+  for (const name of ["root", LOGIN.user]) {
+    await operator.call(Auth.userAdd, { name, password: name });
+    await operator.call(Auth.userGrantRole, { user: name, role: "root" });
+  }
+  await operator.call(Auth.enable, {});
+}
+
 class Life {
   readonly #stage: Stage;
   readonly #random: Random;
@@ -58,7 +75,7 @@ class Life {
 
   async live(): Promise<void> {
     const stage = this.#stage, random = this.#random;
-    await this.#prepare();
+    await prepare(stage, this.#operator);
     const operating = this.#operate(random.branch("operator"));
     this.#launch(random.branch("lasting"), Infinity);
     this.#launch(random.branch("passing"), 3000);
@@ -78,23 +95,6 @@ class Life {
     await this.#judgeWrites();
     for (const program of this.#programs) program.process.time.run(0, () => this.#close(program));
     while (this.#programs.size > 0) await stage.sleep(100);
-  }
-
-  async #prepare(): Promise<void> {
-    const operator = this.#operator;
-    // Every member serves.
-    for (const endpoint of this.#stage.endpoints) {
-      await using one = connect(endpoint, { connectTimeoutMs: 60_000 });
-      await one.get("key");
-    }
-    await this.#stage.until(() => this.#stage.balancer.downSinceMs.size === 0);
-    if (!this.#stage.hasUsers) return;
-    await operator.call(Auth.roleAdd, { name: "root" });
-    for (const name of ["root", LOGIN.user]) {
-      await operator.call(Auth.userAdd, { name, password: name });
-      await operator.call(Auth.userGrantRole, { user: name, role: "root" });
-    }
-    await operator.call(Auth.enable, {});
   }
 
   /** Runs a program for about `meanMs`, and then the next. */

@@ -52,7 +52,7 @@ export class Stage {
   readonly onFaultEnd: (() => void)[] = [];
   readonly #members: Process[] = [];
 
-  constructor(random: Random, tellsStory: boolean) {
+  constructor(random: Random, tellsStory: boolean, memberCount?: number) {
     this.cloud = new Cloud(random.branch("cloud"), {
       onLog: ({ computer }, { level, message }) => {
         if (level === "fatal" || FAULT_TEXT.test(message)) this.fail("crash", `${computer.name}: ${message}`);
@@ -60,7 +60,8 @@ export class Stage {
       onExit() {},
     });
     this.story = new Story(tellsStory, () => this.nowMs);
-    this.computers = Array.from({ length: random.pick([1, 3, 3]) }, (_, i) => new Computer(this.cloud, `db-${i}`));
+    const length = memberCount ?? random.pick([1, 3, 3]);
+    this.computers = Array.from({ length }, (_, i) => new Computer(this.cloud, `db-${i}`));
     this.laptop = new Computer(this.cloud, "laptop");
     this.lab = new Process(this.laptop, []);
     this.hasUsers = random.chance(0.5);

@@ -1,0 +1,46 @@
+/** Programs of the last two released clients behave the same with the current one. See main.ts. */
+
+import { beforeAll, expect, test } from "bun:test";
+import { join } from "node:path";
+import { seeds } from "../../harness/seeds.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
+import { engineEnvironment } from "../../simulation/engine.ts";
+import type { Difference } from "./compare.ts";
+import { CORRECTED, isIntended } from "./intended.ts";
+
+const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, ...seeds([])];
+const TIMEOUT_MS = 600_000;
+
+let differences: Difference[];
+
+// The simulation replaces globals, so it needs a process of its own.
+beforeAll(async () => {
+  const { stdout } = await executeOrThrow(process.execPath, [
+    join(import.meta.dirname, "main.ts"),
+    ...SEEDS.map(String),
+  ], {
+    environment: engineEnvironment(SEEDS.length) as Record<string, string>,
+    timeoutMs: TIMEOUT_MS,
+  });
+  differences = stdout.split("\n").filter(Boolean).map((line) => JSON.parse(line));
+}, TIMEOUT_MS);
+
+test.each(SEEDS)("the clients differ only as intended in the program of seed %i", (seed) => {
+  expect(differences.filter((one) => one.seed === seed && !isIntended(one)).map((one) => JSON.stringify(one))).toEqual(
+    [],
+  );
+});
+
+test.each(Object.entries(CORRECTED))("the programs find that %s", (_, matches) => {
+  expect(differences.some(matches)).toBe(true);
+});
+
+test.each(["gRPC", "fetch"])(
+  "over %s with one URL, a write that 0.5.0 has held back leaves a wrong state",
+  (transport) => {
+    const wrong = differences.filter((one) =>
+      one.transport === transport && one.urls === "one" && one.subject === "keys" && one.aspect === "state"
+    );
+    expect(wrong.map(({ version }) => version)).toContain("0.5.0");
+  },
+);
