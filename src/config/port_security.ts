@@ -2,7 +2,7 @@
 
 import { openSslCiphers, type SecurityOptions } from "../transport/tls/mod.ts";
 import type { Settings } from "./flags/mod.ts";
-import { extraHosts } from "./secret_settings.ts";
+import { extraHosts, publicNames } from "./secret_settings.ts";
 
 const LOOPBACK_HOSTS: readonly string[] = ["localhost", "127.0.0.1", "::1"];
 
@@ -31,6 +31,7 @@ export function readPortSecurity(settings: Settings, port: "client" | "peer", ho
   const hasOnlySecret = file !== "" && caFile === "";
   return {
     ...file !== "" && { secret: identity },
+    ...port === "client" && { publicNames: publicNames(settings) },
     certificateFile: settings.string(`${prefix}cert-file`),
     keyFile: settings.string(`${prefix}key-file`),
     clientCertificateFile: settings.string(`${prefix}client-cert-file`),

@@ -31,6 +31,11 @@ export function extraHosts(settings: Settings): string[] {
   return settings.list("tls-san").map((host) => host.trim()).filter(Boolean);
 }
 
+/** The names of `--public-cert-names`, without a final dot. */
+export function publicNames(settings: Settings): string[] {
+  return settings.list("public-cert-names").map((name) => name.trim().replace(/\b\.$/, "")).filter(Boolean);
+}
+
 /** Whether the member still serves the clients that it had before the secret: in cleartext, or by their own CA. */
 export function isAdoptingSecret(settings: Settings): boolean {
   if (settings.string("secret-file") === "") return false;
@@ -45,7 +50,7 @@ export function secretProblem(settings: Settings): string | undefined {
     if (settings.all().some(({ flag, source }) => flag.name === "secret-file" && source === "flag")) {
       return "--secret-file is empty: give the path of a file that `keelson secret new` wrote";
     }
-    return extraHosts(settings).length > 0 ? "--tls-san requires --secret-file" : undefined;
+    return extraHosts(settings).length > 0 ? "--tls-san requires --secret-file" : publicNamesProblem(settings);
   }
   const misplaced = secretPathProblem(settings.string("secret-file"));
   if (misplaced !== undefined) return misplaced;
@@ -65,5 +70,13 @@ export function secretProblem(settings: Settings): string | undefined {
     return `--secret-file and --${names[0]}=${urls.map(({ text }) => text).join(",")} cannot be used together: ` +
       `the ${port} port would have no TLS; use https://, beside http:// while a running cluster adopts the secret`;
   }
-  return undefined;
+  return publicNamesProblem(settings);
+}
+
+function publicNamesProblem(settings: Settings): string | undefined {
+  const names = publicNames(settings);
+  const invalid = names.find((name) => !HOST_NAME.test(name) || isIP(name) !== 0);
+  if (invalid !== undefined) return `--public-cert-names: ${JSON.stringify(invalid)} is not a DNS name`;
+  const hasBoth = settings.string("secret-file") !== "" && settings.string("cert-file") !== "";
+  return names.length > 0 && !hasBoth ? "--public-cert-names requires --secret-file and --cert-file" : undefined;
 }

@@ -62,7 +62,7 @@ import { watchOutages } from "./outage.ts";
 import { PeerPort } from "./peer_port.ts";
 import { warnIfMoved } from "./moved_member.ts";
 import { awaitQuorum, processConditions, publicConditions, recoverCommand } from "./conditions.ts";
-import { openSecurity } from "./security.ts";
+import { openSecurity, secureHosts } from "./security.ts";
 import type { RunningServer } from "./signals.ts";
 import { namesUser, type RefusedHandshake, type Security } from "../transport/tls/mod.ts";
 import { withSharedPorts } from "./networks.ts";
@@ -161,9 +161,11 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
         // Without a guest role, those callers would have been refused anyway.
         const guestLimit = budget.limits.hasGuests ? budget.guests.recentLimit(systemClock.monotonicMs()) : undefined;
         const state = { isReady, expiries: expiries(), isUsersFileFailing, isShortOf: budget.isShortOf, guestLimit };
-        return member === undefined
-          ? []
-          : [...processConditions({ ...watched(), ...state, backup: backup?.statistics }), ...pilot?.conditions ?? []];
+        return member === undefined ? [] : [
+          ...processConditions({ ...watched(), ...state, backup: backup?.statistics }),
+          ...security.client?.publicNameConditions(secureHosts(config.advertiseClientUrls)) ?? [],
+          ...pilot?.conditions ?? [],
+        ];
       },
       live,
       security: security.peer,

@@ -32,9 +32,20 @@ test.each([
   ["--tls-san=https://etcd", "is not a host name or an IP address"],
   ["--tls-san=db:2379", "is not a host name or an IP address"],
   [`--secret-file=keelson1-${"0".repeat(64)}-00000000`, "not the secret itself"],
+  ["--public-cert-names=db.example.com", "requires --secret-file and --cert-file"],
+  ["--public-cert-names=db.example.com:2379", "is not a DNS name"],
+  ["--public-cert-names=10.0.0.1", "is not a DNS name"],
+  ["--public-cert-names=*", "is not a DNS name"],
+  ["--public-cert-names=.", "is not a DNS name"],
   ["--secret-file=", "--secret-file is empty"],
 ])("%s beside a secret is refused", (flag, message) => {
   expect(() => configOf([flag])).toThrow(message);
+});
+
+test("--public-cert-names without a secret is refused", () => {
+  expect(() => configOf(["--public-cert-names=db", "--cert-file=a", "--key-file=b"], {})).toThrow(
+    "requires --secret-file",
+  );
 });
 
 test("a member that still serves its earlier clients is adopting the secret", () => {

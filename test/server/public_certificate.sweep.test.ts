@@ -92,6 +92,30 @@ test("commands and the archiver work at a name that both certificates have, and 
   await until(hasBackup, () => `a backup\n${member.logTail()}`, { timeoutMs: 30_000, pollMs: 500 });
 });
 
+test.each([0, 2])("with %d front threads, only the listed names get the public certificate", async (count) => {
+  const names = "--public-cert-names=App.example.com., both.example.com";
+  await launch(`--front-threads=${count}`, names, "--tls-san=both.example.com");
+  await member.logs(SERVING);
+  expect(await handshake("-servername", "app.example.com", ...BROWSER)).toEqual(["public", false]);
+  expect(await handshake("-servername", "both.example.com", ...BROWSER)).toEqual(["public", false]);
+  expect(await handshake("-servername", "both.example.com", ...GRPC)).toEqual(["derived", true]);
+  expect(await handshake("-servername", "db1.example.com", ...BROWSER)).toEqual(["derived", true]);
+  expect(await handshake("-servername", "localhost", ...BROWSER)).toEqual(["derived", true]);
+  expect(await asRoot("status")).toMatch(/^Healthy(?!.*public certificate)/s);
+  await issue("renewed", { names: ["app.example.com"] });
+  expect(await asRoot("status")).toContain("does not cover both.example.com");
+});
+
+test("status and doctor name the flag while the public certificate covers an advertised name", async () => {
+  await launch();
+  await member.logs(SERVING);
+  for (const command of ["status", "doctor"]) {
+    expect(await asRoot(command)).toMatch(/public certificate at localhost.*--public-cert-names/s);
+  }
+  await issue("renewed", { names: ["app.example.com"] });
+  expect(await asRoot("status")).toMatch(/^Healthy(?!.*public certificate)/s);
+});
+
 test("the public name is no way around --client-cert-auth", async () => {
   await launch("--client-cert-auth");
   await member.logs(SERVING);

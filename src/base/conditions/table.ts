@@ -140,6 +140,16 @@ export const MEMBER_ROWS = {
   CERTIFICATE_EXPIRING: ["warning", CERTIFICATE, CERTIFICATE_REMEDY],
   CERTIFICATE_EXPIRED: ["problem", "has an expired certificate[ in {file}]", CERTIFICATE_REMEDY],
   CA_EXPIRED: ["warning", "has an expired CA beside valid ones in {file}", "renew it, or remove it if it was replaced"],
+  PUBLIC_CERTIFICATE_OVERLAPS: [
+    "warning",
+    "serves its public certificate at {hosts}, which it advertises, so HTTP clients that trust only the secret's CA fail there",
+    "list exactly the names that browsers call in --public-cert-names",
+  ],
+  PUBLIC_NAMES_UNCOVERED: [
+    "warning",
+    "has a public certificate that does not cover {hosts}, so browsers fail there",
+    "correct --public-cert-names, or reissue the certificate of --cert-file",
+  ],
   USERS_FILE_FAILING: ["warning", "cannot apply its --auth-users-file", "correct the file; its log names the fault"],
   CLIENT_MEMORY_LOW: [
     "warning",

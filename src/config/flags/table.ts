@@ -282,6 +282,12 @@ const SECURITY = group("Security", [
     "Server certificate for client connections; beside --secret-file, only for its DNS names.",
   ),
   etcd("key-file", "string", "", "Private key for --cert-file."),
+  own(
+    "public-cert-names",
+    "list",
+    "",
+    "DNS names that get --cert-file beside --secret-file (default: all that it covers).",
+  ),
   etcd("client-cert-auth", "bool", "false", "Require client certificates (mTLS)."),
   etcd("client-cert-file", "string", "", "Certificate that this member presents as a client (default: --cert-file)."),
   etcd("client-key-file", "string", "", "Private key for --client-cert-file."),

@@ -1,4 +1,5 @@
 import { assert } from "../../base/assert.ts";
+import type { Condition } from "../../base/conditions/condition.ts";
 import type { Logger } from "../../io/log.ts";
 import {
   type ChainRequest,
@@ -16,7 +17,7 @@ import { checkAddress, checkChain, quoted } from "./admission.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
 import { hostMismatch } from "./host_names.ts";
 import { type CaBundle, certificatesIn, type KeyPair, watchCaBundle, watchKeyPair } from "./pem_files.ts";
-import { getsPublicCertificate } from "./public_certificate.ts";
+import { getsPublicCertificate, publicNameConditions } from "./public_certificate.ts";
 import { readRevocationList } from "./revocation_list.ts";
 import { SecretCredentials, type SecretIdentity } from "./secret_credentials.ts";
 import { systemCas } from "./system_cas.ts";
@@ -30,6 +31,8 @@ export interface SecurityOptions {
    * a client may. `certificateFile` is then only for the clients that `getsPublicCertificate` selects. Needs `Security.open`.
    */
   readonly secret?: SecretIdentity;
+  /** Beside a secret, only these DNS names get `certificateFile`. Empty or undefined: all that it covers. */
+  readonly publicNames?: readonly string[];
   /** What this side shows as a server; as a client too, unless there are files for that. */
   readonly certificateFile: string;
   readonly keyFile: string;
@@ -164,7 +167,7 @@ export class Security {
   /** For a listening socket. There must be a certificate. */
   server({ protocols, allowsCleartext }: Pick<TlsServer, "protocols" | "allowsCleartext">): TlsServer {
     assert(this.#serverPair !== undefined, "a server shows a certificate");
-    const { checksAddresses } = this.options;
+    const { checksAddresses, publicNames = [] } = this.options;
     const derived = this.#derived, files = this.#server;
     return {
       protocols,
@@ -174,7 +177,7 @@ export class Security {
       settings: () => this.#serverSettings(this.#serverPair),
       publicSettings: derived && files && ((hello: ClientHello) => {
         const pair = files.current;
-        return getsPublicCertificate(hello, pair.own, derived.current.pair.own)
+        return getsPublicCertificate(hello, pair.own, derived.current.pair.own, publicNames)
           ? this.#serverSettings(pair)
           : undefined;
       }),
@@ -243,6 +246,12 @@ export class Security {
       notAfterMs: Math.min(...ends),
       lastNotAfterMs: Math.max(...ends),
     }];
+  }
+
+  /** Of the current public certificate, if there is one. `hosts` are those of the advertised TLS URLs. */
+  publicNameConditions(hosts: readonly string[]): Condition[] {
+    if (this.#derived === undefined || this.#server === undefined) return [];
+    return publicNameConditions(this.#server.current.own, this.options.publicNames ?? [], hosts);
   }
 
   /**
