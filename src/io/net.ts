@@ -42,6 +42,8 @@ export interface ByteStream {
   destroy(): void;
   /** Before `destroy`: makes the peer see an error in place of an orderly end, where the stream can do that (TCP). */
   reset?(): void;
+  /** Gives up on an unreachable other side after 20 s of silence instead of 165 s, where the stream can do that (TCP). */
+  shortenKeepAlive?(): void;
   /** Stops and restarts `onData`. */
   pause(): void;
   resume(): void;

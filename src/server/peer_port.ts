@@ -20,7 +20,12 @@ export class PeerPort {
     this.#listeners = listeners;
     this.transport = transport;
     for (const listener of listeners) {
-      listener.accept({ serve: (_, stream, head) => transport.serve(stream, head) });
+      listener.accept({
+        serve(_, stream, head) {
+          stream.shortenKeepAlive?.();
+          transport.serve(stream, head);
+        },
+      });
     }
   }
 

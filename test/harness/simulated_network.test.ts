@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { TCP_KEEP_ALIVE_MS } from "../../src/io/system/net/limits.ts";
+import { SHORT_KEEP_ALIVE } from "../../src/io/system/net/limits.ts";
 import type { ByteStream, ByteStreamListener } from "../../src/io/net.ts";
 import { MachineTime, ProcessTime } from "../simulation/world/clock.ts";
 import { Random } from "../simulation/world/random.ts";
@@ -238,7 +238,7 @@ describe("a process that ends", () => {
     const world = new World();
     const { a, far } = world.pair();
     a.losePower();
-    world.run(TCP_KEEP_ALIVE_MS + 1000);
+    world.run(SHORT_KEEP_ALIVE.idleMs + 1000);
     expect(far.events).toEqual([]);
     world.process("a");
     world.run(2000);
@@ -249,7 +249,7 @@ describe("a process that ends", () => {
     const world = new World();
     const { a, far } = world.pair();
     a.losePower();
-    world.run(TCP_KEEP_ALIVE_MS + 15_000);
+    world.run(SHORT_KEEP_ALIVE.idleMs + 15_000);
     expect(far.error).toBe("ETIMEDOUT");
   });
 

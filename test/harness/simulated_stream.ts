@@ -7,7 +7,7 @@
  * `onDrain`, and received bytes are overwritten once the listener has returned.
  */
 
-import { TCP_KEEP_ALIVE_MS } from "../../src/io/system/net/limits.ts";
+import { SHORT_KEEP_ALIVE } from "../../src/io/system/net/limits.ts";
 import type { ByteStream, ByteStreamListener } from "../../src/io/net.ts";
 
 /** How bytes fare from one machine to another. */
@@ -52,9 +52,6 @@ const WINDOW_SIZE = 128 * 1024;
 /** Between two tries to get a segment through a cut link: at first, and at most. */
 const RETRANSMISSION_MIN_MS = 200;
 const RETRANSMISSION_MAX_MS = 1600;
-/** Until an idle connection is asked after again, and how often, where nobody answers. */
-const KEEP_ALIVE_RETRY_MS = 1000;
-const KEEP_ALIVE_TRIES = 10;
 /** Of segments that arrive in two. */
 const SPLIT_RATE = 0.1;
 /** What a listener finds in a buffer that it kept. */
@@ -338,12 +335,12 @@ export class SimulatedStream implements ByteStream {
 
   /** The system asks now and then whether the other end knows of the connection, which it may have forgotten. */
   #keepAlive(failureCount = 0): void {
-    const world = this.#world;
-    this.#keepAliveTimer = world.after(failureCount === 0 ? TCP_KEEP_ALIVE_MS : KEEP_ALIVE_RETRY_MS, () => {
+    const world = this.#world, { idleMs, intervalMs, probeCount } = SHORT_KEEP_ALIVE;
+    this.#keepAliveTimer = world.after(failureCount === 0 ? idleMs : intervalMs, () => {
       const there = world.link(this.process.name, this.remoteMachine);
       const back = world.link(this.remoteMachine, this.process.name);
       const hasResponded = !there.isCut && !back.isCut && world.isPowered(this.remoteMachine);
-      if (!hasResponded && failureCount === KEEP_ALIVE_TRIES) this.process.run(0, () => this.fail("ETIMEDOUT"));
+      if (!hasResponded && failureCount === probeCount) this.process.run(0, () => this.fail("ETIMEDOUT"));
       else if (hasResponded && this.#other!.#isForgotten) this.process.run(0, () => this.fail("ECONNRESET"));
       else this.#keepAlive(hasResponded ? 0 : failureCount + 1);
     });

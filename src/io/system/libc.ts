@@ -33,6 +33,10 @@ export interface Libc {
   isWritable?(fd: number): boolean;
   /** setsockopt(TCP_NOTSENT_LOWAT). The connections of a listening socket inherit it. */
   limitUnsent?(fd: number, size: number): number;
+  /** Turns TCP keepalive on. */
+  keepAlive?(fd: number, idleSeconds: number, intervalSeconds: number, probeCount: number): number;
+  /** listen, on a socket that listens already. */
+  setBacklog?(fd: number, count: number): number;
   readonly readCached?: CachedRead;
   /** posix_fadvise */
   advise?(fd: number, advice: Advice, position: number, size: number): void;
@@ -74,6 +78,10 @@ const NO_WAIT = 0x40;
 const WRITABLE = 4;
 /** IPPROTO_TCP and TCP_NOTSENT_LOWAT */
 const TCP = 6, UNSENT_LIMIT = 25;
+/** TCP_KEEPIDLE, TCP_KEEPINTVL and TCP_KEEPCNT */
+const KEEP_IDLE = 4, KEEP_INTERVAL = 5, KEEP_COUNT = 6;
+/** SOL_SOCKET and SO_KEEPALIVE */
+const SOCKET = 1, KEEP_ALIVE = 9;
 /** struct sockaddr_un on Linux: short family, then the path, of which an abstract name begins with a zero byte. */
 const UNIX_PATH_SIZE = 108;
 
@@ -102,6 +110,7 @@ const LINUX_SYMBOLS = {
   socket: [["i32", "i32", "i32"], "i32"],
   sendto: [["i32", "ptr", "u64", "i32", "ptr", "u32"], "i64"],
   setsockopt: [["i32", "i32", "i32", "ptr", "u32"], "i32"],
+  listen: [["i32", "i32"], "i32"],
   poll: [["ptr", "u64", "i32"], "i32"],
   close: [["i32"], "i32"],
   mlockall: [["i32"], "i32"],
@@ -161,6 +170,11 @@ function linuxLibc(
 ): Libc {
   const error = () => readNumber(symbols.__errno_location());
   const outcome = (result: unknown) => result === 0 ? 0 : error();
+  const optionValue = new Int32Array(1), optionBytes = new Uint8Array(optionValue.buffer);
+  const setOption = (fd: number, level: number, option: number, value: number): number => {
+    optionValue[0] = value;
+    return outcome(symbols.setsockopt(fd, level, option, optionBytes, optionBytes.length));
+  };
   const sendDatagram = (path: string, data: Uint8Array, flags: number): number => {
     const name = utf8(path.startsWith("@") ? `\0${path.slice(1)}` : path);
     if (name.length > UNIX_PATH_SIZE) return EINVAL;
@@ -193,8 +207,11 @@ function linuxLibc(
     },
     // struct pollfd on a little-endian machine: int fd, short events, short revents.
     isWritable: (fd) => symbols.poll(new Uint8Array(Int32Array.of(fd, WRITABLE).buffer), 1n, 0) as number > 0,
-    limitUnsent: (fd, size) =>
-      outcome(symbols.setsockopt(fd, TCP, UNSENT_LIMIT, new Uint8Array(Int32Array.of(size).buffer), 4)),
+    limitUnsent: (fd, size) => setOption(fd, TCP, UNSENT_LIMIT, size),
+    keepAlive: (fd, idleSeconds, intervalSeconds, probeCount) =>
+      setOption(fd, TCP, KEEP_IDLE, idleSeconds) || setOption(fd, TCP, KEEP_INTERVAL, intervalSeconds) ||
+      setOption(fd, TCP, KEEP_COUNT, probeCount) || setOption(fd, SOCKET, KEEP_ALIVE, 1),
+    setBacklog: (fd, count) => outcome(symbols.listen(fd, count)),
     exchangeNames(a, b) {
       const number = RENAMEAT2[process.arch];
       if (number === undefined) return ENOSYS;

@@ -72,6 +72,7 @@ export class HttpClient {
     let stream: ByteStream;
     try {
       stream = await this.#network.connect(address, patience.connectMs, scheme === "https" ? this.#tls : undefined);
+      stream.shortenKeepAlive?.();
     } catch (error) {
       const reason = error as Error & { code?: string };
       call.fail(reason.code ?? "EIO", dialErrorText(address, reason), true, error);

@@ -1,8 +1,16 @@
 /** Listening sockets and connections of Bun, without node's streams around them. */
 
-import type { ByteStream, ListenAddress, Network, StreamAcceptor, StreamServer, TlsServer } from "../../net.ts";
-import { loadLibc } from "../libc.ts";
+import type {
+  ByteStream,
+  ListenAddress,
+  Network,
+  StreamAcceptor,
+  StreamServer,
+  TlsClient,
+  TlsServer,
+} from "../../net.ts";
 import { withDialLimit } from "./bun_dial_limit.ts";
+import { loadSocketOptions, setListenerOptions } from "./bun_options.ts";
 import { BunStream, HANDLER, NO_OWNER, type SocketOwner } from "./bun_stream.ts";
 import { acceptTls, dialTls } from "./bun_tls.ts";
 import { connectTo, type DialTarget, formatAddress, hostOptions, listenOn, resolveAll } from "./address.ts";
@@ -26,22 +34,26 @@ export const bunNetwork: Network = {
         }
       },
     };
+    await loadSocketOptions();
     if ("path" in at) {
       const server = Bun.listen<SocketOwner>({ unix: at.path, allowHalfOpen: true, socket });
+      setListenerOptions(server);
       return { address: at.path, close: () => server.stop() };
     }
     const sharing = at.isShared ? { reusePort: true } : { exclusive: true };
-    const { unsentSizeMax } = acceptor, libc = await loadLibc();
     return await listenOn(at.host, (hostname) => {
       const server = Bun.listen<SocketOwner>({ hostname, port: at.port, ...sharing, allowHalfOpen: true, socket });
-      // Missing from the published types. A kernel that refuses the option only delays small messages.
-      if (unsentSizeMax !== undefined) libc?.limitUnsent?.((server as unknown as { fd: number }).fd, unsentSizeMax);
+      setListenerOptions(server, acceptor.unsentSizeMax);
       return { address: formatAddress(hostname, server.port), close: () => server.stop() };
     });
   },
 
-  connect: (to, timeoutMs, tls) =>
-    connectTo(to, timeoutMs, withDialLimit(tls === undefined ? dial : (at, signal) => dialTls(at, signal, to, tls))),
+  async connect(to: ListenAddress, timeoutMs: number, tls?: TlsClient): Promise<ByteStream> {
+    await loadSocketOptions();
+    const dialOne = withDialLimit(tls === undefined ? dial : (at, signal) => dialTls(at, signal, to, tls));
+    return await connectTo(to, timeoutMs, dialOne);
+  },
+
   resolve: resolveAll,
 };
 

@@ -1,10 +1,11 @@
 /** A byte stream on a socket of Bun's, with or without TLS. */
 
-import { TCP_KEEP_ALIVE_MS } from "./limits.ts";
+import { KEEP_ALIVE, SHORT_KEEP_ALIVE } from "./limits.ts";
 import type { Timer } from "../../clock.ts";
 import type { ByteStream, ByteStreamListener, StreamAcceptor, StreamSecurity } from "../../net.ts";
 import { systemClock } from "../clock.ts";
 import { formatAddress } from "./address.ts";
+import { setKeepAlive } from "./bun_options.ts";
 
 /** Milliseconds in which the other side must make space for the last TLS record of a stream that is destroyed. */
 const TLS_LINGER_MS = 10_000;
@@ -62,7 +63,7 @@ export class BunStream implements ByteStream, SocketOwner {
   // --- From the socket.
 
   open(): void {
-    this.#socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS);
+    setKeepAlive(this.#socket, KEEP_ALIVE);
     this.#acceptor.onStream(this);
     // The client's bytes stay in the system's buffers until the stream has a listener.
     if (this.#listener === undefined) this.pause();
@@ -162,6 +163,10 @@ export class BunStream implements ByteStream, SocketOwner {
 
   reset(): void {
     if (!this.#isClosed) this.#socket.terminate();
+  }
+
+  shortenKeepAlive(): void {
+    if (!this.#isClosed) setKeepAlive(this.#socket, SHORT_KEEP_ALIVE);
   }
 
   pause(): void {

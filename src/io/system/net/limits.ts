@@ -2,9 +2,20 @@
 
 /** Milliseconds for a TLS handshake (etcd's value); then the connection is closed. */
 export const TLS_HANDSHAKE_TIMEOUT_MS = 10_000;
-/**
- * Milliseconds without traffic after which the system asks the other end whether it is still there. A machine that has
- * lost its power closes no connection, so its peers would wait for their whole timeouts. This is a third of etcd's
- * value, because a leader sends a member nothing else while it believes a snapshot to be on its way there.
- */
-export const TCP_KEEP_ALIVE_MS = 10_000;
+
+/** Connections that may wait to be accepted. The kernel lowers this to `net.core.somaxconn`, which is what etcd asks for. */
+export const LISTEN_BACKLOG = 65_535;
+
+/** TCP keepalive. A machine that has lost its power closes no connection, so the kernel probes the silent ones. */
+export interface KeepAlive {
+  /** The silence before the first probe. */
+  readonly idleMs: number;
+  readonly intervalMs: number;
+  /** After so many probes without a response, the connection is dropped. */
+  readonly probeCount: number;
+}
+
+/** etcd's values, 165 s in all. A client that sends no pings never learns that its watch was dropped during an outage. */
+export const KEEP_ALIVE: KeepAlive = { idleMs: 30_000, intervalMs: 15_000, probeCount: 9 };
+/** For peers, which reconnect by themselves. A leader sends a member nothing else while it believes a snapshot to be on its way. */
+export const SHORT_KEEP_ALIVE: KeepAlive = { idleMs: 10_000, intervalMs: 1000, probeCount: 10 };

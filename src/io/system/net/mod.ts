@@ -3,7 +3,8 @@
  * at 200 puts/s costs a fifth less of the process through the former, since node's streams are code of their own around
  * every read and write.
  *
- * Read: address, limits; node_net, node_stream, node_tls; bun_net, bun_dial_limit, bun_stream, bun_tls, tls_chain, tls_alert.
+ * Read: address, limits; node_net, node_stream, node_tls; bun_net, bun_options, bun_dial_limit, bun_stream, bun_tls,
+ * tls_chain, tls_alert.
  */
 
 import type { Network } from "../../net.ts";

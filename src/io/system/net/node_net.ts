@@ -3,6 +3,7 @@
 import { connect, createServer, type ListenOptions, type Server } from "node:net";
 import type { ByteStream, ListenAddress, Network, StreamAcceptor, StreamServer, TlsServer } from "../../net.ts";
 import { connectTo, type DialTarget, formatAddress, listenOn, resolveAll } from "./address.ts";
+import { LISTEN_BACKLOG } from "./limits.ts";
 import { SocketStream } from "./node_stream.ts";
 import { createTlsServer, dialTls } from "./node_tls.ts";
 
@@ -20,7 +21,7 @@ export const nodeNetwork: Network = {
           const address = typeof bound === "string" ? bound : formatAddress(bound?.address, bound?.port);
           resolve({ address, close: () => server.close() });
         });
-        server.listen(options);
+        server.listen({ ...options, backlog: LISTEN_BACKLOG });
       });
     if ("path" in at) return open({ path: at.path });
     return listenOn(at.host, (host) => open({ port: at.port, host, reusePort: at.isShared ?? false }));

@@ -1,7 +1,7 @@
 /** A byte stream on a socket of node's, with or without TLS. */
 
 import type { Socket } from "node:net";
-import { TCP_KEEP_ALIVE_MS } from "./limits.ts";
+import { KEEP_ALIVE, SHORT_KEEP_ALIVE } from "./limits.ts";
 import type { ByteStream, ByteStreamListener, StreamSecurity } from "../../net.ts";
 import { formatAddress } from "./address.ts";
 
@@ -27,7 +27,8 @@ export class SocketStream implements ByteStream {
     };
     socket.pause();
     socket.setNoDelay(true);
-    socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS);
+    // The interval and the number of probes remain the runtime's.
+    socket.setKeepAlive(true, KEEP_ALIVE.idleMs);
     socket.on("error", (cause: Error) => this.#error = cause); // "close" follows
   }
 
@@ -73,6 +74,10 @@ export class SocketStream implements ByteStream {
   reset(): void {
     // It throws for TLS and for Unix sockets.
     if (this.security === undefined && this.#socket.remotePort !== undefined) this.#socket.resetAndDestroy();
+  }
+
+  shortenKeepAlive(): void {
+    this.#socket.setKeepAlive(true, SHORT_KEEP_ALIVE.idleMs);
   }
 
   pause(): void {
