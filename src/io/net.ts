@@ -182,8 +182,8 @@ export type ListenAddress =
   | { readonly host: string; readonly port: number; readonly isShared?: boolean; readonly from?: string }
   | { readonly path: string };
 
-/** Begins a TLS handshake, and calls `onEnd` once it has succeeded or failed. */
-export type Handshake = (onEnd: () => void) => void;
+/** Begins a TLS handshake, calls `onRead` for each read after the hello, and `onEnd` once it has succeeded or failed. */
+export type Handshake = (onEnd: () => void, onRead?: () => void) => void;
 
 /** Takes the connections of a listening socket. */
 export interface StreamAcceptor {

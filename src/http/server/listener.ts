@@ -1,7 +1,7 @@
 /** Listening sockets of the client port, and the sniffing that tells HTTP/2 from HTTP/1.1. */
 
 import { rmSync } from "node:fs";
-import { type ArrivalQueue, HandshakeQueue } from "../../transport/admission/mod.ts";
+import { type ArrivalQueue, HandshakeQueue, HandshakeSource } from "../../transport/admission/mod.ts";
 import { assert } from "../../base/assert.ts";
 import { concatBytes, EMPTY_BYTES } from "../../base/bytes.ts";
 import { HTTP_HEADER_TIMEOUT_MS } from "../../base/limits.ts";
@@ -86,8 +86,8 @@ export interface ConnectionCounter {
   readonly refusedMax?: number;
   /** A counted connection has completed its handshake, if it has one. */
   onStream?(stream: ByteStream): void;
-  /** The queue for the TLS handshake of a counted connection; undefined: refuse it. Default: one for the whole listener. */
-  handshakesOf?(remoteAddress: string, clock: Clock, mayBeBrowser: () => boolean): HandshakeQueue | undefined;
+  /** The source of the TLS handshake of a counted connection; undefined: refuse it. Default: one for the whole listener. */
+  handshakesOf?(remoteAddress: string, mayBeBrowser: () => boolean): HandshakeSource | undefined;
 }
 
 /** Options of a listener besides its URL. */
@@ -120,7 +120,7 @@ export class Listener implements StreamAcceptor {
   readonly allowsCleartext: boolean;
   readonly unsentSizeMax: number | undefined;
   readonly #limit: ConnectionCounter;
-  #handshakes: HandshakeQueue | undefined;
+  readonly #handshakes = new HandshakeSource("others");
   readonly #sniffers = new Set<Sniffer>();
   /** The remote addresses of the connections beyond the limit. */
   readonly #refused = new Set<string>();
@@ -190,15 +190,15 @@ export class Listener implements StreamAcceptor {
 
   /** A signature takes 0.5 ms with P-256 and 9 ms with RSA-4096, and all clients of a failed member arrive at once. */
   scheduleHandshake(remoteAddress: string, clock: Clock, begin: Handshake, mayBeBrowser: () => boolean): boolean {
-    let own: HandshakeQueue | undefined;
+    let own: HandshakeSource | undefined;
     if (this.#limit.handshakesOf !== undefined && !this.#refused.has(remoteAddress)) {
-      own = this.#limit.handshakesOf(remoteAddress, clock, mayBeBrowser);
+      own = this.#limit.handshakesOf(remoteAddress, mayBeBrowser);
       if (own === undefined) {
         if (!this.#tryKeepRefused(remoteAddress)) return false;
         this.#limit.disconnect(remoteAddress);
       }
     }
-    (own ?? (this.#handshakes ??= new HandshakeQueue(clock))).add(begin);
+    HandshakeQueue.of(clock).add(own ?? this.#handshakes, begin);
     return true;
   }
 

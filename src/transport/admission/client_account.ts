@@ -1,4 +1,4 @@
-import type { HandshakeQueue } from "./handshake_queue.ts";
+import type { HandshakeSource } from "./handshake_queue.ts";
 import { TALLY_UNIT_SIZE } from "./limits.ts";
 import { RateMeter } from "./rate_meter.ts";
 import { TimeAccount } from "./time_account.ts";
@@ -35,9 +35,9 @@ export class ClientAccount {
   readonly requests = new RateMeter();
   readonly time = new TimeAccount();
   /** Of an address: its connections that have no share yet. */
-  handshakes: HandshakeQueue | undefined = undefined;
+  handshakes: HandshakeSource | undefined = undefined;
   /** The same for its newcomers that may be browsers. */
-  browserHandshakes: HandshakeQueue | undefined = undefined;
+  browserHandshakes: HandshakeSource | undefined = undefined;
   /** A tenant's time by client: see `timeWithin`. */
   clientTimes: WeakMap<ClientAccount, TimeAccount> | undefined = undefined;
 

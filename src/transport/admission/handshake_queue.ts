@@ -1,73 +1,182 @@
 import { RingBuffer } from "../../base/ring_buffer.ts";
-import type { Job } from "../../base/steps.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Handshake } from "../../io/net.ts";
 import { Scheduler } from "./scheduler.ts";
 import { TimeAccount } from "./time_account.ts";
 
+/**
+ * Bun continues five handshakes per event-loop iteration, the newest first. If more than that began, the older ones would
+ * starve until their timeout. The fifth is left for catching up, and for the connections that this thread dials.
+ */
+export const HANDSHAKES_PER_ITERATION = 4;
+/** Handshakes of one lane that have had their turn, and wait in the scheduler for CPU time. They might all begin at once. */
+export const HANDSHAKES_SCHEDULED_MAX = 64;
 /** A handshake is overdue this long after it began. gRPC's clients dial a second member after 250 ms. */
 export const HANDSHAKE_OVERDUE_MS = 100;
-/** With so many overdue, no further one begins. */
+/** With so many of a source overdue, no further one of it begins. */
 export const HANDSHAKES_OVERDUE_MAX = 8;
 /** After this long it no longer counts: silent clients must not shut out the others behind the same proxy. */
 export const HANDSHAKE_IGNORED_MS = 500;
 
+/** "guests" are `Newcomers` that may be browsers. "others" have no client account: peers, metrics and refused connections. */
+const LANES = ["clients", "guests", "others"] as const;
+type LaneName = typeof LANES[number];
+
+class Lane {
+  readonly sources = new RingBuffer<HandshakeSource>();
+  scheduledCount = 0;
+
+  get isOpen(): boolean {
+    return this.scheduledCount < HANDSHAKES_SCHEDULED_MAX;
+  }
+}
+
+/** The queue's record of one client address, or of one listener for the lane "others". */
+export class HandshakeSource {
+  readonly lane: LaneName;
+  readonly time: TimeAccount;
+  readonly waiting: RingBuffer<Handshake> = new RingBuffer();
+  overdueCount = 0;
+  /** It has a place in the queue, or in the scheduler. */
+  isQueued = false;
+
+  constructor(lane: LaneName, parent?: TimeAccount) {
+    this.lane = lane;
+    this.time = new TimeAccount(parent);
+  }
+}
+
+const queues = new WeakMap<Clock, HandshakeQueue>();
+
 /**
- * The TLS handshakes of one client address. They begin in order, in its share of the thread's time, and only as fast as
- * earlier ones end.
+ * The TLS handshakes that wait to begin on one thread. A few begin in each iteration, in the order of arrival, and each in its
+ * source's share of CPU time. 10,000 of them take seconds, so a strict FIFO would let a crowd shut out everyone else:
  *
- * All clients of a failed member arrive at once. If their handshakes all began, they would all end late, and each client
- * would meanwhile make a second one with another member. One that waits here costs nothing when its client closes it.
+ * - A source has one place at a time, so a flood from one address delays only that address.
+ * - Lanes take turns, so peers do not wait for clients, nor services for guests.
+ * - Each iteration begins with the newest source, so a health probe need not wait for a crowd that came before it.
  *
- * With 2,000 clients on two cores, all watch again 4.7 s after the leader is killed, and 5.4 s with the scheduler alone.
+ * A source also waits while its own side is slow to finish handshakes. More would all end late, and each client would meanwhile
+ * make a second one with another member. With 2,000 clients on two cores, that rule shortened a failover from 5.4 s to 4.7 s.
  */
-export class HandshakeQueue implements Job {
+export class HandshakeQueue {
   readonly #clock: Clock;
-  readonly #time: TimeAccount;
-  readonly #waiting = new RingBuffer<Handshake>();
-  #overdueCount = 0;
-  #isSubmitted = false;
+  readonly #lanes: Readonly<Record<LaneName, Lane>> = { clients: new Lane(), guests: new Lane(), others: new Lane() };
+  #laneIndex = 0;
+  /** The last source that arrived after this iteration's turns were used. It is in no lane yet. */
+  #newest: HandshakeSource | undefined = undefined;
+  #turnsLeft = HANDSHAKES_PER_ITERATION;
+  /** A turn pays for one read. A second hello, or a flight in several packets, takes a turn of the next iteration. */
+  #extraReadCount = 0;
+  #isIterationDeferred = false;
 
-  constructor(clock: Clock, parent?: TimeAccount) {
+  /** As `Scheduler.of`: all listeners of a thread share the queue. */
+  static of(clock: Clock): HandshakeQueue {
+    let queue = queues.get(clock);
+    if (queue === undefined) queues.set(clock, queue = new HandshakeQueue(clock));
+    return queue;
+  }
+
+  private constructor(clock: Clock) {
     this.#clock = clock;
-    this.#time = new TimeAccount(parent);
   }
 
-  add(handshake: Handshake): void {
-    this.#waiting.push(handshake);
-    if (this.#waiting.size === 1 && this.#mayBegin && Scheduler.of(this.#clock).tryRun(this.#time)) this.#beginNext();
-    else this.#submit();
+  add(source: HandshakeSource, handshake: Handshake): void {
+    source.waiting.push(handshake);
+    if (this.#turnsLeft > 0) {
+      this.#enqueue(source);
+      this.#giveTurns();
+    } else if (needsPlace(source)) {
+      if (this.#newest !== undefined) this.#lanes[this.#newest.lane].sources.push(this.#newest);
+      this.#newest = source;
+      source.isQueued = true;
+    }
   }
 
-  step(): "running" | "done" {
-    if (this.#mayBegin) this.#beginNext();
-    this.#isSubmitted = this.#mayBegin;
-    return this.#isSubmitted ? "running" : "done";
+  #enqueue(source: HandshakeSource): void {
+    if (!needsPlace(source)) return;
+    source.isQueued = true;
+    this.#lanes[source.lane].sources.push(source);
+    this.#deferIteration();
   }
 
-  get #mayBegin(): boolean {
-    return this.#waiting.size > 0 && this.#overdueCount < HANDSHAKES_OVERDUE_MAX;
+  #deferIteration(): void {
+    if (this.#isIterationDeferred) return;
+    this.#isIterationDeferred = true;
+    this.#clock.defer(this.#onIteration);
   }
 
-  #submit(): void {
-    if (this.#isSubmitted || !this.#mayBegin) return;
-    this.#isSubmitted = true;
-    Scheduler.of(this.#clock).submit(this.#time, this);
+  readonly #onIteration = (): void => {
+    const newest = this.#newest;
+    this.#newest = undefined;
+    this.#isIterationDeferred = false;
+    // One always remains, or clients that trickle their handshakes could stop the queue.
+    this.#turnsLeft = Math.max(1, HANDSHAKES_PER_ITERATION - this.#extraReadCount);
+    this.#extraReadCount = 0;
+    if (newest !== undefined) {
+      const lane = this.#lanes[newest.lane];
+      if (lane.isOpen && this.#turnsLeft > 1) this.#giveTurn(newest);
+      else lane.sources.push(newest);
+    }
+    this.#giveTurns();
+  };
+
+  #giveTurns(): void {
+    while (this.#turnsLeft > 0) {
+      const source = this.#takeNext();
+      if (source === undefined) return;
+      this.#giveTurn(source);
+    }
   }
 
-  #beginNext(): void {
-    let isOverdue = false;
+  #takeNext(): HandshakeSource | undefined {
+    for (let count = 0; count < LANES.length; count++) {
+      this.#laneIndex = (this.#laneIndex + 1) % LANES.length;
+      const { sources, isOpen } = this.#lanes[LANES[this.#laneIndex]];
+      if (isOpen && sources.size > 0) return sources.shift();
+    }
+    return undefined;
+  }
+
+  #giveTurn(source: HandshakeSource): void {
+    const scheduler = Scheduler.of(this.#clock), lane = this.#lanes[source.lane];
+    this.#deferIteration();
+    if (scheduler.tryRun(source.time)) {
+      if (this.#beginNext(source)) this.#turnsLeft--;
+      return;
+    }
+    this.#turnsLeft--;
+    lane.scheduledCount++;
+    scheduler.later(source.time, () => {
+      lane.scheduledCount--;
+      this.#beginNext(source);
+      this.#giveTurns();
+    });
+  }
+
+  /** False: the handshake has ended at once, usually because its client had left, so the runtime has nothing to continue. */
+  #beginNext(source: HandshakeSource): boolean {
+    let isOverdue = false, isPending = true, readCount = 0;
     const forget = (): void => {
       timer.cancel();
-      if (isOverdue) this.#overdueCount--;
-      isOverdue = false;
-      this.#submit();
+      if (isOverdue) source.overdueCount--;
+      isOverdue = isPending = false;
+      this.#enqueue(source);
     };
     let timer = this.#clock.after(HANDSHAKE_OVERDUE_MS, () => {
       isOverdue = true;
-      this.#overdueCount++;
+      source.overdueCount++;
       timer = this.#clock.after(HANDSHAKE_IGNORED_MS - HANDSHAKE_OVERDUE_MS, forget);
     });
-    this.#waiting.shift()!(forget);
+    source.waiting.shift()!(forget, () => {
+      if (++readCount > 1) this.#extraReadCount++;
+    });
+    source.isQueued = false;
+    this.#enqueue(source);
+    return isPending;
   }
+}
+
+function needsPlace({ isQueued, waiting, overdueCount }: HandshakeSource): boolean {
+  return !isQueued && waiting.size > 0 && overdueCount < HANDSHAKES_OVERDUE_MAX;
 }

@@ -49,7 +49,7 @@ export { STALL_MS, STALL_PROGRESS_MIN } from "./limits.ts";
 export { BUFFERED_BYTES_MIN, type ClientLimits, type LastingLimit, RPC_BUFFERED_BYTES_MAX } from "./pools.ts";
 export { clientAddress } from "./client_account.ts";
 export type { GuestLimit } from "./guests.ts";
-export { HandshakeQueue } from "./handshake_queue.ts";
+export { HandshakeQueue, HandshakeSource } from "./handshake_queue.ts";
 export { LoginAttempts } from "./login_attempts.ts";
 export { Reservation, Use } from "./reservation.ts";
 export { type ClientJob, type Pacing, Scheduler } from "./scheduler.ts";

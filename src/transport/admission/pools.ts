@@ -15,14 +15,13 @@
  */
 import { type ClientAccount, ClientAccounts, clientAddress, lastingOf } from "./client_account.ts";
 import { Guests } from "./guests.ts";
-import { HandshakeQueue } from "./handshake_queue.ts";
+import { HandshakeSource } from "./handshake_queue.ts";
 import { CONNECTIONS_LEFT_MAX, Fraction, STALL_MS, TALLY_UNIT_SIZE } from "./limits.ts";
 import { Newcomers } from "./newcomers.ts";
 import { RateMeter } from "./rate_meter.ts";
 import { UnsentPool } from "./unsent.ts";
 import { WaitQueue } from "./wait_queue.ts";
 import { Amount, type Tally } from "../../base/tally.ts";
-import type { Clock } from "../../io/clock.ts";
 
 /** Bytes that all connections of a server may have buffered. */
 export const RPC_BUFFERED_BYTES_MAX = 256 * 1024 * 1024;
@@ -289,14 +288,14 @@ export class Pools {
     this.#addresses.forgetIfUnused(address);
   }
 
-  /** The queue for the TLS handshake of a connection that `tryConnect` has counted. Undefined: it must be refused. */
-  handshakesOf(remoteAddress: string, clock: Clock, mayBeBrowser?: () => boolean): HandshakeQueue | undefined {
+  /** The source of the TLS handshake of a connection that `tryConnect` has counted. Undefined: it must be refused. */
+  handshakesOf(remoteAddress: string, mayBeBrowser?: () => boolean): HandshakeSource | undefined {
     const address = this.address(remoteAddress);
     if (!this.newcomers.has(remoteAddress) || !mayBeBrowser?.()) {
-      return address.handshakes ??= new HandshakeQueue(clock, address.time);
+      return address.handshakes ??= new HandshakeSource("clients", address.time);
     }
     if (!this.guests.hasRoomForNewcomer("browser", 0)) return void this.noteRefusal("connections");
-    return address.browserHandshakes ??= new HandshakeQueue(clock, this.newcomers.time);
+    return address.browserHandshakes ??= new HandshakeSource("guests", this.newcomers.time);
   }
 
   protected address(remoteAddress: string): ClientAccount {

@@ -2,7 +2,6 @@ import { expect, test } from "bun:test";
 import { Budget, type BudgetShare, Reservation, Use } from "../../../src/transport/admission/mod.ts";
 import { newTally } from "../../../src/base/tally.ts";
 import { USER_ADDRESSES_MAX } from "../../../src/transport/admission/newcomers.ts";
-import { ManualClock } from "../rpc/clock.ts";
 
 const MIB = 1024 * 1024, PAGE_SIZE = 8 * 1024;
 const PROXY = "10.0.0.1:1";
@@ -89,7 +88,7 @@ test.each([false, true])("pending connections leave some for a user's address (f
   const front = hasFront ? new Budget(undefined, WITH_GUESTS, tally) : core;
   asUser(core.share(PROXY)).close();
   expect([flood(front), front.tryConnect(PROXY)]).toEqual([70, true]);
-  expect(front.handshakesOf(PROXY, new ManualClock(), () => true)).toBeDefined();
+  expect(front.handshakesOf(PROXY, () => true)).toBeDefined();
   expect(asGuest(core.share(pageAt(0))).admitGuestRequest(0)).toBeUndefined();
   for (let i = 0; i < USER_ADDRESSES_MAX; i++) asUser(core.share(pageAt(i))).close();
   expect(front.tryConnect(PROXY)).toBe(false);
@@ -98,19 +97,19 @@ test.each([false, true])("pending connections leave some for a user's address (f
 });
 
 test("browsers' handshakes leave connections for a service at a new address", () => {
-  const budget = new Budget(undefined, WITH_GUESTS), clock = new ManualClock();
+  const budget = new Budget(undefined, WITH_GUESTS);
   for (let i = 0; i < 1000; i++) {
     expect(budget.tryConnect(pageAt(i))).toBe(true);
-    if (budget.handshakesOf(pageAt(i), clock, () => true) === undefined) budget.disconnect(pageAt(i));
+    if (budget.handshakesOf(pageAt(i), () => true) === undefined) budget.disconnect(pageAt(i));
   }
   expect([budget.connections.used, budget.tryConnect(PROXY)]).toEqual([50, true]);
-  expect(budget.handshakesOf(PROXY, clock, () => false)).toBeDefined();
+  expect(budget.handshakesOf(PROXY, () => false)).toBeDefined();
 });
 
 test("without guests, browsers at new addresses get every connection", () => {
   const budget = new Budget(undefined, { connectionsMax: 80 });
   expect(flood(budget)).toBe(80);
-  expect(budget.handshakesOf(pageAt(0), new ManualClock(), () => true)).toBeDefined();
+  expect(budget.handshakesOf(pageAt(0), () => true)).toBeDefined();
 });
 
 test("the responses and events of guests leave memory and request rate for a user at their address", () => {

@@ -19,6 +19,7 @@ import {
   type TlsServer,
   type TlsSettings,
 } from "../../net.ts";
+import { descriptorOf } from "./bun_options.ts";
 import { BunStream, HANDLER, NO_OWNER, type Socket, type SocketOwner } from "./bun_stream.ts";
 import { systemClock } from "../clock.ts";
 import { type DialTarget, hostOptions, tlsServerName } from "./address.ts";
@@ -92,6 +93,7 @@ class ServerHandshake implements SocketOwner {
   /** The connection has become a stream, or was refused. */
   #isOver = false;
   #onEnd: (() => void) | undefined;
+  #onRead: (() => void) | undefined;
 
   constructor(socket: Socket, acceptor: StreamAcceptor, tls: TlsServer, remoteAddress: string) {
     this.#socket = socket;
@@ -104,7 +106,7 @@ class ServerHandshake implements SocketOwner {
 
   receive(bytes: Uint8Array): void {
     // Bun shows the encrypted bytes here as well.
-    if (this.#hasBegun || this.#isOver) return;
+    if (this.#hasBegun || this.#isOver) return this.#onRead?.();
     if (this.#head.length > 0) return this.#gather(bytes);
     this.#timer?.cancel();
     if (this.#tls.allowsCleartext && bytes[0] !== HANDSHAKE_RECORD) {
@@ -130,12 +132,13 @@ class ServerHandshake implements SocketOwner {
     this.#isQueued = true;
     // The wait for its turn is not the client's fault, and a client that was dropped for it would only queue again.
     this.#timer?.cancel();
-    const begin: Handshake = (onEnd) => {
+    const begin: Handshake = (onEnd, onRead) => {
       if (this.#isOver) return onEnd();
       this.#onEnd = onEnd;
       this.#timer = this.#limit(TLS_HANDSHAKE_TIMEOUT_MS);
       this.#hasBegun = true;
       this.#begin();
+      if (!this.#isOver) this.#onRead = onRead;
       this.#head = EMPTY_BYTES;
     };
     if (this.#acceptor.scheduleHandshake === undefined) return begin(() => {});
@@ -249,7 +252,7 @@ class ServerHandshake implements SocketOwner {
     this.#isOver = true;
     this.#timer?.cancel();
     this.#onEnd?.();
-    this.#timer = this.#onEnd = undefined;
+    this.#timer = this.#onEnd = this.#onRead = undefined;
   }
 
   #refuse(serverName: string, reason: TlsError, when: AlertTime = "in the handshake"): void {
@@ -385,8 +388,7 @@ function sendSealedAlert(socket: Socket, alert: TlsAlert, secret: Uint8Array): v
 /** Writes below the runtime's TLS layer. */
 function sendRecord(socket: Socket, record: Uint8Array): void {
   try {
-    // A closed socket has the descriptor -1.
-    writeSync((socket as Socket & { readonly fd: number }).fd, record);
+    writeSync(descriptorOf(socket), record);
   } catch {
     // The other side has gone, or does not read. It is refused either way.
   }
