@@ -2,7 +2,7 @@
 import { dlopen } from "bun:ffi";
 import { readdirSync } from "node:fs";
 
-const IPPROTO_TCP = 6, TCP_NODELAY = 1, TCP_NOTSENT_LOWAT = 25;
+const IPPROTO_TCP = 6, TCP_NODELAY = 1, TCP_KEEPIDLE = 4, TCP_KEEPINTVL = 5, TCP_KEEPCNT = 6, TCP_NOTSENT_LOWAT = 25;
 /** Of `struct sockaddr_in6`. Both families have the port at byte 2. */
 const ADDRESS_SIZE = 28;
 
@@ -13,6 +13,11 @@ export function hasNoDelay(localPort: number, remotePort: number): boolean {
 /** 0: the system's default. */
 export function unsentLimit(localPort: number, remotePort: number): number {
   return tcpOption(localPort, remotePort, TCP_NOTSENT_LOWAT);
+}
+
+/** Seconds before the first probe and between probes, and their number. */
+export function keepAliveOf(localPort: number, remotePort: number): number[] {
+  return [TCP_KEEPIDLE, TCP_KEEPINTVL, TCP_KEEPCNT].map((option) => tcpOption(localPort, remotePort, option));
 }
 
 function tcpOption(localPort: number, remotePort: number, option: number): number {
