@@ -17,7 +17,7 @@ import {
   withStreamSpans,
 } from "./interceptors/mod.ts";
 import { calledBy, type ServiceMethod } from "./service.ts";
-import { checkMember, type DerivedHost, LocalServices } from "./services/mod.ts";
+import { checkMember, type DerivedHost, FrequentHeartbeats, LocalServices } from "./services/mod.ts";
 
 export interface ServiceOptions extends HostOptions, InspectOptions {
   /** `--warning-unary-request-duration` in milliseconds */
@@ -38,13 +38,14 @@ export function services(member: Member, options: ServiceOptions): Method[] {
   const slowCalls = new SlowCalls(member.facade, clock), host = { ...options, member, metrics, slowCalls };
   const own = withAccessChecks(MEMBER_SERVICES.flatMap(({ methods }) => methods(host)), member.facade);
   const local = LocalServices.ofMember(own, clock);
-  const derived = derivedMethods({ local, clock, member, checkCluster: (call) => checkMember(member, call) });
+  const frequent = new FrequentHeartbeats(clock, () => checkMember(member));
+  const derived = derivedMethods({ local, clock, member, frequent, checkCluster: (call) => checkMember(member, call) });
 
   const limited = withClientLimits([...own, ...derived], clock);
   const audited = audit === undefined
     ? limited
     : withAudit(limited, { log: audit, clock, access: member.facade.access });
-  const checked = withMetadataChecks(audited, member, metrics);
+  const checked = frequent.offerIn(withMetadataChecks(audited, member, metrics));
   const traced = tracer === undefined ? checked : withStreamSpans(checked, tracer, clock);
   return withSlowCallWarning(traced, { clock, log, warningMs, phases: member.phases, tracer, slowCalls })
     .map((method) => ({ ...method, metrics: new CallMetrics(measuresCalls ? clock : undefined) }));
@@ -56,11 +57,11 @@ export function withBuiltOnServices(
   clock: Clock,
   checkCluster: () => Promise<void>,
 ): Method[] {
-  const local = LocalServices.ofProxy(methods, clock);
-  const derived = derivedMethods({ local, clock, member: undefined, checkCluster }).filter((method) =>
+  const local = LocalServices.ofProxy(methods, clock), frequent = new FrequentHeartbeats(clock, checkCluster);
+  const derived = derivedMethods({ local, clock, member: undefined, frequent, checkCluster }).filter((method) =>
     !method.needsMember
   );
-  return [...methods, ...derived.map((method) => calledBy(ANONYMOUS, method))];
+  return [...frequent.offerIn(methods), ...derived.map((method) => calledBy(ANONYMOUS, method))];
 }
 
 function derivedMethods(host: Omit<DerivedHost, "descriptors">): ServiceMethod[] {

@@ -6,7 +6,7 @@
 import { hex } from "../base/bytes.ts";
 import { CLIENT_RETRY_MS } from "../base/limits.ts";
 import { WireError } from "../base/varint.ts";
-import { Endpoints } from "./failover/mod.ts";
+import { attempt, Endpoints, type Need, type Turn, WriteOrder } from "./failover/mod.ts";
 import {
   abortError,
   cancellation,
@@ -19,7 +19,15 @@ import {
 import { isTokenError, Login, type LoginOptions } from "./login.ts";
 import { MessageQueue } from "./message_queue.ts";
 import { KEELSON_V1_WATCH_CHANGE } from "./messages/gen/paths/mod.ts";
-import { type Init, KV, Lease, type Method, WatchChangeRequest, WatchChangeResponse } from "./messages/mod.ts";
+import {
+  type Init,
+  KV,
+  Lease,
+  type Method,
+  type TxnRequest,
+  WatchChangeRequest,
+  WatchChangeResponse,
+} from "./messages/mod.ts";
 import { callUnary, type Headers, randomId, REQUIRES_LEADER, type Transport } from "./transport.ts";
 import { pause, sourcesOf, unlessAborted } from "./waiting.ts";
 import { Watches } from "./watchers/mod.ts";
@@ -56,11 +64,14 @@ export interface QueuedOptions extends CallOptions {
 
 /** Writes, though some callers may repeat them. */
 const WRITES: readonly string[] = [KV.put.path, KV.txn.path, Lease.revoke.path];
+/** The methods that a member may serve without a quorum. */
+const LOCAL = /Maintenance|Inspect|RangeStream/;
 
 export class Caller {
   readonly #options: CallerOptions;
   readonly #endpoints: Endpoints;
   readonly #login: Login;
+  readonly #writes = new WriteOrder();
   readonly watches: Watches;
   #ended: Promise<void> | undefined;
 
@@ -94,9 +105,10 @@ export class Caller {
   ): Promise<Response> {
     const bytes = this.#encode(method, request);
     const { signal } = options, isWrite = !method.isRepeatable || WRITES.includes(method.path);
+    const turn = isWrite ? this.#writes.enter() : undefined, need = needOf(method, request, options);
     let doubt: EtcdError | undefined;
     try {
-      const response = await this.#attempt(method, options, (transport, headers, patienceMs) => {
+      const response = await this.#attempt(need, turn, options, (transport, headers, patienceMs) => {
         if (!isWrite || signal?.aborted) return callUnary(transport, method.path, bytes, headers, signal, patienceMs);
         // A transport reports a request that is repeatable as unsent without proof.
         return callUnary(transport, method.path, bytes, headers, signal, patienceMs, false).catch(
@@ -110,6 +122,7 @@ export class Caller {
       });
       return decode(method, response);
     } catch (error) {
+      turn?.pass();
       await this.untilEnded(signal);
       throw isWrite && error instanceof EtcdError ? writeFailure(error, signal, doubt) : error;
     }
@@ -124,7 +137,7 @@ export class Caller {
     const bytes = this.#encode(method, request);
     let queue!: MessageQueue;
     try {
-      await this.#attempt(method, options, (transport, headers, patienceMs) => {
+      await this.#attempt(needOf(method, request, options), undefined, options, (transport, headers, patienceMs) => {
         queue?.close();
         queue = new MessageQueue(transport, method.path, bytes, headers, options.signal);
         queue.patienceMs = patienceMs;
@@ -149,13 +162,14 @@ export class Caller {
   }
 
   #attempt<Result>(
-    method: Method<unknown, unknown>,
+    need: Need,
+    turn: Turn | undefined,
     options: QueuedOptions,
     make: (transport: Transport, headers: Headers, patienceMs: number | undefined) => Promise<Result>,
   ): Promise<Result> {
-    const { isRepeatable } = method;
+    const isRepeatable = need === "connection", queuedMs = options.sinceMs ? performance.now() - options.sinceMs : 0;
     let token = "", refusals = 0;
-    return this.#endpoints.attempt({
+    return attempt(this.#endpoints, {
       headers: async (timeoutMs) => {
         const headers = await this.#login.headers(options.signal, timeoutMs);
         token = this.#login.token;
@@ -176,10 +190,10 @@ export class Caller {
         }
         return isRepeatable && isMomentary(error) ? "next" : undefined;
       },
-      isRepeatable,
+      need,
+      turn,
       signal: options.signal,
-      waitsForReady: options.waitsForReady,
-      sinceMs: options.sinceMs,
+      timeoutMs: options.waitsForReady ? Infinity : this.#endpoints.connectTimeoutMs - queuedMs,
     });
   }
 
@@ -263,6 +277,17 @@ function writeFailure(error: EtcdError, signal: AbortSignal | undefined, doubt: 
   if (doubt === undefined || isOutcomeUnknown(error) || error.status === "NOT_FOUND") return error;
   const { status, message, details, retryAfterMs } = error;
   return new EtcdError(status, message, { cause: error, details, retryAfterMs, applied: "maybe" });
+}
+
+function needOf({ isRepeatable, path }: Method<unknown, unknown>, request: unknown, options: CallOptions): Need {
+  if (isRepeatable) return "connection";
+  const isLocal = path === KV.txn.path ? isSerializable(request as Init<TxnRequest>) : LOCAL.test(path);
+  return isLocal || options.requiresLeader ? "response" : "quorum";
+}
+
+/** As in etcd, a member serves a transaction by itself if all its operations are serializable reads. */
+function isSerializable({ success, failure }: Init<TxnRequest>): boolean {
+  return [...success ?? [], ...failure ?? []].every((operation) => operation.request_range?.serializable);
 }
 
 function isCancellation({ code }: EtcdError): boolean {

@@ -1,6 +1,6 @@
 /** Describes a failed connection by its endpoint and its cause. On Node.js, `fetch` itself says only "fetch failed". */
 
-import { EtcdError } from "./error.ts";
+import { EtcdError, isWrongProtocol } from "./error.ts";
 
 /** Node, Bun and Deno name the system's reason for a failed request. Browsers only say that it has failed. */
 export const TELLS_REASONS: boolean =
@@ -70,4 +70,24 @@ function firstContactAdvice(causes: string, reason: unknown, endpoint: string): 
     : "";
   return `: either ${endpoint} is unreachable, or the browser blocked the request (CORS). ` +
     `To allow this page, start the server with --cors ${origin}.${mixed}`;
+}
+
+/** Each failure with its endpoint. */
+export function failuresText(failures: readonly (readonly [{ readonly endpoint: string }, Error])[]): string {
+  return failures
+    .map(([{ endpoint }, { message }]) => message.includes(`to ${endpoint} `) ? message : `${endpoint}: ${message}`)
+    .join("; ");
+}
+
+/** Codes, and in Deno words, of what does not go away by itself: unknown names, certificates. */
+const HOPELESS = /^(ENOTFOUND|EACCES|ERR_TLS|ERR_SSL|CERT_|.*CERT|DNS_)|dns error|invalid peer certificate/;
+
+/** Whether trying the same endpoint again is pointless. A missing Unix socket is not: its member may be starting. */
+export function isHopeless(error: EtcdError): boolean {
+  if (isWrongProtocol(error)) return true;
+  if (error.cause instanceof AggregateError) return error.cause.errors.every(isHopeless);
+  for (let cause: Error | undefined = error; cause; cause = cause.cause as Error | undefined) {
+    if (HOPELESS.test(`${(cause as { code?: unknown }).code} ${cause.message}`)) return true;
+  }
+  return false;
 }

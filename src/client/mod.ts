@@ -27,8 +27,8 @@
  * - A replaced store is recognized by another cluster ID or a lower revision, so not once it has passed the old revision.
  * - A browser, a program's own `fetch` or dispatcher, and a Bun without `FetchSession` choose their connections themselves. Over
  *   HTTP/2 they leave a silent member behind a load balancer only when that closes the connection.
- * - Only its heartbeats prove that a stream of Connect is alive. Pages, and clients of members up to 0.4.0, miss them after 20 s.
- * - Behind nginx's `grpc_pass`, an idle watch stays with a silent member until nginx ends it, since probes reach the others.
+ * - Behind a pool or an HTTP proxy, only its heartbeats prove that a stream is alive. Pages with one URL, and Connect clients of
+ *   members up to 0.4.0, miss them after 20 s. Over gRPC, etcd and members up to 0.5.0 send none.
  * - With `fetch` and a single URL, a read or login that takes over 2 s while probes are fast is sent again, and less often after
  *   that, until one such call has completed.
  * - A revoked permission is noticed after a minute.
@@ -37,17 +37,11 @@
  * - After `close`, Node's `fetch` keeps an unfinished TLS handshake with a silent member, and so the process, for 10 s more.
  *
  * Failover
- * `Client` checks arguments and calls `Caller`, which retries over `Endpoints`. Each endpoint has one `Connection`, which keeps
- * the health of its `Transport`.
- * 1. A connection is suspected when a response is overdue, when its member says that it cannot serve, or when a stream is idle.
- * 2. `compare` probes it, then the other endpoints, and after the time of an election also new connections.
- * 3. If another one serves and the suspect does not, repeatable calls move. The suspect is closed after its last write.
- * 4. With `fetch`, a `Connection` is a pool (`fetch_pool`), and a probe may reach another member than the call. So a repeatable
- *    call to a single URL that stays silent while probes succeed is hedged. A watch, or a lock's write, moves to a new pool.
- * 5. The waits grow with the latency of probes and of the event loop, so that overload causes few probes and handshakes.
+ * `Client` checks arguments and calls `Caller`, which retries over `Endpoints`. failover/decide.ts has the rules. With `fetch`,
+ * a connection is a pool (`fetch_pool`), and a probe may reach another member than the call. So a repeatable call to a single URL
+ * that stays silent while probes succeed is hedged. A watch, or a lock's write, moves to a new pool.
  *
  * Runtimes and protocols
- * - A new connection to the same URL counts as another endpoint, since a load balancer may pass it to a healthy member.
  * - Browsers, Deno and older Bun silently resend a POST when its connection drops. So writes carry an
  *   `idempotency-key`, and use the runtime's way to prevent resending (`withoutResending`). Browsers have none, so few
  *   of their errors prove that a write was not applied.

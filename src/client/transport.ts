@@ -40,8 +40,6 @@ export interface CallListener {
   readonly patienceMs?: number;
   /** For a stream with heartbeats: the milliseconds without a byte after which one is overdue. */
   readonly silenceMsMax?: number;
-  /** The last message was only a heartbeat. */
-  readonly isIdle?: boolean;
   /** A part of a message has arrived, here or at the server. */
   onProgress?(): void;
   /** Asked before memory is taken for a message of `size` bytes. An error ends the call. Only over gRPC. */

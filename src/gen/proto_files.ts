@@ -2224,7 +2224,8 @@ message WatchRequest {
   repeated etcdserverpb.WatchCreateRequest creates = 1;
   // To use Change on this stream, set this to 16 random bytes. Keep them secret: anyone who has them can cancel your watchers.
   bytes stream_id = 2;
-  // Requests a heartbeat every 2 seconds, so that you notice a failed member sooner. The additional ones have revision 0.
+  // Requests a heartbeat every 2 seconds, so that you notice a failed member sooner. The additional ones have revision 0,
+  // and pause while the member cannot serve a linearizable read.
   optional bool frequent_heartbeats = 3;
 }
 

@@ -305,7 +305,7 @@ test(
   "with one URL, a write after a quiet time waits for a new connection if the member has lost its leader",
   async () => {
     const member = failing(0, noLeader), other = failing(0, noLeader);
-    member.another = () => other;
+    Object.assign(member, { isConnected: true, another: () => other });
     const caller = new Caller([member], {});
     await caller.call(KV.range, {});
     member.probeResponse = noLeader;

@@ -16,7 +16,7 @@ import { implement } from "../implement.ts";
 import { encoded } from "../implementation.ts";
 import { outageOf } from "../outage.ts";
 import { decoderOf } from "../request.ts";
-import { BrowserWatch, Heartbeats } from "./browser_watch_stream.ts";
+import { BARE_HEARTBEAT, BrowserWatch, Heartbeats } from "./browser_watch_stream.ts";
 import type { DerivedHost } from "./local_services.ts";
 import { observedRange, SELF_CONTAINED_METADATA, withStandardCode } from "./observe_call.ts";
 import { ObservedChanges } from "./observe_changes.ts";
@@ -29,9 +29,10 @@ const CHANGE_SIZE_MAX = 64 * 1024;
 /** The creates of one request that the audit log looks at: as many as the operations of a transaction. */
 const AUDITED_CREATES_MAX = TXN_STEP_OPERATIONS;
 
-const setUp = ({ local, clock, member }: DerivedHost) => ({
+const setUp = ({ local, clock, member, frequent }: DerivedHost) => ({
   local,
   member,
+  frequent,
   heartbeats: new Heartbeats(clock, () => member && outageOf(member, member.electionTimeoutMs)),
   changes: new WatchChanges(member),
 });
@@ -43,12 +44,14 @@ export const browserWatchService = implement(Watch, setUp, {
     servesGuests: true,
     effect: "read",
     audit: ({ creates }) => ({ keys: watchedKeys(creates) }),
-    handle({ creates, createCount, streamId, frequentHeartbeats }, { local, heartbeats, changes, call, caller }) {
+    handle({ creates, createCount, streamId, frequentHeartbeats }, context) {
+      const { local, heartbeats, frequent, changes, call, caller } = context;
       if (createCount === 0) throw ownError("INVALID_REQUEST", { detail: "a watch needs at least one create request" });
       const watch = new BrowserWatch(call, heartbeats, creates, createCount);
       watch.hasFrequentHeartbeats = frequentHeartbeats;
       const changing = streamId.length === 0 ? undefined : changes.add(streamId, watch, caller);
       watch.start(local.stream(EtcdWatch.method.watch, changing ?? caller), changing && changes.memberId);
+      if (frequentHeartbeats) frequent.add(call, BARE_HEARTBEAT);
     },
   }),
   change: {

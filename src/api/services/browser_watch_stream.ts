@@ -34,8 +34,6 @@ const BROWSER_WATCH_HEARTBEAT_MS = 14_000;
  * since the system calls for heartbeats are most of what idle streams cost.
  */
 const BROWSER_WATCH_PROGRESS_MS = 13_000;
-/** Silence after which a stream with frequent heartbeats gets one: at every second tick. */
-const FREQUENT_HEARTBEAT_MS = 1500;
 /** Interval at which the heartbeat and progress deadlines are checked. */
 const BROWSER_WATCH_TICK_MS = 1000;
 /** Watchers that one request for several of them creates in a turn. */
@@ -56,8 +54,8 @@ const PROGRESS_REQUEST = toBinary(
   }),
 );
 
+export const BARE_HEARTBEAT: Uint8Array = Uint8Array.of(WatchResponseField.heartbeat << 3 | 2, 0);
 /** One buffer for all small responses: a call copies a message before the next one is written. */
-const BARE_HEARTBEAT = Uint8Array.of(WatchResponseField.heartbeat << 3 | 2, 0);
 const scratch = new WireWriter(4096), heartbeat = new WireWriter(32);
 const reader = new WireReader(EMPTY_BYTES);
 
@@ -120,8 +118,6 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
   #pendingCount: number;
   #openCount = 0;
   #lastSentMs = 0;
-  /** Frequent heartbeats have their own time, or they would put off the one that reports progress. */
-  #lastBareMs = 0;
   /** A progress request was sent for this silence. */
   #asksProgress = false;
   #isPaused = false;
@@ -169,8 +165,7 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
   breakSilence(): boolean {
     const silentMs = this.#heartbeats.nowMs - this.#lastSentMs;
     // A client that has bytes to read sees no silence.
-    if (this.#isBlocked) return false;
-    if (silentMs < BROWSER_WATCH_PROGRESS_MS) return this.hasFrequentHeartbeats && this.#sendBareHeartbeat();
+    if (this.#isBlocked || silentMs < BROWSER_WATCH_PROGRESS_MS) return false;
     if (!this.#asksProgress && this.#pendingCount === 0 && !this.#isPaused) {
       this.#asksProgress = true;
       this.#request(PROGRESS_REQUEST);
@@ -183,14 +178,6 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
 
   /** For the timer, in place of `breakSilence`. The stream stays open, as in etcd, but a heartbeat would make it look current. */
   onOutage(_cause: RpcError): void {}
-
-  #sendBareHeartbeat(): boolean {
-    const { nowMs } = this.#heartbeats;
-    if (nowMs - Math.max(this.#lastSentMs, this.#lastBareMs) < FREQUENT_HEARTBEAT_MS) return false;
-    this.#lastBareMs = nowMs;
-    if (!this.isClosed && !this.deferIfCrowded()) this.#isBlocked = !this.target.send(BARE_HEARTBEAT);
-    return true;
-  }
 
   override onMessage(listener: (request: Uint8Array) => void): void {
     this.#onRequest = listener;

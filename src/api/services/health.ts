@@ -45,7 +45,7 @@ async function* constantStatus(call: Call, status: ServingStatus): AsyncGenerato
 }
 
 /** A member's `checkCluster`. */
-export async function checkMember(member: Member, call: Call): Promise<void> {
+export async function checkMember(member: Member, call?: Call): Promise<void> {
   if (member.isInQuarantine) throw ApiError.IN_QUARANTINE;
   await completion(fromMember, (settle) => member.linearizableRead(settle, call));
 }

@@ -1,4 +1,19 @@
-/** Chooses the connection for each call, as `client/mod.ts` describes. Read in this order: hedged_call, connection, reach, comparison, endpoints. */
+/**
+ * Chooses the connection for each call. `Connection` records facts, `decide` turns them into actions by the tables in
+ * decide.ts, and `Endpoints` executes those. Knows nothing of messages or handles.
+ *
+ * Invariants
+ * 1. Writes are sent in the order of their calls, also after a wait or a retry (`WriteOrder`).
+ * 2. An idle client sends no probe while its member sends heartbeats. etcd sends none, so there an idle watch causes probes.
+ * 3. No call waits that the member could serve or refuse at once, with one exception. A write that reaches a silent member
+ *    can neither complete nor be repeated, so the first one on a quiet connection may wait for one probe.
+ *
+ * Read in this order: facts, decide, patience, probe, hedged_call, connection, endpoints, write_order, attempt.
+ */
 
-export { ABANDONED, probe, SUSPICION_MS } from "./connection.ts";
+export { attempt } from "./attempt.ts";
+export { ABANDONED } from "./connection.ts";
 export { Endpoints } from "./endpoints.ts";
+export { type Need, SUSPICION_MS } from "./facts.ts";
+export { probe } from "./probe.ts";
+export { type Turn, WriteOrder } from "./write_order.ts";

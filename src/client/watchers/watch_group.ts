@@ -59,7 +59,7 @@ export class WatchGroup implements WatcherOwner {
       try {
         const headers = await this.#login.headers(signal, 0);
         token = this.#login.token;
-        await this.#endpoints.reach(signal);
+        await this.#endpoints.reach("connection", signal, 0);
         ({ transport } = this.#endpoints);
         signal.throwIfAborted();
         await this.#hold(transport, [...headers, ...REQUIRES_LEADER], () => {
@@ -88,6 +88,7 @@ export class WatchGroup implements WatcherOwner {
     return new Promise((_, reject) => {
       const stream = this.#stream = openWatchStream(transport, headers, {
         patienceMs: () => this.#patienceMs,
+        expectsHeartbeats: this.#endpoints.expectsHeartbeats,
         onAlive,
         change: this.#parent.change,
         onRejected: (watchers) => {

@@ -35,6 +35,8 @@ export interface WatchStream extends WatcherOwner {
 export interface WatchStreamListener {
   /** As in `CallListener`. */
   patienceMs(): number;
+  /** Asks for frequent heartbeats, by which a member says that it can serve. */
+  readonly expectsHeartbeats: boolean;
   /** The server has sent something. */
   onAlive(): void;
   /** Calls `Change`, through outages and rate limits. Rejects with other EtcdErrors. */
@@ -61,6 +63,7 @@ function failureOf(error: unknown): EtcdError {
 }
 
 class EtcdWatchStream implements WatchStream, CallListener {
+  silenceMsMax: number | undefined;
   readonly #call: TransportCall;
   readonly #listener: WatchStreamListener;
   readonly #routes = new WatchRoutes((watcher) => this.#listener.onRejected([watcher]), true);
@@ -75,7 +78,7 @@ class EtcdWatchStream implements WatchStream, CallListener {
 
   constructor(transport: Transport, headers: Headers, listener: WatchStreamListener) {
     this.#listener = listener;
-    this.#call = transport.open(Watch.watch.path, headers, this);
+    this.#call = transport.open(Watch.watch.path, [...headers, ["keelson-heartbeats", "true"]], this);
   }
 
   get patienceMs(): number {
@@ -115,6 +118,8 @@ class EtcdWatchStream implements WatchStream, CallListener {
   }
 
   onMessage(message: Uint8Array): void {
+    // A heartbeat. etcd ignores the request for them.
+    if (message.length === 0) return void (this.silenceMsMax = HEARTBEAT_OVERDUE_MS);
     try {
       const response = Watch.watch.response.decode(message);
       if (response.created && this.#lastId === 1n) this.#isOrdered = response.watch_id === 1n;
@@ -142,10 +147,7 @@ class EtcdWatchStream implements WatchStream, CallListener {
  * at a time. If the server cannot change the stream, it is reopened, and each watcher continues from where it is.
  */
 class ConnectWatchStream implements WatchStream, CallListener {
-  isIdle = false;
   silenceMsMax: number | undefined;
-  /** A probe may reach another member than the stream, so only heartbeats prove it alive. Pages are too many for frequent ones. */
-  readonly #heartbeats: { readonly frequent_heartbeats?: true };
   readonly #open: () => TransportCall;
   readonly #listener: WatchStreamListener;
   readonly #watchers = new Set<Watcher>();
@@ -166,7 +168,6 @@ class ConnectWatchStream implements WatchStream, CallListener {
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(transport: Transport, headers: Headers, listener: WatchStreamListener) {
-    this.#heartbeats = transport.isInPage ? {} : { frequent_heartbeats: true };
     this.#open = () => transport.open(KEELSON_V1_WATCH_WATCH, headers, this);
     this.#listener = listener;
     this.#reopenAfter(0);
@@ -252,9 +253,8 @@ class ConnectWatchStream implements WatchStream, CallListener {
       this.#heardMs = performance.now();
       this.#expectLife();
       this.#call = this.#open();
-      this.#call.send(
-        KeelsonWatchRequest.encode({ creates: this.#ask(Infinity), stream_id, ...this.#heartbeats }),
-      );
+      const frequent_heartbeats = this.#listener.expectsHeartbeats || undefined;
+      this.#call.send(KeelsonWatchRequest.encode({ creates: this.#ask(Infinity), stream_id, frequent_heartbeats }));
       this.#call.end();
     }, delayMs);
   }
@@ -274,7 +274,6 @@ class ConnectWatchStream implements WatchStream, CallListener {
     this.#heardMs = performance.now();
     try {
       const { response, heartbeat, member_id, frequent_heartbeats } = KeelsonWatchResponse.decode(message);
-      this.isIdle = heartbeat !== undefined;
       if (frequent_heartbeats) this.silenceMsMax = HEARTBEAT_OVERDUE_MS;
       // It comes before any watcher is accepted, so it proves no more than the connection.
       if (member_id !== undefined) return void (address.member_id = member_id);

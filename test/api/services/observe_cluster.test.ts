@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
+import { MessageType } from "../../../src/cluster/raft/mod.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Watch } from "../../../src/gen/keelson/v1/watch_pb.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
@@ -65,3 +66,19 @@ test.each([false, true])(
     await cluster.until(() => count > 0, 5000);
   },
 );
+
+test("one read vouches for all frequent heartbeats, and they stop at a member that hears its leader but cannot reply", async () => {
+  let count = 0, readCount = 0;
+  for (let i = 0; i < 10; i++) {
+    new ClusterClient(cluster, follower).stream(Watch.method.watch, { creates: [{ key }], frequentHeartbeats: true })
+      .deliverTo({ take: () => ++count > 0, end() {} });
+  }
+  await cluster.clock.advance(500);
+  count = 0;
+  cluster.network.filter = ({ type }) => (readCount += Number(type === MessageType.READ_INDEX), true);
+  await cluster.clock.advance(4000);
+  expect([count, readCount]).toEqual([20, 2]);
+  cluster.network.filter = ({ from }) => from !== follower.running.id;
+  await cluster.clock.advance(6000);
+  expect(count).toBe(20);
+});

@@ -186,9 +186,9 @@ const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
 ];
 
 const IN_PROGRAMS: readonly [name: string, ...Replacement][] = [
-  ["leave-a-single-url-unsupervised", "endpoints", "hasOthers || another ?", "hasOthers ?"],
+  ["leave-a-single-url-unsupervised", "endpoints", " || !!transports[0].another", ""],
   ["trust-probes-for-a-silent-watch", "watchers/watch_stream", "if (frequent_heartbeats)", "if (false)"],
-  ["prefer-a-member-that-refuses", "reach", "if (failing.size === endpoints.length) return", "return"],
+  ["prefer-a-member-that-refuses", "failover/decide", "(isSettled && responding)", "responding"],
   [
     "keep-a-lock-at-a-silent-member",
     "client/caller",
@@ -196,7 +196,7 @@ const IN_PROGRAMS: readonly [name: string, ...Replacement][] = [
     "isRepeatable && method.path !== KV.txn.path ? patienceMs",
   ],
   ["keep-a-login-at-a-silent-member", "client/login", "undefined, patienceMs)", "undefined, undefined, true)"],
-  ["connect-again-too-late", "comparison", "Math.max(GRACE_MS,", "Math.max(4 * GRACE_MS,"],
+  ["connect-again-too-late", "failover/decide", "=== 0 ? ELECTION_MS", "=== 0 ? 4 * ELECTION_MS"],
 ];
 
 export function seededBugs(): SeededBug[] {

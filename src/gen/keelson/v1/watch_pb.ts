@@ -148,7 +148,8 @@ export type WatchRequest = Message<"keelson.v1.WatchRequest"> & {
   streamId: Uint8Array;
 
   /**
-   * Requests a heartbeat every 2 seconds, so that you notice a failed member sooner. The additional ones have revision 0.
+   * Requests a heartbeat every 2 seconds, so that you notice a failed member sooner. The additional ones have revision 0,
+   * and pause while the member cannot serve a linearizable read.
    *
    * @generated from field: optional bool frequent_heartbeats = 3;
    */

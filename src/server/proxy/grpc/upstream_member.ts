@@ -142,7 +142,7 @@ export class UpstreamMember {
 
   /** Probes a sole endpoint that has been quiet for seconds. Otherwise an idle proxy would lose a write to find a failure. */
   checkIfQuiet(): void {
-    this.#failover?.reach(undefined, false)?.catch(() => {});
+    this.#failover?.suspectIfQuiet();
   }
 
   close(): void {

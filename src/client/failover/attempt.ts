@@ -1,0 +1,94 @@
+/** Repeats a call at one endpoint after the other, by the rules of Go's client. */
+
+import { CLIENT_ATTEMPTS_MAX, CLIENT_RETRY_MS } from "../../base/limits.ts";
+import { EtcdError, isFromLearner } from "../error.ts";
+import { failuresText, isHopeless } from "../failure.ts";
+import type { Headers, Transport } from "../transport.ts";
+import { pause } from "../waiting.ts";
+import { ABANDONED } from "./connection.ts";
+import type { Endpoints } from "./endpoints.ts";
+import { IDLE_MS, type Need, SUSPICION_MS } from "./facts.ts";
+import type { Turn } from "./write_order.ts";
+
+/** A call that waits for a shared login, or for an earlier write, checks its own time limit at this interval. */
+const SHARED_WAIT_MS = 1000;
+/** Until a load balancer notices, it may pass several attempts to the same silent member. So these wait only briefly. */
+const HASTY_ATTEMPTS = 4;
+/** The pause between attempts grows to this many times Go's. A call makes fewer of them, and gives up after about the same time. */
+const PAUSE_STEPS_MAX = 4;
+
+export interface Attempts<Result> {
+  /** Logs in where that is due. It comes before the choice of an endpoint, since it may find that one has failed. */
+  headers?(timeoutMs: number): Promise<Headers>;
+  /** `patienceMs` doubles with each endpoint that was left for its silence, so a call that is only slow is completed. */
+  call(transport: Transport, headers: Headers, patienceMs: number): Promise<Result>;
+  /** Decides after an error of a call that a server may have seen: the endpoint at which it is repeated, if any. */
+  repeatsAt(error: EtcdError): "same" | "next" | undefined;
+  readonly need: Need;
+  /** For a write. If the call fails, its caller must pass it. */
+  readonly turn?: Turn;
+  readonly signal?: AbortSignal;
+  /** Milliseconds for which servers that cannot be reached are tried again. */
+  readonly timeoutMs: number;
+}
+
+/** Makes a call until it succeeds. One that no server has seen is always made again. Rejects with the last EtcdError. */
+export async function attempt<Result>(endpoints: Endpoints, attempts: Attempts<Result>): Promise<Result> {
+  const { signal, turn } = attempts, { count: length, closed } = endpoints;
+  const untilMs = performance.now() + attempts.timeoutMs, leftMs = () => untilMs - performance.now();
+  const failures = new Map<Transport, EtcdError>(), hopeless = new Set<Transport>();
+  for (let count = 1, unreached = 0, abandoned = 0, patienceMs = SUSPICION_MS;; count++) {
+    let headers: Headers, earlier: Promise<void> | undefined;
+    try {
+      do {
+        closed.throwIfAborted();
+        headers = await attempts.headers?.(Math.min(SHARED_WAIT_MS, leftMs())) ?? [];
+        const reaching = endpoints.reach(attempts.need, signal, leftMs());
+        if (reaching) await reaching;
+      } while ((earlier = turn?.wait()) && !await endsSoon(earlier, signal));
+    } catch (error) {
+      closed.throwIfAborted();
+      if ((error as EtcdError).code !== "UNAVAILABLE" || leftMs() <= 0 || isHopeless(error as EtcdError)) throw error;
+      unreached++;
+      await pause(CLIENT_RETRY_MS, signal, closed);
+      continue;
+    }
+    closed.throwIfAborted();
+    const { transport } = endpoints, sentMs = performance.now();
+    try {
+      turn?.pass();
+      return await attempts.call(transport, headers, patienceMs);
+    } catch (error) {
+      closed.throwIfAborted();
+      if (!(error instanceof EtcdError) || signal?.aborted) throw error;
+      const target = error.isUnsent || (isFromLearner(error) && length > 1) ? "next" : attempts.repeatsAt(error);
+      // Also where this call ends here: the next one had better ask another.
+      if (target === "next" || error.status === "UNAVAILABLE") endpoints.moveOn(transport);
+      if (target === undefined) throw error;
+      if (isHopeless(error)) hopeless.add(transport);
+      if (error.cause === ABANDONED) {
+        patienceMs = Math.min(++abandoned < HASTY_ATTEMPTS ? IDLE_MS : Infinity, 2 * (performance.now() - sentMs));
+      }
+      // An outage is limited by time, and the responses of servers by their number. Neither uses up the other's limit.
+      if (error.cause !== ABANDONED && (error.code === "UNAVAILABLE" || error.isUnsent)) {
+        failures.set(transport, error);
+        if ((++unreached >= length && leftMs() <= 0) || hopeless.size >= length) throw summaryOf(error, [...failures]);
+      } else if (count - unreached >= CLIENT_ATTEMPTS_MAX / PAUSE_STEPS_MAX) throw error;
+      turn?.reclaim();
+    }
+    // As in Go's client: without a pause until a quorum was asked.
+    if (count % (Math.floor(length / 2) + 1) !== 0) continue;
+    await pause(Math.min(count / length, PAUSE_STEPS_MAX) * CLIENT_RETRY_MS, signal, closed);
+  }
+}
+
+function endsSoon(wait: Promise<void>, signal: AbortSignal | undefined): Promise<boolean | void> {
+  const over = new AbortController();
+  return Promise.race([wait.then(() => true), pause(SHARED_WAIT_MS, signal, over.signal)]).finally(() => over.abort());
+}
+
+/** The last error, with the failure of every endpoint that was tried. */
+function summaryOf(last: EtcdError, failures: readonly [Transport, EtcdError][]): EtcdError {
+  if (last.code !== "UNAVAILABLE" || failures.every(([, { message }]) => message === last.message)) return last;
+  return new EtcdError(last.status, failuresText(failures), { cause: last.cause, isUnsent: last.isUnsent });
+}
