@@ -39,6 +39,8 @@ for (const name of names) {
   const failure = await PARTS[name](context, settings.subject).catch((error) => withEvidence(error, context));
   console.log(failure === undefined ? `ok   ${name}` : `FAIL ${name}: ${failure.message}`);
   await context.stopServers();
+  // Wine sometimes keeps a connection of a killed member open. `fetch` would reuse it for the next member on that port, and hang.
+  settings.port = context.takePort();
   if (failure === undefined) await context.removeFiles();
   else process.exitCode = 1;
 }
