@@ -26,7 +26,7 @@ export interface Snapshot<Value = Entry> extends ReadonlyMap<string, Value> {
 export interface Reading<Value> {
   /** Is left out of the map's keys. */
   readonly prefix: string;
-  parse(entry: Entry): Promise<Value | ValueError>;
+  parse(entry: Entry): Value | ValueError | Promise<Value | ValueError>;
   readonly onError?: (error: ValueError) => void;
 }
 

@@ -6,10 +6,10 @@ import { rawText } from "../base/text/raw_text.ts";
 import type { Caller, CallOptions, QueuedOptions } from "./caller.ts";
 import { EtcdError, isInterruption } from "./error.ts";
 import { grant, type Lease } from "./lease.ts";
-import { Lines } from "./lines.ts";
 import { type Event, KV, type ResponseHeader } from "./messages/mod.ts";
 import { CALL, FUNCTION, type OptionSet, SECONDS } from "./options.ts";
 import { type Bytes, toBytes } from "./range.ts";
+import { Turns } from "./turns.ts";
 import { pause } from "./waiting.ts";
 import { EVENT_DELETE, waitForEvent } from "./watch.ts";
 
@@ -41,8 +41,7 @@ export class Registration implements AsyncDisposable {
   readonly #caller: Caller;
   readonly #key: Uint8Array;
   readonly #released = new AbortController();
-  /** Its writes take turns, so that the last one has the last value. */
-  readonly #lines = new Lines();
+  readonly #turns: Turns;
   #lease: Lease;
   /** The last write that was acknowledged. */
   #written: { readonly value: Uint8Array; readonly header: ResponseHeader };
@@ -78,6 +77,7 @@ export class Registration implements AsyncDisposable {
 
   private constructor(caller: Caller, key: Uint8Array, lease: Lease, value: Uint8Array, header: ResponseHeader) {
     this.#caller = caller;
+    this.#turns = new Turns(caller);
     this.#key = key;
     this.#lease = lease;
     this.#written = { value, header };
@@ -96,11 +96,8 @@ export class Registration implements AsyncDisposable {
   /** Changes the value, and keeps the lease. If this rejects, the registration keeps or restores its previous value. */
   async put(value: Bytes, options: CallOptions = {}): Promise<void> {
     CALL.check(options);
-    const bytes = toBytes(value, "value"), sinceMs = performance.now();
-    const leave = await this.#lines.enter("", options.signal).catch((error) =>
-      this.#caller.fail(error, options.signal)
-    );
-    await this.#write(bytes, { ...options, sinceMs }).finally(leave);
+    const bytes = toBytes(value, "value");
+    await this.#turns.run(options, (queued) => this.#write(bytes, queued));
   }
 
   async #keep(onError: RegisterOptions["onError"]): Promise<void> {
@@ -108,7 +105,7 @@ export class Registration implements AsyncDisposable {
     while (!signal.aborted) {
       const written = this.#written;
       if (this.#isWritten) await this.#untilChanged(written.header);
-      const leave = await this.#lines.enter("");
+      const leave = await this.#turns.enter("");
       try {
         // What has changed the key may have been `put`.
         if (written !== this.#written) continue;
@@ -132,10 +129,13 @@ export class Registration implements AsyncDisposable {
    */
   async #untilChanged(since: ResponseHeader): Promise<void> {
     const { lost, id } = this.#lease;
-    const isChange = ({ type, kv }: Event) =>
-      type === EVENT_DELETE ||
-      (kv!.lease === id && !equalBytes(kv!.value, this.#written.value) &&
-        this.#unsure.some((own) => equalBytes(own, kv!.value)));
+    const isChange = async ({ type, kv }: Event) => {
+      if (type === EVENT_DELETE) return true;
+      if (kv!.lease !== id || !this.#unsure.some((own) => equalBytes(own, kv!.value))) return false;
+      // An event may arrive before the response to its put. Ending the watch then would cost requests for a new one.
+      (await this.#turns.enter(""))();
+      return kv!.mod_revision > this.#written.header.revision && !equalBytes(kv!.value, this.#written.value);
+    };
     while (!lost.aborted) {
       try {
         return await waitForEvent(this.#caller, this.#key, since, lost, isChange);

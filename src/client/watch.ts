@@ -115,11 +115,12 @@ export async function waitForEvent(
   key: Uint8Array,
   since: ResponseHeader,
   signal: AbortSignal,
-  isWanted: (event: Event) => boolean,
+  isWanted: (event: Event) => boolean | Promise<boolean>,
 ): Promise<void> {
   const create = { key, start_revision: since.revision + 1n, progress_notify: true };
   for await (const response of watchResponses(caller, create, checking(caller, key, since, { signal }))) {
-    if (response.compact_revision > 0n || response.events.some(isWanted)) return;
+    if (response.compact_revision > 0n) return;
+    for (const event of response.events) if (await isWanted(event)) return;
     if (response.canceled) throw refusalOf(response.cancel_reason);
   }
 }

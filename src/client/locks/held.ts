@@ -70,7 +70,7 @@ export class Held implements AsyncDisposable {
   /** Lets the next candidate in. With the option `lease`, it waits through an outage until the key is deleted or the lease ends. */
   async release(): Promise<void> {
     // With the lease its key goes.
-    if (this.#ownsLease) await this.#candidacy.lease.revoke();
+    if (this.#ownsLease) await this.#candidacy.afterProclamations(() => this.#candidacy.lease.revoke());
     else await this.#candidacy.leave();
   }
 

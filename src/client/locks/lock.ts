@@ -4,7 +4,7 @@
  */
 
 import { equalBytes } from "../../base/bytes.ts";
-import type { Caller, CallOptions } from "../caller.ts";
+import type { Caller, CallOptions, QueuedOptions } from "../caller.ts";
 import { EtcdError, refusalOf } from "../error.ts";
 import { deleteCreatedAt, expectLateKey, OWN_TXN } from "./late_keys.ts";
 import type { Lease } from "../lease.ts";
@@ -17,6 +17,7 @@ import {
   type ResponseHeader,
 } from "../messages/mod.ts";
 import { ASCEND, DESCEND, prefixRange, SORT_BY_CREATE, toBytes } from "../range.ts";
+import { Turns } from "../turns.ts";
 import { type Condition, createRevision, modRevision } from "../txn.ts";
 import { anyOf, listen, pause, throwIfAborted, unlessAborted, unlisten } from "../waiting.ts";
 import { checking, EVENT_DELETE, readAll, waitForDelete, watchResponses } from "../watch.ts";
@@ -35,6 +36,7 @@ export class Candidacy {
   readonly lease: Lease;
   readonly #caller: Caller;
   readonly #name: string;
+  readonly #proclamations: Turns;
   /** Of its key. 0: there is none, or the server's response was lost. */
   #createRevision = 0n;
   /** Of its key, as last seen after a change of the value. */
@@ -48,6 +50,7 @@ export class Candidacy {
   constructor(caller: Caller, name: string, lease: Lease) {
     this.#caller = caller;
     this.#name = name;
+    this.#proclamations = new Turns(caller);
     this.lease = lease;
     this.key = toBytes(`${name}/${lease.id.toString(16)}`);
   }
@@ -186,8 +189,13 @@ export class Candidacy {
     return kvs[0]?.create_revision === this.#createRevision ? header : undefined;
   }
 
-  /** Changes the value, for those who observe. The mod revision keeps an attempt that arrives late from undoing a later change. */
-  async proclaim(value: Uint8Array, options?: CallOptions): Promise<void> {
+  /** Changes the value, for those who observe. */
+  proclaim(value: Uint8Array, options?: CallOptions): Promise<void> {
+    return this.#proclamations.run(options, (queued) => this.#write(value, queued));
+  }
+
+  /** The mod revision keeps an attempt that arrives late from undoing a later change. */
+  async #write(value: Uint8Array, options: QueuedOptions): Promise<void> {
     const { key } = this;
     for (;;) {
       const { succeeded, header, responses } = await this.#caller.call(OWN_TXN, {
@@ -206,14 +214,27 @@ export class Candidacy {
   /** Lets the next one in. It outlasts an outage, and `signal` too: a key that stays on a renewed lease blocks all others. */
   leave({ signal }: CallOptions = {}): Promise<void> {
     const { lost } = this.lease;
-    this.#turn.abort(new EtcdError("CANCELED", "the lock or leadership was released"));
-    this.#leaving ??= this.#deleteKey().catch((error) => {
+    this.#endTurn();
+    this.#leaving ??= this.afterProclamations(() => this.#deleteKey()).catch((error) => {
       // The key goes with its lease.
       if (lost.aborted) return;
       this.#leaving = undefined;
       throw error;
     }).finally(this.#letNextIn);
     return unlessAborted(this.#leaving, signal);
+  }
+
+  /** @internal `remove` would make the proclamations fail that were called before it, so it waits. `lost` does not. */
+  async afterProclamations(remove: () => Promise<void>): Promise<void> {
+    if (this.#proclamations.isTaken("")) {
+      this.#endTurn();
+      await this.#proclamations.enter("", this.lease.lost).then((leave) => leave(), () => {});
+    }
+    await remove();
+  }
+
+  #endTurn(): void {
+    this.#turn.abort(new EtcdError("CANCELED", "the lock or leadership was released"));
   }
 
   /** Without a response to the request that queues, `expectLateKey` deletes the key. */

@@ -37,16 +37,19 @@ export class ValueError extends Error {
   }
 }
 
-/** What the schema makes of the JSON that `text` returns. Never rejects, not even if the schema throws. */
-export async function parse<Output>(
+/** What the schema makes of the JSON that `text` returns: a promise only if the schema is async. Never throws or rejects. */
+export function parse<Output>(
   schema: ValueSchema<unknown, Output>,
   key: string,
   text: () => string,
-): Promise<Output | ValueError> {
+): Output | ValueError | Promise<Output | ValueError> {
+  const outputOf = (result: Validation<Output>) => result.issues ? new ValueError(key, result.issues) : result.value;
+  const errorOf = (cause: unknown) =>
+    new ValueError(key, [{ message: (cause as Error)?.message ?? String(cause) }], { cause });
   try {
-    const result = await schema["~standard"].validate(JSON.parse(text()));
-    return result.issues ? new ValueError(key, result.issues) : result.value;
+    const result = schema["~standard"].validate(JSON.parse(text()));
+    return "then" in result ? Promise.resolve(result).then(outputOf).catch(errorOf) : outputOf(result);
   } catch (cause) {
-    return new ValueError(key, [{ message: (cause as Error)?.message ?? String(cause) }], { cause });
+    return errorOf(cause);
   }
 }

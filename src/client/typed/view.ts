@@ -8,6 +8,7 @@ import { CALL, FUNCTION } from "../options.ts";
 import { rangeOf } from "../range.ts";
 import { roundTripLoss } from "./exact_json.ts";
 import { parse, ValueError, type ValueSchema } from "./schema.ts";
+import { Turns } from "../turns.ts";
 import { DELETE, SKIP } from "../update.ts";
 
 export interface ViewObserveOptions extends CallOptions {
@@ -26,6 +27,7 @@ export class View<Input, Output = Input> {
   readonly #caller: Caller;
   readonly #keys: KeyValues;
   readonly #schema: ValueSchema<Input, Output>;
+  readonly #turns: Turns;
 
   static {
     markAsHandle(this, "View");
@@ -40,6 +42,7 @@ export class View<Input, Output = Input> {
     this.#caller = caller;
     this.#keys = keys;
     this.#schema = schema;
+    this.#turns = new Turns(caller);
   }
 
   /** Resolves to undefined if the key does not exist. */
@@ -60,8 +63,8 @@ export class View<Input, Output = Input> {
 
   /** Resolves to the revision of the new value. */
   async put(name: string, value: Input, options?: WriteOptions): Promise<number> {
-    const key = this.#keyOf(name), { text } = await this.#caller.waitFor(this.#encoded(key, value), options?.signal);
-    return await this.#keys.put(key, text, options);
+    const key = this.#keyOf(name), { text, output } = this.#encoded(key, value);
+    return await this.#send(key, options, () => this.#keys.put(key, text, options), output);
   }
 
   /**
@@ -90,7 +93,7 @@ export class View<Input, Output = Input> {
     if (typeof change !== "function") throw wrongType("the update", "a function", change, "to set a value, use put");
     // It is parsed before the write, so that no schema can delay or fail an update that is applied.
     let result: Output | undefined;
-    await this.#keys.update(key, async (entry) => {
+    const step = async (entry: Entry | undefined) => {
       result = entry && await this.#valueOf(entry);
       // The schema's output could not be written back: it may lack fields, or have transformed ones.
       const value = await change(entry?.json<Input>());
@@ -101,16 +104,18 @@ export class View<Input, Output = Input> {
       if (loss) {
         throw new ValueError(key, [{ message: `an update would change ${loss}; use put to replace the value` }]);
       }
-      const { text, output } = await this.#encoded(key, value);
-      result = output;
+      const { text, output } = this.#encoded(key, value);
+      result = accepted(await output);
       return text;
-    }, options);
+    };
+    await this.#send(key, options, () => this.#keys.update(key, step, options));
     return result;
   }
 
   /** Resolves to whether the key existed. */
   async delete(name: string, options?: CallOptions): Promise<boolean> {
-    return await this.#keys.delete(this.#keyOf(name), options);
+    const key = this.#keyOf(name);
+    return await this.#send(key, options, () => this.#keys.delete(key, options));
   }
 
   /** Resolves to a map of the values by name, which follows every change. A bad value does not end it. */
@@ -126,20 +131,39 @@ export class View<Input, Output = Input> {
     return this.prefix + name;
   }
 
-  #valueOf(entry: Entry): Promise<Output> {
-    return this.#checked(entry.key, () => entry.text());
+  /**
+   * Calls `write` once the schema has given its `output`, and the earlier writes of the key have begun. Waiting for their
+   * responses too would let the program's later writes pass this one.
+   */
+  #send<Result>(
+    key: string,
+    options: CallOptions | undefined,
+    write: () => Promise<Result>,
+    output?: unknown,
+  ): Promise<Result> {
+    return this.#turns.run(options, async ({ signal }, leave) => {
+      try {
+        accepted(output instanceof Promise ? await this.#caller.waitFor(output, signal) : output);
+        return write();
+      } finally {
+        leave();
+      }
+    }, key);
+  }
+
+  async #valueOf(entry: Entry): Promise<Output> {
+    return accepted(await parse(this.#schema, entry.key, () => entry.text()));
   }
 
   /** It checks what readers will parse: JSON turns NaN into null, and a Date into a string. */
-  async #encoded(key: string, value: unknown): Promise<{ text: string; output: Output }> {
+  #encoded(key: string, value: unknown): { text: string; output: ReturnType<typeof parse<Output>> } {
     let text = "";
-    const output = await this.#checked(key, () => text = JSON.stringify(value));
+    const output = parse(this.#schema, key, () => text = JSON.stringify(value));
     return { text, output };
   }
+}
 
-  async #checked(key: string, text: () => string): Promise<Output> {
-    const value = await parse(this.#schema, key, text);
-    if (value instanceof ValueError) throw value;
-    return value;
-  }
+function accepted<Output>(output: Output | ValueError): Output {
+  if (output instanceof ValueError) throw output;
+  return output;
 }
