@@ -6,6 +6,7 @@ import { ANONYMOUS, type Member } from "../member/mod.ts";
 import { CallMetrics, type Method, type Tracer } from "../transport/rpc/call/mod.ts";
 import { ApiMetrics } from "./api_metrics.ts";
 import { DERIVED_SERVICES, MEMBER_SERVICES, serviceDescriptors } from "./catalog.ts";
+import { FrequentHeartbeats } from "./frequent_heartbeats.ts";
 import type { HostOptions } from "./host.ts";
 import { type InspectOptions, SlowCalls } from "./inspect/mod.ts";
 import {
@@ -17,7 +18,7 @@ import {
   withStreamSpans,
 } from "./interceptors/mod.ts";
 import { calledBy, type ServiceMethod } from "./service.ts";
-import { checkMember, type DerivedHost, FrequentHeartbeats, LocalServices } from "./services/mod.ts";
+import { checkMember, type DerivedHost, LocalServices } from "./services/mod.ts";
 
 export interface ServiceOptions extends HostOptions, InspectOptions {
   /** `--warning-unary-request-duration` in milliseconds */

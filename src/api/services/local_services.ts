@@ -4,7 +4,7 @@ import type { Caller, Member } from "../../member/mod.ts";
 import { Scheduler } from "../../transport/admission/mod.ts";
 import { type Call, type Method, pathOf, type StreamMethod, type UnaryMethod } from "../../transport/rpc/call/mod.ts";
 import { calledBy, type ServiceMethod } from "../service.ts";
-import type { FrequentHeartbeats } from "./frequent_heartbeats.ts";
+import type { FrequentHeartbeats } from "../frequent_heartbeats.ts";
 
 /** What a member or a proxy provides to the services that only call other services. */
 export interface DerivedHost {

@@ -18,7 +18,6 @@ export { browserLeaseService } from "./browser_lease.ts";
 export { browserWatchService } from "./browser_watch.ts";
 export { clusterService } from "./cluster.ts";
 export { electionService } from "./election.ts";
-export { FrequentHeartbeats } from "./frequent_heartbeats.ts";
 export { checkMember, healthService } from "./health.ts";
 export { kvService } from "./kv.ts";
 export { leaseService } from "./lease.ts";

@@ -2,12 +2,12 @@
  * Tells idle watch streams that this server can serve, so that their clients only have to notice silence. One linearizable
  * read vouches for all streams. Without it, a member that still hears its leader but cannot follow would look healthy.
  */
-import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { jobOf } from "../../base/steps.ts";
-import { Watch } from "../../gen/etcdserverpb/watch_pb.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
-import { Scheduler } from "../../transport/admission/mod.ts";
-import { type Method, pathOf, type StreamCall } from "../../transport/rpc/call/mod.ts";
+import { EMPTY_BYTES } from "../base/bytes.ts";
+import { jobOf } from "../base/steps.ts";
+import { Watch } from "../gen/etcdserverpb/watch_pb.ts";
+import type { Clock, Timer } from "../io/clock.ts";
+import { Scheduler } from "../transport/admission/mod.ts";
+import { type Method, pathOf, type StreamCall } from "../transport/rpc/call/mod.ts";
 
 /** Frozen: released clients suspect a member half a second after a heartbeat was due. */
 const INTERVAL_MS = 2000;
