@@ -17,6 +17,8 @@ import { atMost, cpu, type Group, latency, type Row, type Scale } from "./defini
 import { cpuMicroseconds, type Figures } from "./measure.ts";
 
 const TIMEOUT_MS = 5 * 60_000;
+/** etcd begins all handshakes at once, and drops those that take 10 s. On a slow machine that would leave no reference. */
+const ETCD_HANDSHAKES_MAX = 300;
 const GUEST_ROLE = "public", ROOT_PASSWORD = "bench";
 
 interface Load {
@@ -93,6 +95,7 @@ async function measure({ kind, command, port, dataDirectory }: Server, load: Loa
       ...["-endpoint", endpoint, "-protocol", load.protocol, "-connections", String(scale.pages)],
       ...["-arrival", "2s", "-direct", ...load.isGuest ? ["-root-password", ROOT_PASSWORD] : []],
       ...load.isTls ? ["-tls-endpoint", tlsEndpoint] : [],
+      ...load.isTls && kind === "etcd" ? ["-dials", String(ETCD_HANDSHAKES_MAX)] : [],
     ], {
       timeoutMs: TIMEOUT_MS,
       async onLine(line) {

@@ -3,8 +3,10 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
+	"crypto/tls"
 	"flag"
 	"fmt"
 	"io"
@@ -38,6 +40,7 @@ var (
 	arrival   = flag.Duration("arrival", 0, "if set, the connections arrive within this time and read the state of a prefix first")
 	stateSize = flag.Int("state-size", 30_000, "bytes of values under that prefix")
 	password  = flag.String("root-password", "", "if set, the bystander logs in as root; the pages never log in")
+	dialsMax  = flag.Int("dials", 0, "if set, only so many pages connect and make their TLS handshake at a time")
 )
 
 // A page reads and checks the state, and returns when it watches.
@@ -65,12 +68,20 @@ func runCrowd(protocol protocol) {
 
 	var opening, following sync.WaitGroup
 	opening.Add(*count)
+	dialing := make(chan struct{}, cmp.Or(*dialsMax, *count))
 	start := time.Now()
 	for i := range *count {
 		following.Go(func() {
 			time.Sleep(time.Until(start.Add(*arrival * time.Duration(i) / time.Duration(*count))))
+			dialing <- struct{}{}
 			conn := dial(int64(i+1), protocol.alpn)
 			conn.SetDeadline(start.Add(phaseTimeout))
+			if secure, isTLS := conn.(*tls.Conn); isTLS {
+				if err := secure.Handshake(); err != nil {
+					log.Fatalf("the TLS handshake of page %d has failed: %v", i, err)
+				}
+			}
+			<-dialing
 			input := &scanner{source: conn, buffer: make([]byte, 0, 16<<10)}
 			open(conn, input, state)
 			opening.Done()
