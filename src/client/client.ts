@@ -1,3 +1,4 @@
+import { latin1 } from "../base/bytes.ts";
 import { markAsHandle } from "../base/handle.ts";
 import { refuseMore, wrongType } from "./arguments.ts";
 import { Caller, type CallerOptions, type CallOptions } from "./caller.ts";
@@ -22,6 +23,7 @@ import { checkMessage } from "./raw_request.ts";
 import { type RegisterOptions, Registration } from "./registration.ts";
 import type { ValueSchema } from "./typed/schema.ts";
 import type { Transport } from "./transport.ts";
+import { Turns } from "./turns.ts";
 import { checkPut, leaseOf, PUT, Txn } from "./txn.ts";
 import { type LeaseChoice, type OptionalUpdater, type Updater, Updates } from "./update.ts";
 import { View } from "./typed/view.ts";
@@ -63,6 +65,8 @@ const OPTIONS = {
 export class Client implements Disposable, AsyncDisposable {
   readonly #caller: Caller;
   readonly #updates: Updates;
+  /** By key. A put that waits for its lease must not overwrite a later one. */
+  readonly #turns: Turns;
   #closed: Promise<void> | undefined;
 
   static {
@@ -72,6 +76,7 @@ export class Client implements Disposable, AsyncDisposable {
   constructor(transports: readonly Transport[], options: CallerOptions) {
     this.#caller = new Caller(transports, options);
     this.#updates = new Updates(this.#caller);
+    this.#turns = new Turns(this.#caller);
   }
 
   /** Reads one key. Resolves to undefined if it does not exist. */
@@ -120,10 +125,12 @@ export class Client implements Disposable, AsyncDisposable {
   /** Writes a key, and resolves to the revision of the new value. */
   async put(key: Bytes, value: Bytes, options: WriteOptions = {}): Promise<number> {
     checkPut(OPTIONS.put, options);
-    const request = { key: toBytes(key), value: toBytes(value, "value"), lease: 0n },
-      lease = leaseChoiceOf(options) ?? 0n;
-    request.lease = typeof lease === "object" ? (await grantOnce(this.#caller, lease.TTL, options)).ID : lease;
-    return Number((await this.#caller.call(KV.put, request, options)).header!.revision);
+    const request = { key: toBytes(key), value: toBytes(value, "value") }, choice = leaseChoiceOf(options) ?? 0n;
+    const granted = typeof choice === "object"
+      ? grantOnce(this.#caller, choice.TTL, options).then(({ ID }) => ID)
+      : choice;
+    const put = (lease: bigint) => this.#caller.call(KV.put, { ...request, lease }, options);
+    return Number((await this.#turns.send(latin1(request.key), options, put, granted)).header!.revision);
   }
 
   /**
@@ -143,7 +150,8 @@ export class Client implements Disposable, AsyncDisposable {
   /** Deletes one key, and resolves to whether it existed. */
   async delete(key: Bytes, options?: CallOptions): Promise<boolean> {
     OPTIONS.delete.check(options);
-    return (await this.#caller.call(KV.deleteRange, { key: toBytes(key) }, options)).deleted > 0n;
+    const request = { key: toBytes(key) }, remove = () => this.#caller.call(KV.deleteRange, request, options);
+    return (await this.#turns.send(latin1(request.key), options, remove)).deleted > 0n;
   }
 
   /** Deletes a prefix or range, and resolves to the number of deleted keys. */

@@ -29,4 +29,26 @@ export class Turns extends Lines {
     this.#succeededMs = performance.now();
     return result;
   }
+
+  /**
+   * Calls `write` once `input` is there, and the earlier writes of `name` have begun. Waiting for their responses too would
+   * let the program's later writes pass this one.
+   */
+  send<Input, Result>(
+    name: string,
+    options: CallOptions | undefined,
+    write: (input: Input) => Promise<Result>,
+    input?: Input | Promise<Input>,
+  ): Promise<Result> {
+    // It may reject before the turn has come.
+    if (input instanceof Promise) input.catch(() => {});
+    else if (!this.isTaken(name)) return write(input as Input);
+    return this.run(options, async ({ signal }, leave) => {
+      try {
+        return write(await this.#caller.waitFor(input as Input, signal));
+      } finally {
+        leave();
+      }
+    }, name);
+  }
 }

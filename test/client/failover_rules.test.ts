@@ -67,6 +67,13 @@ describe.each([[1, true], [1, false], [3, true], [3, false]])("with %d URLs (gRP
     expect(values()).toEqual(["running", "done"]);
   });
 
+  test("a put that waits for its lease is passed only by writes of other keys", async () => {
+    const { etcd, requests } = await start(urlCount, isGrpc);
+    const writes = [etcd.put("k", "1", { ttl: 60 }), etcd.put("other", "2"), etcd.delete("k"), etcd.put("k", "3")];
+    await Promise.all([...writes, advance(100)]);
+    expect(requests).toEqual(["LeaseGrant", "2", "1", "DeleteRange", "3"]);
+  });
+
   test.each(["an outage", "a new login"])("writes keep their order through %s", async (cause) => {
     const { etcd, cluster, values } = await start(urlCount, isGrpc, { user: "ann", password: "secret" }), puts = [];
     if (cause === "an outage") cluster.isUp = false;

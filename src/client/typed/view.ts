@@ -64,7 +64,10 @@ export class View<Input, Output = Input> {
   /** Resolves to the revision of the new value. */
   async put(name: string, value: Input, options?: WriteOptions): Promise<number> {
     const key = this.#keyOf(name), { text, output } = this.#encoded(key, value);
-    return await this.#send(key, options, () => this.#keys.put(key, text, options), output);
+    return await this.#turns.send(key, options, (checked) => {
+      accepted(checked);
+      return this.#keys.put(key, text, options);
+    }, output);
   }
 
   /**
@@ -108,14 +111,14 @@ export class View<Input, Output = Input> {
       result = accepted(await output);
       return text;
     };
-    await this.#send(key, options, () => this.#keys.update(key, step, options));
+    await this.#turns.send(key, options, () => this.#keys.update(key, step, options));
     return result;
   }
 
   /** Resolves to whether the key existed. */
   async delete(name: string, options?: CallOptions): Promise<boolean> {
     const key = this.#keyOf(name);
-    return await this.#send(key, options, () => this.#keys.delete(key, options));
+    return await this.#turns.send(key, options, () => this.#keys.delete(key, options));
   }
 
   /** Resolves to a map of the values by name, which follows every change. A bad value does not end it. */
@@ -129,26 +132,6 @@ export class View<Input, Output = Input> {
   #keyOf(name: string): string {
     if (typeof name !== "string") throw wrongType("the name", "a string", name);
     return this.prefix + name;
-  }
-
-  /**
-   * Calls `write` once the schema has given its `output`, and the earlier writes of the key have begun. Waiting for their
-   * responses too would let the program's later writes pass this one.
-   */
-  #send<Result>(
-    key: string,
-    options: CallOptions | undefined,
-    write: () => Promise<Result>,
-    output?: unknown,
-  ): Promise<Result> {
-    return this.#turns.run(options, async ({ signal }, leave) => {
-      try {
-        accepted(output instanceof Promise ? await this.#caller.waitFor(output, signal) : output);
-        return write();
-      } finally {
-        leave();
-      }
-    }, key);
   }
 
   async #valueOf(entry: Entry): Promise<Output> {
