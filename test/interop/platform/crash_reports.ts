@@ -3,7 +3,7 @@
  * starts an upload. The address of Bun's service is replaced by that of a local server.
  */
 import { deepStrictEqual, ok } from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fetchRuntime } from "../../../src/build/release/runtimes.ts";
 import { sealRuntime } from "../../../src/build/runtime.ts";
@@ -40,6 +40,8 @@ async function startsUpload(command: readonly string[], ...variables: string[]):
     { inherited: { PATH: process.env.PATH } },
   );
   await wine.end;
+  // Wine was ended before it saved its registry, so a second run there would lack the system's variables.
+  rmSync(join(directory, "wine"), { recursive: true });
   ok(wine.log().includes(LOCAL), `the runtime has not reported a crash\n${wine.log()}`);
   return wine.log().includes("Invoke-RestMethod");
 }
