@@ -49,6 +49,8 @@ export interface ByteStream {
   resume(): void;
   /** True: another party holds the input back. The listener keeps what it has read already until `onReleased`. */
   isHeldUntil?(onReleased: () => void): boolean;
+  /** The same, without waiting for the release. */
+  readonly isHeld?: boolean;
 }
 
 /** What a TLS handshake has established about a stream. */

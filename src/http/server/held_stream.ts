@@ -69,6 +69,10 @@ class HeldStream implements ByteStream, FrontClient {
     if (!this.#isHeld) this.#stream.resume();
   }
 
+  get isHeld(): boolean {
+    return this.#isHeld;
+  }
+
   isHeldUntil(onReleased: () => void): boolean {
     if (this.#isHeld) this.#onReleased = onReleased;
     return this.#isHeld;

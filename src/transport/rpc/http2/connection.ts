@@ -273,7 +273,8 @@ export class Http2Connection implements ByteStreamListener {
     const isSending = this.#turns.sentSize > this.#sweptSize;
     this.#sweptSize = this.#turns.sentSize;
     // A proxy may be unable to send the rest of a request until we read another one, which we have made wait.
-    const canSend = !this.#budget.awaitsOverdraft;
+    // Nor can any client while a front thread does not read its socket.
+    const canSend = !this.#budget.awaitsOverdraft && !this.#socket.isHeld;
     let requestMovedMs = -Infinity;
     for (const stream of this.#streams.values()) {
       const isUnread = stream.hasQueue && !stream.isAwaitingBody && !(stream.isInTurn && isSending);

@@ -10,9 +10,13 @@ export class ByteQueue {
   start = 0;
   end = 0;
   readonly #share: BudgetShare;
+  readonly #uncountedSizeMin: number;
+  #countedSize = 0;
 
-  constructor(share: BudgetShare) {
+  /** A buffer for `uncountedSizeMin` bytes or more is left for the owner to count. */
+  constructor(share: BudgetShare, uncountedSizeMin: number = Infinity) {
     this.#share = share;
+    this.#uncountedSizeMin = uncountedSizeMin;
   }
 
   get size(): number {
@@ -34,6 +38,7 @@ export class ByteQueue {
       const kept = this.bytes.subarray(this.start, this.end);
       this.#replace(new Uint8Array(kept.length + Math.max(size, kept.length)), kept.length);
       this.bytes.set(kept);
+      this.#count(kept.length + size < this.#uncountedSizeMin ? this.bytes.length : 0);
     }
     this.end += size;
     return this.end - size;
@@ -42,13 +47,18 @@ export class ByteQueue {
   /** Removes the first `size` bytes. */
   drop(size: number): void {
     this.start += size;
-    if (this.size === 0) this.#replace(EMPTY_BYTES, 0);
+    if (this.size > 0 || this.bytes === EMPTY_BYTES) return;
+    this.#replace(EMPTY_BYTES, 0);
+    this.#count(0);
+  }
+
+  #count(size: number): void {
+    this.#share.reserve(size);
+    this.#share.release(this.#countedSize);
+    this.#countedSize = size;
   }
 
   #replace(bytes: Uint8Array, size: number): void {
-    if (bytes === this.bytes) return;
-    this.#share.reserve(bytes.length);
-    this.#share.release(this.bytes.length);
     this.bytes = bytes;
     this.view = bytes === EMPTY_BYTES ? EMPTY_VIEW : new DataView(bytes.buffer);
     this.start = 0;

@@ -2,7 +2,7 @@
 import { type Budget, type ClientJob, Scheduler } from "../../admission/mod.ts";
 import { utf8, utf8Text } from "../../../base/bytes.ts";
 import { IdMap } from "../../../base/id_map.ts";
-import { RELAY_PIECES_SIZE, RELAY_REQUESTS_SIZE_MAX, RELAY_SLICE_SIZE } from "./limits.ts";
+import { RELAY_BACKLOG_SIZE_MIN, RELAY_PIECES_SIZE, RELAY_SLICE_SIZE } from "./limits.ts";
 import { assert } from "../../../base/assert.ts";
 import { RingBuffer } from "../../../base/ring_buffer.ts";
 import type { Clock } from "../../../io/clock.ts";
@@ -21,16 +21,7 @@ import type { Waker } from "../../../io/threads.ts";
 import { type CallLane, type CoreCall, CoreStreamCall, CoreUnaryCall } from "./core_calls.ts";
 import { Lane } from "./lane.ts";
 import { Link, type LinkEnd } from "./link.ts";
-import {
-  decodeStatus,
-  encodeStatus,
-  nextId,
-  PartFlag,
-  RECORD_HEAD_SIZE,
-  REPORTED_FRACTION,
-  ToCore,
-  ToFront,
-} from "./records.ts";
+import { decodeStatus, encodeStatus, nextId, PartFlag, RECORD_HEAD_SIZE, ToCore, ToFront } from "./records.ts";
 
 /** Bytes of a connection's responses that may wait for the ring. Beyond them the core thread takes none of its requests. */
 const RELAY_RESPONSES_SIZE_MAX = 64 * 1024;
@@ -64,6 +55,15 @@ export class CoreRelay {
 
   get connectionCount(): number {
     return this.#lanes.size;
+  }
+
+  /** Cancels the front's calls, releases what they hold, and takes no more. It needs no help from the front. */
+  close(): void {
+    this.link.close();
+    for (const lane of this.#lanes.values()) {
+      this.#lanes.delete(lane.id);
+      lane.close();
+    }
   }
 
   /** A lane has sent all it had. The next one continues in any case: else other clients could keep it waiting for ever. */
@@ -108,7 +108,7 @@ class CoreLane extends Lane implements CallLane {
   #reading: Reading = "at once";
 
   constructor(relay: CoreRelay, id: number, peer: string) {
-    super(relay.link, id, relay.parts.budget.share(peer));
+    super(relay.link, id, relay.parts.budget.share(peer), "core");
     this.#relay = relay;
     this.peer = peer;
     this.share.onUser = (name = "") => this.send(ToFront.USER, 0, 0, utf8(name));
@@ -197,13 +197,14 @@ class CoreLane extends Lane implements CallLane {
 
   protected take(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
     const { clock, methods } = this.#relay.parts;
-    if (kind >= ToCore.CALL) this.#call(methods[kind - ToCore.CALL], id, this.nowMs + number, bytes);
-    else this.#takeOther(kind, id, number, bytes);
+    // Before the response, which ends the request's reservation: the front would count the request as a backlog.
     this.#takenSize += RECORD_HEAD_SIZE + bytes.length;
-    if (this.#takenSize >= RELAY_REQUESTS_SIZE_MAX * REPORTED_FRACTION) {
+    if (this.#takenSize >= RELAY_BACKLOG_SIZE_MIN) {
       this.send(ToFront.TAKEN, 0, this.#takenSize);
       this.#takenSize = 0;
     }
+    if (kind >= ToCore.CALL) this.#call(methods[kind - ToCore.CALL], id, this.nowMs + number, bytes);
+    else this.#takeOther(kind, id, number, bytes);
     this.nowMs = clock.monotonicMs();
     if (this.unsent.size > RELAY_RESPONSES_SIZE_MAX) this.#reading = "after responses";
     else if (this.#relay.scheduler.isTimeUp(this.nowMs)) this.#reading = "in turn";

@@ -3,7 +3,7 @@ import { assert } from "../../../base/assert.ts";
 import { type BudgetShare, type MemoryBudget, Scheduler } from "../../admission/mod.ts";
 import { EMPTY_BYTES, utf8, utf8Text } from "../../../base/bytes.ts";
 import { IdMap } from "../../../base/id_map.ts";
-import { RELAY_REQUESTS_SIZE_MAX } from "./limits.ts";
+import { RELAY_BACKLOG_SIZE_MIN, RELAY_REQUESTS_SIZE_MAX } from "./limits.ts";
 import type { Clock } from "../../../io/clock.ts";
 import {
   type Call,
@@ -77,7 +77,9 @@ export class FrontRelay {
     const laneOf = (call: Call) => this.#laneOfShare.get(call.budget)!;
     return shapes.map(({ path, kind, mayBlock }, position): Method => {
       if (kind === "unary") {
-        return { path, kind, mayBlock, handle: (call, request) => laneOf(call).callUnary(position, call, request) };
+        const handle = (call: UnaryCall, request: Uint8Array) =>
+          laneOf(call).callUnary(position, call, request, mayBlock ? 0 : request.length);
+        return { path, kind, mayBlock, handle };
       }
       const handle = (call: StreamCall, request = EMPTY_BYTES) => laneOf(call).callStream(position, call, request);
       return { path, kind, handle };
@@ -95,6 +97,9 @@ export class FrontLane extends Lane {
   #isKnown = false;
   /** Bytes of the records that the core thread has handled. */
   #takenSize = 0;
+  /** The sum of `FrontCall.reservedSize`, and what the lane counts beyond it: see `#countBacklog`. */
+  #reservedSize = 0;
+  #countedSize = 0;
   #isHeld = false;
   #onPong: (() => void) | undefined = undefined;
   /** What the core thread knows of the caller. */
@@ -104,14 +109,14 @@ export class FrontLane extends Lane {
   #certificate: Uint8Array | undefined = undefined;
 
   constructor(relay: FrontRelay, id: number, share: BudgetShare, client: FrontClient) {
-    super(relay.link, id, share);
+    super(relay.link, id, share, "front");
     this.#relay = relay;
     this.#client = client;
     this.awaitRoom();
   }
 
-  callUnary(method: number, call: UnaryCall, request: Uint8Array): void {
-    this.#add(new FrontUnary(this.#begin(method, call, request), call));
+  callUnary(method: number, call: UnaryCall, request: Uint8Array, reservedSize: number): void {
+    this.#add(new FrontUnary(this.#begin(method, call, request), call, reservedSize));
   }
 
   callStream(method: number, call: StreamCall, request: Uint8Array): void {
@@ -127,10 +132,20 @@ export class FrontLane extends Lane {
     this.send(ToCore.PING, 0);
   }
 
+  override send(kind: number, id: number, number?: number, bytes?: Uint8Array): void {
+    super.send(kind, id, number, bytes);
+    // `#add` counts a call, together with its reservation.
+    if (kind < ToCore.CALL) this.#countBacklog();
+  }
+
   override trySend(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
-    // The transport has counted the request already, so its copy may exceed the client's share.
-    if (!this.#isHeld || this.share.canOverrun(bytes.length)) this.send(kind, id, number, bytes);
-    else if (!super.trySend(kind, id, number, bytes)) return false;
+    const { share } = this;
+    // The transport has admitted the request, so it is refused only behind a backlog, and when the whole budget is used.
+    if (this.#isHeld && !share.canOverrun(bytes.length) && !share.hasRoomFor(bytes.length)) {
+      share.noteRefusal();
+      return false;
+    }
+    this.send(kind, id, number, bytes);
     if (this.#isHeld || this.sentSize - this.#takenSize <= RELAY_REQUESTS_SIZE_MAX) return true;
     this.#isHeld = true;
     this.#relay.holdCount++;
@@ -140,6 +155,7 @@ export class FrontLane extends Lane {
 
   override close(): void {
     super.close();
+    this.#countBacklog();
     this.#endPing();
     this.#relay.lanes.delete(this.id);
     this.#keepMetadata(NO_METADATA, "", 0);
@@ -195,10 +211,32 @@ export class FrontLane extends Lane {
 
   #add(added: FrontCall): void {
     this.#calls.add(added);
+    this.#reservedSize += added.reservedSize;
+    this.#countBacklog();
     added.call.onCancel((cause) => {
-      this.#calls.delete(added.id);
+      this.#remove(added);
       this.send(ToCore.CANCEL, added.id, ...encodeStatus(cause));
     });
+  }
+
+  #remove({ id, reservedSize }: FrontCall): void {
+    if (!this.#calls.has(id)) return;
+    this.#calls.delete(id);
+    this.#reservedSize -= reservedSize;
+    this.#countBacklog();
+  }
+
+  /**
+   * Counts the records that the core thread has not taken yet, on whichever thread they wait, less what the transport has
+   * reserved for them. A second charge would fill the pool of open calls, which refuses where a reservation waits. What
+   * remains is mostly the messages of streams, and the requests of calls that were canceled on the way.
+   */
+  #countBacklog(): void {
+    const backlogSize = this.isClosed ? 0 : this.sentSize - this.#takenSize;
+    const size = backlogSize < RELAY_BACKLOG_SIZE_MIN ? 0 : Math.max(0, backlogSize - this.#reservedSize);
+    if (size === this.#countedSize) return;
+    this.share.reserve(size - this.#countedSize);
+    this.#countedSize = size;
   }
 
   protected take(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
@@ -237,7 +275,7 @@ export class FrontLane extends Lane {
       else found.takeBody(body);
     } else if (kind === ToFront.FAIL) found?.call.fail(...decodeStatus(number, bytes));
     else found?.take(kind, number, bytes);
-    if (found?.call.isClosed) this.#calls.delete(id);
+    if (found?.call.isClosed) this.#remove(found);
   }
 
   #endPing(): void {
@@ -247,6 +285,7 @@ export class FrontLane extends Lane {
 
   #onTaken(size: number): void {
     this.#takenSize += size;
+    this.#countBacklog();
     if (!this.#isHeld || this.sentSize - this.#takenSize > RELAY_REQUESTS_SIZE_MAX / 2) return;
     this.#isHeld = false;
     this.#client.release();

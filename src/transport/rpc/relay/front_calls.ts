@@ -13,6 +13,8 @@ import { costOf, REPORTED_FRACTION, ToCore, ToFront } from "./records.ts";
 export interface FrontCall {
   readonly id: number;
   readonly call: UnaryCall | StreamCall;
+  /** Bytes of its request that the transport counts until the call ends. */
+  readonly reservedSize: number;
   /** A record for this call. */
   take(kind: number, number: number, bytes: Uint8Array): void;
   takeBody(body: FrontBody): void;
@@ -21,10 +23,12 @@ export interface FrontCall {
 export class FrontUnary implements FrontCall {
   readonly id: number;
   readonly call: UnaryCall;
+  readonly reservedSize: number;
 
-  constructor(id: number, call: UnaryCall) {
+  constructor(id: number, call: UnaryCall, reservedSize: number) {
     this.id = id;
     this.call = call;
+    this.reservedSize = reservedSize;
   }
 
   take(_kind: number, _number: number, message: Uint8Array): void {
@@ -40,6 +44,7 @@ export class FrontUnary implements FrontCall {
 export class FrontStream implements FrontCall {
   readonly id: number;
   readonly call: StreamCall;
+  readonly reservedSize = 0;
   readonly #lane: Lane;
   /** The cost of requests that the handler is not known to have taken. */
   #sentCost = 0;

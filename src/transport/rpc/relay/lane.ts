@@ -1,6 +1,7 @@
 import type { BudgetShare } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { ByteQueue } from "./byte_queue.ts";
+import { RELAY_BACKLOG_SIZE_MIN } from "./limits.ts";
 import { type Link, NO_ROOM, type Sender } from "./link.ts";
 import { RECORD_HEAD_SIZE } from "./records.ts";
 
@@ -17,12 +18,13 @@ export abstract class Lane implements Sender {
   protected isClosed = false;
   #isWaiting = false;
 
-  constructor(link: Link, id: number, share: BudgetShare) {
+  constructor(link: Link, id: number, share: BudgetShare, thread: "front" | "core") {
     this.link = link;
     this.id = id;
     this.share = share;
-    this.unsent = new ByteQueue(share);
-    this.unread = new ByteQueue(share);
+    const requests = new ByteQueue(share, RELAY_BACKLOG_SIZE_MIN), responses = new ByteQueue(share);
+    this.unsent = thread === "front" ? requests : responses;
+    this.unread = thread === "front" ? responses : requests;
   }
 
   /** Handles a record, whose bytes are valid until this returns. False: the next one has to wait. */

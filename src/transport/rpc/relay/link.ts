@@ -75,6 +75,7 @@ export class Link {
   #frameLaneId = NO_LANE;
   #frameStart = 0;
   #isFlushDue = false;
+  #isClosed = false;
 
   constructor(parts: LinkParts) {
     this.#parts = parts;
@@ -114,6 +115,12 @@ export class Link {
     this.#beginFrame(laneId);
     this.batch.set(bytes, this.#lengthenFrame(bytes.length));
     this.#frameLaneId = NO_LANE;
+  }
+
+  /** Stops reading. The wait for the bell has to end too, since it keeps `onFrame` and all that it refers to in memory. */
+  close(): void {
+    this.#isClosed = true;
+    this.#parts.waker.wake(this.#parts.end.ownBell);
   }
 
   #beginFrame(laneId: number): void {
@@ -177,6 +184,7 @@ export class Link {
   }
 
   readonly #onWake = (): void => {
+    if (this.#isClosed) return;
     const { end: { ownBell }, waker, onFrame } = this.#parts;
     // Read before the ring: whatever comes later changes the bell, and then this thread does not fall asleep.
     const heard = Atomics.load(ownBell, 0);

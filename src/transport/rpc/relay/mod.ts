@@ -10,6 +10,10 @@
  *    its own client back: the front stops reading the socket, the core thread stops taking the lane's requests.
  * 4. A large response stays in the store. The front fetches it in pieces while the client reads.
  * 5. The front keeps the deadlines, and the core thread counts the statistics of calls.
+ * 6. The transport's reservation for a request also covers its way to the core thread. Only a backlog of a few kilobytes
+ *    (`RELAY_BACKLOG_SIZE_MIN`) counts a second time.
+ *
+ * Lanes share nothing, so an event crosses the ring once for each of its watchers. docs/sizing.md states that limit.
  *
  * To read in this order: ring, link, byte_queue, records, lane; on a front: front, front_calls, front_body; on the core
  * thread: core, core_calls.

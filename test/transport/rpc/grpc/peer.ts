@@ -1,6 +1,7 @@
 import { Budget } from "../../../../src/transport/admission/budget.ts";
 import { concatBytes, utf8 } from "../../../../src/base/bytes.ts";
 import { withLane } from "../../../../src/http/server/held_stream.ts";
+import type { Waker } from "../../../../src/io/threads.ts";
 import type { ByteStream } from "../../../../src/io/net.ts";
 import type { Method } from "../../../../src/transport/rpc/call/call.ts";
 import { Http2Server } from "../../../../src/transport/rpc/http2/mod.ts";
@@ -101,10 +102,10 @@ export function serve(methods: Method[], options: ServeOptions = {}) {
 }
 
 /** `coreBudget` is that of the thread on which the methods run. */
-export function serveThroughRing(methods: Method[], options: ServeOptions = {}) {
+export function serveThroughRing(methods: Method[], options: ServeOptions & { readonly waker?: Waker } = {}) {
   const clock = new ManualClock();
   const coreBudget = new Budget();
-  const relay = relayTo(methods, { clock, budget: coreBudget, ringSize: 4096 });
+  const relay = relayTo(methods, { clock, budget: coreBudget, ringSize: 4096, waker: options.waker });
   const router = new GrpcRouter(relay.methods(methods), { clock, ...options });
   const server = new class extends Http2Server {
     override serve(stream: ByteStream): void {

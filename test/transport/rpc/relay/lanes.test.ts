@@ -1,7 +1,13 @@
 import { expect, test } from "bun:test";
-import type { BudgetShare } from "../../../../src/transport/admission/mod.ts";
+import { Budget, type BudgetShare, Reservation, STALL_MS, Use } from "../../../../src/transport/admission/mod.ts";
 import { Ring, ringMemory } from "../../../../src/transport/rpc/relay/ring.ts";
 import { nextId } from "../../../../src/transport/rpc/relay/records.ts";
+import { FrameType } from "../../../../src/transport/rpc/common/mod.ts";
+import { startUnary, type UnaryMethod } from "../../../../src/transport/rpc/call/mod.ts";
+import { CoreRelay, FrontRelay, linkEnds } from "../../../../src/transport/rpc/relay/mod.ts";
+import { wakerBy } from "../../../harness/relay.ts";
+import { ManualClock } from "../clock.ts";
+import { frame, uint32 } from "../peer.ts";
 import { message, serveThroughRing } from "../grpc/peer.ts";
 import { bodyOf, grant, PATH, pattern, sendLarge, stream, unary } from "./support.ts";
 
@@ -119,4 +125,49 @@ test("a field that is repeated crosses the ring once", async () => {
   peer.open(PATH, [["x", "first"], ["x", "second"]]);
   await clock.settle();
   expect(seen).toEqual(["first"]);
+});
+
+test.each(["waits", "may block", "is canceled"])(
+  "the request of a call that %s counts once on its way",
+  async (how) => {
+    const size = 60_000, method = unary((call) => call.reply(pattern(1)));
+    const { peer, clock, server, coreBudget } = serveThroughRing([
+      how === "may block" ? { ...method, mayBlock: true } : method,
+    ]);
+    const id = sendLarge(peer, peer.open(PATH), pattern(size));
+    if (how === "is canceled") peer.send(frame(FrameType.RST_STREAM, 0, id, uint32(8)));
+    const copyCount = () => Math.round((server.budget.used + coreBudget.used) / size);
+    expect(copyCount()).toBe(1);
+    while (await clock.turn()) expect(copyCount()).toBeLessThanOrEqual(1);
+    expect(copyCount()).toBe(0);
+  },
+);
+
+test("a closed relay cancels its calls without the front's help, and takes no more", async () => {
+  const clock = new ManualClock(), waker = wakerBy((wake) => clock.defer(wake)), [end, frontEnd] = linkEnds(4096);
+  let canceledCount = 0;
+  const methods = [unary((call) => call.onCancel(() => canceledCount++))], budget = new Budget();
+  const core = new CoreRelay({ end, waker, clock, methods, budget }), front = new FrontRelay(frontEnd, waker, clock);
+  const connectAndCall = async () => {
+    const remoteAddress = "127.0.0.1:1", share = new Budget().share(remoteAddress);
+    front.connect({ remoteAddress, hold() {}, release() {} }, share);
+    startUnary(front.methods(methods)[0] as UnaryMethod, pattern(1), { budget: share });
+    await clock.settle();
+  };
+  await connectAndCall();
+  core.close();
+  await connectAndCall();
+  expect([core.callCount, canceledCount, budget.accountCount]).toEqual([1, 1, 0]);
+});
+
+test("a request that is incomplete because the relay holds its client back has not stalled", async () => {
+  const { peer, clock, server: { budget } } = serveThroughRing([unary(() => {})], { waker: wakerBy(() => {}) });
+  peer.data(peer.open(PATH), message(pattern(50_000)).subarray(0, 1000));
+  for (let i = 0; i < 2; i++) sendLarge(peer, peer.open(PATH), pattern(40_000));
+  // Another client waits for memory, so stalled transfers are ended.
+  const others = [0, 1].map(() => new Reservation(budget.share("192.0.2.1:1"), Use.REQUEST));
+  for (const other of others) void other.expect(budget.limit);
+  for (let ms = 0; ms < 3 * STALL_MS; ms += 1000) await clock.advance(1000);
+  expect([peer.stream.isPaused, budget.waitingCount, budget.refusals.bytes]).toEqual([true, 1, 0]);
+  for (const other of others) other.end();
 });
