@@ -42,6 +42,7 @@ export interface ProcessState extends QuorumWatchParts {
   readonly isShortOf?: Budget["isShortOf"];
   /** The limit at which guests were refused recently. */
   readonly guestLimit?: GuestLimit;
+  readonly frontStall?: Condition;
   readonly backup?: { readonly sharedWith: readonly string[] };
 }
 
@@ -53,6 +54,7 @@ export function processConditions(state: ProcessState): Condition[] {
     !isReady && conditionOf("STARTING"),
     lacksSpace && conditionOf("FALLING_BEHIND"),
     lostQuorum(state),
+    state.frontStall,
     !!backup?.sharedWith.length &&
     condition("BACKUP_SHARED", { clusterIds: backup.sharedWith }),
     ...certificateConditions(state.expiries, clock.wallMs()),

@@ -1,7 +1,7 @@
 /** What `--front-threads auto` chooses. "Large machines" in docs/performance.md has the measurements behind it. */
 
 import process from "node:process";
-import { cpuLimit, memoryLimit } from "../io/system/mod.ts";
+import { cpuLimit, memoryLimit, reservableSize } from "../io/system/mod.ts";
 import { gauge, type Metric } from "../observability/prometheus/mod.ts";
 
 /** One front thread would make handshakes no faster than the main thread does. */
@@ -9,21 +9,38 @@ const AUTO_COUNT_MIN = 2;
 /** A new connection takes eight times as long on its front as on the main thread, which is the limit beyond this. */
 const AUTO_COUNT_MAX = 8;
 /**
- * The part of the memory limit that allows one thread. Each takes about 50 MB, which the member's reserve leaves out. It is a
- * little less than 500 MB, because the kernel rounds a limit down to whole pages.
+ * The part of the memory limit that allows one thread. Each takes about 25 MB, or 50 MB under load, which the member's reserve
+ * leaves out. It reserves up to 70 MB of `ulimit -d` and 140 MB of `ulimit -v`. The value is a little less than 500 MB, because
+ * the kernel rounds a limit down to whole pages.
  */
 const MEMORY_PER_THREAD = 499e6;
 
-let autoCount: number | undefined;
+interface ProcessLimits {
+  readonly coreCount: number;
+  readonly memorySize: number;
+  readonly reservableSize: number;
+}
 
-/** For this process. The limits are read once, since threads start only with the member. */
-export function autoFrontCount(): number {
-  return autoCount ??= frontCountFor(cpuLimit(), memoryLimit(), process.platform);
+let knownLimits: ProcessLimits | undefined;
+
+/** They are read once, since threads start only with the member. */
+function ownLimits(): ProcessLimits {
+  return knownLimits ??= { coreCount: cpuLimit(), memorySize: memoryLimit(), reservableSize: reservableSize() };
+}
+
+/** `memorySizeMax` is `--front-threads-auto-bytes`, where 0 is no limit. */
+export function autoFrontCount(memorySizeMax: number = 0, limits: ProcessLimits = ownLimits()): number {
+  const memorySize = Math.min(limits.memorySize, limits.reservableSize, memorySizeMax || Infinity);
+  return frontCountFor(limits.coreCount, memorySize, process.platform);
 }
 
 /** `doctor` reads it, because it may run on another machine or in another cgroup. */
-export function autoFrontMetric(): Metric {
-  return gauge("keelson_front_threads_auto", "Front threads that --front-threads=auto chooses here.", autoFrontCount());
+export function autoFrontMetric(memorySizeMax: number): Metric {
+  return gauge(
+    "keelson_front_threads_auto",
+    "Front threads that --front-threads=auto chooses here.",
+    autoFrontCount(memorySizeMax),
+  );
 }
 
 /** The number of front threads for a process that may use so many cores and bytes. The main thread keeps a whole core. */

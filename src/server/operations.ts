@@ -72,7 +72,7 @@ export function operationsOptions(parts: OperationsParts): OperationsOptions {
           ? autopilotMetrics(member.conditions, pilot.events.findLast((one) => !one.isRefusal)?.timeMs ?? 0)
           : [],
         ...usersFileMetrics(authentication.isFileFailing),
-        autoFrontMetric(),
+        autoFrontMetric(config.frontThreadsAutoBytes),
         ...fronts?.metrics() ?? [],
       ],
     );
@@ -83,7 +83,7 @@ export function operationsOptions(parts: OperationsParts): OperationsOptions {
     statistics,
     metrics: () => page.read(),
     operatorMetrics: () => operatorPage.read(),
-    status: serverStatus(member),
+    status: serverStatus(member, fronts),
   };
 }
 
@@ -95,17 +95,23 @@ export function debugOptions({ config, log, member }: OperationsParts): DebugOpt
   };
 }
 
-function serverStatus(member: Member): ServerStatus {
+function serverStatus(member: Member, fronts: Fronts | undefined): ServerStatus {
+  // A client's read passes through a front thread, so the read of a health check must not succeed without them.
+  const checkFronts = (): Promise<never> | undefined => {
+    const stall = fronts?.stall;
+    return stall && Promise.reject(new Error(stall.text));
+  };
   return {
     memberId: idText(member.id),
     conditions: () => publicConditions(member),
-    serializableRead: () => Promise.resolve(),
+    serializableRead: () => checkFronts() ?? Promise.resolve(),
     linearizableRead: () =>
-      new Promise((resolve, reject) =>
-        member.linearizableRead((error) =>
-          error === undefined ? resolve() : reject(new Error(MEMBER_ERROR_TEXTS[error]))
-        )
-      ),
+      checkFronts() ??
+        new Promise((resolve, reject) =>
+          member.linearizableRead((error) =>
+            error === undefined ? resolve() : reject(new Error(MEMBER_ERROR_TEXTS[error]))
+          )
+        ),
     versions: () => ({
       server: ETCD_VERSION,
       cluster: member.versions.clusterVersion || undefined,

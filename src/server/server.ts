@@ -115,6 +115,8 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
       process.off("exit", writeAudit);
       security.client?.close();
       security.peer.close();
+      // Last, so that the wait for the threads takes no time from the checkpoint.
+      if (front instanceof Fronts) await front.terminate();
     }
   };
   tasks.onStop(() => pilot?.stop());
@@ -161,8 +163,9 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
         // Without a guest role, those callers would have been refused anyway.
         const guestLimit = budget.limits.hasGuests ? budget.guests.recentLimit(systemClock.monotonicMs()) : undefined;
         const state = { isReady, expiries: expiries(), isUsersFileFailing, isShortOf: budget.isShortOf, guestLimit };
+        const frontStall = front instanceof Fronts ? front.stall : undefined;
         return member === undefined ? [] : [
-          ...processConditions({ ...watched(), ...state, backup: backup?.statistics }),
+          ...processConditions({ ...watched(), ...state, frontStall, backup: backup?.statistics }),
           ...security.client?.publicNameConditions(secureHosts(config.advertiseClientUrls)) ?? [],
           ...pilot?.conditions ?? [],
         ];
@@ -253,7 +256,7 @@ function openFront(
   onHandshakeRefused: ((refused: RefusedHandshake) => void) | undefined,
 ): Promise<ClientPort> {
   const { frontThreads, socketReusePort: sharesPorts } = config;
-  const count = frontThreads === "auto" ? autoFrontCount() : frontThreads;
+  const count = frontThreads === "auto" ? autoFrontCount(config.frontThreadsAutoBytes) : frontThreads;
   if (frontThreads === "auto") log.info("chose the number of front threads", { count });
   const settings = withinDescriptors(config.budget, connectionsFor(descriptorLimit(), count), log);
   const where = { urls: config.listenClientUrls, httpUrls: config.listenClientHttpUrls, security };

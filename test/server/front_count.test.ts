@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { configText, makeConfig, parseArguments, readEnvironment, Settings } from "../../src/config/mod.ts";
 import { readFileSettings } from "../../src/config/flags/file.ts";
-import { frontCountFor } from "../../src/server/front_count.ts";
+import { autoFrontCount, frontCountFor } from "../../src/server/front_count.ts";
 
 test.each([
   [0.25, 4, 0],
@@ -16,6 +16,19 @@ test.each([
   [96, 0.9, 0],
 ])("%p cores and %p GB get %d front threads", (cores, gigabytes, count) => {
   expect(frontCountFor(cores, gigabytes * 1e9, "linux")).toBe(count);
+});
+
+test.each([
+  ["0", Infinity, 8],
+  ["536870912", Infinity, 0],
+  ["2Gi", Infinity, 4],
+  ["0", 0.3, 0],
+  ["2Gi", 1.5, 3],
+])("a large node with front-threads-auto-bytes %s and %p GB to reserve gets %d", (size, gigabytes, count) => {
+  const settings = new Settings();
+  readEnvironment({ KEELSON_FRONT_THREADS_AUTO_BYTES: size }, settings);
+  const limits = { coreCount: 64, memorySize: 256e9, reservableSize: gigabytes * 1e9 };
+  expect(autoFrontCount(makeConfig(settings).frontThreadsAutoBytes, limits)).toBe(count);
 });
 
 test.each(["darwin", "win32"] as const)("%s gets no front threads", (platform) => {

@@ -101,7 +101,8 @@ monitoring:
 # Set limits.memory by docs/sizing.md: a member's value cache grows to a quarter of it, or else of the node's memory.
 resources:
   requests: { cpu: 250m, memory: 512Mi }
-# Threads for client connections (docs/sizing.md). auto follows resources.limits, or else the node's cores and memory.
+# Threads for client connections (docs/sizing.md). auto follows resources.limits, or else the node's cores and
+# requests.memory. It starts none with less than 1 GB, so raise the request above or set a limit.
 frontThreads: 0
 # The readiness probe's periodSeconds and timeoutSeconds (default: the election timeout) and failureThreshold (default: 2).
 # Raise timeoutSeconds if a CPU limit or overload can delay reads for that long: all pods could leave the Service at once.

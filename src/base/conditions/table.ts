@@ -56,6 +56,12 @@ export const STATUS_ROWS = {
     "enlarge the volume or raise the memory limit of this member: deletes do not reach it before that",
     "no space",
   ],
+  // A command reads the other conditions on a second connection, which may reach the stalled thread.
+  FRONT_THREAD_STALLED: [
+    "problem",
+    "some client connections hang, because {threadCount} front thread(s) made no progress for {stalledMs}",
+    "restart the member if it lasts; --front-threads=0 serves clients without such threads",
+  ],
 } as const satisfies Rows;
 
 const CERTIFICATE = "has a certificate[ in {file}] that expires in {dayCount} day(s)";

@@ -67,7 +67,7 @@ function everyMetric(): Metric[] {
     ...conditionMetrics([conditionOf("STARTING")]),
     ...usersFileMetrics(false),
     ...auditMetrics(anything()),
-    autoFrontMetric(),
+    autoFrontMetric(0),
     ...frontMetrics([{ relay: undefined, statistics: undefined }]),
   ];
 }

@@ -139,6 +139,12 @@ const MEMBER = group("Member", [
       ),
     ),
   }),
+  own(
+    "front-threads-auto-bytes",
+    "size",
+    "0",
+    "Memory of the member that --front-threads=auto assumes at most, such as a pod's request (0: the memory limit).",
+  ),
   etcd("enable-grpc-gateway", "bool", "true", "Serve the JSON gateway under /v3/."),
   own("http-keys", "bool", "false", "Serve keys over plain HTTP under /kv, for curl, fetch and EventSource."),
   etcd("raft-read-timeout", "duration", "5s", "Read timeout of peer connections, at least 5s.", {

@@ -29,6 +29,24 @@ export function cpuLimit(): number {
   return Math.min(availableParallelism(), cgroupCpuLimit(readOrEmpty));
 }
 
+/**
+ * Bytes that the process may still reserve under `ulimit -d`, `ulimit -v` and vm.overcommit_memory=2; Infinity without them.
+ * They count memory that is never touched, and the runtime crashes when it reaches one of them.
+ */
+export function reservableSize(read: Read = readOrEmpty): number {
+  const limits = read("/proc/self/limits"), sizes = `${read("/proc/self/status")}\n${read("/proc/meminfo")}`;
+  const limitOf = (name: string): number =>
+    Number(new RegExp(`^Max ${name} +(\\d+)`, "m").exec(limits)?.[1] ?? Infinity);
+  const sizeOf = (name: string): number =>
+    1024 * Number(new RegExp(`^${name}:\\s+(\\d+) kB$`, "m").exec(sizes)?.[1] ?? 0);
+  const isStrict = read("/proc/sys/vm/overcommit_memory").trim() === "2";
+  return Math.min(
+    limitOf("data size") - sizeOf("VmData"),
+    limitOf("address space") - sizeOf("VmSize"),
+    isStrict ? sizeOf("CommitLimit") - sizeOf("Committed_AS") : Infinity,
+  );
+}
+
 /** An LXC container's limit is on a cgroup that it cannot see. It shows only here, and `totalmem` gives the host's. */
 export function shownMemorySize(read: Read): number {
   return 1024 * Number(/^MemTotal: +(\d+) kB$/m.exec(read("/proc/meminfo"))?.[1]) || Infinity;

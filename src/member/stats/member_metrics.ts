@@ -72,7 +72,9 @@ export class MemberMetrics {
       // Earlier releases read these four, and the autopilot's refusal.
       isDamaged: find(conditions, "DAMAGED") !== undefined,
       diskError: errorsOf("DISK_LOW", "DISK_FULL")[0],
-      capacityErrors: statusErrorsOf(conditions.filter(({ code }) => code !== "DAMAGED" && code !== "FORKED")),
+      capacityErrors: statusErrorsOf(
+        conditions.filter(({ code }) => !["DAMAGED", "FORKED", "FRONT_THREAD_STALLED"].includes(code)),
+      ),
       forkErrors: errorsOf("FORKED"),
       clientUrls: [...member?.clientUrls ?? []],
       version: ETCD_VERSION,

@@ -16,6 +16,7 @@ import { frontNetwork } from "./ports.ts";
 /** Log lines of one front that may wait for the core thread. Further ones are dropped, and counted. */
 const FRONT_REPORTS_MAX = 256;
 
+/** The reports also show the `FrontSupervisor` that an idle thread runs. */
 const STATISTICS_INTERVAL_MS = 1000;
 
 const setup = workerData as FrontSetup;

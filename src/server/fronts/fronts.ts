@@ -6,6 +6,7 @@ import { newTally } from "../../base/tally.ts";
 import { type ClientAddress, type ClientServerOptions, divide, logProblems, type Outage } from "../../http/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import { systemClock, systemEntropy, systemWaker, threadUrl } from "../../io/system/mod.ts";
+import { TaskGroup } from "../../io/tasks.ts";
 import { CoreRelay, type LinkEnd, linkEnds } from "../../transport/rpc/relay/mod.ts";
 import type { RefusedHandshake, Security } from "../../transport/tls/mod.ts";
 import type { BudgetSettings } from "../../config/mod.ts";
@@ -13,9 +14,18 @@ import type { Metric } from "../../observability/prometheus/mod.ts";
 import type { FrontMetrics, FrontSetup, FrontUrls, Order, PortSharing, Report } from "./messages.ts";
 import { frontMetrics } from "./metrics.ts";
 import { urlsAfterFirst } from "./ports.ts";
+import { FrontSupervisor } from "./supervisor.ts";
 
 /** How often the core thread looks whether a member that has sent its clients away serves again. */
 const SERVING_LOOK_MS = 10;
+/** How long after the deadline of a stop a thread may report that it has drained. */
+const DRAIN_GRACE_MS = 300;
+/** How long a member waits for its threads to end, and how long the next member of the process waits for those that remain. */
+const EXIT_MS = 500;
+const LEFTOVER_EXIT_MS = 10_000;
+
+/** Threads whose member has stopped, until they have ended. They may still listen on the client port. */
+const leftovers = new Set<Front>();
 
 export interface FrontsOptions extends FrontUrls {
   readonly count: number;
@@ -33,6 +43,8 @@ export class Fronts {
   addresses: readonly ClientAddress[] = [];
   readonly #options: FrontsOptions;
   readonly #fronts: readonly Front[];
+  readonly #tasks = new TaskGroup(systemClock);
+  readonly #supervisor: FrontSupervisor;
   readonly #isRefusing = sharedCell();
   #isServing = () => true;
 
@@ -43,11 +55,15 @@ export class Fronts {
     this.#options = options;
     this.budget = new Budget(budget.bytesMax, budget.limits, tally);
     this.#fronts = Array.from({ length: count }, (_, number) => new Front(number, setup, this.#onReport));
+    this.#supervisor = new FrontSupervisor(this.#fronts, this.#tasks, options.log);
   }
 
   /** As `ClientServer.open`. */
   static async open(options: FrontsOptions): Promise<Fronts> {
     const { urls, httpUrls, count, sharesPorts } = options;
+    if (!await terminateWithin(LEFTOVER_EXIT_MS, [...leftovers])) {
+      throw new Error("a front thread of the previous member has not ended; restart the process");
+    }
     const fronts = new Fronts(options);
     const [first, ...others] = fronts.#fronts;
     try {
@@ -55,6 +71,7 @@ export class Fronts {
       for (const front of others) await front.listen(urlsAfterFirst(options, fronts.addresses), "any");
     } catch (error) {
       await fronts.stop(0);
+      await fronts.terminate();
       throw error;
     }
     return fronts;
@@ -85,9 +102,23 @@ export class Fronts {
     for (const front of this.#fronts) front.tell({ kind: "send away" });
   }
 
-  /** The threads stay, idle, until the process ends. */
+  /** As `ClientServer.stop`. No call reaches the member afterwards, even from a thread that has stalled. */
   async stop(deadlineMs: number): Promise<void> {
-    await Promise.all(this.#fronts.map((front) => front.ask({ kind: "stop", deadlineMs })));
+    this.#tasks.stop();
+    await Promise.all(this.#fronts.map(async (front, number) => {
+      if (await front.stop(deadlineMs)) return;
+      this.#options.log.warn("a front thread does not respond; stopping without it", { front: number });
+    }));
+  }
+
+  /** Ends the threads after `stop`: with `--cluster-peers` the process outlives its member. */
+  async terminate(): Promise<void> {
+    await terminateWithin(EXIT_MS, this.#fronts);
+  }
+
+  /** As `FrontSupervisor.stall`. */
+  get stall(): Condition | undefined {
+    return this.#supervisor.stall;
   }
 
   metrics(): Metric[] {
@@ -97,7 +128,7 @@ export class Fronts {
   #tellServing(): void {
     const isServing = this.#isServing();
     Atomics.store(this.#isRefusing, 0, isServing ? 0 : 1);
-    if (!isServing) systemClock.after(SERVING_LOOK_MS, () => this.#tellServing());
+    if (!isServing) this.#tasks.after(SERVING_LOOK_MS, () => this.#tellServing());
   }
 
   readonly #onReport = (front: Front, report: Report): void => {
@@ -127,6 +158,10 @@ class Front {
   statistics: FrontMetrics | undefined;
   onResponse: (report: Report) => void = () => {};
   readonly #worker: Worker;
+  #drained: Promise<unknown> | undefined;
+  #termination: Promise<unknown> | undefined;
+  #reportCount = 0;
+  #isStopped = false;
 
   constructor(
     number: number,
@@ -139,20 +174,27 @@ class Front {
     this.#worker = new Worker(threadUrl("server/fronts/front_thread"), { name: `front ${number}`, workerData: setup });
     this.#worker.on("message", (report: Report) => {
       Atomics.sub(setup.unreadCount, 0, 1);
-      onReport(this, report);
+      this.#reportCount++;
+      if (!this.#isStopped || report.kind === "stopped") onReport(this, report);
     });
     // These two are not caught, so they end the process as a fault on this thread does.
     this.#worker.on("error", (fault: Error | undefined) => {
+      if (this.#isStopped) return;
       const error = new Error(`front thread ${number}: ${fault?.message ?? fault}`);
       throw Object.assign(error, { stack: fault?.stack });
     });
     this.#worker.on("exit", () => {
-      throw new Error(`front thread ${number} has ended`);
+      if (!this.#isStopped) throw new Error(`front thread ${number} has ended`);
     });
   }
 
+  /** An idle thread reports its statistics. One that is too busy to run that timer still rings the bell of the relay. */
+  get progress(): number {
+    return this.#reportCount + Atomics.load(this.end.ownBell, 0);
+  }
+
   tell(order: Order): void {
-    this.#worker.postMessage(order);
+    if (!this.#isStopped) this.#worker.postMessage(order);
   }
 
   /** For orders that get a response, one at a time. */
@@ -167,6 +209,36 @@ class Front {
     assert(report.kind === "listening", "a front responds to the request that it was sent");
     return report.addresses;
   }
+
+  /** Returns whether the thread has drained in time. */
+  async stop(deadlineMs: number): Promise<boolean> {
+    this.#drained = this.ask({ kind: "stop", deadlineMs });
+    const hasDrained = await resolvesWithin(deadlineMs + DRAIN_GRACE_MS, this.#drained);
+    this.#isStopped = true;
+    this.relay?.close();
+    leftovers.add(this);
+    return hasDrained;
+  }
+
+  /**
+   * Ends the thread once it has drained. One that stays stalled ends only with the process: when the runtime tries to
+   * interrupt a thread that the system does not run, the core thread can block too.
+   */
+  async terminate(): Promise<void> {
+    await this.#drained;
+    await (this.#termination ??= this.#worker.terminate());
+    leftovers.delete(this);
+  }
+}
+
+function terminateWithin(delayMs: number, fronts: readonly Front[]): Promise<boolean> {
+  return resolvesWithin(delayMs, Promise.all(fronts.map((front) => front.terminate())));
+}
+
+function resolvesWithin(delayMs: number, promise: Promise<unknown>): Promise<boolean> {
+  const late = Promise.withResolvers<boolean>();
+  const timer = systemClock.after(delayMs, () => late.resolve(false));
+  return Promise.race([promise.then(() => true), late.promise]).finally(() => timer.cancel());
 }
 
 function sharedCell(): Int32Array {

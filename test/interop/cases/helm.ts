@@ -78,6 +78,9 @@ async function expectValuesToApply(release: Release): Promise<void> {
   const { metadata, spec } = (await statefulSetOf(release, EVERY_OPTION)).spec.template;
   ok(JSON.stringify(spec).includes('"--auth-guest-role=guest"'), "the guest role");
   ok(JSON.stringify(spec).includes('"--front-threads=auto"'), "front threads");
+  ok(/KEELSON_FRONT_THREADS_AUTO_BYTES[^}]*requests\.memory/.test(JSON.stringify(spec)), "auto follows the request");
+  const limited = await statefulSetOf(release, { frontThreads: "auto", resources: { limits: { memory: "4Gi" } } });
+  ok(!JSON.stringify(limited).includes("KEELSON_FRONT_THREADS_AUTO_BYTES"), "auto follows a limit instead");
   strictEqual(metadata.labels.team, "a");
   deepStrictEqual(Object.keys(spec.affinity!), ["nodeAffinity", "podAntiAffinity"]);
   deepStrictEqual(spec.topologySpreadConstraints, EVERY_OPTION.topologySpreadConstraints);

@@ -4,6 +4,7 @@ import {
   cgroupCpuLimit,
   cgroupMemoryLimit,
   memoryLimit,
+  reservableSize,
   shownMemorySize,
 } from "../../../src/io/system/process_limits.ts";
 
@@ -63,4 +64,24 @@ test.each(CPU_CASES)("the CPU limit of %s", (_, mounts, groups, files, limit) =>
 
 test("this process may use at most the physical memory", () => {
   expect(memoryLimit()).toBeWithin(1e6, totalmem() + 1);
+});
+
+test.each([
+  ["unlimited", "unlimited", 0, Infinity],
+  ["1024000", "unlimited", 0, 400],
+  ["1024000", "1024000", 0, 100],
+  ["unlimited", "unlimited", 2, 2000],
+])("ulimit -d %s, ulimit -v %s and overcommit mode %d leave %p KiB to reserve", (data, addresses, mode, left) => {
+  const files: Record<string, string> = {
+    "/proc/self/limits":
+      `Max data size  ${data}  unlimited  bytes\nMax address space  ${addresses}  unlimited  bytes\n`,
+    "/proc/self/status": "VmSize:\t  900 kB\nVmData:\t  600 kB\n",
+    "/proc/meminfo": "CommitLimit:  5000 kB\nCommitted_AS:  3000 kB\n",
+    "/proc/sys/vm/overcommit_memory": `${mode}\n`,
+  };
+  expect(reservableSize((path) => files[path])).toBe(left * 1024);
+});
+
+test("a system without /proc does not limit reservations", () => {
+  expect(reservableSize(() => "")).toBe(Infinity);
 });

@@ -1,9 +1,9 @@
 /** What only a member with front threads can get wrong. All other cases run with them, too, where ETCD_FRONT_THREADS is set. */
-import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { autoFrontCount } from "../../../src/server/front_count.ts";
-import { within } from "../../harness/until.ts";
+import { delay, until, within } from "../../harness/until.ts";
 import { bytes, Client } from "../../processes/client.ts";
 import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
 import { type Case, check, type Context } from "../context.ts";
@@ -13,18 +13,21 @@ const WITH_FRONTS = ["env", "ETCD_FRONT_THREADS=2"];
 /** So many connections all land on one of two fronts once in a billion times. */
 const CONNECTIONS = 31;
 const END_MS_MAX = 20_000;
+/** Longer than a thread may be silent. */
+const PAUSE_MS = 12_000;
 
 export const fronts: Case = {
   name: "fronts",
-  about:
-    "front threads share limits and what has come before, keep their port to themselves, and a fault in one ends all",
+  about: "front threads share limits and what has come before, keep their port to themselves, and are supervised",
   nightly: "front threads are tested in the nightly tier",
   async run(context) {
     const served = await shareEverything(context);
     await chooseCount(context);
+    await putInParallel(context);
+    await superviseStall(context);
     await endWithFault(context);
     return `two fronts served ${served.join(" and ")} connections under one limit; a second member was refused their ` +
-      "port; each of three kinds of faults ended the process";
+      "port; no large put was refused; a stall failed the probes, and a pause did not; each of three kinds of faults ended the process";
   },
 };
 
@@ -72,14 +75,66 @@ async function chooseCount(context: Context): Promise<void> {
   check(metrics.includes(`\nkeelson_front_threads_auto ${expected}\n`), "the metric differs from what auto chose");
 }
 
-/** A copy of the sources gets a fault where a front takes a connection, since the sources have no switch for one. */
-async function endWithFault(context: Context): Promise<void> {
+/** Together they exceed the share of their address, so some have to wait. */
+async function putInParallel(context: Context): Promise<void> {
+  // On a slow machine they would time out. That limit grows with the election timeout.
+  const flags = ["--unsafe-no-fsync", "--election-timeout=10000"];
+  const port = context.takePort(), server = context.server({ port, wrapper: WITH_FRONTS, flags });
+  const request = { key: bytes("a"), value: new Uint8Array(1e6) };
+  await server.start();
+  await Promise.all(Array.from({ length: 100 }, async () => {
+    const client = await Client.open(port);
+    context.onEnd(() => client.close());
+    for (let i = 0; i < 3; i++) await client.call(KV.method.put, request);
+  }));
+  await server.stop("SIGKILL");
+}
+
+/** The command of a member whose fronts run `statement` for each connection. The sources have no switch for a fault. */
+function commandWith(context: Context, statement: string): string[] {
   const sources = join(context.directory, "src"), file = join(sources, "http", "server", "held_stream.ts");
   cpSync(join(PROJECT_DIRECTORY, "src"), sources, { recursive: true });
-  const text = readFileSync(file, "utf8"), fault = 'new Error("the seeded fault")';
+  writeFileSync(file, readFileSync(file, "utf8").replace("return held;", `${statement} $&`));
+  return [sourceCommand()[0], join(sources, "main.ts")];
+}
+
+async function superviseStall(context: Context): Promise<void> {
+  const port = context.takePort(), probes = `http://127.0.0.1:${context.takePort()}`;
+  const trigger = join(context.directory, "stall");
+  const command = commandWith(context, `while (require("node:fs").existsSync(${JSON.stringify(trigger)}));`);
+  const server = context.server({ port, wrapper: WITH_FRONTS, command, flags: [`--listen-metrics-urls=${probes}`] });
+  const expectProbes = async (status: number) => {
+    for (const path of ["/livez", "/readyz", "/health", "/health?serializable=true"]) {
+      await until(async () => (await fetch(probes + path)).status === status, `${status} from ${path}`);
+    }
+  };
+  const stall = async () => {
+    writeFileSync(trigger, "");
+    void fetch(`http://127.0.0.1:${port}/version`, { keepalive: false }).catch(() => {});
+    await expectProbes(503);
+  };
+  await server.start();
+  server.signal("SIGSTOP");
+  await delay(PAUSE_MS);
+  server.signal("SIGCONT");
+  await expectProbes(200);
+
+  await stall();
+  const report = await (await fetch(`${probes}/readyz?verbose`)).text();
+  check(report.includes("FRONT_THREAD_STALLED"), `no condition names the stall: ${report}`);
+  check(server.log().match(/front thread has stalled/g)?.length === 1, "the pause was taken for a stall");
+  rmSync(trigger);
+  await expectProbes(200);
+
+  await stall();
+  await within(END_MS_MAX, server.stop("SIGTERM"));
+  check(/closed etcd server/.test(server.log()) && /stopping without it/.test(server.log()), server.logTail());
+}
+
+async function endWithFault(context: Context): Promise<void> {
+  const fault = 'new Error("the seeded fault")';
   for (const statement of [`throw ${fault};`, `setTimeout(() => { throw ${fault}; });`, `Promise.reject(${fault});`]) {
-    writeFileSync(file, text.replace("return held;", `${statement} $&`));
-    const server = context.server({ wrapper: WITH_FRONTS, command: [sourceCommand()[0], join(sources, "main.ts")] });
+    const server = context.server({ wrapper: WITH_FRONTS, command: commandWith(context, statement) });
     await server.start().catch(() => {});
     const { code } = await within(END_MS_MAX, server.end);
     const isTold = /"fatal".*front thread \d: the seeded fault.*held_stream/.test(server.lastLogLine());
