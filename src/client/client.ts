@@ -61,11 +61,14 @@ const OPTIONS = {
   lease: CALL.with({}, { "id keepAlive autoKeepAlive": "use call(Lease.grant, request), or put with { ttl }" }),
 };
 
+/** Bytes. The rest of a larger request waits for HTTP/2 flow control, while later requests pass it. */
+const FIRST_WINDOW_SIZE = 65_000;
+
 /** A client of one cluster. Every method rejects with an EtcdError, or with a TypeError for an invalid argument. */
 export class Client implements Disposable, AsyncDisposable {
   readonly #caller: Caller;
   readonly #updates: Updates;
-  /** By key. A put that waits for its lease must not overwrite a later one. */
+  /** By key. A put that waits for its lease, or for flow control, must not overwrite a later one. */
   readonly #turns: Turns;
   #closed: Promise<void> | undefined;
 
@@ -129,8 +132,9 @@ export class Client implements Disposable, AsyncDisposable {
     const granted = typeof choice === "object"
       ? grantOnce(this.#caller, choice.TTL, options).then(({ ID }) => ID)
       : choice;
-    const put = (lease: bigint) => this.#caller.call(KV.put, { ...request, lease }, options);
-    return Number((await this.#turns.send(latin1(request.key), options, put, granted)).header!.revision);
+    const put = (lease: bigint, queued?: CallOptions) => this.#caller.call(KV.put, { ...request, lease }, queued);
+    const isLarge = request.key.length + request.value.length > FIRST_WINDOW_SIZE;
+    return Number((await this.#turns.send(latin1(request.key), options, put, granted, isLarge)).header!.revision);
   }
 
   /**
@@ -150,7 +154,8 @@ export class Client implements Disposable, AsyncDisposable {
   /** Deletes one key, and resolves to whether it existed. */
   async delete(key: Bytes, options?: CallOptions): Promise<boolean> {
     OPTIONS.delete.check(options);
-    const request = { key: toBytes(key) }, remove = () => this.#caller.call(KV.deleteRange, request, options);
+    const request = { key: toBytes(key) };
+    const remove = (_: unknown, queued?: CallOptions) => this.#caller.call(KV.deleteRange, request, queued);
     return (await this.#turns.send(latin1(request.key), options, remove)).deleted > 0n;
   }
 

@@ -56,14 +56,6 @@ export async function pause(ms: number, ...signals: Signals): Promise<void> {
   }
 }
 
-const AWAKE_STEP_MS = 125;
-
-/** As `pause`, but in steps, so that the time for which this process is too busy to read a response hardly counts. */
-export async function pauseAwake(ms: number, signal: AbortSignal): Promise<void> {
-  const count = Math.round(ms / AWAKE_STEP_MS) || 1;
-  for (let i = 0; i < count; i++) await pause(ms / count, signal);
-}
-
 /** The outcome of `action`, or an EtcdError as soon as a signal is aborted; `action` then continues for others. */
 export function unlessAborted<Result>(action: Result | Promise<Result>, ...signals: Signals): Promise<Result> {
   return new Promise((resolve, reject) => {

@@ -101,6 +101,7 @@ describe.each([[1, true], [1, false], [3, true], [3, false]])("with %d URLs (gRP
     const { etcd, cluster, values } = await start(urlCount, isGrpc), outcomes: unknown[] = [];
     cluster.hasLeader = false;
     await advance(6000);
+    await Promise.all([etcd.delete("k", { requiresLeader: true }).catch(() => {}), advance(1000)]);
     void etcd.put("k", "held");
     void etcd.put("k", "refused", { requiresLeader: true }).catch(({ reason }) => outcomes.push(reason));
     await advance(150);
@@ -111,9 +112,11 @@ describe.each([[1, true], [1, false], [3, true], [3, false]])("with %d URLs (gRP
     await etcd.close();
   });
 
-  test("a client that writes every few seconds sends no probe", async () => {
+  test("a client that writes now and then sends no probe", async () => {
     const { etcd, requests } = await start(urlCount, isGrpc);
-    for (const value of ["1", "2", "3"]) await Promise.all([etcd.put("k", value), advance(4000)]);
+    for (const value of ["1", "2", "3"]) {
+      await Promise.all([etcd.put("k", value), advance(urlCount === 1 ? 8000 : 4000)]);
+    }
     expect(requests).toEqual(["1", "2", "3"]);
   });
 });

@@ -4,7 +4,7 @@ import { expect, spyOn, test } from "bun:test";
 import { Caller, type CallerOptions, EtcdError, type Transport } from "../../src/client/mod.ts";
 import { Auth, KV, Lease, type Method } from "../../src/client/messages/mod.ts";
 import type { CallListener, Headers, TransportCall } from "../../src/client/transport.ts";
-import { delay } from "../harness/until.ts";
+import { delay, until } from "../harness/until.ts";
 
 type Answer = EtcdError | Uint8Array;
 
@@ -16,6 +16,7 @@ class ScriptedEndpoint implements Transport {
   readonly calls: { readonly method: string; readonly token: string | undefined }[] = [];
   probeResponse: Answer = DONE;
   probeDelayMs = 0;
+  probeCount = 0;
   isClosed = false;
   another?: () => Transport;
   readonly #answer: (method: string, token: string | undefined) => Answer;
@@ -40,6 +41,7 @@ class ScriptedEndpoint implements Transport {
       send: () => {},
       end: () => {
         if (!isProbe) this.calls.push({ method, token });
+        else this.probeCount++;
         if (isProbe && this.probeDelayMs > 0) setTimeout(answer, this.probeDelayMs);
         else queueMicrotask(answer);
       },
@@ -302,17 +304,16 @@ test("only etcd's own refusal has the reason PERMISSION_DENIED, not a proxy's", 
 });
 
 test(
-  "with one URL, a write after a quiet time waits for a new connection if the member has lost its leader",
+  "with one URL, a write waits for a new connection if the member is known to have lost its leader",
   async () => {
-    const member = failing(0, noLeader), other = failing(0, noLeader);
-    Object.assign(member, { isConnected: true, another: () => other });
+    const member = failing(1, noLeader), other = failing(0, noLeader);
+    member.another = () => other;
     const caller = new Caller([member], {});
-    await caller.call(KV.range, {});
     member.probeResponse = noLeader;
-    const now = performance.now.bind(performance);
-    using _ = spyOn(performance, "now").mockImplementation(() => now() + 10_000);
+    await expect(caller.call(KV.deleteRange, {})).rejects.toBe(noLeader);
+    await until(() => member.probeCount > 0, "the member is probed");
     await caller.call(KV.put, {});
-    expect([member, other].map(({ calls }) => calls.map(({ method }) => method))).toEqual([["Range"], ["Put"]]);
+    expect([member, other].map(({ calls }) => calls.map(({ method }) => method))).toEqual([["DeleteRange"], ["Put"]]);
     caller.close();
   },
   30_000,

@@ -78,8 +78,6 @@ export class Connection implements Transport, Link {
     const supervisor = this.#supervisor, begin = (each: CallListener) => this.transport.open(path, headers, each);
     if (!supervisor.hasChoice) return begin(listener);
     const sinceMs = this.usedMs = supervisor.now();
-    // The handshake will be a response.
-    if (this.isConnected === false) this.#heardMs = performance.now();
     let isOvertaken = false;
     const noteProgress = () => {
       const endedMs = open.sinceMs = supervisor.now(), latencyMs = endedMs - sinceMs;
@@ -144,7 +142,7 @@ export class Connection implements Transport, Link {
 
   suspect(): void {
     const sinceMs = this.usedMs = this.#supervisor.now(), usualMs = usualLatencyMs(this, sinceMs);
-    this.suspicion ??= { sinceMs, usualMs, wasQuiet: !this.isTrusted, trialCount: 0, trialMs: sinceMs };
+    this.suspicion ??= { sinceMs, usualMs, trialCount: 0, trialMs: sinceMs };
     this.#heardMs = -Infinity;
     this.#supervisor.supervise(this);
   }

@@ -3,9 +3,7 @@
  * applies counts. Without one, nothing happens.
  *
  *     a call with    if                                                                     action
- *     one URL        a member without a quorum could serve or refuse it, or it can move     send
- *                    its gRPC connection has been quiet                                     suspect that
- *                    the suspect was quiet, is silent, or has no leader                     wait, for up to two elections
+ *     one URL        it needs a quorum, and the member has just gone silent or leaderless   wait, for up to two elections
  *                    otherwise                                                              send
  *     several URLs   the current connection is trusted, or any one serves                   send there
  *                    no probe is worth waiting for, and a member has responded              send there
@@ -68,11 +66,10 @@ function forCall<Own extends Link>({ need, sinceMs }: WaitingCall, view: View<Ow
   const first = (state: Probe["outcome"]) => endpoints.find((link) => stateOf(link, sinceMs) === state);
   const probe = act("probe", nextToProbe(endpoints, sinceMs, nowMs, STEP_MS, STEP_MS));
   if (endpoints.length === 1 && (need === "connection" || transport.trustMs === undefined)) {
-    if (need !== "quorum" || transport.isInPage) return act("send", current);
-    if (!suspicion) return act(transport.isConnected && !isTrusted ? "suspect" : "send", current);
+    if (need !== "quorum" || transport.isInPage || !suspicion) return act("send", current);
     const isRisky = stateOf(current, suspicion.sinceMs)
       ? current.lastProbe.error?.reason === "NO_LEADER"
-      : (suspicion.wasQuiet && !isTrusted) || isLate(current, nowMs);
+      : isLate(current, nowMs);
     return isRisky && nowMs < Math.min(sinceMs, suspicion.sinceMs) + 2 * ELECTION_MS ? probe : act("send", current);
   }
   if (isTrusted && transport.isConnected !== false) return act("send", current);

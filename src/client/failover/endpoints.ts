@@ -124,8 +124,12 @@ export class Endpoints implements Supervisor {
     for (const subject of subjects) {
       while (!this.closed.aborted && ("need" in subject ? this.#waiters.has(subject) : this.#links.has(subject))) {
         const action = decide<Connection>(subject, this.#view());
-        if (action) this.#execute(action, subject as Waiter & Connection);
-        if (!action || action.kind === "give_up") break;
+        if (!action) break;
+        if (action.kind === "probe") void action.link.probe(this.#advance);
+        else if (action.kind === "suspect") action.link.suspect();
+        else if ("need" in subject) this.#settle(action, subject);
+        else this.#execute(action, subject);
+        if (action.kind === "give_up") break;
       }
     }
     for (const link of this.#links) {
@@ -140,28 +144,25 @@ export class Endpoints implements Supervisor {
     return { nowMs: this.now(), current: this.#current, endpoints: this.#inTurn(0), links, expectsHeartbeats };
   }
 
-  /** `subject` is a waiter for "send" and "give_up", and otherwise, where it is used, a suspected connection. */
-  #execute({ kind, link, calls = [] }: Action<Connection>, subject: Waiter & Connection): unknown {
+  #settle({ kind, link }: Action<Connection>, waiter: Waiter): void {
+    if (kind === "send") {
+      this.#current = link;
+      // A write must neither pass the earlier ones nor wait for them.
+      for (const each of waiter.need === "connection" ? [waiter] : this.#waiters) each.settle();
+      return;
+    }
+    const failures = this.#inTurn(0).map((each) => [each, each.lastProbe.error!] as const);
+    if (performance.now() < waiter.untilMs && !failures.every(([, error]) => isHopeless(error))) return;
+    const cause = new AggregateError(failures.map(([, error]) => error));
+    waiter.settle(new EtcdError("UNAVAILABLE", failuresText(failures), { cause, isUnsent: true }));
+  }
+
+  #execute({ kind, link, calls = [] }: Action<Connection>, subject: Connection): void {
     const nowMs = this.now(), suspicion = subject.suspicion!;
     switch (kind) {
-      case "send":
-        this.#current = link;
-        // A write must neither pass the earlier ones nor wait for them.
-        for (const waiter of subject.need === "connection" ? [subject] : this.#waiters) waiter.settle();
-        return;
-      case "give_up": {
-        const failures = this.#inTurn(0).map((each) => [each, each.lastProbe.error!] as const);
-        const cause = new AggregateError(failures.map(([, error]) => error));
-        if (performance.now() < subject.untilMs && !cause.errors.every(isHopeless)) return;
-        return subject.settle(new EtcdError("UNAVAILABLE", failuresText(failures), { cause, isUnsent: true }));
-      }
-      case "suspect":
-        return link.suspect();
-      case "probe":
-        return link.probe(this.#advance);
       case "challenge":
         suspicion.challenge = { rival: link, probe: link.lastProbe, sinceMs: nowMs, readCount: subject.readCount };
-        return [subject, link].map((each) => each.probe(this.#advance));
+        return [subject, link].forEach((each) => each.probe(this.#advance));
       case "connect": {
         const trial = link.another();
         suspicion.trialCount++;
@@ -169,7 +170,7 @@ export class Endpoints implements Supervisor {
         if (!trial) return;
         trial.role = "trial";
         this.#links.add(trial);
-        return trial.probe(this.#advance);
+        return void trial.probe(this.#advance);
       }
       case "keep":
         for (const open of calls) {

@@ -56,8 +56,6 @@ export interface Probe extends ProbeResult {
 export interface Suspicion {
   readonly sinceMs: number;
   readonly usualMs: number;
-  /** The connection was not trusted even before. */
-  readonly wasQuiet: boolean;
   /** The new connections that it has tried, and when it opened the last. */
   trialCount: number;
   trialMs: number;

@@ -17,8 +17,6 @@ import { RELEASE_NAMES, type Version } from "./releases.ts";
 import { type Outcome, runProgram } from "./run.ts";
 
 const LIFE_MS_MAX = 600_000;
-/** After a pause of this length, a client no longer trusts an idle connection. */
-const LONG_PAUSE_MS = 5000;
 
 interface Route {
   readonly transport: "gRPC" | "fetch";
@@ -34,7 +32,7 @@ type Finding =
     | { readonly aspect: "requests"; readonly method: string; readonly expected: number; readonly actual: number }
   );
 
-export type Difference = { readonly seed: number; readonly longPauseCount: number } & Route & Finding;
+export type Difference = { readonly seed: number } & Route & Finding;
 
 type Stored = Record<"history" | "state", Record<string, string[]>>;
 type Run = { readonly version: Version } & Outcome & Stored;
@@ -50,7 +48,6 @@ const ROUTES: readonly Route[] = [
 export function compareClients(seed: number, tellsStory: boolean): Difference[] {
   const random = new Random(seed).branch("clients"), stage = new Stage(random.branch("stage"), tellsStory, 3);
   const steps = drawProgram(random.branch("program")), pooling = random.pick(POOLINGS), differences: Difference[] = [];
-  const longPauseCount = steps.filter((step) => "pauseMs" in step && step.pauseMs >= LONG_PAUSE_MS).length;
   stage.lab.start(async () => {
     const operator = connect(stage.endpoints, ROOT_LOGIN);
     await prepare(stage, operator);
@@ -71,7 +68,7 @@ export function compareClients(seed: number, tellsStory: boolean): Difference[] 
     ]);
     for (const [index, runs] of byRoute.entries()) {
       const findings = runs.flatMap((one) => [...deviations(one, reference), ...extraRequests(runs[0], one)]);
-      differences.push(...findings.map((finding) => ({ seed, ...ROUTES[index], ...finding, longPauseCount })));
+      differences.push(...findings.map((finding) => ({ seed, ...ROUTES[index], ...finding })));
     }
     return 0;
   });

@@ -20,9 +20,6 @@ export const CORRECTED: Readonly<Record<string, Matcher>> = {
 const EXTRA_REQUESTS: Readonly<Record<string, (difference: Difference & { aspect: "requests" }) => boolean>> = {
   "the time between renewals varies at random by a tenth": ({ method, expected, actual }) =>
     method.endsWith("KeepAlive") && actual <= 1.2 * expected + 2,
-  "since 0.5.0, a write after a long pause probes a gRPC connection to a single URL": (one) =>
-    one.version === "0.4.0" && one.method === "Check" && one.transport === "gRPC" && one.urls === "one" &&
-    one.actual <= one.expected + one.longPauseCount,
 };
 
 export function isIntended(difference: Difference): boolean {
