@@ -55,7 +55,8 @@ export class Program {
     this.#fetch = kind === "gRPC" ? undefined : new SimulatedFetch(this.resends, random.pick(POOLINGS));
     const first = random.below(3), { endpoints } = stage, spreads = !isBalanced && random.chance(0.5);
     // Behind a load balancer in HTTP mode, a change of a stream reaches any member. But a dead member's URL must not respond.
-    const isSpread = (url: string) => spreads && url.endsWith(CHANGE) && stage.someDownMs === Infinity;
+    const isSpread = (url: string) =>
+      spreads && url.endsWith(CHANGE) && stage.someDownMs === Infinity && !stage.isInOutage;
     const fetch: Fetch = (url, init) => this.#fetch!.fetch(isSpread(url) ? random.pick(endpoints) + CHANGE : url, init);
     this.process.fetch = this.#fetch && fetch;
     const list = isBalanced ? [stage.balancer.url] : endpoints.map((_, i) => endpoints[(first + i) % endpoints.length]);
