@@ -47,7 +47,8 @@ export interface PodObject {
       readonly image: string;
       readonly lifecycle?: { readonly preStop: { readonly exec: { readonly command: readonly string[] } } };
       readonly args: readonly string[];
-      readonly env?: readonly { name: string; value?: string; valueFrom?: { fieldRef: { fieldPath: string } } }[];
+      readonly env?: readonly { name: string; value?: string; valueFrom?: { fieldRef?: { fieldPath: string } } }[];
+      readonly resources?: { readonly requests?: { readonly memory?: string } };
       readonly envFrom?: readonly { secretRef: { name: string } }[];
       readonly ports: readonly { name: string; containerPort: number }[];
       readonly volumeMounts?: readonly { name: string; mountPath: string; readOnly?: boolean }[];
@@ -116,13 +117,16 @@ export class KubeletPod {
     this.object = object;
     this.pod = pod;
     const fields: Record<string, string> = { "metadata.name": pod.name };
+    const [{ env = [], resources }] = object.spec.containers;
+    // The chart's only `resourceFieldRef` is the memory request.
+    const requestSize = String(2 ** 20 * Number(/^(\d+)Mi$/.exec(resources?.requests?.memory ?? "0Mi")![1]));
     this.#environment = {
       KUBERNETES_SERVICE_HOST: node.network.gateway,
       KUBERNETES_SERVICE_PORT: new URL(node.release.api.url).port,
       ...Object.fromEntries(
-        (object.spec.containers[0].env ?? []).map((
-          each,
-        ) => [each.name, each.value ?? fields[each.valueFrom!.fieldRef.fieldPath]!]),
+        env.map((
+          { name, value, valueFrom },
+        ) => [name, value ?? (valueFrom!.fieldRef ? fields[valueFrom!.fieldRef.fieldPath]! : requestSize)]),
       ),
     };
   }

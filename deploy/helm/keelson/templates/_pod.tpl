@@ -88,7 +88,7 @@ spec:
         - name: KEELSON_SECRET_FILE
           value: /etc/keelson/secret/secret
         {{- end }}
-        {{- if and (eq (toString .Values.frontThreads) "auto") (not ((.Values.resources).limits).memory) }}
+        {{- if not ((.Values.resources).limits).memory }}
         # Without a limit the member sees the node's memory, but a pod that exceeds its request may be evicted.
         - name: KEELSON_FRONT_THREADS_AUTO_BYTES
           valueFrom: { resourceFieldRef: { resource: requests.memory } }
