@@ -29,7 +29,8 @@ const INTENDED: Record<string, Differences> = {
   "peer, dialed": SHORT_KEEP_ALIVE,
   "gateway, listening": {},
   "gateway, accepted": AS_A_MEMBER,
-  "gateway, dialed": AS_A_MEMBER,
+  // It closes the client's side, so no watch ends silently.
+  "gateway, dialed": SHORT_KEEP_ALIVE,
   "grpc-proxy, listening": LITTLE_UNSENT,
   "grpc-proxy, accepted": LITTLE_UNSENT,
   // etcd's probes begin only after the system's default of two hours. Both proxies rely on --dial-keepalive-time.

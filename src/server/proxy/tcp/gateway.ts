@@ -88,8 +88,11 @@ export class TcpGateway implements StreamAcceptor {
     client.destroy();
   }
 
-  #connect({ endpoint: { host, port } }: Remote): Promise<ByteStream> {
-    return this.#options.network.connect({ host, port }, GATEWAY_CONNECT_MS);
+  async #connect({ endpoint: { host, port } }: Remote): Promise<ByteStream> {
+    const stream = await this.#options.network.connect({ host, port }, GATEWAY_CONNECT_MS);
+    // The client learns of a loss on this side, and can then connect to another member.
+    stream.shortenKeepAlive?.();
+    return stream;
   }
 
   #tryInactive(): void {
