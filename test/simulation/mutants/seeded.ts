@@ -193,7 +193,7 @@ const IN_PROGRAMS: readonly [name: string, ...Replacement][] = [
     "keep-a-lock-at-a-silent-member",
     "client/caller",
     "isRepeatable ? patienceMs",
-    "isRepeatable && method.path !== KV.txn.path ? patienceMs",
+    "isRepeatable && !turn ? patienceMs",
   ],
   ["keep-a-login-at-a-silent-member", "client/login", "undefined, patienceMs)", "undefined, undefined, true)"],
   ["connect-again-too-late", "failover/decide", "=== 0 ? ELECTION_MS", "=== 0 ? 4 * ELECTION_MS"],
