@@ -85,7 +85,7 @@ function tellOfSecret(config: Config, { client, peer }: ServerSecurity, log: Pro
   }
 }
 
-export function secureHosts(urls: readonly MemberUrl[]): string[] {
+function secureHosts(urls: readonly MemberUrl[]): string[] {
   return urls.filter(({ scheme, host }) => scheme === "https" && !isWildcardHost(host)).map(({ host }) => host);
 }
 

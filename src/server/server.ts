@@ -62,7 +62,7 @@ import { watchOutages } from "./outage.ts";
 import { PeerPort } from "./peer_port.ts";
 import { warnIfMoved } from "./moved_member.ts";
 import { awaitQuorum, processConditions, publicConditions, recoverCommand } from "./conditions.ts";
-import { openSecurity, secureHosts } from "./security.ts";
+import { openSecurity } from "./security.ts";
 import type { RunningServer } from "./signals.ts";
 import { namesUser, type RefusedHandshake, type Security } from "../transport/tls/mod.ts";
 import { withSharedPorts } from "./networks.ts";
@@ -166,7 +166,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
         const frontStall = front instanceof Fronts ? front.stall : undefined;
         return member === undefined ? [] : [
           ...processConditions({ ...watched(), ...state, frontStall, backup: backup?.statistics }),
-          ...security.client?.publicNameConditions(secureHosts(config.advertiseClientUrls)) ?? [],
+          ...security.client?.publicNameConditions() ?? [],
           ...pilot?.conditions ?? [],
         ];
       },

@@ -106,11 +106,13 @@ test.each([0, 2])("with %d front threads, only the listed names get the public c
   expect(await asRoot("status")).toContain("does not cover both.example.com");
 });
 
-test("status and doctor name the flag while the public certificate covers an advertised name", async () => {
-  await launch();
+test("status and doctor name the flag while the public certificate covers a name of the member", async () => {
+  await launch("--tls-san=lb.example.com");
   await member.logs(SERVING);
   for (const command of ["status", "doctor"]) {
-    expect(await asRoot(command)).toMatch(/public certificate at localhost.*--public-cert-names/s);
+    expect(await asRoot(command)).toMatch(
+      /public certificate at(?=.*localhost).*lb\.example\.com.*--public-cert-names/s,
+    );
   }
   await issue("renewed", { names: ["app.example.com"] });
   expect(await asRoot("status")).toMatch(/^Healthy(?!.*public certificate)/s);

@@ -148,7 +148,7 @@ export const MEMBER_ROWS = {
   CA_EXPIRED: ["warning", "has an expired CA beside valid ones in {file}", "renew it, or remove it if it was replaced"],
   PUBLIC_CERTIFICATE_OVERLAPS: [
     "warning",
-    "serves its public certificate at {hosts}, which it advertises, so HTTP clients that trust only the secret's CA fail there",
+    "serves its public certificate at its own name(s) {hosts}, so HTTP clients that trust only the secret's CA fail there",
     "list exactly the names that browsers call in --public-cert-names",
   ],
   PUBLIC_NAMES_UNCOVERED: [

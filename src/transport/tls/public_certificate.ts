@@ -1,6 +1,5 @@
 /** Which certificate a client gets from a port that has two: one derived from the secret, and a public one from a file. */
 
-import { isIP } from "node:net";
 import { type Condition, condition } from "../../base/conditions/condition.ts";
 import type { ClientHello } from "../../io/net.ts";
 import type { Certificate } from "./certificate.ts";
@@ -23,18 +22,16 @@ export function getsPublicCertificate(
   return protocols.includes("http/1.1") || !isForHost(derivedCertificate, serverName);
 }
 
-/** Warns of names at which clients get a certificate that they may not trust. */
+/** Warns of names at which clients get a certificate that they may not trust. `derivedNames` are those of the other one. */
 export function publicNameConditions(
   certificate: Certificate,
   publicNames: readonly string[],
-  advertisedHosts: readonly string[],
+  derivedNames: readonly string[],
 ): Condition[] {
   // A wildcard in the list can cover a member's name by accident, just as one in the certificate can.
   const isIntended = (host: string): boolean =>
     publicNames.some((name) => !name.startsWith("*") && matchesName(name, host));
-  // Clients send no SNI for an IP address.
-  const overlapping = [...new Set(advertisedHosts)]
-    .filter((host) => isIP(host) === 0 && isPublic(host, certificate, publicNames) && !isIntended(host));
+  const overlapping = derivedNames.filter((host) => isPublic(host, certificate, publicNames) && !isIntended(host));
   const uncovered = publicNames
     .filter((name) => !isForHost(certificate, name) && !certificate.dnsNames.some((own) => matchesName(name, own)));
   return [

@@ -248,10 +248,14 @@ export class Security {
     }];
   }
 
-  /** Of the current public certificate, if there is one. `hosts` are those of the advertised TLS URLs. */
-  publicNameConditions(hosts: readonly string[]): Condition[] {
+  /** Of the current public certificate, if there is one. */
+  publicNameConditions(): Condition[] {
     if (this.#derived === undefined || this.#server === undefined) return [];
-    return publicNameConditions(this.#server.current.own, this.options.publicNames ?? [], hosts);
+    return publicNameConditions(
+      this.#server.current.own,
+      this.options.publicNames ?? [],
+      this.#derived.current.pair.own.dnsNames,
+    );
   }
 
   /**

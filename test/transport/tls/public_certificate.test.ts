@@ -11,12 +11,11 @@ const certificate = readCertificate(certificatesIn(issued.certificate)[0]);
 test.each<[string[], string, string[]]>([
   [[], "db1.example.com", ["PUBLIC_CERTIFICATE_OVERLAPS"]],
   [[], "db1.internal.example.com", []],
-  [[], "10.0.0.1", []],
   [["app.example.com"], "db1.example.com", []],
   [["DB1.example.com"], "db1.example.com", []],
   [["*.example.com"], "db1.example.com", ["PUBLIC_CERTIFICATE_OVERLAPS"]],
   [["*.example.org"], "db1.example.com", []],
   [["example.com"], "db1.example.com", ["PUBLIC_NAMES_UNCOVERED"]],
-])("with the public names %j, a member that advertises %s has the conditions %j", (names, host, codes) => {
+])("with the public names %j, a member with the name %s has the conditions %j", (names, host, codes) => {
   expect<string[]>(publicNameConditions(certificate, names, [host]).map(({ code }) => code)).toEqual(codes);
 });
