@@ -1,5 +1,5 @@
 /**
- * Tells idle watch streams that this server can serve, so that their clients only have to notice silence. One linearizable
+ * Tells idle clients that this server can serve, so that they only have to notice silence. One linearizable
  * read vouches for all streams. Without it, a member that still hears its leader but cannot follow would look healthy.
  */
 import { EMPTY_BYTES } from "../base/bytes.ts";
@@ -8,6 +8,7 @@ import { Watch } from "../gen/etcdserverpb/watch_pb.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import { Scheduler } from "../transport/admission/mod.ts";
 import { type Method, pathOf, type StreamCall } from "../transport/rpc/call/mod.ts";
+import type { ResponseStream } from "./implementation.ts";
 
 /** Frozen: released clients suspect a member half a second after a heartbeat was due. */
 const INTERVAL_MS = 2000;
@@ -20,7 +21,7 @@ const HEARTBEATS_METADATA = "keelson-heartbeats";
 export class FrequentHeartbeats {
   readonly #clock: Clock;
   readonly #checkCluster: () => Promise<void>;
-  readonly #heartbeats = new Map<StreamCall, Uint8Array>();
+  readonly #heartbeats = new Map<ResponseStream, Uint8Array>();
   #timer: Timer | undefined = undefined;
   #dueMs = 0;
   #isRunning = false;
@@ -31,7 +32,7 @@ export class FrequentHeartbeats {
   }
 
   /** Sends `heartbeat` on the stream until that is closed. */
-  add(call: StreamCall, heartbeat: Uint8Array): void {
+  add(call: ResponseStream, heartbeat: Uint8Array): void {
     if (this.#timer === undefined) this.#schedule();
     this.#timer ??= this.#clock.every(TICK_MS, () => this.#tick());
     this.#heartbeats.set(call, heartbeat);

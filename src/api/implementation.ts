@@ -13,8 +13,8 @@ export interface CallContext<OwnCall extends Call = Call> {
   readonly bytes: Uint8Array;
 }
 
-/** A handler whose first response may take long sends the HTTP headers early. */
-export type ResponseStream = Call & Pick<StreamCall, "sendHeaders">;
+/** A handler whose first response may take long sends the HTTP headers early. The rest is for heartbeats. */
+export type ResponseStream = Call & Pick<StreamCall, "sendHeaders" | "send" | "queuedSize" | "deferIfCrowded">;
 
 export type Implementation<Service extends DescService, Parts> = {
   readonly [Name in keyof Service["method"]]:

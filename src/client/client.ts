@@ -61,14 +61,11 @@ const OPTIONS = {
   lease: CALL.with({}, { "id keepAlive autoKeepAlive": "use call(Lease.grant, request), or put with { ttl }" }),
 };
 
-/** Bytes. The rest of a larger request waits for HTTP/2 flow control, while later requests pass it. */
-const FIRST_WINDOW_SIZE = 65_000;
-
 /** A client of one cluster. Every method rejects with an EtcdError, or with a TypeError for an invalid argument. */
 export class Client implements Disposable, AsyncDisposable {
   readonly #caller: Caller;
   readonly #updates: Updates;
-  /** By key. A put that waits for its lease, or for flow control, must not overwrite a later one. */
+  /** By key. A put that waits for its lease must not overwrite a later one. */
   readonly #turns: Turns;
   #closed: Promise<void> | undefined;
 
@@ -133,8 +130,7 @@ export class Client implements Disposable, AsyncDisposable {
       ? grantOnce(this.#caller, choice.TTL, options).then(({ ID }) => ID)
       : choice;
     const put = (lease: bigint, queued?: CallOptions) => this.#caller.call(KV.put, { ...request, lease }, queued);
-    const isLarge = request.key.length + request.value.length > FIRST_WINDOW_SIZE;
-    return Number((await this.#turns.send(latin1(request.key), options, put, granted, isLarge)).header!.revision);
+    return Number((await this.#turns.send(latin1(request.key), options, put, granted)).header!.revision);
   }
 
   /**

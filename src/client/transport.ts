@@ -92,6 +92,10 @@ export interface Transport {
   /** Grows while bulk data arrives. */
   readonly readCount?: number;
   connect?(): Promise<void>;
+  /** It has a connection, on which `listen` has not been called. */
+  readonly canListen?: boolean;
+  /** Asks for heartbeats for as long as the connection lasts, which keeps no process alive. etcd sends none. */
+  listen?(onHeartbeat: () => void): void;
   /** Its calls may reach different members, as through a pool of connections, or a proxy that balances requests. */
   readonly isSpread?: boolean;
   /** A browser chooses its connections. */

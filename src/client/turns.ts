@@ -32,22 +32,21 @@ export class Turns extends Lines {
 
   /**
    * Calls `write` once `input` is there, and the earlier writes of `name` have begun. Waiting for their responses too would
-   * let the program's later writes pass this one, so later ones do that only for a write that `isSlow` to arrive.
+   * let the program's later writes pass this one.
    */
   send<Input, Result>(
     name: string,
     options: CallOptions | undefined,
     write: (input: Input, options: QueuedOptions | undefined) => Promise<Result>,
     input?: Input | Promise<Input>,
-    isSlow: boolean = false,
   ): Promise<Result> {
     // It may reject before the turn has come.
     if (input instanceof Promise) input.catch(() => {});
-    else if (!isSlow && !this.isTaken(name)) return write(input as Input, options);
+    else if (!this.isTaken(name)) return write(input as Input, options);
     return this.run(options, async (queued, leave) => {
       const ready = input instanceof Promise ? await this.#caller.waitFor(input, queued.signal) : input;
       const written = write(ready as Input, queued);
-      if (!isSlow) leave();
+      leave();
       return written;
     }, name);
   }

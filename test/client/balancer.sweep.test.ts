@@ -4,7 +4,7 @@ import { afterAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { connect as connectGrpc } from "../../src/client/grpc/mod.ts";
 import { type Client, connect } from "../../src/client/mod.ts";
-import { until } from "../harness/until.ts";
+import { delay, until } from "../harness/until.ts";
 import { startServer } from "../http/support.ts";
 import { execute } from "../processes/execute.ts";
 import { CuttingProxy } from "./cutting_proxy.ts";
@@ -70,6 +70,16 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
     expect(await read).toBeUndefined();
   });
 }
+
+test.concurrent("over gRPC, the write of an idle client avoids a member whose heartbeats have stopped", async () => {
+  using site = await startSite();
+  await using etcd = connectGrpc(site.balancer.url);
+  await etcd.get("idle");
+  await delay(4500);
+  site.member.freeze();
+  await delay(3000);
+  expect(await etcd.put("idle", "", { signal: AbortSignal.timeout(SOON_MS) })).toBeGreaterThan(0);
+}, 30_000);
 
 test("a proclamation that arrives late does not undo a later one", async () => {
   let repeatLast = () => Promise.resolve(new Response());

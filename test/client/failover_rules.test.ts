@@ -21,7 +21,7 @@ async function advance(ms: number): Promise<void> {
 
 /** A client that has made one call. `requests` gets the value of each put that a member accepts, and other methods' names. */
 async function start(urlCount: number, isGrpc: boolean, options: CallerOptions = {}) {
-  const cluster = { isUp: true, hasLeader: true, token: "1" }, requests: string[] = [];
+  const cluster = { isUp: true, hasLeader: true, sendsHeartbeats: true, token: "1" }, requests: string[] = [];
   const respond = (method: string, headers: Map<string, string>, request: Uint8Array) => {
     if (!cluster.isUp) return new EtcdError("UNAVAILABLE", "connection refused", { isUnsent: true });
     if (method === "Authenticate") return Auth.authenticate.response.encode({ token: cluster.token });
@@ -38,6 +38,11 @@ async function start(urlCount: number, isGrpc: boolean, options: CallerOptions =
     tellsUnsent: true,
     mayRepeat: false,
     another: () => transport(endpoint),
+    canListen: isGrpc,
+    listen(onHeartbeat) {
+      Object.assign(this, { canListen: false });
+      setInterval(() => cluster.sendsHeartbeats && cluster.hasLeader && onHeartbeat(), 2000);
+    },
     close() {},
     open(path, headers, listener) {
       const method = path.split("/")[2];
@@ -61,7 +66,8 @@ async function start(urlCount: number, isGrpc: boolean, options: CallerOptions =
 
 describe.each([[1, true], [1, false], [3, true], [3, false]])("with %d URLs (gRPC: %p)", (urlCount, isGrpc) => {
   test("a write after a quiet time is not passed by a later one", async () => {
-    const { etcd, values } = await start(urlCount, isGrpc);
+    const { etcd, cluster, values } = await start(urlCount, isGrpc);
+    cluster.sendsHeartbeats = false;
     await advance(6000);
     await Promise.all([etcd.put("k", "running"), etcd.get("a").then(() => etcd.put("k", "done")), advance(100)]);
     expect(values()).toEqual(["running", "done"]);
@@ -115,7 +121,7 @@ describe.each([[1, true], [1, false], [3, true], [3, false]])("with %d URLs (gRP
   test("a client that writes now and then sends no probe", async () => {
     const { etcd, requests } = await start(urlCount, isGrpc);
     for (const value of ["1", "2", "3"]) {
-      await Promise.all([etcd.put("k", value), advance(urlCount === 1 ? 8000 : 4000)]);
+      await Promise.all([etcd.put("k", value), advance(urlCount === 1 || isGrpc ? 8000 : 4000)]);
     }
     expect(requests).toEqual(["1", "2", "3"]);
   });

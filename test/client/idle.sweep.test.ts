@@ -1,9 +1,11 @@
 import { afterAll, expect, test } from "bun:test";
+import { join } from "node:path";
 import { ConnectTransport } from "../../src/client/connect_transport.ts";
 import { GrpcTransport } from "../../src/client/grpc/mod.ts";
 import { Client, type Transport } from "../../src/client/mod.ts";
 import { until } from "../harness/until.ts";
 import { startServer } from "../http/support.ts";
+import { execute } from "../processes/execute.ts";
 
 const server = await startServer();
 afterAll(() => server.stop());
@@ -23,6 +25,25 @@ test.concurrent.each([["gRPC", GrpcTransport], ["Connect", ConnectTransport]])(
     await until(() => messageCount >= 4, "four heartbeats arrive");
     await etcd.put("other", "");
     expect(paths).toEqual(["/etcdserverpb.KV/Put"]);
+  },
+  30_000,
+);
+
+test.concurrent(
+  "over gRPC, heartbeats spare a client without a watch the probe, and keep no process alive",
+  async () => {
+    const script = `import { connect, GrpcTransport } from ${
+      JSON.stringify(join(import.meta.dirname, "../../src/client/grpc/mod.ts"))
+    };
+    const { open } = GrpcTransport.prototype, etcd = connect("${server.url}");
+    GrpcTransport.prototype.open = function (...call) {
+      console.log(call[0].split("/")[2]);
+      return open.apply(this, call);
+    };
+    await etcd.get("a");
+    await Bun.sleep(7000);
+    await etcd.put("a", "");`;
+    expect(await execute(process.execPath, ["-e", script])).toMatchObject({ stdout: "Range\nPut\n", stderr: "" });
   },
   30_000,
 );

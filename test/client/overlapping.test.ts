@@ -46,13 +46,6 @@ describe.each([["Connect", ConnectTransport], ["gRPC", GrpcTransport]] as const)
     expect(sent.length).toBe(3 * VALUES.length);
   });
 
-  test("a large put is not passed by the next write of its key", async () => {
-    await using own = open();
-    await own.etcd.get(own.key);
-    await Promise.all([own.etcd.put(own.key, "x".repeat(500_000)), own.etcd.delete(own.key)]);
-    expect(await direct.count({ key: own.key })).toBe(0);
-  });
-
   test.each(["its own", "a given"])("on %s lease, release follows earlier proclamations", async (kind) => {
     await using own = open();
     const { etcd, key } = own;

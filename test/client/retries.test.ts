@@ -318,3 +318,14 @@ test(
   },
   30_000,
 );
+
+test("a member without a leader is not left for one that cannot be reached", async () => {
+  const lost = failing(Infinity, unsent),
+    leaderless = new ScriptedEndpoint((method) => method === "Range" ? DONE : noLeader);
+  const caller = new Caller([lost, leaderless], {});
+  await caller.call(KV.range, {});
+  await expect(caller.call(KV.put, {}, { requiresLeader: true })).rejects.toBe(noLeader);
+  await caller.call(KV.range, {});
+  expect(lost.calls.length).toBe(1);
+  caller.close();
+});

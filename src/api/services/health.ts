@@ -1,8 +1,14 @@
 /**
  * As in etcd, the service "" stands for the whole server, and is serving as long as it responds. `Check` also knows the
- * service "linearizable", which responds once a linearizable read could be served.
+ * service "linearizable", which responds once a linearizable read could be served. `Watch` also knows "heartbeats",
+ * whose status is repeated every 2 s while that is so.
  */
-import { Health, HealthCheckResponse_ServingStatus as ServingStatus } from "../../gen/grpc/health/v1/health_pb.ts";
+import { create, toBinary } from "@bufbuild/protobuf";
+import {
+  Health,
+  HealthCheckResponse_ServingStatus as ServingStatus,
+  HealthCheckResponseSchema,
+} from "../../gen/grpc/health/v1/health_pb.ts";
 import type { Member } from "../../member/mod.ts";
 import { type Call, Code, RpcError } from "../../transport/rpc/call/mod.ts";
 import { ApiError, completion, fromMember } from "../errors.ts";
@@ -11,13 +17,14 @@ import { Wakeup } from "../message_streams.ts";
 import type { DerivedHost } from "./local_services.ts";
 
 const SERVING = { status: ServingStatus.SERVING };
+const HEARTBEAT = toBinary(HealthCheckResponseSchema, create(HealthCheckResponseSchema, SERVING));
 
 /** No limit refuses a probe, because a supervisor kills a member that does not report its health. */
 const PROBE = { access: "open", effect: "none", isExemptFromLimits: true } as const;
 
 export const healthService = implement(
   Health,
-  ({ checkCluster }: Pick<DerivedHost, "checkCluster">) => ({ checkCluster }),
+  ({ checkCluster, frequent }: Pick<DerivedHost, "checkCluster" | "frequent">) => ({ checkCluster, frequent }),
   {
     check: {
       ...PROBE,
@@ -32,17 +39,15 @@ export const healthService = implement(
     list: { ...PROBE, handle: () => ({ statuses: { "": SERVING } }) },
     watch: {
       ...PROBE,
-      handle: ({ service }, { call }) =>
-        constantStatus(call, service === "" ? ServingStatus.SERVING : ServingStatus.SERVICE_UNKNOWN),
+      async *handle({ service }, { call, frequent }) {
+        if (service === "heartbeats") frequent.add(call, HEARTBEAT);
+        else yield service === "" ? SERVING : { status: ServingStatus.SERVICE_UNKNOWN };
+        // The protocol keeps the stream open even for an unknown service, which might be registered later.
+        await new Wakeup(call).wait();
+      },
     },
   },
 );
-
-/** The protocol keeps the stream open even for an unknown service, which might be registered later. */
-async function* constantStatus(call: Call, status: ServingStatus): AsyncGenerator<{ status: ServingStatus }> {
-  yield { status };
-  await new Wakeup(call).wait();
-}
 
 /** A member's `checkCluster`. */
 export async function checkMember(member: Member, call?: Call): Promise<void> {

@@ -63,7 +63,7 @@ export async function attempt<Result>(endpoints: Endpoints, attempts: Attempts<R
       if (!(error instanceof EtcdError) || signal?.aborted) throw error;
       const target = error.isUnsent || (isFromLearner(error) && length > 1) ? "next" : attempts.repeatsAt(error);
       // Also where this call ends here: the next one had better ask another.
-      if (target === "next" || error.status === "UNAVAILABLE") endpoints.moveOn(transport);
+      if (target === "next" || error.status === "UNAVAILABLE") endpoints.moveOn(transport, error);
       if (target === undefined) throw error;
       if (isHopeless(error)) hopeless.add(transport);
       if (error.cause === ABANDONED) {

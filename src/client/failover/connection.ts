@@ -1,7 +1,7 @@
 /** Records the facts of one connection; with `fetch`, of one pool. What one call finds out thus serves all others. */
 
 import type { CallListener, Headers, Transport, TransportCall } from "../transport.ts";
-import { type Link, type OpenCall, type Probe, RECENT_MS, type Suspicion, SUSPICION_MS } from "./facts.ts";
+import { IDLE_MS, type Link, type OpenCall, type Probe, RECENT_MS, type Suspicion, SUSPICION_MS } from "./facts.ts";
 import { openHedged } from "./hedged_call.ts";
 import { PROMPT, slowestLatencyMs, usualLatencyMs } from "./patience.ts";
 import { ask, silenceOf } from "./probe.ts";
@@ -41,7 +41,7 @@ export class Connection implements Transport, Link {
   /** Grows with the progress of calls that are ahead of a probe. */
   aheadCount = 0;
   /** By `performance.now()`, since a connection also ages while the process is suspended. */
-  #heardMs = -Infinity;
+  #trustedUntilMs = -Infinity;
 
   constructor(transport: Transport, supervisor: Supervisor) {
     this.transport = transport;
@@ -65,7 +65,7 @@ export class Connection implements Transport, Link {
   }
 
   get isTrusted(): boolean {
-    return performance.now() < this.#heardMs + (this.transport.trustMs ?? RECENT_MS);
+    return performance.now() < this.#trustedUntilMs;
   }
 
   /** A new connection to the same endpoint, if the transport can make one. It connects with its first call. */
@@ -78,6 +78,8 @@ export class Connection implements Transport, Link {
     const supervisor = this.#supervisor, begin = (each: CallListener) => this.transport.open(path, headers, each);
     if (!supervisor.hasChoice) return begin(listener);
     const sinceMs = this.usedMs = supervisor.now();
+    // The handshake will be a response.
+    if (this.isConnected === false) this.#trustFor(RECENT_MS);
     let isOvertaken = false;
     const noteProgress = () => {
       const endedMs = open.sinceMs = supervisor.now(), latencyMs = endedMs - sinceMs;
@@ -131,19 +133,27 @@ export class Connection implements Transport, Link {
 
   #hear(): void {
     this.owedMs = Infinity;
-    this.#heardMs = performance.now();
+    this.#trustFor(this.transport.trustMs ?? RECENT_MS);
+  }
+
+  #trustFor(ms: number): void {
+    this.#trustedUntilMs = Math.max(this.#trustedUntilMs, performance.now() + ms);
+  }
+
+  listen(): void {
+    this.transport.listen!(() => this.#trustFor(IDLE_MS));
   }
 
   /** It counts as failed until it serves a probe. */
-  noteFailure(): void {
-    this.#heardMs = -Infinity;
-    if (this.lastProbe.outcome === "serving") this.lastProbe = { ...UNPROBED, outcome: "unreachable" };
+  noteFailure(outcome: Probe["outcome"]): void {
+    this.#trustedUntilMs = -Infinity;
+    if (this.lastProbe.outcome !== outcome) this.lastProbe = { ...UNPROBED, outcome };
   }
 
   suspect(): void {
     const sinceMs = this.usedMs = this.#supervisor.now(), usualMs = usualLatencyMs(this, sinceMs);
-    this.suspicion ??= { sinceMs, usualMs, trialCount: 0, trialMs: sinceMs };
-    this.#heardMs = -Infinity;
+    this.suspicion ??= { sinceMs, usualMs, wasQuiet: !this.isTrusted, trialCount: 0, trialMs: sinceMs };
+    this.#trustedUntilMs = -Infinity;
     this.#supervisor.supervise(this);
   }
 

@@ -3,7 +3,9 @@
  * applies counts. Without one, nothing happens.
  *
  *     a call with    if                                                                     action
- *     one URL        it needs a quorum, and the member has just gone silent or leaderless   wait, for up to two elections
+ *     one URL        it needs no quorum                                                     send
+ *                    its gRPC connection has had neither a response nor a heartbeat         suspect that
+ *                    the suspect is silent, or has no leader                                wait, for up to two elections
  *                    otherwise                                                              send
  *     several URLs   the current connection is trusted, or any one serves                   send there
  *                    no probe is worth waiting for, and a member has responded              send there
@@ -15,6 +17,7 @@
  *     on trial       it has failed, or nothing is suspected                                 close
  *     retired        it has no calls                                                        close
  *     unsuspected    a response or heartbeat is overdue                                     suspect
+ *                    it is the current one, and has become idle                             ask for heartbeats
  *     suspected      it serves                                                              keep, and repeat stray calls
  *                    no call needs it                                                       keep
  *                    a rival serves                                                         challenge: probe both again
@@ -44,7 +47,17 @@ import {
 import { expiredCalls, isOverdue, strayCalls } from "./patience.ts";
 
 export interface Action<Own extends Link> {
-  readonly kind: "send" | "give_up" | "probe" | "suspect" | "challenge" | "connect" | "keep" | "leave" | "close";
+  readonly kind:
+    | "send"
+    | "give_up"
+    | "probe"
+    | "listen"
+    | "suspect"
+    | "challenge"
+    | "connect"
+    | "keep"
+    | "leave"
+    | "close";
   readonly link: Own;
   /** The open calls that "keep" repeats, or that "leave" ends. */
   readonly calls?: readonly OpenCall[];
@@ -58,7 +71,10 @@ export function decide<Own extends Link>(subject: WaitingCall | Own, view: View<
     : role === "retired" && link.calls.size === 0;
   if (isUseless) return act("close", link);
   if (suspicion) return forSuspect(link, suspicion, view);
-  return isOverdue(link, view) ? act("suspect", link) : undefined;
+  if (isOverdue(link, view)) return act("suspect", link);
+  const isIdle = link === view.current && link.calls.size === 0 && link.askedMs === Infinity &&
+    view.nowMs >= Math.max(link.usedMs, link.lastProbe.endedMs) + ELECTION_MS;
+  return act("listen", isIdle && link.transport.canListen && link);
 }
 
 function forCall<Own extends Link>({ need, sinceMs }: WaitingCall, view: View<Own>): Action<Own> | undefined {
@@ -66,10 +82,11 @@ function forCall<Own extends Link>({ need, sinceMs }: WaitingCall, view: View<Ow
   const first = (state: Probe["outcome"]) => endpoints.find((link) => stateOf(link, sinceMs) === state);
   const probe = act("probe", nextToProbe(endpoints, sinceMs, nowMs, STEP_MS, STEP_MS));
   if (endpoints.length === 1 && (need === "connection" || transport.trustMs === undefined)) {
-    if (need !== "quorum" || transport.isInPage || !suspicion) return act("send", current);
+    if (need !== "quorum" || transport.isInPage) return act("send", current);
+    if (!suspicion) return act(transport.isConnected && !isTrusted ? "suspect" : "send", current);
     const isRisky = stateOf(current, suspicion.sinceMs)
       ? current.lastProbe.error?.reason === "NO_LEADER"
-      : isLate(current, nowMs);
+      : (suspicion.wasQuiet && !isTrusted) || isLate(current, nowMs);
     return isRisky && nowMs < Math.min(sinceMs, suspicion.sinceMs) + 2 * ELECTION_MS ? probe : act("send", current);
   }
   if (isTrusted && transport.isConnected !== false) return act("send", current);

@@ -9,6 +9,9 @@ import { ABANDONED, Connection, type Supervisor } from "./connection.ts";
 import { type Action, decide, isLate } from "./decide.ts";
 import { type Need, STEP_MS, type View, type WaitingCall } from "./facts.ts";
 
+/** Without a quorum, a member that refuses still serves serializable reads. A late one may be only far away. */
+const RANKS = { serving: 0, refusing: 1, late: 2, unreachable: 3 } as const;
+
 interface Waiter extends WaitingCall {
   /** By `performance.now()`: until when unreachable servers are tried again. */
   readonly untilMs: number;
@@ -87,9 +90,9 @@ export class Endpoints implements Supervisor {
   }
 
   /** Leaves `from` for the next endpoint, unless another call has done so already. */
-  moveOn(from: Transport): void {
+  moveOn(from: Transport, { reason }: EtcdError): void {
     if (this.#current !== from) return;
-    this.#current.noteFailure();
+    this.#current.noteFailure(reason === "NO_LEADER" ? "refusing" : "unreachable");
     this.#current = this.#inTurn(1)[0];
   }
 
@@ -98,10 +101,10 @@ export class Endpoints implements Supervisor {
     if (this.#current.isConnected && !this.#current.isTrusted) this.#current.suspect();
   }
 
-  /** All endpoints, beginning `offset` places after the current one. The late ones come last, and then the failed ones. */
+  /** All endpoints, beginning `offset` places after the current one. Sorted by `RANKS`. */
   #inTurn(offset: number): Connection[] {
     const all = this.#endpoints, start = all.indexOf(this.#current) + offset, nowMs = this.now();
-    const rank = (link: Connection) => 2 * Number(link.lastProbe.outcome !== "serving") + Number(isLate(link, nowMs));
+    const rank = (link: Connection) => Math.max(RANKS[link.lastProbe.outcome], isLate(link, nowMs) ? RANKS.late : 0);
     return [...all.slice(start), ...all.slice(0, start)].sort((a, b) => rank(a) - rank(b));
   }
 
@@ -134,7 +137,8 @@ export class Endpoints implements Supervisor {
     }
     for (const link of this.#links) {
       const isAtRest = link.role === "endpoint" && link.owedMs === Infinity && !link.suspicion;
-      if (!isAtRest || link.calls.size + this.#waiters.size > 0) this.supervise(link);
+      const willListen = link === this.#current && link.transport.canListen;
+      if (!isAtRest || willListen || link.calls.size + this.#waiters.size > 0) this.supervise(link);
     }
     this.#timer?.[this.#waiters.size > 0 ? "ref" : "unref"]?.();
   };
@@ -160,6 +164,8 @@ export class Endpoints implements Supervisor {
   #execute({ kind, link, calls = [] }: Action<Connection>, subject: Connection): void {
     const nowMs = this.now(), suspicion = subject.suspicion!;
     switch (kind) {
+      case "listen":
+        return link.listen();
       case "challenge":
         suspicion.challenge = { rival: link, probe: link.lastProbe, sinceMs: nowMs, readCount: subject.readCount };
         return [subject, link].forEach((each) => each.probe(this.#advance));
@@ -186,7 +192,7 @@ export class Endpoints implements Supervisor {
         if (link.role === "trial") this.replace(this.#endpoints.find((old) => old.endpoint === link.endpoint)!, link);
         if (this.#current === subject) this.#current = link;
         for (const open of calls) subject.abandon(open);
-        this.replace(subject)?.noteFailure();
+        this.replace(subject)?.noteFailure("unreachable");
         return subject.endSuspicion();
       case "close":
         this.#links.delete(link);

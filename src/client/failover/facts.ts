@@ -56,6 +56,8 @@ export interface Probe extends ProbeResult {
 export interface Suspicion {
   readonly sinceMs: number;
   readonly usualMs: number;
+  /** The connection was not trusted even before. */
+  readonly wasQuiet: boolean;
   /** The new connections that it has tried, and when it opened the last. */
   trialCount: number;
   trialMs: number;
@@ -66,7 +68,7 @@ export interface Suspicion {
 /** A connection. One on "trial" may replace that of its endpoint, which is then "retired", and completes its calls. */
 export interface Link {
   readonly role: "endpoint" | "trial" | "retired" | "closed";
-  readonly transport: Pick<Transport, "isConnected" | "isSpread" | "isInPage" | "trustMs">;
+  readonly transport: Pick<Transport, "isConnected" | "isSpread" | "isInPage" | "trustMs" | "canListen">;
   readonly calls: ReadonlySet<OpenCall>;
   readonly suspicion: Suspicion | undefined;
   readonly lastProbe: Probe;

@@ -5,8 +5,8 @@
  * Invariants
  * 1. Writes are sent in the order of their calls, also after a wait or a retry (`WriteOrder`).
  * 2. An idle client sends no probe while its member sends heartbeats. etcd sends none, so there an idle watch causes probes.
- * 3. With one URL, no call waits that the member could serve or refuse at once. With several, or with a `fetch` that hides
- *    whether a request was sent, a write to a connection that has been quiet waits for one probe.
+ * 3. No call waits that the member could serve or refuse at once, with one exception. A write that reaches a silent member can
+ *    neither complete nor be repeated, so it may wait for one probe on a quiet connection that gets no heartbeats.
  *
  * Read in this order: facts, decide, patience, probe, hedged_call, connection, endpoints, write_order, attempt.
  */

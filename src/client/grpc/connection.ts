@@ -34,6 +34,9 @@ const CLIENT_PATHS_MAX = 100;
 const CLIENT_PING_MS = 10_000;
 const CLIENT_PING_TIMEOUT_MS = 6000;
 
+/** With a lower limit on streams, calls need all of them. */
+const BACKGROUND_STREAMS_MIN = 100;
+
 /** Streams have 31 bits for their number, and clients the odd ones. */
 const STREAM_ID_MAX = 2 ** 31 - 1;
 
@@ -64,6 +67,8 @@ export class Http2ClientConnection {
   /** None before the server's settings have come, since only they prove that it speaks HTTP/2. */
   #streamsMax = 0;
   #nextId = 1;
+  /** Of the one stream that does not count as a call, even after its end. 0: there has been none. */
+  #backgroundId = 0;
   /** Frames of this turn, which leave with one call of the system. */
   #outbox: Uint8Array[] = [];
   #isReady = false;
@@ -140,6 +145,22 @@ export class Http2ClientConnection {
     return stream;
   }
 
+  get takesBackgroundStream(): boolean {
+    return this.isUsable && this.#backgroundId === 0 && this.#streamsMax - this.#streams.size >= BACKGROUND_STREAMS_MIN;
+  }
+
+  /** As `open`, but the connection stays idle: it keeps no process alive, sends no pings, and closes after a GOAWAY. */
+  openInBackground(path: string, listener: StreamListener): Http2ClientStream {
+    this.#backgroundId = this.#nextId;
+    const stream = this.open(path, [], listener);
+    this.#onStreamEnded();
+    return stream;
+  }
+
+  get #callCount(): number {
+    return this.#streams.size - Number(this.#streams.has(this.#backgroundId));
+  }
+
   #commonHeaders(path: string): Uint8Array {
     const known = this.#blocks.get(path);
     if (known !== undefined) return known;
@@ -164,7 +185,7 @@ export class Http2ClientConnection {
 
   #begin(stream: Http2ClientStream): void {
     const { headers } = stream;
-    if (this.#streams.size === 0) this.#socket.ref();
+    if (this.#callCount === 0) this.#socket.ref();
     stream.id = this.#nextId;
     stream.sendWindow = this.#initialWindow;
     this.#streams.set(stream.id, stream);
@@ -355,7 +376,7 @@ export class Http2ClientConnection {
     if (this.#needsPings) this.#watchOver();
     for (const stream of this.#streams.values()) this.flush(stream);
     this.#beginQueued();
-    if (this.#streams.size + this.#queued.size === 0) this.#socket.unref();
+    if (this.#callCount + this.#queued.size === 0) this.#socket.unref();
     for (const resolve of this.#onEstablished.splice(0)) resolve(undefined);
   }
 
@@ -372,7 +393,7 @@ export class Http2ClientConnection {
 
   #onStreamEnded(): void {
     this.#beginQueued();
-    if (this.#streams.size + this.#queued.size > 0) return;
+    if (this.#callCount + this.#queued.size > 0) return;
     // An idle connection keeps no program from ending.
     if (this.#isReady && !this.#needsPings) this.#stopTimer();
     this.#unrefIdleTimer();
@@ -394,12 +415,12 @@ export class Http2ClientConnection {
   }
 
   #endIfIdle(): void {
-    const isIdle = this.#streams.size + this.#queued.size === 0;
+    const isIdle = this.#callCount + this.#queued.size === 0;
     if (isIdle && (this.isEnding || !this.#isReady)) this.#fail(new Error("the connection is no longer needed"));
   }
 
   get #needsPings(): boolean {
-    return this.#streams.size > 0 || this.#isAlwaysWatched || this.#isResponseDue;
+    return this.#callCount > 0 || this.#isAlwaysWatched || this.#isResponseDue;
   }
 
   /** Asks a silent server for a sign of life. */
@@ -426,7 +447,7 @@ export class Http2ClientConnection {
   }
 
   #unrefIdleTimer(): void {
-    if (this.#streams.size === 0) (this.#timer as { unref?(): void } | undefined)?.unref?.();
+    if (this.#callCount === 0) (this.#timer as { unref?(): void } | undefined)?.unref?.();
   }
 
   #fail(error: Error): void {

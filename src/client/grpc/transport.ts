@@ -1,10 +1,11 @@
 /** gRPC over HTTP/2: each message behind a byte 0 (not compressed) and its size, u32; the status in the trailers. */
 
-import { bytesFromBase64 } from "../../base/bytes.ts";
+import { bytesFromBase64, equalBytes, utf8 } from "../../base/bytes.ts";
 import { detailsOf, type ErrorDetails } from "../../base/errors/details.ts";
 import { readUint32 } from "../../transport/rpc/common/mod.ts";
 import { EtcdError, statusNamed } from "../error.ts";
 import { failureText } from "../failure.ts";
+import { GRPC_HEALTH_V1_HEALTH_WATCH } from "../messages/gen/paths/mod.ts";
 import {
   appliedAfter,
   type CallListener,
@@ -20,6 +21,8 @@ import type { StreamEnd, StreamListener } from "./stream.ts";
 import { type Target, targetOf, type TlsOptions } from "./target.ts";
 
 const FIRST_SIZE = 64 * 1024;
+/** The messages of a health watch of the service "heartbeats". */
+const HEARTBEATS = utf8("\n\nheartbeats"), SERVING = Uint8Array.of(8, 1);
 const GRPC_HEADERS: Headers = [["content-type", "application/grpc"], ["te", "trailers"], [
   "user-agent",
   "keelson-client",
@@ -77,6 +80,19 @@ export class GrpcTransport implements Transport {
 
   get readCount(): number {
     return this.#connection?.readCount ?? 0;
+  }
+
+  /** @internal */
+  get canListen(): boolean {
+    return this.#connection?.takesBackgroundStream === true;
+  }
+
+  /** @internal */
+  listen(onHeartbeat: () => void): void {
+    const onMessage = (status: Uint8Array) => equalBytes(status, SERVING) ? onHeartbeat() : stream.cancel();
+    const response = new ResponseReader({ onMessage, onEnd() {} }, FIRST_SIZE, this.#describe);
+    const stream = this.#connection!.openInBackground(GRPC_HEALTH_V1_HEALTH_WATCH, response);
+    stream.write(enveloped(HEARTBEATS), true);
   }
 
   async connect(): Promise<void> {

@@ -74,7 +74,7 @@ export class WatchGroup implements WatcherOwner {
           : new EtcdError("INTERNAL", String(reason), { cause: reason });
         if (error.cause === ABANDONED) this.#patienceMs *= 2;
         if (!isTokenError(error) || !this.#login.renews(error, token, refusals++)) {
-          this.#endpoints.moveOn(transport);
+          this.#endpoints.moveOn(transport, error);
           for (const watcher of this.watchers) this.#endIfHopeless(watcher, error);
         }
         const pauseMs = CLIENT_RETRY_MS * Math.min(PAUSE_STEPS_MAX, 2 ** failures);

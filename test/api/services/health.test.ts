@@ -31,7 +31,10 @@ test("a follower whose disk has stalled is serving, but 'linearizable' only once
   await cluster.restart(slow);
   await cluster.ready();
   const replies: string[] = [];
-  const [check] = healthService.methods({ checkCluster: (call) => checkMember(slow.running, call) });
+  const [check] = healthService.methods({
+    checkCluster: (call) => checkMember(slow.running, call),
+    frequent: undefined!,
+  });
   if (check.kind !== "unary") throw new Error("Check is unary");
   const ask = (service: string) => {
     const call = { reply: () => void replies.push(service) } as unknown as UnaryCall;

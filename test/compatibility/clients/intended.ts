@@ -20,6 +20,7 @@ export const CORRECTED: Readonly<Record<string, Matcher>> = {
 const EXTRA_REQUESTS: Readonly<Record<string, (difference: Difference & { aspect: "requests" }) => boolean>> = {
   "the time between renewals varies at random by a tenth": ({ method, expected, actual }) =>
     method.endsWith("KeepAlive") && actual <= 1.2 * expected + 2,
+  "an idle gRPC connection asks for heartbeats once": ({ method, actual }) => method === "heartbeats" && actual === 1,
 };
 
 export function isIntended(difference: Difference): boolean {

@@ -56,6 +56,11 @@ function load(version: Version) {
     const call = open.call(this, path, ...rest);
     return { ...call, send: (message) => (countRequest(path, message), call.send(message)) };
   };
+  const { listen } = prototype;
+  prototype.listen &&= function (this: typeof prototype, onHeartbeat) {
+    countRequest("heartbeats", new Uint8Array(0));
+    listen.call(this, onHeartbeat);
+  };
   return { library, grpc };
 }
 

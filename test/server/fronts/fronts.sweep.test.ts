@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { makeConfig, parseArguments, Settings } from "../../../src/config/mod.ts";
 import { silentLogger } from "../../../src/io/log.ts";
