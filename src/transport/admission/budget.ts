@@ -129,6 +129,11 @@ export class BudgetShare implements MemoryBudget {
     return this.#used + this.#lasting + this.#transit + this.#overdraft;
   }
 
+  /** What its requests have reserved through `mayBorrow`. */
+  get borrowedSize(): number {
+    return this.#borrowed;
+  }
+
   /** Whether it holds memory that other calls may be waiting for. */
   get isInTransit(): boolean {
     return this.#transit + this.#borrowed + this.#overdraft + this.remoteBodyCount > 0;

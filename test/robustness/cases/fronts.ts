@@ -82,10 +82,10 @@ async function putInParallel(context: Context): Promise<void> {
   const port = context.takePort(), server = context.server({ port, wrapper: WITH_FRONTS, flags });
   const request = { key: bytes("a"), value: new Uint8Array(1e6) };
   await server.start();
-  await Promise.all(Array.from({ length: 100 }, async () => {
+  await Promise.all(Array.from({ length: 300 }, async () => {
     const client = await Client.open(port);
     context.onEnd(() => client.close());
-    for (let i = 0; i < 3; i++) await client.call(KV.method.put, request);
+    await client.call(KV.method.put, request);
   }));
   await server.stop("SIGKILL");
 }

@@ -20,6 +20,7 @@ export class FrameReader {
   #restSize = 0;
   /** Bytes of the buffer of which the rest is a part. */
   #heldSize = 0;
+  #countedSize = 0;
   #isStopped = false;
 
   constructor(handler: FrameHandler, budget: BudgetShare, scheduler: Scheduler) {
@@ -113,8 +114,14 @@ export class FrameReader {
     this.#setRest(grown);
   }
 
+  /**
+   * The requests of a burst have reserved the input that waits here. Counting it again would take the space that the burst
+   * leaves for the first bytes of other requests, which would then be refused.
+   */
   #setRest(rest: Uint8Array, heldSize = rest.length): void {
-    this.#budget.reserve(heldSize - this.#heldSize);
+    const countedSize = Math.max(0, heldSize - this.#budget.borrowedSize);
+    this.#budget.reserve(countedSize - this.#countedSize);
+    this.#countedSize = countedSize;
     this.#heldSize = heldSize;
     this.#rest = rest;
   }
