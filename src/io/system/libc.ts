@@ -31,6 +31,8 @@ export interface Libc {
   trySend?(fd: number, data: Uint8Array): number;
   /** poll(POLLOUT) without a timeout: whether a short write would return at once, if only with an error. */
   isWritable?(fd: number): boolean;
+  /** Whether a read would return at once. */
+  isReadable?(fd: number): boolean;
   /** setsockopt(TCP_NOTSENT_LOWAT). The connections of a listening socket inherit it. */
   limitUnsent?(fd: number, size: number): number;
   /** Turns TCP keepalive on. */
@@ -76,6 +78,8 @@ const NO_SIGNAL = 0x4000;
 const NO_WAIT = 0x40;
 /** POLLOUT */
 const WRITABLE = 4;
+/** POLLIN */
+const READABLE = 1;
 /** IPPROTO_TCP and TCP_NOTSENT_LOWAT */
 const TCP = 6, UNSENT_LIMIT = 25;
 /** TCP_KEEPIDLE, TCP_KEEPINTVL and TCP_KEEPCNT */
@@ -175,6 +179,9 @@ function linuxLibc(
     optionValue[0] = value;
     return outcome(symbols.setsockopt(fd, level, option, optionBytes, optionBytes.length));
   };
+  // struct pollfd on a little-endian machine: int fd, short events, short revents.
+  const isReady = (fd: number, events: number): boolean =>
+    symbols.poll(new Uint8Array(Int32Array.of(fd, events).buffer), 1n, 0) as number > 0;
   const sendDatagram = (path: string, data: Uint8Array, flags: number): number => {
     const name = utf8(path.startsWith("@") ? `\0${path.slice(1)}` : path);
     if (name.length > UNIX_PATH_SIZE) return EINVAL;
@@ -205,8 +212,8 @@ function linuxLibc(
       const sent = Number(symbols.sendto(fd, data, data.length, NO_SIGNAL | NO_WAIT, data, 0));
       return sent < 0 ? -error() : sent;
     },
-    // struct pollfd on a little-endian machine: int fd, short events, short revents.
-    isWritable: (fd) => symbols.poll(new Uint8Array(Int32Array.of(fd, WRITABLE).buffer), 1n, 0) as number > 0,
+    isWritable: (fd) => isReady(fd, WRITABLE),
+    isReadable: (fd) => isReady(fd, READABLE),
     limitUnsent: (fd, size) => setOption(fd, TCP, UNSENT_LIMIT, size),
     keepAlive: (fd, idleSeconds, intervalSeconds, probeCount) =>
       setOption(fd, TCP, KEEP_IDLE, idleSeconds) || setOption(fd, TCP, KEEP_INTERVAL, intervalSeconds) ||

@@ -6,7 +6,7 @@ import { TimeAccount } from "./time_account.ts";
 
 /**
  * Bun continues five handshakes per event-loop iteration, the newest first. If more than that began, the older ones would
- * starve until their timeout. The fifth is left for catching up, and for the connections that this thread dials.
+ * starve until their timeout. The fifth is left for the connections that this thread dials.
  */
 export const HANDSHAKES_PER_ITERATION = 4;
 /** Handshakes of one lane that have had their turn, and wait in the scheduler for CPU time. They might all begin at once. */
@@ -66,8 +66,8 @@ export class HandshakeQueue {
   /** The last source that arrived after this iteration's turns were used. It is in no lane yet. */
   #newest: HandshakeSource | undefined = undefined;
   #turnsLeft = HANDSHAKES_PER_ITERATION;
-  /** A turn pays for one read. A second hello, or a flight in several packets, takes a turn of the next iteration. */
-  #extraReadCount = 0;
+  /** The handshakes that the runtime has continued in this iteration. */
+  #readCount = 0;
   #isIterationDeferred = false;
 
   /** As `Scheduler.of`: all listeners of a thread share the queue. */
@@ -110,9 +110,10 @@ export class HandshakeQueue {
     const newest = this.#newest;
     this.#newest = undefined;
     this.#isIterationDeferred = false;
-    // One always remains, or clients that trickle their handshakes could stop the queue.
-    this.#turnsLeft = Math.max(1, HANDSHAKES_PER_ITERATION - this.#extraReadCount);
-    this.#extraReadCount = 0;
+    // A runtime that has used its whole allowance may have a backlog, as when many clients respond at once. It must catch up
+    // first. One turn remains, or clients that trickle their handshakes could stop the queue.
+    this.#turnsLeft = this.#readCount > HANDSHAKES_PER_ITERATION ? 1 : HANDSHAKES_PER_ITERATION;
+    this.#readCount = 0;
     if (newest !== undefined) {
       const lane = this.#lanes[newest.lane];
       if (lane.isOpen && this.#turnsLeft > 1) this.#giveTurn(newest);
@@ -156,7 +157,7 @@ export class HandshakeQueue {
 
   /** False: the handshake has ended at once, usually because its client had left, so the runtime has nothing to continue. */
   #beginNext(source: HandshakeSource): boolean {
-    let isOverdue = false, isPending = true, readCount = 0;
+    let isOverdue = false, isPending = true;
     const forget = (): void => {
       timer.cancel();
       if (isOverdue) source.overdueCount--;
@@ -169,7 +170,8 @@ export class HandshakeQueue {
       timer = this.#clock.after(HANDSHAKE_IGNORED_MS - HANDSHAKE_OVERDUE_MS, forget);
     });
     source.waiting.shift()!(forget, () => {
-      if (++readCount > 1) this.#extraReadCount++;
+      this.#readCount++;
+      this.#deferIteration();
     });
     source.isQueued = false;
     this.#enqueue(source);

@@ -111,6 +111,17 @@ test("a handshake that needs many reads slows the queue for one iteration, but d
   expect(begun).toEqual([8, 9, 10, 11]);
 });
 
+test("while the runtime has a backlog of handshakes to continue, only one begins per iteration", async () => {
+  const clock = new ManualClock(), reads: (() => void)[] = [];
+  for (let i = 0; i < 100; i++) {
+    HandshakeQueue.of(clock).add(new HandshakeSource("clients"), (_onEnd, onRead) => reads.push(onRead!));
+  }
+  await clock.turn();
+  for (const read of reads.splice(0).slice(0, 5)) read();
+  await clock.turn();
+  expect(reads.length).toBe(1);
+});
+
 test("clients that have left take no turn", () => {
   const queue = HandshakeQueue.of(new ManualClock());
   let count = 0;

@@ -26,6 +26,10 @@ export function setKeepAlive(socket: Pick<Bun.Socket, "setKeepAlive">, keepAlive
   socket.setKeepAlive(true, idleMs + intervalMs * probeCount - RUNTIME_PROBING_MS);
 }
 
+export function hasUnreadInput(socket: object): boolean {
+  return libc?.isReadable?.(descriptorOf(socket)) === true;
+}
+
 /** Missing from the published types. A closed socket has the descriptor -1. */
 export function descriptorOf(socket: object): number {
   return (socket as { readonly fd: number }).fd;

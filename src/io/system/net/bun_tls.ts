@@ -19,7 +19,7 @@ import {
   type TlsServer,
   type TlsSettings,
 } from "../../net.ts";
-import { descriptorOf } from "./bun_options.ts";
+import { descriptorOf, hasUnreadInput } from "./bun_options.ts";
 import { BunStream, HANDLER, NO_OWNER, type Socket, type SocketOwner } from "./bun_stream.ts";
 import { systemClock } from "../clock.ts";
 import { type DialTarget, hostOptions, tlsServerName } from "./address.ts";
@@ -171,8 +171,11 @@ class ServerHandshake implements SocketOwner {
   }
 
   #limit(ms: number): Timer {
-    const late = () => this.#refuse("", new TlsError("ETIMEDOUT", "the client did not finish its handshake in time"));
-    return systemClock.after(ms, late);
+    return systemClock.after(ms, () => {
+      // The client has done its part, and waits for the runtime, which continues only a few handshakes per iteration.
+      if (this.#onRead !== undefined && hasUnreadInput(this.#secured ?? this.#socket)) this.#timer = this.#limit(ms);
+      else this.#refuse("", new TlsError("ETIMEDOUT", "the client did not finish its handshake in time"));
+    });
   }
 
   /** The handlers live as long as the connection, so they must not capture its first record. */
@@ -212,6 +215,7 @@ class ServerHandshake implements SocketOwner {
   #finish(socket: Socket, settings: TlsSettings, isComplete: boolean, error: Error | null | undefined): void {
     // The runtime may call this from inside `upgradeTLS`.
     this.#secured = socket;
+    this.#onRead = undefined;
     const serverName = socket.getServername() ?? "";
     if (!isComplete) return this.#refuse(serverName, tlsErrorOf(error, socket));
     const security = securityOf(socket, serverName);
