@@ -65,12 +65,12 @@ async function start(urlCount: number, isGrpc: boolean, options: CallerOptions =
 }
 
 describe.each([[1, true], [1, false], [3, true], [3, false]])("with %d URLs (gRPC: %p)", (urlCount, isGrpc) => {
-  test("a write after a quiet time is not passed by a later one", async () => {
-    const { etcd, cluster, values } = await start(urlCount, isGrpc);
+  test("a write after a quiet time is not passed by a later read or write", async () => {
+    const { etcd, cluster, requests } = await start(urlCount, isGrpc);
     cluster.sendsHeartbeats = false;
     await advance(6000);
     await Promise.all([etcd.put("k", "running"), etcd.get("a").then(() => etcd.put("k", "done")), advance(100)]);
-    expect(values()).toEqual(["running", "done"]);
+    expect(requests.filter((name) => name !== "Check")).toEqual(["running", "Range", "done"]);
   });
 
   test("a put that waits for its lease is passed only by writes of other keys", async () => {
@@ -121,7 +121,7 @@ describe.each([[1, true], [1, false], [3, true], [3, false]])("with %d URLs (gRP
   test("a client that writes now and then sends no probe", async () => {
     const { etcd, requests } = await start(urlCount, isGrpc);
     for (const value of ["1", "2", "3"]) {
-      await Promise.all([etcd.put("k", value), advance(urlCount === 1 || isGrpc ? 8000 : 4000)]);
+      await Promise.all([etcd.put("k", value), advance(urlCount === 1 ? 8000 : 4000)]);
     }
     expect(requests).toEqual(["1", "2", "3"]);
   });

@@ -10,6 +10,7 @@ import {
   HealthCheckResponseSchema,
 } from "../../gen/grpc/health/v1/health_pb.ts";
 import type { Member } from "../../member/mod.ts";
+import { BudgetShare } from "../../transport/admission/mod.ts";
 import { type Call, Code, RpcError } from "../../transport/rpc/call/mod.ts";
 import { ApiError, completion, fromMember } from "../errors.ts";
 import { implement } from "../implement.ts";
@@ -42,8 +43,12 @@ export const healthService = implement(
       async *handle({ service }, { call, frequent }) {
         if (service === "heartbeats") frequent.add(call, HEARTBEAT);
         else yield service === "" ? SERVING : { status: ServingStatus.SERVICE_UNKNOWN };
+        // Each idle client holds one, and it cannot be refused. So it must not use up the limits on open calls.
+        const share = call.budget instanceof BudgetShare ? call.budget : undefined;
+        share?.endCall(0);
         // The protocol keeps the stream open even for an unknown service, which might be registered later.
         await new Wakeup(call).wait();
+        share?.tryBeginCall(0);
       },
     },
   },

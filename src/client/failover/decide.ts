@@ -3,6 +3,7 @@
  * applies counts. Without one, nothing happens.
  *
  *     a call with    if                                                                     action
+ *     any URLs       it is a read behind a write that waits for a probe                     wait, unless that is late
  *     one URL        it needs no quorum                                                     send
  *                    its gRPC connection has had neither a response nor a heartbeat         suspect that
  *                    the suspect is silent, or has no leader                                wait, for up to two elections
@@ -17,7 +18,7 @@
  *     on trial       it has failed, or nothing is suspected                                 close
  *     retired        it has no calls                                                        close
  *     unsuspected    a response or heartbeat is overdue                                     suspect
- *                    it is the current one, and has become idle                             ask for heartbeats
+ *                    it is the only one, and has become idle                                ask for heartbeats
  *     suspected      it serves                                                              keep, and repeat stray calls
  *                    no call needs it                                                       keep
  *                    a rival serves                                                         challenge: probe both again
@@ -72,13 +73,20 @@ export function decide<Own extends Link>(subject: WaitingCall | Own, view: View<
   if (isUseless) return act("close", link);
   if (suspicion) return forSuspect(link, suspicion, view);
   if (isOverdue(link, view)) return act("suspect", link);
-  const isIdle = link === view.current && link.calls.size === 0 && link.askedMs === Infinity &&
+  const isIdle = role === "endpoint" && view.endpoints.length === 1 && link.calls.size === 0 &&
+    link.askedMs === Infinity &&
     view.nowMs >= Math.max(link.usedMs, link.lastProbe.endedMs) + ELECTION_MS;
   return act("listen", isIdle && link.transport.canListen && link);
 }
 
-function forCall<Own extends Link>({ need, sinceMs }: WaitingCall, view: View<Own>): Action<Own> | undefined {
+function forCall<Own extends Link>(
+  { need, isFollowing, sinceMs }: WaitingCall,
+  view: View<Own>,
+): Action<Own> | undefined {
   const { current, endpoints, nowMs } = view, { transport, suspicion, isTrusted } = current;
+  // A program that awaits a read between two writes would otherwise have both writes in flight together.
+  const isProbing = current.askedMs < Infinity && current.lastProbe.outcome === "serving" && !isLate(current, nowMs);
+  if (isFollowing) return act("send", !isProbing && current);
   const first = (state: Probe["outcome"]) => endpoints.find((link) => stateOf(link, sinceMs) === state);
   const probe = act("probe", nextToProbe(endpoints, sinceMs, nowMs, STEP_MS, STEP_MS));
   if (endpoints.length === 1 && (need === "connection" || transport.trustMs === undefined)) {

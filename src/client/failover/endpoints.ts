@@ -76,9 +76,11 @@ export class Endpoints implements Supervisor {
   /** Waits until `transport` meets the need of a call. Undefined: it does. Rejects with an EtcdError. */
   reach(need: Need, signal: AbortSignal | undefined, timeoutMs: number): Promise<void> | undefined {
     const current = this.#current, waiters = this.#waiters;
-    const isSound = need === "connection" || (waiters.size === 0 && !current.suspicion && current.isTrusted);
-    if (isSound && current.isConnected !== false) return undefined;
-    const call = { need, sinceMs: this.now(), untilMs: performance.now() + timeoutMs };
+    const isConnected = current.isConnected !== false, isFollowing = isConnected && need === "connection";
+    if (waiters.size === 0 && (isFollowing || (isConnected && !current.suspicion && current.isTrusted))) {
+      return undefined;
+    }
+    const call = { need, isFollowing, sinceMs: this.now(), untilMs: performance.now() + timeoutMs };
     if (this.count === 1 && waiters.size === 0 && decide(call, this.#view())?.kind === "send") return undefined;
     let waiter!: Waiter;
     const settled = new Promise<void>((resolve, reject) => {
@@ -137,7 +139,7 @@ export class Endpoints implements Supervisor {
     }
     for (const link of this.#links) {
       const isAtRest = link.role === "endpoint" && link.owedMs === Infinity && !link.suspicion;
-      const willListen = link === this.#current && link.transport.canListen;
+      const willListen = this.count === 1 && link.transport.canListen;
       if (!isAtRest || willListen || link.calls.size + this.#waiters.size > 0) this.supervise(link);
     }
     this.#timer?.[this.#waiters.size > 0 ? "ref" : "unref"]?.();

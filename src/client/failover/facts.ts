@@ -25,6 +25,8 @@ export type Need = "connection" | "response" | "quorum";
 
 export interface WaitingCall {
   readonly need: Need;
+  /** It could be sent, but earlier calls wait. */
+  readonly isFollowing: boolean;
   readonly sinceMs: number;
 }
 

@@ -7,6 +7,7 @@
  * 2. An idle client sends no probe while its member sends heartbeats. etcd sends none, so there an idle watch causes probes.
  * 3. No call waits that the member could serve or refuse at once, with one exception. A write that reaches a silent member can
  *    neither complete nor be repeated, so it may wait for one probe on a quiet connection that gets no heartbeats.
+ *    Reads wait with it, so that the program sees the same order as without the probe.
  *
  * Read in this order: facts, decide, patience, probe, hedged_call, connection, endpoints, write_order, attempt.
  */
