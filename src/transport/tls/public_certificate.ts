@@ -31,7 +31,10 @@ export function publicNameConditions(
   // A wildcard in the list can cover a member's name by accident, just as one in the certificate can.
   const isIntended = (host: string): boolean =>
     publicNames.some((name) => !name.startsWith("*") && matchesName(name, host));
-  const overlapping = derivedNames.filter((host) => isPublic(host, certificate, publicNames) && !isIntended(host));
+  const covered = certificate.dnsNames.filter((host) => derivedNames.some((name) => matchesName(name, host)));
+  const overlapping = [...new Set([...derivedNames, ...covered])].filter((host) =>
+    isPublic(host, certificate, publicNames) && !isIntended(host)
+  );
   const uncovered = publicNames
     .filter((name) => !isForHost(certificate, name) && !certificate.dnsNames.some((own) => matchesName(name, own)));
   return [

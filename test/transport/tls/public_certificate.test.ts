@@ -10,6 +10,7 @@ const certificate = readCertificate(certificatesIn(issued.certificate)[0]);
 
 test.each<[string[], string, string[]]>([
   [[], "db1.example.com", ["PUBLIC_CERTIFICATE_OVERLAPS"]],
+  [[], "*.example.org", ["PUBLIC_CERTIFICATE_OVERLAPS"]],
   [[], "db1.internal.example.com", []],
   [["app.example.com"], "db1.example.com", []],
   [["DB1.example.com"], "db1.example.com", []],
