@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { ConnectTransport } from "../../src/client/connect_transport.ts";
 import { GrpcTransport } from "../../src/client/grpc/mod.ts";
 import { Client, type Transport } from "../../src/client/mod.ts";
+import { Budget } from "../../src/transport/admission/mod.ts";
 import { until } from "../harness/until.ts";
 import { startServer } from "../http/support.ts";
 import { execute } from "../processes/execute.ts";
@@ -47,3 +48,16 @@ test.concurrent(
   },
   30_000,
 );
+
+test.concurrent("the heartbeats of idle connections do not count as open calls", async () => {
+  const limited = await startServer({ budget: new Budget(undefined, { clientCallsMax: 1 }) });
+  const transport = new GrpcTransport(limited.url), etcd = new Client([transport], {});
+  try {
+    await etcd.get("a");
+    await new Promise<void>((resolve) => transport.listen(resolve));
+    expect(await etcd.put("a", "")).toBeGreaterThan(0);
+  } finally {
+    await etcd.close();
+    await limited.stop();
+  }
+}, 30_000);

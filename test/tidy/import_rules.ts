@@ -178,7 +178,10 @@ export const RULES: Readonly<Record<string, Rule>> = {
   client: { imports: ["base", "client/messages", "client/messages/gen/paths"], isAtEdge: "browser" },
   "client/messages": { imports: ["base"] },
   "client/messages/gen/paths": { imports: [] },
-  "client/grpc": { imports: ["base", "client", "client/messages", "transport/rpc/common"], isAtEdge: true },
+  "client/grpc": {
+    imports: ["base", "client", "client/messages", "client/messages/gen/paths", "transport/rpc/common"],
+    isAtEdge: true,
+  },
   "server/proxy/tcp": { imports: ["base", "io"] },
   "server/proxy/grpc": {
     imports: ["base", "io", ...RPC, "gen", "transport/wire", "api", "client", "client/messages"],

@@ -119,7 +119,7 @@ function forSuspect<Own extends Link>(link: Own, suspicion: Suspicion, view: Vie
     const marginMs = STEP_MS + MARGIN * Math.max(rival.lastProbe.latencyMs, usualMs);
     if (rival.lastProbe === challenge.probe || nowMs < challenge.sinceMs + marginMs) return undefined;
     const isReading = state !== "refusing" && link.readCount > challenge.readCount;
-    return isReading ? act("keep", link) : act("leave", rival, expiredCalls(link, nowMs));
+    return isReading ? act("keep", link) : act("leave", rival, expiredCalls(link, view));
   }
   // The rival's probe may have waited for a handshake, or for an election that has also cured the suspect.
   if (serving.length > 0) return act("challenge", serving[0]);
@@ -127,7 +127,7 @@ function forSuspect<Own extends Link>(link: Own, suspicion: Suspicion, view: Vie
   // Without a quorum, a member that refuses still serves serializable reads.
   const isLost = state === "unreachable" && others.every((other) => stateOf(other, sinceMs));
   const refusing = isLost && others.find((other) => stateOf(other, sinceMs) === "refusing");
-  if (refusing) return act("leave", refusing, expiredCalls(link, nowMs));
+  if (refusing) return act("leave", refusing, expiredCalls(link, view));
 
   // A load balancer may not have noticed the failure yet, so trials are repeated, at a growing interval.
   const intervalMs = trialCount === 0 ? ELECTION_MS : Math.min(IDLE_MS, SUSPICION_MS + (nowMs - sinceMs) / 8);

@@ -27,11 +27,13 @@ export function isOverdue(link: Link, { nowMs, expectsHeartbeats }: View): boole
 }
 
 /** Another connection serves: the calls that have waited here for longer than their patience, or were never sent. */
-export function expiredCalls(link: Link, nowMs: number): OpenCall[] {
-  const longMs = longPatience(link);
-  return [...link.calls].filter((open) =>
-    open.call.isUnsent?.() || nowMs >= open.sinceMs + open.uploadMs + (open.listener.patienceMs ?? longMs(open))
-  );
+export function expiredCalls(link: Link, { nowMs, endpoints }: View): OpenCall[] {
+  const longMs = longPatience(link), isBalanced = link.transport.isSpread && endpoints.length === 1;
+  return [...link.calls].filter((open) => {
+    const { call, sinceMs, uploadMs, listener: { patienceMs = longMs(open), silenceMsMax } } = open;
+    // A stream whose heartbeats arrive is at another member than the silent calls of its pool.
+    return call.isUnsent?.() || nowMs >= sinceMs + uploadMs + (isBalanced && silenceMsMax ? IDLE_MS : patienceMs);
+  });
 }
 
 /** A probe through a pool has succeeded: the calls that are so late that they may have reached another, silent member. */

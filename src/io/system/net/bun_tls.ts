@@ -1,8 +1,7 @@
 /** TLS on sockets of Bun: the handshakes of both sides, at whose end there is a `BunStream`. */
 
 import { writeSync } from "node:fs";
-import { createSecureContext } from "node:tls";
-import { concatBytes, EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
+import { concatBytes, EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HTTP_HEADER_TIMEOUT_MS } from "../../../base/limits.ts";
 import { TLS_HANDSHAKE_TIMEOUT_MS } from "./limits.ts";
 import type { Timer } from "../../clock.ts";
@@ -21,6 +20,7 @@ import {
 } from "../../net.ts";
 import { descriptorOf, hasUnreadInput } from "./bun_options.ts";
 import { BunStream, HANDLER, NO_OWNER, type Socket, type SocketOwner } from "./bun_stream.ts";
+import { contextOf, optionsOf, protocolList } from "./bun_tls_settings.ts";
 import { systemClock } from "../clock.ts";
 import { type DialTarget, hostOptions, tlsServerName } from "./address.ts";
 import { readClientHello } from "./client_hello.ts";
@@ -34,27 +34,8 @@ const HANDSHAKE_RECORD = 0x16;
 const RECORD_HEADER_SIZE = 5;
 const RECORD_SIZE_MAX = RECORD_HEADER_SIZE + 2 ** 14 + 256;
 
-/** OpenSSL's SSL_OP_NO_TICKET. A ticket of a port that demands no certificate would be accepted by one that does. */
-const NO_TICKETS = 0x4000;
-
 /** Time for the other side to read an alert and close. A reset before that could reach its next write first and hide the alert. */
 const ALERT_LINGER_MS = 1000;
-
-/** The runtime's defaults plus P-521 and Ed25519, which Go accepts and `--auto-tls` uses. SHA-1 is left out, as in Go. */
-const SIGNATURE_ALGORITHMS = [
-  "ecdsa_secp256r1_sha256",
-  "ecdsa_secp384r1_sha384",
-  "ecdsa_secp521r1_sha512",
-  "ed25519",
-  "rsa_pss_rsae_sha256",
-  "rsa_pss_rsae_sha384",
-  "rsa_pss_rsae_sha512",
-  "rsa_pkcs1_sha256",
-  "rsa_pkcs1_sha384",
-  "rsa_pkcs1_sha512",
-].join(":");
-
-const VERSIONS = { "1.2": 0x0303, "1.3": 0x0304 } as const;
 
 /** What `upgradeTLS` takes for a server. The published types know only its use for clients. */
 interface ServerUpgrade {
@@ -421,39 +402,6 @@ function secureHandler({ onHandshake, onKey, onAlert }: SecureEvents): Bun.Socke
       socket.data.fail(reason);
     },
   };
-}
-
-const contexts = new WeakMap<TlsSettings, unknown>();
-
-/**
- * The runtime's context, which connections share. Given the settings themselves, `upgradeTLS` would parse the key and the CA
- * bundle again for each connection, and keep a copy with it: 7 ms for a system's bundle.
- */
-function contextOf(settings: TlsSettings): unknown {
-  if (!contexts.has(settings)) {
-    const versions = { minVersion: `TLSv${settings.versionMin}`, maxVersion: `TLSv${settings.versionMax}` } as const;
-    contexts.set(settings, createSecureContext({ ...optionsOf(settings), ...versions }).context);
-  }
-  return contexts.get(settings);
-}
-
-function optionsOf(settings: TlsSettings): Record<string, unknown> {
-  const { certificate, key, caBundle, versionMin, versionMax, ciphers } = settings;
-  return {
-    cert: certificate,
-    key,
-    ca: caBundle,
-    minVersion: VERSIONS[versionMin],
-    maxVersion: VERSIONS[versionMax],
-    ciphers,
-    sigalgs: SIGNATURE_ALGORITHMS,
-    secureOptions: NO_TICKETS,
-  };
-}
-
-/** ALPN's list: each name behind its length. */
-function protocolList(names: readonly string[]): Uint8Array {
-  return utf8(names.map((name) => String.fromCharCode(name.length) + name).join(""));
 }
 
 function securityOf(socket: Socket, serverName: string): StreamSecurity {

@@ -4,7 +4,7 @@
  * every read and write.
  *
  * Read: address, limits; node_net, node_stream, node_tls; bun_net, bun_options, bun_dial_limit, bun_stream, bun_tls,
- * tls_chain, tls_alert.
+ * bun_tls_settings, tls_chain, tls_alert.
  */
 
 import type { Network } from "../../net.ts";
