@@ -1,20 +1,5 @@
 /**
- * The fields of a line:
- *
- *     ts, ms            when the request ended, in UTC; its latency
- *     remote            the client's address
- *     code, revision    the result: a gRPC status, and the revision of the response
- *     user, proof       empty if anonymous; "simple token", "jwt", "oidc", "certificate", "guest" or "none"
- *     method            the gRPC method, whichever protocol was used
- *     keys              each operation (`do`) on `key`, or up to `end`; `key64` and `end64` if they are not UTF-8
- *     keySize           of a key over 1 KiB, which is truncated
- *     keysLeftOut       the operations after 8 KiB of keys, up to 512
- *     about             the user, role, lease, member, revision or action concerned
- *     handshake, name   the port that rejected a handshake; the certificate's common name
- *     leftOut           in a sampled line: how many of its kind were not recorded since the last one
- *     unheard           the client disconnected before the result
- *
- * `keys` lists both branches of a transaction.
+ * Writes the line of one call. Its fields are documented under "Audit log" in docs/access-control.md.
  * Recording adds about a fifth to a write's CPU time, and almost nothing to a read's.
  */
 import type { AuditLog, SampledKind } from "../../../io/audit.ts";
