@@ -17,7 +17,7 @@ export function methodsPage(contracts: readonly string[]): string {
   const services = Map.groupBy(declaredMethods.values(), ({ path }) => path.split("/")[1]);
   let text = `# The API, by protocol
 
-One port serves every method in four ways. The messages are in the files below [proto](../../proto), which \`keelson proto DIR\` writes; \`grpcurl\` and other tools
+One port serves every method over gRPC, Connect and gRPC-Web. The JSON gateway serves those that have a path in its column. The messages are in the files below [proto](../../proto), which \`keelson proto DIR\` writes; \`grpcurl\` and other tools
 can ask the server for them.
 
 | protocol | request |
@@ -25,7 +25,7 @@ can ask the server for them.
 | gRPC | \`/etcdserverpb.KV/Range\` over HTTP/2: what etcd's clients speak |
 | Connect | \`POST /etcdserverpb.KV/Range\` with JSON or protobuf, from browsers and anything else that speaks HTTP |
 | gRPC-Web | the same path, with gRPC's messages |
-| JSON gateway | \`POST /v3/kv/range\`, with bytes in base64: the last column |
+| JSON gateway | \`POST /v3/kv/range\`, with bytes in base64 |
 
 "Who" is the permission required once authentication is enabled; "by request" depends on the keys in the request. Streaming requests need HTTP/2, so browsers use \`keelson.v1\`.
 `;
