@@ -60,6 +60,16 @@ test("every link leads to a file, and to a heading where it names one", () => {
   expect(missing(ALL, /\]\((?!https?:)([^)\s]+)\)/g, isThere)).toEqual([]);
 });
 
+test("the manual sends no reader to a source file", () => {
+  expect(missing(["README.md", ...DOCS], /\]\(([^)\s#]+)/g, (path) => !/\.tsx?$/.test(path))).toEqual([]);
+});
+
+test("the page on protocols counts the RPCs of the reference", () => {
+  const methods = texts.get("docs/reference/api.md")!.match(/^\| `\w+` .*/gm)!;
+  const counts = /all (\d+) RPCs.*? has (\d+) of them/.exec(texts.get("docs/protocols.md")!.replaceAll("\n", " "));
+  expect(counts?.slice(1).map(Number)).toEqual([methods.length, methods.filter((row) => row.includes("`/v3/")).length]);
+});
+
 test("README leads to every page of docs", () => {
   expect(DOCS.filter((page) => !texts.get("README.md")!.includes(`](${page})`))).toEqual([]);
 });
