@@ -140,10 +140,16 @@ const IMPORT: Command = {
   name: "import",
   group: "Key-value",
   argumentsUsage: "<file>",
-  summary: "Writes the keys of an export file into the cluster",
-  examples: ["import acme.export", "import acme.export --prefix /acme-copy/ --prune --yes"],
-  description: "Checks a file in a format of 'export', shows how the cluster differs from it and asks, then creates\n" +
-    "and updates keys as 'rollback' does. Keys that the file lacks are kept, unless --prune is set.",
+  summary: "Writes the keys of a file into the cluster",
+  examples: [
+    "import acme.export",
+    "import acme.export --prefix /acme-copy/ --prune --yes",
+    "import settings.yaml --prefix /app/",
+  ],
+  description: "Checks a file, shows how the cluster differs from it and asks, then creates\n" +
+    "and updates keys as 'rollback' does. Keys that the file lacks are kept, unless --prune is set.\n" +
+    "Reads the formats of 'export', a flat JSON or YAML map, and the output of 'etcdctl get -w json'\n" +
+    "and 'consul kv export'.",
   completes: ["file"],
   argumentCount: 1,
   flags: [
@@ -151,7 +157,7 @@ const IMPORT: Command = {
       name: "prefix",
       kind: "string",
       defaultValue: "",
-      usage: "replace the exported prefix with this one; write any byte as \\xNN",
+      usage: "replace the exported prefix with this one, or prepend it if the file has none; write any byte as \\xNN",
       completes: "key",
     },
     { name: "prune", kind: "bool", defaultValue: false, usage: "delete the keys of the prefix that the file lacks" },

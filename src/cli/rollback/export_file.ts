@@ -13,8 +13,10 @@ import { RangeRequest, RangeResponse } from "../../client/messages/mod.ts";
 import type { Stored } from "../../client/rollback/mod.ts";
 import type { Disk, File } from "../../io/disk.ts";
 import { CommandError } from "../../terminal/command_line/mod.ts";
+import { type Foreign, parseForeign } from "./foreign_formats.ts";
 import { type FileKind, FrameReader, FrameWriter, inFrames } from "./frames.ts";
 import { beginsExport, parseText, readText, textFormatOf, writeText } from "./text_export.ts";
+import { TextReader } from "./text_reader.ts";
 
 const EXPORT: FileKind = {
   name: "keelson export ",
@@ -50,7 +52,8 @@ export async function isExport(disk: Disk, path: string): Promise<boolean> {
     const head = new Uint8Array(HEAD_SIZE), size = await file.read(head, 0);
     const format = textFormatOf(path);
     if (format !== undefined && size === HEAD_SIZE && beginsExport(format, utf8Text(head))) return true;
-    return Boolean(await openExport(file));
+    // A user's own map or dump can be imported, but `export` must not replace it.
+    return (await openExport(file)).foreign === undefined;
   } catch (error) {
     if (error instanceof CommandError) return false;
     throw error;
@@ -115,6 +118,8 @@ export interface OpenExport {
   readonly prefix: Uint8Array;
   /** A text has none. */
   readonly revision?: number;
+  /** Set if the file is not in a format of `export`. Its prefix is then empty. */
+  readonly foreign?: Foreign;
   /** In key order. */
   pages(): AsyncIterable<readonly Stored[]> | Iterable<readonly Stored[]>;
 }
@@ -128,7 +133,9 @@ export async function openExport(file: File): Promise<OpenExport> {
       pages: () => readExport(file),
     };
   }
-  const { prefix, keys } = parseText(file.path, format, await readText(file));
+  const reader = new TextReader(file.path, format, await readText(file)), foreign = parseForeign(reader);
+  if (foreign !== undefined) return { prefix: new Uint8Array(0), foreign, pages: () => [foreign.keys] };
+  const { prefix, keys } = parseText(reader);
   return { prefix, pages: () => [keys] };
 }
 

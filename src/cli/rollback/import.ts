@@ -1,11 +1,12 @@
 /** `keelson import`. */
 
 import { existsSync, statSync } from "node:fs";
-import { concatBytes, latin1 } from "../../base/bytes.ts";
+import { concatBytes, latin1, startsWith } from "../../base/bytes.ts";
+import { keyText } from "../../base/text/key_text.ts";
 import { abortError } from "../../client/mod.ts";
 import type { File } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/mod.ts";
-import type { Source } from "../../client/rollback/mod.ts";
+import type { Source, Stored } from "../../client/rollback/mod.ts";
 import type { Session } from "../../connection/mod.ts";
 import { badArguments, type Invocation } from "../../terminal/command_line/mod.ts";
 import { prefixName, readPrefix, readWriteOptions } from "./arguments.ts";
@@ -14,6 +15,8 @@ import { asCommandError } from "./failure.ts";
 import { openCluster } from "./origin.ts";
 import { reconcile } from "./reconcile.ts";
 import { sourceTask } from "./tasks.ts";
+
+const SLASH = 0x2f;
 
 export async function importFile(invocation: Invocation): Promise<number> {
   const { flags, arguments: [path] } = invocation;
@@ -26,7 +29,13 @@ export async function importFile(invocation: Invocation): Promise<number> {
   let session: Session | undefined;
   try {
     file = await systemDisk.open(path);
-    const head = await openExport(file);
+    const head = await openExport(file), { foreign } = head;
+    if (foreign !== undefined && newPrefix === undefined && flags.boolean("prune")) {
+      throw badArguments(
+        `${path} (${foreign.name}) names no prefix, so it is unclear which keys --prune should delete\n` +
+          "Omit --prune, or add --prefix, which is put before each key.",
+      );
+    }
     const prefix = newPrefix ?? head.prefix;
     const revision = head.revision === undefined ? "" : ` at revision ${head.revision}`;
     session = await openCluster(invocation);
@@ -35,14 +44,18 @@ export async function importFile(invocation: Invocation): Promise<number> {
       session,
       sourceTask(session, {
         ...options,
-        title: `Import of ${path} (${prefixName(head.prefix)}${revision})` +
+        title: `Import of ${path} (${foreign?.name ?? prefixName(head.prefix)}${revision})` +
           (newPrefix === undefined ? "" : ` into ${prefixName(newPrefix)}`),
-        prefix,
+        prefix: newPrefix ?? (foreign === undefined ? prefix : commonFolder(foreign.keys)),
         source: fileSource(head, prefix),
         keepsOtherKeys: !flags.boolean("prune"),
         isFile: true,
         hasOwnPrefix: newPrefix === undefined,
-        doubts: newPrefix === undefined ? [] : doubtsOf(head.prefix, newPrefix),
+        doubts: [
+          ...foreign?.doubts ?? [],
+          ...newPrefix ? doubtsOf(head.prefix, newPrefix) : [],
+          ...newPrefix && foreign ? joinDoubts(newPrefix, foreign.keys) : [],
+        ],
       }),
     );
   } catch (error) {
@@ -61,6 +74,24 @@ function doubtsOf(exported: Uint8Array, prefix: Uint8Array): string[] {
   }
   const isUnset = (name: string): boolean => name === "/" || name.includes("//");
   return isUnset(wanted) && !isUnset(old) ? [`The prefix ${text} looks like that of an unset shell variable.`] : [];
+}
+
+/** Whether putting `prefix` before the keys gives names that the user is unlikely to want. */
+function joinDoubts(prefix: Uint8Array, keys: readonly Stored[]): string[] {
+  const endsInSlash = prefix.at(-1) === SLASH, endsInWord = /[a-z\d]$/i.test(latin1(prefix));
+  const odd = keys.find(({ key }) => startsWith(key, prefix) || (key[0] === SLASH ? endsInSlash : endsInWord));
+  if (odd === undefined) return [];
+  const joined = keyText(concatBytes([prefix, odd.key]));
+  return [`--prefix is put before each key of this file, so ${keyText(odd.key)} would become ${joined}.`];
+}
+
+/** The longest prefix of the sorted keys that ends in "/". The import reads no other keys, and needs no permission for them. */
+function commonFolder(keys: readonly Stored[]): Uint8Array {
+  if (keys.length === 0) return new Uint8Array(0);
+  const first = keys[0].key, last = keys.at(-1)!.key;
+  let size = 0;
+  for (let i = 0; i < first.length && first[i] === last[i]; i++) if (first[i] === SLASH) size = i + 1;
+  return first.subarray(0, size);
 }
 
 function fileSource(exported: OpenExport, prefix: Uint8Array): Source {

@@ -8,7 +8,7 @@
  * 3. A printed command holds no password or token.
  * 4. A plan file exists only once its name has been printed.
  *
- * Read: commands, rollback, tasks, reconcile; frames, export_file, text_export, plan_file.
+ * Read: commands, rollback, tasks, reconcile; frames, export_file, text_reader, text_export, foreign_formats, plan_file.
  */
 
 export { ROLLBACK_COMMANDS } from "./commands.ts";

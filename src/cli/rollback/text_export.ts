@@ -8,18 +8,17 @@
  *       /acme/leader: { text: web-1, lease: 694d7b3c2f1e0a05 }
  *
  * Keys are written as `keyText` does, and a lease in hexadecimal. A value is the text that stands in the file: 1.10 and
- * `no` are not converted. Both formats are read by the YAML parser, which knows lines and keeps duplicate keys.
+ * `no` are not converted.
  */
 
-import { isAlias, isMap, isScalar, LineCounter, type Node, parseDocument, stringify, type YAMLMap } from "yaml";
-import { compareBytes, latin1, startsWith, utf8 } from "../../base/bytes.ts";
+import { isMap, isScalar, type Node, stringify } from "yaml";
+import { latin1, startsWith, utf8 } from "../../base/bytes.ts";
 import { keyBytes, keyText } from "../../base/text/key_text.ts";
 import { formatSize } from "../../base/text/size.ts";
 import type { Stored } from "../../client/rollback/mod.ts";
 import type { File } from "../../io/disk.ts";
 import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
-
-export type TextFormat = "JSON" | "YAML";
+import { type Entry, type TextFormat, TextReader } from "./text_reader.ts";
 
 /** A text is parsed in memory, which takes up to a hundred times its size. */
 const TEXT_SIZE_MAX = 16_000_000;
@@ -27,17 +26,6 @@ const TOO_LARGE = `JSON and YAML exports are limited to ${formatSize(TEXT_SIZE_M
 
 /** Characters that editors drop or change. A value with one is written in base64. */
 const UNSAFE = /[^\P{Cc}\t\n\r]|[\u2028\u2029\ufeff\ufffe\uffff]/u;
-const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
-const JSON_LITERAL = /^(?:true|false|-?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?)$/;
-const JSON_ESCAPES = /\\["\\/bfnrtu]/g;
-const YAML_TAGS = { text: "tag:yaml.org,2002:str", binary: "tag:yaml.org,2002:binary" };
-
-/** For a line that cannot be parsed: causes that the parser's own message does not name. */
-const MISTAKES = [
-  [/^\s*```/, "remove the Markdown fence"],
-  [/^\s*\/[/*]/, "// and /* */ are not comments here"],
-  [/:\u00a0|^ *\u00a0/, "the line has a no-break space where a space belongs"],
-] as const;
 
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -78,7 +66,7 @@ export async function writeText(
 export function beginsExport(format: TextFormat, head: string): boolean {
   const [entries = ""] = (format === "JSON" ? /^[^]*(?=,\n {4}")/ : /^[^]*\n(?= {2}[^\s:])/).exec(head) ?? [];
   try {
-    return Boolean(parseText("", format, format === "JSON" ? `${entries}}}` : entries));
+    return Boolean(parseText(new TextReader("", format, format === "JSON" ? `${entries}}}` : entries)));
   } catch (error) {
     if (error instanceof CommandError) return false;
     throw error;
@@ -136,9 +124,7 @@ export async function readText(file: File): Promise<string> {
 }
 
 /** The keys are in order. Throws a CommandError that names the line. */
-export function parseText(path: string, format: TextFormat, text: string): { prefix: Uint8Array; keys: Stored[] } {
-  if (text.trim() === "") throw new CommandError(ExitCode.ERROR, `${path} is empty`);
-  const reader = new Reader(path, format, text);
+export function parseText(reader: TextReader): { prefix: Uint8Array; keys: Stored[] } {
   const top = reader.fields(reader.root, ["prefix", "keys"], 'an export has the fields "prefix" and "keys"');
   if (top.prefix === undefined || top.keys === undefined) {
     throw reader.error(reader.root, `the field "${top.prefix === undefined ? "prefix" : "keys"}" is missing`);
@@ -147,23 +133,19 @@ export function parseText(path: string, format: TextFormat, text: string): { pre
   if (isScalar(top.prefix) && top.prefix.type === "PLAIN" && ["", "~", "null"].includes(String(top.prefix.value))) {
     throw reader.error(top.prefix, 'the prefix is missing; for all keys, write ""');
   }
-  const prefix = keyBytes(reader.text(top.prefix, "the prefix")), seen = new Set<string>();
-  const keys = reader.pairs(top.keys, '"keys" must map each key to its value').map(([name, node]) => {
+  const prefix = keyBytes(reader.text(top.prefix, "the prefix"));
+  const keys = reader.pairs(top.keys, '"keys" must map each key to its value').map(([name, node]): Entry => {
     const key = keyBytes(reader.text(name, "a key"));
-    if (key.length === 0) throw reader.error(name, "a key is empty");
     if (!startsWith(key, prefix)) {
       throw reader.error(name, `${keyText(key)} does not have the prefix ${keyText(prefix)}`);
     }
-    if (seen.has(latin1(key))) throw reader.error(name, `${keyText(key)} appears twice`);
-    seen.add(latin1(key));
-    return { key, ...storedOf(reader, node, `the value of ${keyText(key)}`) };
+    return [name, { key, ...storedOf(reader, node, `the value of ${keyText(key)}`) }];
   });
-  return { prefix, keys: keys.sort((a, b) => compareBytes(a.key, b.key)) };
+  return { prefix, keys: reader.inOrder(keys) };
 }
 
-function storedOf(reader: Reader, node: Node, what: string): Omit<Stored, "key"> {
-  if (isScalar(node) && node.tag === YAML_TAGS.binary) return { value: reader.base64(node, what), lease: 0n };
-  if (!isMap(node)) return { value: utf8(reader.text(node, what)), lease: 0n };
+function storedOf(reader: TextReader, node: Node, what: string): Omit<Stored, "key"> {
+  if (!isMap(node)) return { value: reader.bytes(node, what), lease: 0n };
   const rule = `${what} must be a string, or have either "text" or "base64"; to store JSON or YAML, put it in a string`;
   const { text, base64, lease } = reader.fields(node, ["text", "base64", "lease"], rule);
   if ((text === undefined) === (base64 === undefined)) throw reader.error(node, rule);
@@ -173,96 +155,4 @@ function storedOf(reader: Reader, node: Node, what: string): Omit<Stored, "key">
     value: text === undefined ? reader.base64(base64!, what) : utf8(reader.text(text, what)),
     lease: BigInt.asIntN(64, BigInt(`0x${id}`)),
   };
-}
-
-/** YAML has more escapes than JSON and joins lines, so it would read other bytes from "C:\app" without an error. */
-function isJsonText(source: string): boolean {
-  return !/[\\\n]/.test(source) || (source.startsWith('"') && !/[\\\n]/.test(source.replace(JSON_ESCAPES, "")));
-}
-
-/** The nodes of one document. Its methods throw a CommandError. */
-class Reader {
-  readonly root: Node | null;
-  readonly #path: string;
-  readonly #format: TextFormat;
-  readonly #text: string;
-  readonly #lines = new LineCounter();
-  readonly #document: ReturnType<typeof parseDocument>;
-
-  constructor(path: string, format: TextFormat, text: string) {
-    this.#path = path;
-    this.#format = format;
-    this.#text = text;
-    // The parser's own search for duplicates takes quadratic time.
-    const options = { schema: "failsafe", uniqueKeys: false, prettyErrors: false, resolveKnownTags: false } as const;
-    this.#document = parseDocument(text, { ...options, lineCounter: this.#lines });
-    this.root = this.#document.contents;
-    const [problem] = this.#document.errors;
-    if (problem === undefined) return;
-    const line = text.slice(text.lastIndexOf("\n", problem.pos[0]) + 1).split("\n", 1)[0];
-    const known = problem.code === "MULTIPLE_DOCS"
-      ? "an export is one document"
-      : MISTAKES.find(([pattern]) => pattern.test(line))?.[1];
-    const reason = known ?? problem.message;
-    throw this.#errorAt(problem.pos[0], `invalid ${format}: ${reason}`);
-  }
-
-  pairs(node: Node | null, rule: string): [key: Node, value: Node][] {
-    if (!isMap(node)) throw this.error(node, rule);
-    return (node as YAMLMap<Node, Node | null>).items.map(({ key, value }) => {
-      const resolved = isAlias(value) ? value.resolve(this.#document) : value;
-      if (!resolved) throw this.error(key, `${this.text(key, "a key")} has no value`);
-      return [key, resolved];
-    });
-  }
-
-  fields<Name extends string>(node: Node | null, names: readonly Name[], rule: string): Partial<Record<Name, Node>> {
-    const found: Partial<Record<Name, Node>> = {};
-    for (const [key, value] of this.pairs(node, rule)) {
-      const name = this.text(key, "a field's name") as Name;
-      if (!names.includes(name)) throw this.error(key, `unknown field ${JSON.stringify(name)}: ${rule}`);
-      if (name in found) throw this.error(key, `the field "${name}" appears twice`);
-      found[name] = value;
-    }
-    return found;
-  }
-
-  text(node: Node, what: string, tag = YAML_TAGS.text): string {
-    if (!isScalar(node) || (node.tag ?? tag) !== tag) {
-      throw this.error(node, `${what} must be a string; put it in quotes`);
-    }
-    const text = String(node.value ?? "");
-    if (this.#format === "JSON" && node.type === "PLAIN" && !JSON_LITERAL.test(text)) {
-      throw this.error(node, `${what} must be a string in quotes; JSON has no comments, and null is no value`);
-    }
-    // `/color: #f00` is a comment, `/limit: >5` begins a block, and an editor may have removed the lines of a key.
-    if (text === "" && node.type !== "QUOTE_DOUBLE" && node.type !== "QUOTE_SINGLE") {
-      throw this.error(
-        node,
-        `${what} is missing; write "" for an empty one, and quote one that begins with # & | or >`,
-      );
-    }
-    if (this.#format === "JSON" && !isJsonText(this.#text.slice(node.range![0], node.range![1]))) {
-      throw this.error(
-        node,
-        `${what} is not a JSON string; in double quotes, write \\\\ for a backslash and \\n for a line break`,
-      );
-    }
-    if (!text.isWellFormed()) throw this.error(node, `${what} has half of a surrogate pair; use "base64" for bytes`);
-    return text;
-  }
-
-  base64(node: Node, what: string): Uint8Array {
-    const text = this.text(node, what, node.tag === YAML_TAGS.binary ? node.tag : undefined).replace(/\s/g, "");
-    if (!BASE64.test(text) || text.length % 4 !== 0) throw this.error(node, `${what} is not valid base64`);
-    return new Uint8Array(Buffer.from(text, "base64"));
-  }
-
-  error(node: Node | null, problem: string): CommandError {
-    return this.#errorAt(node?.range?.[0] ?? 0, problem);
-  }
-
-  #errorAt(offset: number, problem: string): CommandError {
-    return new CommandError(ExitCode.ERROR, `${this.#path}, line ${this.#lines.linePos(offset).line || 1}: ${problem}`);
-  }
 }

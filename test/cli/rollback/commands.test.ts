@@ -132,3 +132,49 @@ test("a rollback is checked through the gRPC proxy, also in the proxy's namespac
     expect(error).toContain("is limited to 1 key, and the changes add 2");
   }
 });
+
+function fileWith(contents: string): string {
+  const path = join(directory, "foreign.json");
+  writeFileSync(path, contents);
+  return path;
+}
+
+test("a flat map is imported below --prefix, and export does not replace it", async () => {
+  const path = fileWith('{"b": 1.10, "a": "x"}');
+  await etcd.put("/flat/old", "1");
+  expect((await run("import --prune --force --yes", path)).error).toContain("names no prefix");
+  expect((await run("import --prefix /flat/ --prune --yes", path)).out).toContain("(a flat map) into /flat/");
+  expect((await run("get --prefix /flat/")).out).toBe("/flat/a\nx\n/flat/b\n1.10\n");
+  expect((await run("export --prefix /flat/", path)).code).not.toBe(0);
+  expect(readFileSync(path, "utf8")).toBe('{"b": 1.10, "a": "x"}');
+});
+
+test.each([["/one/a", "/two/a"], ["one", "two"]])("the keys %s and %s keep their names", async (first, second) => {
+  const path = fileWith(JSON.stringify({ [first]: "1", [second]: "2" }));
+  expect(await run("import --yes", path)).toMatchObject({ code: 0, error: "" });
+  expect((await run("get", second)).out).toBe(`${second}\n2\n`);
+});
+
+test("the output of `get -w json` brings a key back with its lease", async () => {
+  const lease = (await run("lease grant 600")).out.split(" ")[1];
+  await run("put /dump/a 1 --lease", lease);
+  const path = fileWith((await run("get --prefix /dump/ -w json")).out);
+  await run("del /dump/a");
+  expect((await run("import --live-leases attach --yes", path)).code).toBe(0);
+  expect((await run("lease timetolive --keys", lease)).out).toContain("/dump/a");
+});
+
+test.each([
+  ['{"/d1/a": "1"}', "/d1", "would become /d1/d1/a"],
+  ['{"/a": "1"}', "/d2/", "would become /d2//a"],
+  ['{"a": "1"}', "/d3", "would become /d3a"],
+  ['{"header":{},"kvs":[{"key":"YQ=="}],"count":1}', "/d4/", "--keys-only"],
+  ['{"header":{},"kvs":[{"key":"YQ==","value":"YQ=="}],"more":true,"count":2}', "/d5/", "--limit"],
+  ['[{"key":"a","flags":42,"value":""}]', "/d6/", "flags cannot be stored"],
+  ['[{"key":"a","flags":0,"value":""},{"key":"b","flags":0,"value":"","namespace":"n"}]', "/d7/", "would be merged"],
+])("importing %s into %s needs --force", async (contents, prefix, doubt) => {
+  const line = `import --yes --prefix ${prefix}`, path = fileWith(contents);
+  expect(await run(line, path)).toMatchObject({ code: 1, error: expect.stringContaining(doubt) });
+  expect((await run("get --prefix", prefix)).out).toBe("");
+  expect((await run(line, path, "--force")).code).toBe(0);
+});

@@ -93,13 +93,14 @@ test("JSON numbers keep their digits", async () => {
 
 test.each([
   ["a.yaml", "", "a.yaml is empty"],
-  ["a.yaml", "- a\n", "line 1: an export has the fields"],
+  ["a.yaml", "- a\n", "line 1: a list must be"],
   ["a.yaml", "```yaml\nprefix: /\nkeys: {}\n```\n", "Markdown fence"],
   ["a.yaml", "prefix:\u00a0/\nkeys: {}\n", "no-break space"],
   ["a.json", '// ours\n{"prefix": "/", "keys": {}}', "are not comments"],
-  ["a.yaml", "prefix: /\n", 'the field "keys" is missing'],
+  ["a.yaml", "prefix: /\n", "could be an incomplete export"],
+  ["a.yaml", "keys: {}\n", 'the field "prefix" is missing'],
   ["a.yaml", "prefix:\nkeys: {}\n", "line 1: the prefix is missing"],
-  ["a.yaml", "prefix: /\nkeys:\n", 'line 2: "keys" must map'],
+  ["a.yaml", "prefix: /\nkeys:\n", '"keys" must map'],
   ["a.yaml", "prefix: /\nkeys:\n  /a: 1\n  /a: 2\n", "line 4: /a appears twice"],
   ["a.yaml", "prefix: /a/\nkeys:\n  /b: 1\n", "line 3: /b does not have the prefix /a/"],
   ["a.yaml", "prefix: /\nkeys:\n  /a: { host: x }\n", 'line 3: unknown field "host"'],
@@ -131,4 +132,40 @@ test.each([
 test("a line with a tab is quoted, since PyYAML refuses it otherwise", async () => {
   const disk = await save("a.yaml", utf8("/"), [{ key: utf8("/row"), value: utf8("a\tb"), lease: 0n }]);
   expect(await readText(await disk.open("a.yaml"))).toContain('/row: "a\\tb"');
+});
+
+test.each([
+  ["a.yaml", "b: 1.10\nheader: no\n010: 'null'\nc\\x41: !!binary /w==\n", {
+    b: "1.10",
+    header: "no",
+    "010": "null",
+    "c\\x41": "\xff",
+  }],
+  ["a.json", '{"kvs": 12345678901234567890, "a": ""}', { kvs: "12345678901234567890", a: "" }],
+  ["a.json", '{"header":{},"kvs":[{"key":"/w==","version":1,"value":"AP8="},{"key":"YQ=="}]}', {
+    "\xff": "\0\xff",
+    a: "",
+  }],
+  ["a.json", '{"header":{"revision":1}}', {}],
+  ["a.json", '[{"key":"a/","flags":0,"value":null},{"key":"a/b","flags":0,"value":"AP8="}]', {
+    "a/": "",
+    "a/b": "\0\xff",
+  }],
+])("another tool's file is read byte for byte (%#)", async (path, contents, expected) => {
+  expect(await read(path, contents)).toEqual(expected);
+});
+
+test.each([
+  ["a.yaml", "a: 1\nb:\n  text: x\n", "line 2: the value of b is nested"],
+  ["a.yaml", "a: ~\n", "the value of a is null"],
+  ["a.yaml", "a: #f00\n", "the value of a is missing"],
+  ["a.yaml", "a: 1\na: 2\n", "line 2: a appears twice"],
+  ["a.yaml", "a=1\n", "must map keys to values"],
+  ["a.json", '{"": "1"}', "a key is empty"],
+  ["a.json", '[{"key":"a","value":"blue"}]', "could be text, or base64"],
+  ["a.json", '[{"key":"a","flags":0,"value":"red"}]', "not valid base64"],
+  ["a.json", '{"kvs":[{"key":"name","value":"blue"}]}', 'has a "header"'],
+  ["a.json", '{"header":{},"kvs":[{"key":"YQ==","lease":7.5e18}]}', "not a decimal 64-bit integer"],
+])("another tool's file is refused if it is ambiguous or damaged (%#)", async (path, contents, message) => {
+  await expect(read(path, contents)).rejects.toThrow(message);
 });

@@ -1,0 +1,133 @@
+/** Reads JSON and YAML without converting a value. The YAML parser reads both, since it knows lines and keeps duplicate keys. */
+
+import { isAlias, isMap, isScalar, LineCounter, type Node, parseDocument, type YAMLMap } from "yaml";
+import { compareBytes, latin1, utf8 } from "../../base/bytes.ts";
+import { keyText } from "../../base/text/key_text.ts";
+import type { Stored } from "../../client/rollback/mod.ts";
+import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+
+export type TextFormat = "JSON" | "YAML";
+
+/** A key, and where the file has it. */
+export type Entry = readonly [node: Node, stored: Stored];
+
+const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
+const JSON_LITERAL = /^(?:true|false|-?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?)$/;
+const JSON_ESCAPES = /\\["\\/bfnrtu]/g;
+const YAML_TAGS = { text: "tag:yaml.org,2002:str", binary: "tag:yaml.org,2002:binary" };
+
+/** For a line that cannot be parsed: causes that the parser's own message does not name. */
+const MISTAKES = [
+  [/^\s*```/, "remove the Markdown fence"],
+  [/^\s*\/[/*]/, "// and /* */ are not comments here"],
+  [/:\u00a0|^ *\u00a0/, "the line has a no-break space where a space belongs"],
+] as const;
+
+/** YAML has more escapes than JSON and joins lines, so it would read other bytes from "C:\app" without an error. */
+function isJsonText(source: string): boolean {
+  return !/[\\\n]/.test(source) || (source.startsWith('"') && !/[\\\n]/.test(source.replace(JSON_ESCAPES, "")));
+}
+
+/** The nodes of one document. Its methods throw a CommandError. */
+export class TextReader {
+  readonly root: Node | null;
+  readonly #path: string;
+  readonly #format: TextFormat;
+  readonly #text: string;
+  readonly #lines = new LineCounter();
+  readonly #document: ReturnType<typeof parseDocument>;
+
+  constructor(path: string, format: TextFormat, text: string) {
+    if (text.trim() === "") throw new CommandError(ExitCode.ERROR, `${path} is empty`);
+    this.#path = path;
+    this.#format = format;
+    this.#text = text;
+    // The parser's own search for duplicates takes quadratic time.
+    const options = { schema: "failsafe", uniqueKeys: false, prettyErrors: false, resolveKnownTags: false } as const;
+    this.#document = parseDocument(text, { ...options, lineCounter: this.#lines });
+    this.root = this.#document.contents;
+    const [problem] = this.#document.errors;
+    if (problem === undefined) return;
+    const line = text.slice(text.lastIndexOf("\n", problem.pos[0]) + 1).split("\n", 1)[0];
+    const known = problem.code === "MULTIPLE_DOCS"
+      ? "the file must be one document"
+      : MISTAKES.find(([pattern]) => pattern.test(line))?.[1];
+    const reason = known ?? problem.message;
+    throw this.#errorAt(problem.pos[0], `invalid ${format}: ${reason}`);
+  }
+
+  pairs(node: Node | null, rule: string): [key: Node, value: Node][] {
+    if (!isMap(node)) throw this.error(node, rule);
+    return (node as YAMLMap<Node, Node | null>).items.map(({ key, value }) => {
+      const resolved = isAlias(value) ? value.resolve(this.#document) : value;
+      if (!resolved) throw this.error(key, `${this.text(key, "a key")} has no value`);
+      return [key, resolved];
+    });
+  }
+
+  fields<Name extends string>(node: Node | null, names: readonly Name[], rule: string): Partial<Record<Name, Node>> {
+    const found: Partial<Record<Name, Node>> = {};
+    for (const [key, value] of this.pairs(node, rule)) {
+      const name = this.text(key, "a field's name") as Name;
+      if (!names.includes(name)) throw this.error(key, `unknown field ${JSON.stringify(name)}: ${rule}`);
+      if (name in found) throw this.error(key, `the field "${name}" appears twice`);
+      found[name] = value;
+    }
+    return found;
+  }
+
+  text(node: Node, what: string, tag = YAML_TAGS.text): string {
+    if (!isScalar(node) || (node.tag ?? tag) !== tag) {
+      throw this.error(node, `${what} must be a string; put it in quotes`);
+    }
+    const text = String(node.value ?? "");
+    if (this.#format === "JSON" && node.type === "PLAIN" && !JSON_LITERAL.test(text)) {
+      throw this.error(node, `${what} must be a string in quotes; JSON has no comments, and null is no value`);
+    }
+    // `/color: #f00` is a comment, `/limit: >5` begins a block, and an editor may have removed the lines of a key.
+    if (text === "" && node.type !== "QUOTE_DOUBLE" && node.type !== "QUOTE_SINGLE") {
+      throw this.error(
+        node,
+        `${what} is missing; write "" for an empty one, and quote one that begins with # & | or >`,
+      );
+    }
+    if (this.#format === "JSON" && !isJsonText(this.#text.slice(node.range![0], node.range![1]))) {
+      throw this.error(
+        node,
+        `${what} is not a JSON string; in double quotes, write \\\\ for a backslash and \\n for a line break`,
+      );
+    }
+    if (!text.isWellFormed()) throw this.error(node, `${what} has half of a surrogate pair; use "base64" for bytes`);
+    return text;
+  }
+
+  base64(node: Node, what: string): Uint8Array {
+    const text = this.text(node, what, node.tag === YAML_TAGS.binary ? node.tag : undefined).replace(/\s/g, "");
+    if (!BASE64.test(text) || text.length % 4 !== 0) throw this.error(node, `${what} is not valid base64`);
+    return new Uint8Array(Buffer.from(text, "base64"));
+  }
+
+  /** A string, or YAML's `!!binary`. */
+  bytes(node: Node, what: string): Uint8Array {
+    return node.tag === YAML_TAGS.binary ? this.base64(node, what) : utf8(this.text(node, what));
+  }
+
+  /** Sorts the keys, and refuses an empty or repeated one at its node. */
+  inOrder(entries: readonly Entry[]): Stored[] {
+    const seen = new Set<string>();
+    for (const [node, { key }] of entries) {
+      if (key.length === 0) throw this.error(node, "a key is empty");
+      if (seen.has(latin1(key))) throw this.error(node, `${keyText(key)} appears twice`);
+      seen.add(latin1(key));
+    }
+    return entries.map(([, stored]) => stored).sort((a, b) => compareBytes(a.key, b.key));
+  }
+
+  error(node: Node | null, problem: string): CommandError {
+    return this.#errorAt(node?.range?.[0] ?? 0, problem);
+  }
+
+  #errorAt(offset: number, problem: string): CommandError {
+    return new CommandError(ExitCode.ERROR, `${this.#path}, line ${this.#lines.linePos(offset).line || 1}: ${problem}`);
+  }
+}
