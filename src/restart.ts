@@ -62,8 +62,11 @@ export const SMALL_RESERVATIONS: Readonly<Record<string, string>> = {
   MIMALLOC_ARENA_RESERVE: "64MiB",
 };
 
-/** Set by the first start, so that there is no third. */
+/** Set by the first start, so that there is no third. Its value lists the variables that were added. */
 const MARK = "KEELSON_RESTARTED";
+
+/** The variables that the restart has added. They are not meant for the programs that a command runs. */
+export const ADDED_VARIABLES: readonly string[] = process.env[MARK]?.split(",") ?? [];
 
 // Only on Linux was it tried.
 if (isProgram() && process.platform === "linux" && process.env[MARK] === undefined) {
@@ -109,7 +112,8 @@ function readOrEmpty(path: string): string {
 
 /** Returns only where the system cannot do it: the server then runs as it is, a little slower at first. */
 function restart(options: Readonly<Record<string, string>>): void {
-  const environment = { ...options, ...process.env, [MARK]: "1" } as NodeJS.ProcessEnv;
+  const added = Object.keys(options).filter((name) => process.env[name] === undefined);
+  const environment = { ...options, ...process.env, [MARK]: [MARK, ...added].join(",") } as NodeJS.ProcessEnv;
   const program = Bun.isStandaloneExecutable ? [] : [...process.execArgv, Bun.main];
   // U+FFFD may stand for bytes that are not UTF-8. Passing it on would hide that from cli/raw_arguments.ts.
   const settings = Object.entries(process.env).filter(([name]) => /^(?:ETCD|KEELSON)_/.test(name)).flat();

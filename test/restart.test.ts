@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { areReservationsLimited, RUNTIME_OPTIONS } from "../src/restart.ts";
+import { startServer } from "./http/support.ts";
 import { LINUX } from "./runner/requirement.ts";
 import { testWith } from "./runner/test_with.ts";
 
@@ -61,3 +62,18 @@ test.each([
 ])("with overcommit_memory %j and the limits %j, reservations are limited: %j", (mode, limits, isLimited) => {
   expect(areReservationsLimited((path) => path.endsWith("limits") ? limits : mode)).toBe(isLimited);
 });
+
+testWith([LINUX], "the command of `lock` gets the user's runtime options, and none of ours", async () => {
+  const server = await startServer();
+  try {
+    // A leading flag causes the restart.
+    const args = [`--endpoints=127.0.0.1:${server.port}`, "lock", "a", "/usr/bin/env"];
+    const child = Bun.spawn([process.execPath, join(import.meta.dir, "../src/main.ts"), ...args], {
+      env: { UV_THREADPOOL_SIZE: "16" },
+    });
+    const names = (await new Response(child.stdout).text()).match(/^\w+/gm)?.toSorted();
+    expect(names).toEqual(["ETCD_LOCK_KEY", "ETCD_LOCK_REV", "UV_THREADPOOL_SIZE"]);
+  } finally {
+    await server.stop();
+  }
+}, 30_000);

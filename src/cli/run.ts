@@ -7,24 +7,29 @@ import { findKeyTool, hasMemberFlags } from "./tool_root.ts";
  * Runs the command and returns the exit code of the process. The server, and what works on files, is loaded only where it
  * is meant: that takes longer than a whole `get`.
  *
- * `argv` is the name the program was called by, then its arguments.
+ * `argv` is the name the program was called by, then its arguments. `added` names the variables that are options for our
+ * own runtime. Tools do not get them, since `lock` and `watch` pass their environment to the user's program.
  */
-export async function run(argv: readonly string[], environment: Environment): Promise<number> {
+export async function run(
+  argv: readonly string[],
+  environment: Environment,
+  added: readonly string[] = [],
+): Promise<number> {
   try {
     [argv, environment] = recoverBytes(argv, environment);
   } catch (error) {
     (await import("../terminal/mod.ts")).print(2, `Error: ${(error as Error).message}\n`);
     return 1;
   }
-  return await dispatch(argv, environment);
+  return await dispatch(argv, environment, added);
 }
 
-async function dispatch(argv: readonly string[], environment: Environment): Promise<number> {
+async function dispatch(argv: readonly string[], environment: Environment, added: readonly string[]): Promise<number> {
   const [program, ...args] = argv;
   const name = program.replace(/^.*[/\\]/, "").replace(/^(.*)\.exe$/i, (_, stem) => stem.toLowerCase());
   // etcd's image has no entry point, so its users name the program first: `docker run IMAGE etcd --name m1`.
   if (!name.startsWith("etcd") && /^(?:\/.*\/)?etcd(?:ctl|utl)?$/.test(args[0] ?? "")) {
-    return await dispatch(args, environment);
+    return await dispatch(args, environment, added);
   }
   // `dev`, `demo` and `keelson/testing` start their members as: __member -- DIRECTORY FLAGS.
   if (args[0] === "__member" && args.length > 2) {
@@ -34,7 +39,7 @@ async function dispatch(argv: readonly string[], environment: Environment): Prom
   const tool = hasMemberFlags(name, args)
     ? undefined
     : findKeyTool(name, args) ?? (await import("./tools.ts")).findTool(name, args);
-  if (tool !== undefined) return await (await import("./run_tool.ts")).runTool(tool, args, environment);
+  if (tool !== undefined) return await (await import("./run_tool.ts")).runTool(tool, args, without(environment, added));
   return await runServer(argv, environment);
 }
 
@@ -42,4 +47,10 @@ async function runServer(argv: readonly string[], environment: Environment): Pro
   // The server resumes it.
   deferJit();
   return await (await import("../server/mod.ts")).run(argv, environment);
+}
+
+function without(environment: Environment, names: readonly string[]): Environment {
+  // On Windows, where nothing is added, a copy would make the names case-sensitive.
+  if (names.length === 0) return environment;
+  return Object.fromEntries(Object.entries(environment).filter(([name]) => !names.includes(name)));
 }
