@@ -5,6 +5,7 @@ import type { Declaration } from "./declaration.ts";
 import type {
   EncodedHandlers,
   EncodedMethod,
+  ExactResponses,
   Implementation,
   MessageHandlers,
   MessageMethod,
@@ -34,10 +35,10 @@ interface ImplementedMethod {
  * Implements a generated service. `setUp` runs once for each member or proxy that serves it, and returns the parts that
  * handlers find in their context. The declarations need no member, so the console and the reference can read them too.
  */
-export function implement<Descriptor extends DescService, Host, Parts extends object>(
+export function implement<Descriptor extends DescService, Host, Parts extends object, Table>(
   descriptor: Descriptor,
   setUp: (host: Host) => Parts & ServiceParts,
-  implementation: NoInfer<Implementation<Descriptor, Parts>>,
+  implementation: Table & NoInfer<Implementation<Descriptor, Parts> & ExactResponses<Descriptor, Table>>,
 ): Service<Host> {
   const implemented = descriptor.methods.map((rpc) => {
     // The signature has checked each row against its descriptor. From here on, messages have no static type.

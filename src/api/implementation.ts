@@ -23,6 +23,36 @@ export type Implementation<Service extends DescService, Parts> = {
 };
 
 /**
+ * TypeScript lets a function return an object with further fields, so a misspelled optional field would compile. This
+ * makes its row an error that names the field.
+ */
+export type ExactResponses<Service extends DescService, Table> = {
+  readonly [Name in keyof Table & keyof Service["method"]]: Table[Name] extends
+    { handle: (...args: never) => infer Result }
+    ? Refuse<UnknownFields<ResponseOf<Awaited<Result>>, MessageShape<Service["method"][Name]["output"]>>>
+    : unknown;
+};
+
+type ResponseOf<Result> = Result extends PendingResponse<infer Response> ? Response
+  : Result extends AsyncIterable<infer Response> ? Response
+  : Result;
+
+/** The names in `Given`, at any depth, that `Shape` lacks. A generated message has none, and an untyped shape allows all. */
+type UnknownFields<Given, Shape> = Given extends Uint8Array | { $typeName: string } ? never
+  : [keyof NonNullable<Shape>] extends [never] ? never
+  : Given extends readonly (infer Item)[] ? UnknownFields<Item, Extract<Shape, readonly unknown[]>[number]>
+  : Given extends object ? {
+      [Name in keyof Given & string]: [FieldOf<Shape, Name>] extends [never] ? Name
+        : UnknownFields<Given[Name], FieldOf<Shape, Name>>;
+    }[keyof Given & string]
+  : never;
+
+/** `Shape` is a union for an optional field or a oneof. */
+type FieldOf<Shape, Name> = Shape extends object ? Name extends keyof Shape ? Shape[Name] : never : never;
+
+type Refuse<Names> = [Names] extends [never] ? unknown : { readonly unknownResponseField: Names };
+
+/**
  * The usual form, which is Connect's. The handler takes the generated request and returns the generated response, or throws
  * an RpcError. A stream is an async iterable. The handler owns its request, and runs synchronously until its first `await`.
  */

@@ -40,11 +40,29 @@ test("a handler keeps its request after the transport has reused the buffer", as
 
 test("a response with a misspelled field, or without the header that it must pass on, is an error", async () => {
   const [lock, unlock] = implement(Lock, noParts, {
+    // @ts-expect-error: the field is `key`.
     lock: { ...OPEN, handle: ({ name }) => ({ header: {}, keys: name }) },
     unlock: { ...OPEN, handle: () => ({}) },
   }).methods(undefined).map((method) => calledBy(ANONYMOUS, method) as UnaryMethod);
   await expect(callUnary(lock, utf8(""))).rejects.toThrow('has no field "keys"');
   await expect(callUnary(unlock, utf8(""))).rejects.toThrow("must return field v3lockpb.UnlockResponse.header");
+});
+
+// The compiler also finds a misspelled field in a promise, a nested message and a stream.
+implement(Lock, noParts, {
+  // @ts-expect-error: the field is `key`.
+  lock: { ...OPEN, handle: ({ name }) => Promise.resolve({ header: {}, keys: name }) },
+  // @ts-expect-error: the field is `raftTerm`.
+  unlock: { ...OPEN, handle: () => ({ header: { revision: 1n, term: 1n } }) },
+});
+implement(Watch, noParts, {
+  // @ts-expect-error: the field is `prevKv`.
+  watch: {
+    ...OPEN,
+    async *handle() {
+      yield { events: [{ kv: {}, previous: {} }] };
+    },
+  },
 });
 
 /** A stream with 100 requests, each of which gets a response of 64 KiB. */
