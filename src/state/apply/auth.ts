@@ -28,7 +28,7 @@ import {
 import { InternalAuthenticateRequestSchema } from "../../gen/etcdserverpb/raft_internal_pb.ts";
 import type { Permission as PermissionMessage } from "../../gen/authpb/auth_pb.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import { decodeMessage, encode } from "./message.ts";
+import { type Decode, encode } from "./message.ts";
 
 /** An error, or the response after its header: nothing, for most. */
 export type AuthResponse = AuthError | Uint8Array | undefined;
@@ -54,11 +54,11 @@ export interface AppliedLogin extends Pick<AuthContext, "isReplay" | "isWaitedFo
 export type AuthOperation = (auth: AuthStore, context: AuthContext) => AuthResponse;
 
 /** Reads an operation on users and roles; undefined: `operation` is not one of them. Throws WireError. */
-export function readAuth(operation: number, body: Uint8Array): AuthOperation | undefined {
-  return READERS.get(operation)?.(body);
+export function readAuth(operation: number, body: Uint8Array, decode: Decode): AuthOperation | undefined {
+  return READERS.get(operation)?.(body, decode);
 }
 
-type Reader = (body: Uint8Array) => AuthOperation;
+type Reader = (body: Uint8Array, decode: Decode) => AuthOperation;
 
 /** An operation that needs the root role once access control is enabled. */
 function administration<Schema extends DescMessage>(
@@ -73,20 +73,21 @@ function query<Schema extends DescMessage>(
   schema: Schema,
   perform: (auth: AuthStore, request: MessageShape<Schema>, context: AuthContext) => AuthResponse,
 ): Reader {
-  return (body) => {
-    const request = decodeMessage(schema, body);
+  return (body, decode) => {
+    const request = decode(schema, body);
     return (auth, context) => perform(auth, request, context);
   };
 }
 
 /** Every member derives the same token, as etcd does. Without a prefix, the proposer issues a signed one. */
-function readLogin(request: Uint8Array): AuthOperation {
-  const { name: username, simpleToken: prefix } = decodeMessage(InternalAuthenticateRequestSchema, request);
+function readLogin(request: Uint8Array, decode: Decode): AuthOperation {
+  const { name: username, simpleToken: prefix } = decode(InternalAuthenticateRequestSchema, request);
   return (auth, { index, isReplay, isWaitedFor, onLogin }) => {
     const error = auth.checkLogin(username);
     if (error !== undefined) return error;
     const token = prefix && `${prefix}.${index - 1}`;
-    if (token !== "") onLogin?.({ token, username, request, isReplay, isWaitedFor });
+    // A name that is not UTF-8 gets no session here: etcd 3.7 could not read the entries of its requests.
+    if (token !== "" && username.isWellFormed()) onLogin?.({ token, username, request, isReplay, isWaitedFor });
     return encode(AuthenticateResponseSchema, { token });
   };
 }

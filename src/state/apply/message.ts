@@ -4,9 +4,11 @@ import {
   fromBinary,
   type MessageInitShape,
   type MessageShape,
+  ScalarType,
   toBinary,
 } from "@bufbuild/protobuf";
-import { WireError, WireReader } from "../../base/varint.ts";
+import { rawText } from "../../base/text/raw_text.ts";
+import { WIRE_BYTES, WireError, WireReader, wireTag, WireWriter } from "../../base/varint.ts";
 
 /** A text field holds bytes that are not UTF-8. */
 export class TextError extends WireError {
@@ -32,6 +34,31 @@ export function decodeMessage<Desc extends DescMessage>(schema: Desc, bytes: Uin
     // The decoder of texts throws a TypeError of its own.
     throw error instanceof TypeError ? new TextError() : new WireError((error as Error).message);
   }
+}
+
+export type Decode = typeof decodeMessage;
+
+/**
+ * As `decodeMessage`, but the message's own string fields may hold any bytes (see `raw_text.ts`). etcd 3.6 commits and
+ * applies such names of users and roles, so skipping their entries would lose those users and their writes.
+ */
+export function decodeCommitted<Desc extends DescMessage>(schema: Desc, bytes: Uint8Array): MessageShape<Desc> {
+  try {
+    return decodeMessage(schema, bytes);
+  } catch (error) {
+    if (!(error instanceof TextError)) throw error;
+  }
+  const reader = new WireReader(bytes), others = new WireWriter(), texts: Record<string, string> = {};
+  for (let start = 0, tag = reader.nextTag(); tag !== 0; start = reader.position, tag = reader.nextTag()) {
+    const field = schema.fields.find(({ number }) => wireTag(number, WIRE_BYTES) === tag);
+    if (field?.fieldKind === "scalar" && field.scalar === ScalarType.STRING) {
+      texts[field.localName] = rawText(reader.view());
+    } else {
+      reader.skip(tag);
+      others.raw(bytes.subarray(start, reader.position));
+    }
+  }
+  return Object.assign(decodeMessage(schema, others.finish()), texts);
 }
 
 export function encode<Desc extends DescMessage>(schema: Desc, init: MessageInitShape<Desc>): Uint8Array {

@@ -5,7 +5,7 @@
 import { AuthUserAddRequestSchema, AuthUserChangePasswordRequestSchema } from "../../gen/etcdserverpb/auth_pb.ts";
 import type { Membership } from "../../cluster/membership/mod.ts";
 import { decodeV2Request, RaftOperation, type RaftRequest } from "../../transport/wire/mod.ts";
-import { decodeMessage } from "./message.ts";
+import { decodeCommitted } from "./message.ts";
 import { isKeptV2Request } from "./cluster.ts";
 import { readRequest } from "./request.ts";
 
@@ -25,8 +25,8 @@ export function refuseOldRequest(membership: Membership, { operation, body }: Op
   if (readRequest(operation, body) === undefined) return;
   if (operation === RaftOperation.V2) refuseV2Request(body);
   else if (operation === RaftOperation.AUTH_USER_ADD) {
-    refusePlainPassword(decodeMessage(AuthUserAddRequestSchema, body));
-  } else refusePlainPassword(decodeMessage(AuthUserChangePasswordRequestSchema, body));
+    refusePlainPassword(decodeCommitted(AuthUserAddRequestSchema, body));
+  } else refusePlainPassword(decodeCommitted(AuthUserChangePasswordRequestSchema, body));
 }
 
 const MAY_BE_OLD: ReadonlySet<number> = new Set([

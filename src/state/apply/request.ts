@@ -26,7 +26,7 @@ import {
   TxnDecoder,
   type TxnRequest,
 } from "../../transport/wire/mod.ts";
-import { decodeMessage } from "./message.ts";
+import { type Decode, decodeCommitted, decodeMessage } from "./message.ts";
 import type { Steps } from "../../base/steps.ts";
 import { type AuthOperation, readAuth } from "./auth.ts";
 import { type ClusterOperation, readCluster } from "./cluster.ts";
@@ -66,7 +66,7 @@ export function mayCreateKeys(data: Uint8Array): boolean {
 /** Undefined: malformed, or of an operation that no version up to this one has. */
 export function readRequest(operation: number, body: Uint8Array): EntryRequest | undefined {
   try {
-    return decodeRequest(operation, body);
+    return decodeRequest(operation, body, decodeCommitted);
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
     return undefined;
@@ -103,8 +103,12 @@ export function* decodeTxn(body: Uint8Array): Steps<TxnRequest> {
   return decoder.request;
 }
 
-/** As `readRequest`, but throws the WireError that tells what is malformed. */
-export function decodeRequest(operation: number, body: Uint8Array): EntryRequest | undefined {
+/** As `readRequest`, but throws the WireError that tells what is malformed. By default, names must be UTF-8. */
+export function decodeRequest(
+  operation: number,
+  body: Uint8Array,
+  decodeAuth: Decode = decodeMessage,
+): EntryRequest | undefined {
   switch (operation) {
     case RaftOperation.PUT:
       return { kind: "put", put: decodePutRequest(body) };
@@ -125,13 +129,13 @@ export function decodeRequest(operation: number, body: Uint8Array): EntryRequest
     case RaftOperation.ALARM:
       return { kind: "alarm", alarm: decodeMessage(AlarmRequestSchema, body) };
     default:
-      return decodeAdministration(operation, body);
+      return decodeAdministration(operation, body, decodeAuth);
   }
 }
 
-function decodeAdministration(operation: number, body: Uint8Array): EntryRequest | undefined {
+function decodeAdministration(operation: number, body: Uint8Array, decodeAuth: Decode): EntryRequest | undefined {
   const change = readCluster(operation, body);
   if (change !== undefined) return { kind: "cluster", perform: change };
-  const perform = readAuth(operation, body);
+  const perform = readAuth(operation, body, decodeAuth);
   return perform && { kind: "auth", perform };
 }

@@ -6,9 +6,9 @@
  *     authpb.Role  { name(1) bytes  keyPermission(2), repeated { permType(1) enum  key(2) bytes  range_end(3) bytes } }
  *
  * Fields stand in this order; what is zero or empty is left out, but options are there even when empty. Only users added
- * by etcd 3.3 or before have none.
+ * by etcd 3.3 or before have none. Up to etcd 3.6 a name may be any bytes, which `raw_text.ts` preserves.
  */
-import { utf8 } from "../../base/bytes.ts";
+import { rawBytes, rawText } from "../../base/text/raw_text.ts";
 import { WireReader, WireWriter } from "../../base/varint.ts";
 import type { Handles } from "../../base/handles.ts";
 import {
@@ -50,9 +50,9 @@ export interface Role {
 
 export function encodeUser(user: User): Uint8Array {
   const writer = new WireWriter(160);
-  writer.bytesField(UserField.name, utf8(user.name));
+  writer.bytesField(UserField.name, rawBytes(user.name));
   writer.bytesField(UserField.password, user.password);
-  for (const role of user.roles) writer.messageField(UserField.roles, utf8(role));
+  for (const role of user.roles) writer.messageField(UserField.roles, rawBytes(role));
   if (user.options !== undefined) {
     const options = new WireWriter(2);
     options.boolField(UserAddOptionsField.noPassword, user.options.noPassword);
@@ -63,7 +63,7 @@ export function encodeUser(user: User): Uint8Array {
 
 export function encodeRole(role: Role): Uint8Array {
   const writer = new WireWriter();
-  writer.bytesField(RoleField.name, utf8(role.name));
+  writer.bytesField(RoleField.name, rawBytes(role.name));
   for (const permission of role.permissions) writer.messageField(RoleField.keyPermission, encodePermission(permission));
   return writer.finish();
 }
@@ -85,9 +85,9 @@ export function decodeUser(bytes: Uint8Array): User {
   const roles: string[] = [];
   const reader = new WireReader(bytes);
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-    if (tag === UserTag.name) name = reader.string("a name");
+    if (tag === UserTag.name) name = rawText(reader.view());
     else if (tag === UserTag.password) password = reader.copy();
-    else if (tag === UserTag.roles) roles.push(reader.string("a name"));
+    else if (tag === UserTag.roles) roles.push(rawText(reader.view()));
     else if (tag === UserTag.options) options = readOptions(reader.view(), options);
     else reader.skip(tag);
   }
@@ -99,7 +99,7 @@ export function decodeRole(bytes: Uint8Array): Role {
   const permissions: Permission[] = [];
   const reader = new WireReader(bytes);
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-    if (tag === RoleTag.name) name = reader.string("a name");
+    if (tag === RoleTag.name) name = rawText(reader.view());
     else if (tag === RoleTag.keyPermission) permissions.push(readPermission(reader.view()));
     else reader.skip(tag);
   }

@@ -1,5 +1,6 @@
 import { partitionPoint } from "../../base/binary_search.ts";
 import { compareBytes, latin1, type Pair, uint64Bytes, utf8 } from "../../base/bytes.ts";
+import { rawBytes } from "../../base/text/raw_text.ts";
 import { WireError } from "../../base/varint.ts";
 import { type AuthError, AuthRecordError } from "./errors.ts";
 import { type KeyRanges, type KeySpan, type UserRanges, userRanges } from "./key_ranges.ts";
@@ -428,16 +429,16 @@ function hasRole({ roles }: User, role: string): boolean {
   return roles[partitionPoint(roles, (name) => compareNames(name, role) < 0)] === role;
 }
 
-/** The order of their UTF-8. That of JavaScript's strings differs from it only beyond U+D7FF. */
+/** The order of their bytes. That of JavaScript's strings differs from it only beyond U+D7FF. */
 function compareNames(a: string, b: string): number {
-  if (HIGH_CHARACTER.test(a) && HIGH_CHARACTER.test(b)) return compareBytes(utf8(a), utf8(b));
+  if (HIGH_CHARACTER.test(a) || HIGH_CHARACTER.test(b)) return compareBytes(rawBytes(a), rawBytes(b));
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
 const HIGH_CHARACTER = /[\ud800-\uffff]/;
 
 function pairs<T>(stored: ReadonlyMap<string, Stored<T>>, encode: (value: T) => Uint8Array): Pair[] {
-  const result = [...stored].map(([name, one]): Pair => one.pair ??= [utf8(name), encode(one.value)]);
+  const result = [...stored].map(([name, one]): Pair => one.pair ??= [rawBytes(name), encode(one.value)]);
   return result.sort((a, b) => compareBytes(a[0], b[0]));
 }
 
@@ -467,6 +468,6 @@ function readValue<T extends { readonly name: string }>(
     if (!(error instanceof WireError)) throw error;
     throw new AuthRecordError(bucket, latin1(key), error.message);
   }
-  if (compareBytes(utf8(value.name), key) === 0) return value;
+  if (compareBytes(rawBytes(value.name), key) === 0) return value;
   throw new AuthRecordError(bucket, latin1(key), `it is called ${JSON.stringify(value.name)} there`);
 }

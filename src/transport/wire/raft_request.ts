@@ -5,7 +5,8 @@
  *
  * The request is copied as received: what the log holds is what the client sent, and it is encoded once.
  */
-import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
+import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
+import { rawText } from "../../base/text/raw_text.ts";
 import { varintSize, WIRE_BYTES, WireReader, wireTag, WireWriter, writeVarint } from "../../base/varint.ts";
 import type { Handles } from "../../base/handles.ts";
 import {
@@ -186,7 +187,7 @@ function readRequester(bytes: Uint8Array, start: number, end: number, request: R
   }
   const reader = new WireReader(bytes, start, end);
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-    if (tag === RequestHeaderTag.username) request.username = utf8Text(reader.view());
+    if (tag === RequestHeaderTag.username) request.username = rawText(reader.view());
     else if (tag === RequestHeaderTag.authRevision) request.authRevision = reader.uint64();
     else reader.skip(tag);
   }

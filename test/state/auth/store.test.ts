@@ -83,7 +83,6 @@ describe("the saved form", () => {
     ["an immense revision", { auth: fromText("authRevision ffffffffffffffff") }, "too large"],
     ["a torn user", { authUsers: fromText("ann 0a03616e") }, `bucket authUsers of the database holds an unreadable`],
     ["a user under another name", { authUsers: fromText("ann 0a03626f62") }, `key "ann": it is called "bob" there`],
-    ["a name that is no text", { authUsers: fromText("ann 0a01ff") }, "a name is not UTF-8"],
     ["a torn role", { authRoles: fromText("r 1205") }, `bucket authRoles of the database holds an unreadable`],
   ];
   test.each(UNREADABLE)("with %s is refused by bucket and key", (_what, records, message) => {
