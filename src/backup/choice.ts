@@ -1,6 +1,7 @@
 /** Finds the recording that has a target. If there is none, or more than one, it refuses and says what is available. */
 
 import { timeText } from "../base/text/time_text.ts";
+import { type ArchivedTimeline, chooseTimeline } from "../cluster/autopilot/mod.ts";
 import { BackupError } from "./error.ts";
 import type { Recording, Span } from "./recording.ts";
 import { exactTimeText, type Target } from "./target.ts";
@@ -24,6 +25,24 @@ export function chooseRecording(recordings: readonly Recording[], target: Target
   }
   if (target.kind === "newest") return { recording: newestRecording(ordered) };
   return target.kind === "time" ? byTime(ordered, target.ms) : { recording: byRevision(ordered, target.revision) };
+}
+
+/**
+ * The recordings of the cluster that `--restore-if-empty` would restore. Where that would wait for an operator, only the clusters
+ * that it ignores for never having held a key are left out.
+ */
+export function currentRecordings(
+  recordings: readonly Recording[],
+  timelines: readonly ArchivedTimeline[],
+): readonly Recording[] {
+  if (timelines.length === 0) return recordings;
+  const choice = chooseTimeline(timelines, []);
+  return recordings.filter(({ timeline: { name: { cluster } } }) =>
+    Array.isArray(choice)
+      ? choice.includes(cluster) ||
+        !timelines.some(({ history, isKeyless }) => isKeyless && history.clusterId === cluster)
+      : cluster === choice.history.clusterId
+  );
 }
 
 /** Orders clusters by time. Clusters that followed each other, as after a restore, need no `--cluster`; concurrent ones do. */

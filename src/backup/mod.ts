@@ -19,8 +19,10 @@
  * Reading: walk, recording, keyless, summary, target, choice, database_file, replay, verify, log_cursor, survivor.
  * Writing: `archiver/`, beginning with archiver.ts.
  */
+export type { ArchivedTimeline } from "../cluster/autopilot/mod.ts";
 export { Archive } from "./archive.ts";
 export { Archiver, type ArchiverMetrics, type ArchiverOptions } from "./archiver/archiver.ts";
+export { currentRecordings } from "./choice.ts";
 export type { LoadParts } from "./database_file.ts";
 export { BackupError, DamagedObjectError, NoBackupError } from "./error.ts";
 export type { Origin } from "./format.ts";

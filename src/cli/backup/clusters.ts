@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import {
   Archive,
+  type ArchivedTimeline,
   BackupError,
   DamagedObjectError,
   type LoadParts,
@@ -51,6 +52,7 @@ export async function openArchive(
 }
 
 export interface BackupEnds {
+  readonly timelines: readonly ArchivedTimeline[];
   /** The highest revision that any cluster has handed out. Clients may have seen it, whichever is restored. */
   readonly revision: number;
   /** When the backup of a cluster ends; 0 if there is none. */
@@ -60,6 +62,7 @@ export interface BackupEnds {
 export async function backupEnds(archive: Archive | undefined): Promise<BackupEnds> {
   const timelines = archive === undefined ? [] : await summarizeTimelines(archive);
   return {
+    timelines,
     revision: Math.max(0, ...timelines.map(({ revision }) => revision)),
     endMsOf: (id) =>
       Math.max(0, ...timelines.filter(({ history }) => history.clusterId === id).map(({ endMs }) => endMs)),

@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import {
   BackupError,
   caveatOf,
+  currentRecordings,
   incarnationOf,
   parseMoment,
   type Replayed,
@@ -35,10 +36,12 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
   let found: Replayed | undefined;
   try {
     const { archive, selected } = await selectedRecordings(invocation);
-    const { revision: newest, endMsOf } = await backupEnds(archive);
+    const { revision: newest, endMsOf, timelines } = await backupEnds(archive);
+    const isSpecified = target.kind !== "newest" || flags.isSet("cluster") || flags.isSet("timeline");
+    const candidates = isSpecified ? selected : currentRecordings(selected, timelines);
     const parts = await loadParts(flags, console);
     const readState = async (progress: FileProgress) => {
-      found = await stateAt(selected, target, { ...parts, progress }, (index) => {
+      found = await stateAt(candidates, target, { ...parts, progress }, (index) => {
         progress.check();
         line.show(() => `restoring: entry ${index}`);
       });
@@ -71,7 +74,10 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
     console.out(isDry ? `It would be ${text}\n` : `Restored ${text} to ${place} in ${took}\n`);
     console.out(detailsOf(found!));
     if (target.kind === "newest" && selected.length > 1) {
-      console.out("The backup also has earlier timelines: `keelson backup list` shows them.\n");
+      const hasLater = selected.some(({ end }) => end !== undefined && end.ms > recording.end!.ms);
+      console.out(
+        `The backup also has ${hasLater ? "other" : "earlier"} timelines: \`keelson backup list\` shows them.\n`,
+      );
     }
     const caveat = caveatOf(found!);
     if (caveat !== undefined) console.error(`Warning: ${caveat}\n`);

@@ -4,6 +4,8 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PatientObjects } from "../../../src/cli/backup/patient_objects.ts";
+import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { TestMember } from "../../harness/member.ts";
 import { SimulatedRandom } from "../../harness/simulated_disk.ts";
 import { writeStore } from "../../backup/disasters.ts";
 import { FaultyObjects } from "../../backup/faulty_objects.ts";
@@ -118,3 +120,25 @@ test("a place that is none is refused", async () => {
     "there is no directory",
   );
 });
+
+test.each([false, true])(
+  "a later cluster is restored only if it has held a key (%p), or is selected",
+  async (hasKey) => {
+    const place = mkdtempSync(join(directory, "later-"));
+    const world = await BackupWorld.start(1);
+    await world.pass(5, 1);
+    await world.archive(true);
+    const { clock, member: { clusterId: firstId } } = world.server;
+    await world.server.stop();
+    await clock.advance(600_000);
+    world.server = await TestMember.start({ seed: 2, clock, member: { clusterToken: "later" } });
+    if (hasKey) await world.server.call(KV.method.put, { key: Uint8Array.of(1) });
+    world.startArchiver();
+    await world.pass(25);
+    const [first, later] = [firstId, world.server.member.clusterId].map((id) => id.toString(16));
+    await world.server.stop();
+    const restore = ["restore", "--from", writeStore(world, place), "--dry-run"];
+    expect((await backup(...restore, "--cluster", later)).out).toContain(`(cluster ${later},`);
+    expect((await backup(...restore)).out).toContain(`(cluster ${hasKey ? later : first},`);
+  },
+);
