@@ -1,4 +1,4 @@
-/** The shell commands of the pages that need one member and nothing else. `test:interop` runs those of the others. */
+/** The shell commands of the pages that need only the executable. `test:interop` runs those of the others. */
 import { expect, test } from "bun:test";
 import { freePorts } from "../harness/free_ports.ts";
 import { builtExecutable } from "../runner/executable.ts";
@@ -20,7 +20,9 @@ const PAGES = [
 builtExecutable();
 
 test.each(PAGES)("every command of %s works", async (page) => {
-  const [clientPort, peerPort] = await freePorts(2) as [number, number];
+  let [clientPort, peerPort] = await freePorts(2) as [number, number];
+  // With --cluster-peers, the client port is the one below the peer port.
+  while (peerPort !== clientPort + 1) [clientPort, peerPort] = [peerPort, (await freePorts(1))[0]!];
   const run = runPage(page, { clientPort, peerPort, timeoutMs: 100_000 });
   expect(await run).toBeUndefined();
 });
