@@ -38,7 +38,7 @@ export {
   type Stray,
   summaryOf,
 } from "./health.ts";
-export { toleranceOf } from "./links.ts";
+export { type Connections, isNeededForQuorum, toleranceOf } from "./links.ts";
 export {
   areForked,
   asSeenInTerm,

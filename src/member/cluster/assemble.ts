@@ -74,6 +74,11 @@ export function assembleCluster(core: Core, links: ClusterLinks): ClusterSubsyst
     wallMs: () => clock.wallMs(),
     isActiveSince: (id, sinceMs) => peers.isActiveSince(id, sinceMs),
     learnerProgress: links.learnerProgress,
+    askConnections: async (id) => {
+      const state = await peerClient.state(id);
+      if (!state?.connectedIds.length) return undefined;
+      return { connectedIds: state.connectedIds, uptimeMs: Number(state.nowMs - state.startMs) };
+    },
   });
   const promotions = new Promotions({
     ...core,

@@ -20,6 +20,7 @@ import {
 import { EntryType, type Message, MessageType, NO_MEMBER, type Raft } from "../../cluster/raft/mod.ts";
 import type { RequestId } from "../../transport/wire/mod.ts";
 import {
+  type LinkSurvey,
   ReconfigurationChecks,
   type ReconfigurationChecksParts,
   type ReconfigurationError,
@@ -68,6 +69,7 @@ interface Queued {
   readonly sinceMs: number;
   /** Another member was asked for it, judged it, and passed it on. */
   readonly isForwarded: boolean;
+  readonly survey?: LinkSurvey | undefined;
 }
 
 /**
@@ -198,9 +200,15 @@ export class Reconfiguration {
     // A change that cannot be made is refused at once, also while there is no leader.
     const error = this.#whyNot(queued);
     if (error !== undefined) return this.#refuse(queued, error);
-    const add = () => {
-      this.#queue.push(queued);
+    const enqueue = (survey?: LinkSurvey): void => {
+      if (this.#isStopped) return;
+      this.#queue.push({ ...queued, survey });
       wake();
+    };
+    const add = (): void => {
+      const surveying = this.#checks.surveyLinks(queued.change);
+      if (surveying === undefined) enqueue();
+      else void surveying.then(enqueue);
     };
     // The leader trusts this member's judgement, which may be of long ago: it is judged again once the state is up to date.
     if (raft.role === "leader" || raft.leader === NO_MEMBER) add();
@@ -222,12 +230,12 @@ export class Reconfiguration {
     return isForwarded ? this.#parts.nowMs() - sinceMs < FORWARDED_HELD_MS_MAX : this.#pending.has(requestId);
   }
 
-  #whyNot({ requestId, change, isForwarded }: Queued): ReconfigurationError | undefined {
+  #whyNot({ requestId, change, isForwarded, survey }: Queued): ReconfigurationError | undefined {
     const { raft, nowMs } = this.#parts;
     if (this.#pending.get(requestId)?.isExempt) return undefined;
     // The other member has judged the change, by its own flags, but perhaps without knowing of one that was just made.
     const isJudged = isForwarded && (raft.role !== "leader" || nowMs() - this.#appliedMs >= FORWARDED_HELD_MS_MAX);
-    return isJudged ? undefined : this.#checks.whyNot(change);
+    return isJudged ? undefined : this.#checks.whyNot(change, survey);
   }
 
   #refuse({ requestId, change, isForwarded }: Queued, error: ReconfigurationError): void {

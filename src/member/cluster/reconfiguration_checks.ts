@@ -1,4 +1,4 @@
-/** Checks of a membership change before it is proposed: etcd's, in its order. */
+/** Checks of a membership change before it is proposed: etcd's, in its order, and for a removal the links of all voters. */
 import {
   canAddVoter,
   canPromoteLearner,
@@ -6,6 +6,8 @@ import {
   type ChangeError,
   ChangeType,
   type ClusterMember,
+  type Connections,
+  isNeededForQuorum,
   type MembershipChange,
   quorumOf,
   votersOf,
@@ -37,7 +39,12 @@ export interface ReconfigurationChecksParts extends Pick<Core, "memberId" | "mem
   /** Another member can be reached, and could without a break since before `sinceMs`; Infinity: since whenever. */
   readonly isActiveSince: (id: bigint, sinceMs: number) => boolean;
   readonly learnerProgress: (id: bigint) => LearnerProgress;
+  /** Asks another member whom it reaches. Undefined if it does not say. Never rejects. */
+  readonly askConnections: (id: bigint) => Promise<Connections | undefined>;
 }
+
+/** What the other voters have said of their connections, by member ID. */
+export type LinkSurvey = ReadonlyMap<bigint, Connections | undefined>;
 
 /** A learner that has so much of the leader's log may vote (etcd's value). */
 const READY_PROGRESS = 0.9;
@@ -51,9 +58,20 @@ export class ReconfigurationChecks {
     this.#parts = parts;
   }
 
+  /** Asks the other voters for their links. Undefined if the verdict on this change does not depend on them. */
+  surveyLinks({ type, id }: MembershipChange): Promise<LinkSurvey> | undefined {
+    const { membership, isStrict, memberId, isActiveSince, askConnections } = this.#parts;
+    const ids = votersOf(membership.list()).map((voter) => voter.id);
+    // A single remaining voter needs no link.
+    if (!isStrict || type !== ChangeType.REMOVE_NODE || !ids.includes(id) || ids.length <= 2) return undefined;
+    const reached = ids.filter((other) => other !== memberId && isActiveSince(other, Infinity));
+    return Promise.all(reached.map(async (other) => [other, await askConnections(other)] as const))
+      .then((responses) => new Map(responses));
+  }
+
   /** Returns why the change may not be proposed now; undefined if it may. */
-  whyNot({ type, id, context }: MembershipChange): ReconfigurationError | undefined {
-    if (type === ChangeType.REMOVE_NODE) return this.#whyNotRemove(id);
+  whyNot({ type, id, context }: MembershipChange, survey?: LinkSurvey): ReconfigurationError | undefined {
+    if (type === ChangeType.REMOVE_NODE) return this.#whyNotRemove(id, survey);
     if (type === ChangeType.UPDATE_NODE) return undefined;
     return context?.isPromote ? this.#whyNotPromote(id) : this.#whyNotAdd(type === ChangeType.ADD_LEARNER_NODE);
   }
@@ -77,7 +95,7 @@ export class ReconfigurationChecks {
     return isStrict && !canPromoteLearner(membership.list()) ? "not_enough_started_members" : undefined;
   }
 
-  #whyNotRemove(id: bigint): ReconfigurationError | undefined {
+  #whyNotRemove(id: bigint, survey: LinkSurvey | undefined): ReconfigurationError | undefined {
     const { membership, isStrict, memberId, isActiveSince } = this.#parts;
     const members = membership.list();
     if (membership.get(id)?.isLearner === true) return undefined;
@@ -85,6 +103,11 @@ export class ReconfigurationChecks {
     // Without a voter nothing could ever be decided again. etcd panics here when it is told not to check.
     if (!isStrict) return voters.length === 1 && voters[0].id === id ? "not_enough_started_members" : undefined;
     if (!canRemoveVoter(members, id)) return "not_enough_started_members";
+    if (survey !== undefined) {
+      const own = { connectedIds: voters.map(({ id }) => id).filter((id) => isActiveSince(id, Infinity)) };
+      const ends = voters.map(({ id }) => ({ id, connections: id === memberId ? own : survey.get(id) }));
+      if (isNeededForQuorum(ends, id)) return "unhealthy_cluster";
+    }
     // Removing a member that cannot be reached loses nothing.
     if (id !== memberId && !isActiveSince(id, Infinity)) return undefined;
     return this.#healthyCount(voters) - 1 < quorumOf(voters.length - 1) ? "unhealthy_cluster" : undefined;

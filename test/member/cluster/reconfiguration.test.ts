@@ -81,3 +81,15 @@ test("a change that was lost with its leader holds up no other", async () => {
   expect(cluster.clock.nowMs - startMs).toBeLessThan(1000);
   expect(await lost).toEqual(["timeout_leader_failure"]);
 });
+
+test.each(["a repair", "the removal of one end"])(
+  "the only member that reaches both others stays until %s",
+  async (remedy) => {
+    const { cluster, leader: { running }, others: [one, other] } = await start(3);
+    cluster.network.isolate(one.running.id, [other.running.id]);
+    expect(await atOnce(cluster, [removes(running, running.id)])).toEqual(["unhealthy_cluster"]);
+    if (remedy === "a repair") cluster.network.heal();
+    else expect(await atOnce(cluster, [removes(running, other.running.id)])).toEqual([undefined]);
+    expect(await atOnce(cluster, [removes(running, running.id)])).toEqual([undefined]);
+  },
+);
