@@ -13,6 +13,8 @@ import type { Founder, Plan, Report } from "./report.ts";
 
 /** The result of one round of requests for reports. */
 export interface View {
+  /** This member's data was made without `--cluster-peers`, and has not run with it yet. */
+  readonly isAdopting?: boolean;
   readonly own: Report;
   /** The others, each once. Each responded at the peer URL that it advertises. */
   readonly peers: readonly Report[];
@@ -94,8 +96,8 @@ export type Action =
    * across restarts. Only the last is a hold to operators; its condition is recorded as a `Hold`.
    */
   | { readonly kind: "hold"; readonly lasts: "round" | "process" | "disk" }
-  /** Stop, set the data aside, and continue as an empty disk. */
-  | { readonly kind: "set_aside" }
+  /** Stop, set the data aside, and continue as an empty disk. `isUnused`: no client has ever written to that data. */
+  | { readonly kind: "set_aside"; readonly isUnused?: boolean }
   | { readonly kind: "add_learner"; readonly id: string; readonly peerUrl: string }
   | { readonly kind: "promote"; readonly id: string }
   | { readonly kind: "remove"; readonly id: string }

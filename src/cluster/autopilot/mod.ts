@@ -6,7 +6,8 @@
  *
  * Invariants
  * 1. No cluster is founded because a peer is silent: every known address must respond, with a disk that has never
- *    belonged to a cluster, and every founder must have promised the same plan durably.
+ *    belonged to a cluster, and every founder must have promised the same plan durably. A lone member to which no
+ *    client ever wrote does not count as a cluster.
  * 2. Only the leader changes the membership, one change at a time, and only if a quorum is up before and after it.
  * 3. An identity belongs to one disk. An empty disk draws a new ID, and starts only under that ID or in a plan that
  *    names it.

@@ -21,7 +21,7 @@ export interface Report {
   readonly plan?: Plan | undefined;
   /** While empty, the ID of the cluster that it asks to be added to. */
   readonly joins?: string | undefined;
-  /** It keeps the data of an earlier membership, set aside. */
+  /** It keeps the data of an earlier membership, set aside. Data that was never used does not count. */
   readonly wasMember: boolean;
   readonly backup: BackupState;
   readonly restoresIfEmpty: boolean;
@@ -65,6 +65,8 @@ export interface ClusterReport {
   readonly members: readonly ListedMember[];
   /** IDs that the cluster has removed; at least that of the member that asked, if it is one. */
   readonly removed: readonly string[];
+  /** The members with which it exchanges Raft messages. Releases up to 0.5.0 do not say. */
+  readonly connectedIds?: readonly string[] | undefined;
   /** From a leader: the last entry that the member that asked has acknowledged. */
   readonly acknowledged?: number | undefined;
 }

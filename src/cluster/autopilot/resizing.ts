@@ -4,7 +4,7 @@ import type { Facts } from "../../base/conditions/condition.ts";
 import { type Decision, type Listing, sizeDisagreement, wait } from "./decision.ts";
 import { isBeyondOrdinals } from "./ordinals.ts";
 import type { Report } from "./report.ts";
-import { hasQuorum, labelsOf, parkedUrl, type Roster, type Seat } from "./roster.ts";
+import { canSpare, hasQuorum, labelsOf, parkedUrl, type Roster, type Seat } from "./roster.ts";
 
 /** When the size shrinks, a member counts as gone after this long; a restart takes less. */
 export const AWAY_REMOVAL_MS = 5000;
@@ -40,6 +40,7 @@ export function shrink(roster: Roster): Decision | undefined {
     // While a member is down, it may be the one that the operator has retired.
     ...(voters.every(({ isUp }) => isUp) ? [...last.filter(({ report }) => isToLeave(report!)), ...last] : []),
   ];
+  // A cut link only postpones the removal. It must not shift it to a member that the operator wants to keep.
   const chosen = candidates.find((seat) => hasQuorum(voters.filter((other) => other !== seat)));
   if (chosen !== undefined) {
     return removal(roster, chosen, `the cluster has ${voterCount} voters, and its size is ${size}`);
@@ -121,10 +122,9 @@ function hasSuccessor(roster: Roster): boolean {
 }
 
 function removal({ voters }: Roster, seat: Seat, why: string): Decision {
-  const left = voters.filter((other) => other !== seat);
-  if (!hasQuorum(left)) return wait("REMOVAL_UNSAFE", { member: seat.label, cause: why });
+  if (!canSpare(voters, seat)) return wait("REMOVAL_UNSAFE", { member: seat.label, cause: why });
   if (!seat.isOwn) return { kind: "remove", id: seat.id, reason: `removing ${seat.label}: ${why}` };
-  const successor = left.find(({ isUp }) => isUp)!;
+  const successor = voters.find(({ isUp, isOwn }) => isUp && !isOwn)!;
   const reason = `transferring leadership to ${successor.label}: ${seat.label} is to be removed, since ${why}`;
   return { kind: "transfer", id: successor.id, reason };
 }

@@ -1,6 +1,6 @@
 /** A member's cluster as its view shows it: who is up, who is away, and who waits to be added. */
 
-import { isSameIncarnation, type ListedMember, quorumOf } from "../membership/mod.ts";
+import { isNeededForQuorum, isSameIncarnation, type ListedMember, quorumOf } from "../membership/mod.ts";
 import { byName, type View } from "./decision.ts";
 import type { ClusterReport, Report } from "./report.ts";
 import { diskOf, isTakingPart } from "./sides.ts";
@@ -71,6 +71,16 @@ export function rosterOf(view: View, cluster: ClusterReport): Roster {
 
 export function hasQuorum(voters: readonly Seat[]): boolean {
   return voters.filter(({ isUp }) => isUp).length >= quorumOf(voters.length);
+}
+
+/** Whether the other voters are a quorum without `seat`: enough of them are up, and they reach each other. */
+export function canSpare(voters: readonly Seat[], seat: Seat): boolean {
+  const positionOf = (id: string): bigint => BigInt(voters.findIndex((voter) => voter.id === id));
+  const ends = voters.map(({ id, report }) => {
+    const connectedIds = report?.cluster?.connectedIds?.map(positionOf);
+    return { id: positionOf(id), connections: connectedIds && { connectedIds } };
+  });
+  return hasQuorum(voters.filter((other) => other !== seat)) && !isNeededForQuorum(ends, positionOf(seat.id));
 }
 
 export function labelsOf(seats: readonly Seat[]): string[] {

@@ -119,6 +119,12 @@ export function isOnlyVoter(standing: Standing): boolean {
   return votersOf(standing).join() === standing.memberId;
 }
 
+/** It is the only member, and its log proves that no client has ever written to it. A restored log proves nothing. */
+export function isUnused(standing: Standing): boolean {
+  const { members, isChanging, lastWrite, revision } = standing;
+  return members.length === 1 && isOnlyVoter(standing) && !isChanging && lastWrite.index === 0 && revision === 1;
+}
+
 /** An operator has put this data here by a restore or `recover`, and no leader has been elected on it. */
 export function isFreshRestore({ last, revision, history }: Standing): boolean {
   return last.term > 0 && !hasServed(last.term) && (revision > 1 || history.ancestors.length > 0);

@@ -5,6 +5,7 @@
  *
  *   this disk, and what it meets                                    result
  *   is held, and no serving cluster has all its writes              stays held
+ *   ran alone and unused, and now starts in a larger cluster        set aside
  *   was restored and never served, and the other side serves        held
  *   has a copy with a better claim to its member ID                 stops until it is restarted
  *   must yield to a serving cluster that has all its writes         set aside
@@ -42,6 +43,7 @@ import {
   isFreshRestore,
   isOnlyVoter,
   isTakingPart,
+  isUnused,
   serves,
   type Sides,
   sidesOf,
@@ -52,6 +54,7 @@ type Row = (sides: Sides) => Decision | undefined;
 
 const TABLE: readonly Row[] = [
   stillHeld,
+  unused,
   restoredBesideServing,
   copied,
   containedInOtherSide,
@@ -85,6 +88,17 @@ function stillHeld(sides: Sides): Decision | undefined {
   if (own.supersededBy === undefined) return undefined;
   if ([...ownSide, ...otherSide].some((other) => serves(other) && hasAllWrites(other, own))) return undefined;
   return keepHold(sides);
+}
+
+/**
+ * A user tries plain `keelson` on each machine, and then starts a cluster there. Each disk is a cluster of one. It must yield
+ * before it meets a rival: otherwise it would serve, and enabling authentication would be its first write. One that has a backup
+ * stays, because that backup would keep empty members from founding a cluster.
+ */
+function unused({ own, view }: Sides): Decision | undefined {
+  if (!view.isAdopting || view.own.size === 1 || isTakingPart(own) || !isUnused(own)) return undefined;
+  if (ownTimelineOf(own, view.archived) !== undefined) return undefined;
+  return { kind: "set_aside", isUnused: true, reason: "this member ran alone, and never held a key, user or lease" };
 }
 
 /**
@@ -243,7 +257,7 @@ function setAside(sides: Sides, reason: string): Decision {
 /** Asserts the invariants of mod.ts that a verdict could break. */
 function checked(verdict: Decision, { own, ownSide, otherSide, view }: Sides): Decision {
   if (verdict.kind === "set_aside") {
-    const isContained = ownSide.length > 0 || otherSide.some((other) => hasAllWrites(other, own));
+    const isContained = isUnused(own) || ownSide.length > 0 || otherSide.some((other) => hasAllWrites(other, own));
     assert(isContained, "data is set aside only for a cluster that is not known to lack its writes");
   } else if (verdict.kind === "hold" && verdict.lasts === "disk") {
     const others = [...otherSide, ...view.archived];

@@ -3,6 +3,7 @@
  *
  *   autopilot.json           the disk's ID, its promise or decision (formats.ts); absent until there is one
  *   removed-<id>-<time>/     the data of an earlier membership; it opens as a data directory
+ *   removed-...-unused/      the same, if no client ever wrote to it; it does not prevent the founding of a cluster
  */
 
 import { utf8, utf8Text } from "../../base/bytes.ts";
@@ -19,6 +20,7 @@ import { LogFollower, Wal } from "../../storage/wal/mod.ts";
 import { type DiskRecord, parseRecord } from "./formats.ts";
 
 const RECORD_NAME = "autopilot.json";
+const UNUSED_SUFFIX = "-unused";
 const DATABASE_PATH = "member/snap/db";
 
 export interface DiskStateParts {
@@ -79,13 +81,14 @@ export class DiskState {
   }
 
   /** Moves the data out of the way, and continues as an empty disk with a new ID. No member may be running on it. */
-  async setAside(): Promise<void> {
+  async setAside({ isUnused = false }: { isUnused?: boolean } = {}): Promise<void> {
     const { disk, clock, log, config: { dataDir, walDir, isWalDirDedicated } } = this.#parts;
     await this.#refuseInUse();
     if (this.#record.stage !== "removed") {
       const time = new Date(clock.wallMs()).toISOString().replace(/[-:]|\.\d+/g, "");
+      const aside = `removed-${this.#record.disk}-${time}${isUnused ? UNUSED_SUFFIX : ""}`;
       // A crash between the moves would otherwise leave half a member.
-      await this.save({ disk: this.#record.disk, stage: "removed", aside: `removed-${this.#record.disk}-${time}` });
+      await this.save({ disk: this.#record.disk, stage: "removed", aside });
     }
     const aside = `${dataDir}/${this.#record.aside}`;
     for (const name of ["member", "backup"]) {
@@ -119,7 +122,7 @@ export class DiskState {
     this.#lacksWal = formerId !== undefined || (isWalExpected && hasDatabase);
     if (this.#lacksWal) await this.#refuseInUse();
     else if (isWalExpected && this.#record.stage === "begun") return await this.#forget();
-    this.#wasMember = (await this.#listAsides()).length > 0;
+    this.#wasMember = await this.#hasUsedAside();
   }
 
   /**
@@ -160,7 +163,11 @@ export class DiskState {
     await disk.syncDirectory(dataDir);
     this.#record = this.#fresh();
     this.#hasWal = this.#lacksWal = false;
-    this.#wasMember = (await this.#listAsides()).length > 0;
+    this.#wasMember = await this.#hasUsedAside();
+  }
+
+  async #hasUsedAside(): Promise<boolean> {
+    return (await this.#listAsides()).some((name) => !name.endsWith(UNUSED_SUFFIX));
   }
 
   async #listAsides(): Promise<string[]> {

@@ -49,6 +49,7 @@ const ReportSchema = v.object({
     appliedIndex: Count,
     members: Members,
     removed: v.array(Id),
+    connectedIds: v.optional(v.array(Id)),
     acknowledged: v.optional(Count),
   })),
   data: v.optional(v.object({

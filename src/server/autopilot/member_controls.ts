@@ -61,6 +61,8 @@ export class MemberControls {
         isLearner,
       })),
       removed: asker !== undefined && member.wasRemoved(asker) ? [idText(asker)] : [],
+      connectedIds: member.members.filter(({ id }) => this.#transport.activeSinceMs(id) !== undefined)
+        .map(({ id }) => idText(id)),
       acknowledged: this.#data.acknowledgedBy(askerId),
     };
   }

@@ -45,6 +45,9 @@ type OnWait = (conditions: readonly Condition[]) => void;
 /** The member must stop serving. Its data stays where it is. */
 export class HeldError extends Error {}
 
+/** The data is to be set aside, and no client has ever written to it. */
+export class UnusedDataError extends MemberRemovedError {}
+
 export interface PilotParts {
   readonly config: Config;
   readonly settings: AutopilotSettings;
@@ -258,7 +261,7 @@ export class Pilot {
     if (decision.kind === "hold") await keeper.hold(decision);
     if (decision.kind !== "set_aside") return;
     this.#tell(decision);
-    throw new MemberRemovedError();
+    throw decision.isUnused ? new UnusedDataError() : new MemberRemovedError();
   }
 
   /** Returns the decision's conditions, with the problems beside it if it is to wait. */
@@ -288,6 +291,7 @@ export class Pilot {
       ...polled,
       ...settings,
       own: this.#report(""),
+      isAdopting: this.#state.hasWal && this.#state.record.stage === "empty",
       archived,
       witnesses: [],
       contacts: new Map(),

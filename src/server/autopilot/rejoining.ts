@@ -10,7 +10,7 @@ import { systemClock, systemDisk, systemEntropy } from "../../io/system/mod.ts";
 import { MemberRemovedError } from "../../member/mod.ts";
 import type { RunningServer } from "../signals.ts";
 import { DiskState } from "./disk_state.ts";
-import { HeldError } from "./pilot.ts";
+import { HeldError, UnusedDataError } from "./pilot.ts";
 
 export async function startRejoining(
   config: Config,
@@ -20,7 +20,7 @@ export async function startRejoining(
   const setAsideAfter = async (reason: Error): Promise<void> => {
     if (reason instanceof HeldError) return;
     await (await DiskState.open({ config, log, disk: systemDisk, clock: systemClock, entropy: systemEntropy }))
-      .setAside();
+      .setAside({ isUnused: reason instanceof UnusedDataError });
   };
   const startAsMember = async (): Promise<RunningServer> => {
     for (;;) {

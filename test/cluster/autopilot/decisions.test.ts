@@ -38,12 +38,14 @@ interface Situation {
   /** The first one leads. A member's ID is its name. */
   readonly up: readonly string[];
   readonly away?: readonly string[];
+  /** Members that do not reach each other. Without it, no member reports its links. */
+  readonly cut?: readonly string[];
   readonly applicants?: readonly string[];
   /** How long a learner that has never started has been away. */
   readonly unstartedMs?: number;
 }
 
-function leaderDecides({ size, up, away = [], applicants = [], unstartedMs }: Situation): string {
+function leaderDecides({ size, up, away = [], applicants = [], cut, unstartedMs }: Situation): string {
   const members = [...up, ...away].map((id) => ({
     id,
     name: id,
@@ -52,8 +54,13 @@ function leaderDecides({ size, up, away = [], applicants = [], unstartedMs }: Si
   }));
   if (unstartedMs !== undefined) members.push({ id: "new", name: "", peerUrls: ["https://new:2380"], isLearner: true });
   const cluster = { clusterId: "c", hasLeader: true, isReady: true, appliedIndex: 9, members, removed: [] };
+  const reachedBy = (id: string) => cut && up.filter((other) => !cut.includes(id) || !cut.includes(other));
   const reports = up.map((id) =>
-    empty(id, size, { disk: id, stage: "member", cluster: { ...cluster, memberId: id, isLeader: id === up[0] } })
+    empty(id, size, {
+      disk: id,
+      stage: "member",
+      cluster: { ...cluster, memberId: id, isLeader: id === up[0], connectedIds: reachedBy(id) },
+    })
   );
   const contacts = new Map(members.map(({ id, isLearner }) => [
     id,
@@ -75,6 +82,8 @@ test.each<[string, Situation, string]>([
   ["a spare", { size: 3, up: ["db-0", "db-1", "db-2"], applicants: ["db-3"] }, "none"],
   ["a spare of names from 1", { size: 3, up: ["db-1", "db-2", "db-3"], applicants: ["db-4"] }, "none"],
   ["a smaller size", { size: 1, up: ["db-0", "db-1", "db-2"] }, "remove db-2"],
+  ["a shrink to members that are cut apart", { size: 2, up: ["db-2", "db-0", "db-1"], cut: ["db-0", "db-1"] }, "wait"],
+  ["a shrink that ends a cut", { size: 2, up: ["db-0", "db-1", "db-2"], cut: ["db-1", "db-2"] }, "remove db-2"],
   ["a leader beyond the size", { size: 1, up: ["db-1", "db-0"] }, "transfer db-0"],
   ["a shrink while the pod that stays is away", { size: 1, up: ["db-1", "db-2"], away: ["db-0"] }, "wait"],
   ["data only on a pod that is to go", { size: 1, up: ["db-1"], applicants: ["db-0"] }, "add_learner db-0-new"],

@@ -432,3 +432,21 @@ test("members with priority 0 leave before those whose names sort last, whoever 
   expect(decide("abc", true)).toMatchObject({ kind: "remove", id: "b" });
   expect(decide("bac").kind).toBe("transfer");
 });
+
+const UNUSED = { ...ALONE, lastWrite: { term: 0, index: 0 }, revision: 1 };
+const WITH_LEARNER = { members: [...listed("a"), { ...listed("b")[0], isLearner: true }] };
+
+test.each<[string, Report, Partial<View>, string]>([
+  ["was never written to", idle("a", UNUSED), {}, "set_aside"],
+  ["has had a user or a lease", idle("a", UNUSED, { lastWrite: { term: 2, index: 5 } }), {}, "continues"],
+  ["has had a key", idle("a", UNUSED, { revision: 2 }), {}, "continues"],
+  ["has a learner", idle("a", UNUSED, WITH_LEARNER), {}, "continues"],
+  ["is adding a member", idle("a", UNUSED, { isChanging: true }), {}, "continues"],
+  ["is held", idle("a", UNUSED, HELD), {}, "held"],
+  ["stays alone", { ...idle("a", UNUSED), size: 1 }, {}, "continues"],
+  ["serves already", serving("a", UNUSED), {}, "continues"],
+  ["has run with the autopilot", idle("a", UNUSED), { isAdopting: false }, "continues"],
+  ["has a backup", idle("a", UNUSED), { archived: [{ ...A, history: OLD, log: BASE.log }] }, "continues"],
+])("a lone member that %s", (_, own, more, expected) => {
+  expect(verdictOf([own], { isAdopting: true, ...more })).toBe(expected);
+});

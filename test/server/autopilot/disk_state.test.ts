@@ -89,3 +89,14 @@ test.each(["d/member/wal", "w"])(
     expect(outcomes.size).toBe(2);
   },
 );
+
+test.each([true, false])(
+  "data that is set aside is kept, and prevents a founding unless unused (%p)",
+  async (isUnused) => {
+    const root = machineWith({ "d/member/snap/db": "keys" });
+    const state = await open(root);
+    await state.setAside({ isUnused });
+    expect([state.wasMember, (await open(root)).wasMember]).toEqual([!isUnused, !isUnused]);
+    expect(dataIn(root)).toEqual([expect.stringMatching(/^d\/removed-.*\/member\/snap\/db$/)]);
+  },
+);
