@@ -21,8 +21,11 @@ const ROW_FEATURES: Readonly<Record<string, readonly Feature[]>> = {
   restoredBesideServing: ["restores"],
   replaced: ["restores"],
 };
-/** Raft's own notice of a removal has the same result a moment later, except for restored data. Unit tests cover that. */
-const UNSEEN_ROW = "removed";
+/**
+ * Unit tests cover these. Raft's own notice of a removal has the same result a moment later, except for restored data. And no
+ * deployment begins with members that each ran alone.
+ */
+const UNSEEN_ROWS = ["removed", "unused"];
 
 /** `module` is the end of a path in `src`, without `.ts`. `before` occurs exactly once in the files that it matches. */
 type Replacement = [module: string, before: string, after: string];
@@ -221,6 +224,6 @@ export function seededBugs(): SeededBug[] {
 
 function verdictRows(): DeploymentBug[] {
   const [, table] = /const TABLE\b.* = \[\n([^\]]+)\]/.exec(sourceOf("src/cluster/autopilot/verdict.ts"))!;
-  return table.match(/\w+/g)!.filter((row) => row !== UNSEEN_ROW)
+  return table.match(/\w+/g)!.filter((row) => !UNSEEN_ROWS.includes(row))
     .map((row) => [`without-${row}`, ROW_FEATURES[row] ?? OLD_DISKS, "verdict", `\n  ${row},\n`, "\n\n"]);
 }
