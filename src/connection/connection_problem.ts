@@ -10,13 +10,15 @@ export interface Problem {
   /** The text without the endpoint, if it begins with that. */
   readonly detail?: string;
   readonly remedy?: string;
-  /** A cleartext connection was closed. A TLS server does that, but so does a member in quarantine. */
+  /** A cleartext connection was closed. A TLS server does that, but so do a peer port and a member in quarantine. */
   readonly isGuess?: boolean;
   /** Nothing listens on the port. */
   readonly isRefused?: boolean;
 }
 
 const START_ONE = "Start one with `keelson`, or choose another with --endpoints.";
+
+export const USE_CLIENT_PORT = "Pass the member's client port in --endpoints; the default is 2379.";
 
 export function about(endpoint: string, detail: string): Problem {
   return { text: `${endpoint} ${detail}`, detail };
@@ -29,6 +31,9 @@ export function connectionProblem(error: EtcdError, endpoint: string, { tls }: C
     codes.push(cause.message, String((cause as NodeJS.ErrnoException).code ?? ""));
   }
   const text = codes.join(" "), isSecure = speaksTls(endpoint, tls !== undefined);
+  if (/NO_APPLICATION_PROTOCOL/.test(text)) {
+    return { ...about(endpoint, "does not offer gRPC: it may be a member's peer port."), remedy: USE_CLIENT_PORT };
+  }
   // A request is sent only once the server has spoken HTTP/2, which proves that TLS is set up right.
   const advice = error.status === "UNAVAILABLE" && error.isUnsent ? tlsAdvice(text, isSecure, tls?.secret) : undefined;
   if (advice !== undefined) return { text: `TLS with ${endpoint}: ${advice}.`, isGuess: !isSecure };

@@ -16,7 +16,7 @@ import {
 } from "../base/conditions/condition.ts";
 import { fromReadiness } from "../base/conditions/older_texts.ts";
 import { RECOVER } from "../base/conditions/table.ts";
-import { about, connectionProblem, type Problem } from "./connection_problem.ts";
+import { about, connectionProblem, type Problem, USE_CLIENT_PORT } from "./connection_problem.ts";
 import { readPage } from "./member_page.ts";
 import { openCaller } from "./open_caller.ts";
 import type { ClientSettings } from "./settings.ts";
@@ -66,6 +66,9 @@ async function stateOf(endpoint: string, settings: ClientSettings): Promise<Endp
       return waitingState(endpoint, await report) ?? serving;
     }
     const problem = connectionProblem(error, endpoint, settings);
+    if (problem?.isGuess && await isPeerPort(endpoint, settings)) {
+      return { state: "unreachable", ...about(endpoint, "is a member's peer port."), remedy: USE_CLIENT_PORT };
+    }
     return waitingState(endpoint, await (problem?.isGuess ? report : Promise.race([report, []]))) ?? {
       state: "unreachable",
       ...problem ??
@@ -76,6 +79,12 @@ async function stateOf(endpoint: string, settings: ClientSettings): Promise<Endp
   } finally {
     caller.close();
   }
+}
+
+/** Only a peer port serves the page with which members probe each other. */
+async function isPeerPort(endpoint: string, settings: ClientSettings): Promise<boolean> {
+  const page = await readPage(settings, endpoint, "/raft/probing");
+  return "text" in page && jsonOf(page.text)?.OK === true;
 }
 
 /** Otherwise the client would retry until a leader is elected. */

@@ -18,7 +18,7 @@ export { openCaller } from "./open_caller.ts";
 export { listsMembers, type MemberList, requireMembers } from "./member_list.ts";
 export { type Page, readMetric, readPage } from "./member_page.ts";
 export { type PeerView, peerViewOf } from "./peer_metrics.ts";
-export { secretTls, tlsOf } from "./tls_settings.ts";
+export { checkKeyPair, secretTls, tlsOf } from "./tls_settings.ts";
 export { openSession, Session } from "./session.ts";
 export { type ClientSettings, readLogin, readSecretFile, readSettings } from "./settings.ts";
 export { CLIENT_FLAGS, WRITE_OUT } from "./client_flags.ts";

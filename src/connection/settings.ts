@@ -3,7 +3,7 @@ import { CommandError, type Console, ExitCode, type FlagValues } from "../termin
 import { misspelledSecretVariables, readEnvironment, SECRET_VARIABLE, variableName } from "./environment.ts";
 import { CLIENT_FLAGS } from "./client_flags.ts";
 import { speaksTls } from "./endpoint.ts";
-import { secretTls, tlsOf, type TlsSettings } from "./tls_settings.ts";
+import { checkKeyPair, secretTls, tlsOf, type TlsSettings } from "./tls_settings.ts";
 
 /** How to reach a member, as the flags and the environment say. */
 export interface ClientSettings {
@@ -58,6 +58,7 @@ export async function readSettings(flags: FlagValues, console: Console): Promise
     : await secretTls(secretFile, isRoot ? { ca: given?.ca, serverName: given?.serverName } : given, (text, fields) => {
       void console.log().then((log) => log.warn(text, fields));
     });
+  await checkKeyPair(tls, endpoints);
   const hasTls = tls !== undefined || endpoints.some((endpoint) => speaksTls(endpoint));
   if (hasTls && tls?.ca === undefined && !flags.boolean("insecure-skip-tls-verify")) await trustThisMachine();
   return {

@@ -1,6 +1,7 @@
 /** The TLS of a client: from PEM files, or from the cluster secret. */
 
 import { CommandError, ExitCode } from "../terminal/command_line/mod.ts";
+import { speaksTls } from "./endpoint.ts";
 
 export interface TlsSettings {
   /** Where `ca` comes from a cluster secret. `isRoot`: `cert` does, too. */
@@ -40,6 +41,29 @@ export function tlsOf(
     key: key === "" ? undefined : readPem(key),
     ...serverName === "" ? {} : { serverName },
   };
+}
+
+/**
+ * Throws a CommandError if an endpoint would be sent a client certificate that the runtime cannot load: the connection would
+ * be retried in vain until the timeout. `prefix` begins the names of the flags.
+ */
+export async function checkKeyPair(
+  tls: TlsSettings | undefined,
+  endpoints: readonly string[],
+  prefix: string = "--",
+): Promise<void> {
+  if (tls?.cert === undefined || tls.secret?.isRoot || !endpoints.some((one) => speaksTls(one, true))) return;
+  const { createSecureContext } = await import("node:tls");
+  try {
+    createSecureContext({ cert: tls.cert, key: tls.key });
+  } catch (error) {
+    throw new CommandError(
+      ExitCode.BAD_ARGUMENTS,
+      (error as NodeJS.ErrnoException).code?.endsWith("_MISMATCH")
+        ? `the private key in ${prefix}key does not match the certificate in ${prefix}cert`
+        : `${prefix}cert must hold a certificate, and ${prefix}key its unencrypted private key, both in PEM`,
+    );
+  }
 }
 
 function readPem(path: string): string {

@@ -38,3 +38,7 @@ test("a directory in place of a snapshot's file is refused before the download",
     expect((await run(`snapshot save ${path}`)).error).toContain("is a directory");
   }
 });
+
+test("--port is pointed to --endpoints, not to a flag with a similar spelling", async () => {
+  expect((await run("get a --port 3000")).error).toContain("Did you mean --endpoints HOST:PORT?");
+});

@@ -41,6 +41,7 @@ test("an unknown flag is one clear line and exit code 2", () => {
   const { code, lines } = command(["--foo"]);
   expect(code).toBe(2);
   expect(lines[0]).toBe("flag provided but not defined: -foo");
+  expect(command(["--port", "3000"]).lines[2]).toContain("--listen-client-urls http://localhost:3000");
   expect(command(["--data-dri=x"]).lines[1]).toBe("Did you mean --data-dir?");
   expect(command(["--lease-grant-timeout=5s"]).lines[1]).toContain("`lease grant TTL`");
 });

@@ -15,6 +15,7 @@ import {
 } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import {
+  checkKeyPair,
   type ClientSettings,
   explain,
   openCaller,
@@ -52,6 +53,7 @@ export async function makeMirror(invocation: Invocation): Promise<number> {
     "",
     flags.boolean("dest-insecure-transport"),
   );
+  await checkKeyPair(tls, args, "--dest-");
   const login = await readLogin(
     flags.string("dest-user"),
     flags.string("dest-password"),

@@ -7,6 +7,8 @@ import { synonymsOf } from "./synonyms.ts";
 
 /** Names that are shown for an unknown one are at most so many edits away from it (cobra's value). */
 const SUGGESTION_DISTANCE_MAX = 2;
+/** What other programs call their address. By spelling, these are closest to unrelated flags such as --cors. */
+const ADDRESS_FLAGS: readonly string[] = ["port", "host", "bind", "addr", "address", "url"];
 
 /** Runs what `args` name below `root` and returns the exit code, with everything printed. */
 export async function execute(root: Command, args: readonly string[], console: Console): Promise<number> {
@@ -94,6 +96,11 @@ export function flagAdvice(name: string, known: readonly string[]): string {
   if (name === "lease-grant-timeout") {
     return "etcd has no such flag either: a lease expires after its own TTL, which `lease grant TTL` sets.\n";
   }
+  if (ADDRESS_FLAGS.includes(name) && known.includes("listen-client-urls")) {
+    return "A member takes its address and port as URLs, for example:\n" +
+      "  --listen-client-urls http://localhost:3000 --advertise-client-urls http://localhost:3000\n";
+  }
+  if (ADDRESS_FLAGS.includes(name) && known.includes("endpoints")) return "Did you mean --endpoints HOST:PORT?\n";
   const near = namesNear(name, known).map((text) => `--${text}`);
   return near.length === 0 ? "" : `Did you mean ${near.join(" or ")}?\n`;
 }
