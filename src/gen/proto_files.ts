@@ -1390,6 +1390,11 @@ message WhoAmIResponse {
   repeated string roles = 10;
   // Whether this member serves keys over plain HTTP (--http-keys).
   bool has_http_keys = 11;
+  // The member's advertised client URL, if it serves gRPC and HTTP on separate ports (--listen-client-http-urls).
+  // Empty if authentication is enabled and the caller is not authenticated.
+  string grpc_url = 12;
+  // Set only by \`keelson console\`: its program and connection flags, without passwords or tokens, quoted for a shell.
+  string command_prefix = 13;
 }
 
 // The setting of a member's --console flag. It does not restrict other clients.

@@ -8,8 +8,10 @@ export type LogFields = Record<string, unknown>;
 export interface Logger {
   isEnabled(level: LogLevel): boolean;
   debug(message: string, fields?: LogFields): void;
-  info(message: string, fields?: LogFields): void;
-  warn(message: string, fields?: LogFields): void;
+  /** A quiet start on a terminal shows it only if it is "notable". */
+  info(message: string, fields?: LogFields, relevance?: "notable"): void;
+  /** A quiet start on a terminal shows it unless it is "routine", as etcd's warnings about defaults are. */
+  warn(message: string, fields?: LogFields, relevance?: "routine"): void;
   error(message: string, fields?: LogFields): void;
   /** The same destination under a name ("raft"), shown in the `logger` field. */
   named(name: string): Logger;

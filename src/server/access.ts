@@ -50,7 +50,7 @@ function signedTokens(text: string, log: Logger): JwtTokens | undefined {
   const [kind, ...parts] = text.split(",");
   const options = optionsOf(parts);
   if (kind === "simple") {
-    log.warn("simple token is not cryptographically signed");
+    log.warn("simple token is not cryptographically signed", undefined, "routine");
     return undefined;
   }
   if (kind !== "jwt") throw new Error(`--auth-token: "${kind}" is no kind of token: it is simple or jwt`);

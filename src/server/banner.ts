@@ -1,29 +1,69 @@
-/** A few lines for a user who starts a member by hand. */
+/** A few lines for a user who starts a member by hand. Their commands have the flags that its configuration requires. */
 
 import { resolve } from "node:path";
 import { ETCD_VERSION, KEELSON_VERSION } from "../base/version.ts";
+import type { MemberUrl } from "../cluster/membership/mod.ts";
 import type { Config } from "../config/mod.ts";
-import { typedCommand } from "../io/system/mod.ts";
+import { isSecureScheme } from "../io/net.ts";
+import { typedCommand, typedWord } from "../io/system/mod.ts";
 
-export function bannerText(config: Config, isColoured: boolean): string {
+export function bannerText(config: Config, hasAuthentication: boolean, isColoured: boolean): string {
   const bold = (text: string) => isColoured ? `\x1b[1m${text}\x1b[0m` : text;
   const urls = [...config.listenClientUrls, ...config.listenClientHttpUrls].map((url) => url.text);
-  const url = config.listenClientUrls[0].text;
-  const endpoint = url === "http://localhost:2379" || url === "http://127.0.0.1:2379" ? "" : ` --endpoints ${url}`;
-  // With --listen-client-http-urls, only those serve HTTP.
-  const httpUrls = config.listenClientHttpUrls.length > 0 ? config.listenClientHttpUrls : config.listenClientUrls;
-  const page = httpUrls.find(({ scheme }) => scheme.startsWith("http"))?.text
-    .replace(/\/\/(?:0\.0\.0\.0|\[::\]):/, "//localhost:");
-  const command = typedCommand();
+  const { flags, certificate } = connectionOf(config, hasAuthentication);
+  const command = (name: string): string => [typedCommand(), name, ...flags.map(typedWord)].join(" ");
+  // A browser has no client certificate, and root may have no password.
+  const page = certificate === undefined ? consoleUrl(config) : command("console");
   const lines = [
     "",
     `  ${bold("Keelson")} ${KEELSON_VERSION}, compatible with etcd ${ETCD_VERSION}`,
     `  data     ${resolve(config.dataDir)}`,
     `  clients  ${urls.join(", ")}`,
-    ...page === undefined || config.console === "off" ? [] : [`  console  ${page}/console/`],
-    `  try      ${command} put${endpoint} greeting hello`,
-    `           ${command} watch${endpoint} greeting`,
+    ...page === undefined || config.console === "off" ? [] : [`  console  ${page}`],
+    `  try      ${command("put")} greeting hello`,
+    `           ${command("watch")} greeting`,
+    ...certificate === "own" ? ["  Replace CERT_FILE and KEY_FILE with your client certificate and its key."] : [],
     "",
   ];
   return lines.map((line) => `${line}\n`).join("");
+}
+
+interface Connection {
+  readonly flags: readonly string[];
+  /** Where the client's certificate comes from, if it needs one. */
+  readonly certificate?: "secret" | "own";
+}
+
+function connectionOf(config: Config, hasAuthentication: boolean): Connection {
+  const urls = config.listenClientUrls, secure = urls.find(({ scheme }) => isSecureScheme(scheme));
+  const endpoint = (url: MemberUrl): string[] => {
+    const text = reachableUrl(url, config);
+    return /^http:\/\/(?:localhost|127\.0\.0\.1):2379$/.test(text) ? [] : ["--endpoints", text];
+  };
+  if (secure !== undefined && config.secretFile !== "") {
+    return { flags: [...endpoint(secure), "--secret-file", resolve(config.secretFile)], certificate: "secret" };
+  }
+  const url = urls.find(({ scheme }) => !isSecureScheme(scheme)) ?? urls[0];
+  const login = hasAuthentication ? ["--user", "root"] : [];
+  if (url !== secure) return { flags: [...endpoint(url), ...login] };
+  const { certificateFile, caFile, requiresCertificate } = config.clientSecurity;
+  // --trusted-ca-file is the CA of clients, which need not have signed the member's certificate. So that itself is trusted.
+  const trust = certificateFile === "" ? ["--insecure-skip-tls-verify"] : ["--cacert", resolve(certificateFile)];
+  const flags = [...endpoint(url), ...trust, ...requiresCertificate ? [] : login];
+  if (!requiresCertificate && caFile === "") return { flags };
+  return { flags: [...flags, "--cert", "CERT_FILE", "--key", "KEY_FILE"], certificate: "own" };
+}
+
+function consoleUrl(config: Config): string | undefined {
+  // With --listen-client-http-urls, only those serve HTTP.
+  const urls = config.listenClientHttpUrls.length > 0 ? config.listenClientHttpUrls : config.listenClientUrls;
+  const url = urls.find(({ scheme }) => scheme === "http") ?? urls.find(({ scheme }) => scheme === "https");
+  return url && `${reachableUrl(url, config)}/console/`;
+}
+
+/** A certificate from a file names the advertised host, and perhaps not the address on which the member listens. */
+function reachableUrl(url: MemberUrl, config: Config): string {
+  const hasFile = url.scheme === "https" && config.secretFile === "" && config.clientSecurity.certificateFile !== "";
+  const advertised = config.advertiseClientUrls.find(({ scheme, port }) => scheme === "https" && port === url.port);
+  return (hasFile && advertised ? advertised : url).text.replace(/\/\/(?:0\.0\.0\.0|\[::\]):/, "//localhost:");
 }

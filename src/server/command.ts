@@ -4,7 +4,6 @@ import { hasRawBytes, rawText } from "../base/text/raw_text.ts";
 import { endOnFault, openJournal } from "../io/system/mod.ts";
 import {
   checkBackupFiles,
-  type Config,
   ConfigError,
   configText,
   type Configured,
@@ -79,7 +78,7 @@ export async function run(argv: readonly string[], environment: Environment): Pr
       print(1, configText(start.settings));
       return 0;
     }
-    log = await openConfiguredLog(start.config, environment);
+    log = await openConfiguredLog(start, environment);
   } catch (error) {
     reportRefusal(error as Error, read.settings);
     return 1;
@@ -129,7 +128,7 @@ async function configure({ settings, notes }: ReadSettings, environment: Environ
   return { settings, config: makeConfig(settings, await findDefaultHost()), notes };
 }
 
-async function openConfiguredLog(config: Config, environment: Environment): Promise<ProcessLogger> {
+async function openConfiguredLog({ config, settings }: Configured, environment: Environment): Promise<ProcessLogger> {
   return openLog({
     level: config.logLevel,
     format: config.logFormat,
@@ -137,6 +136,7 @@ async function openConfiguredLog(config: Config, environment: Environment): Prom
     rotation: config.logRotation,
     journal: config.logOutputs.includes(JOURNAL) ? await openJournal() : undefined,
     isColoured: environment.NO_COLOR === undefined,
+    startsQuietly: !settings.isSet("log-level") && config.logFormat === "auto",
   });
 }
 
@@ -189,10 +189,11 @@ function warnOfSettings({ settings, config }: Configured, log: ProcessLogger): v
       "it isn't recommended to use default name, please set a value for --name. " +
         "Note that etcd might run into issue when multiple members have the same default name",
       { name: config.name },
+      "routine",
     );
   }
   if (settings.string("data-dir") === "") {
-    log.warn("'data-dir' was empty; using default", { "data-dir": config.dataDir });
+    log.warn("'data-dir' was empty; using default", { "data-dir": config.dataDir }, "routine");
   }
   if (settings.isSet("max-snapshots")) {
     log.warn("--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8.");

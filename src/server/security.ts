@@ -134,7 +134,7 @@ async function withCertificate(
     port,
     "cert-file": certificateFile,
     "sha256-fingerprint": new X509Certificate(readFileSync(certificateFile)).fingerprint256,
-  });
+  }, "notable");
   return {
     ...(port === "peer" ? withoutDemands(options, log) : options),
     certificateFile,

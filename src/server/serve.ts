@@ -53,9 +53,10 @@ export async function serve(config: Config, log: ProcessLogger, live: LiveConfig
   // The hang-up of a terminal still ends what was started on it.
   if (!isTerminal(0) && !isTerminal(2)) process.on("SIGHUP", () => void live.reload());
   await tellReady(log);
+  log.endQuietStart();
   if (!config.memoryMlock) await dropStartupCode();
   if (isTerminal(2) && config.logFormat !== "json") {
-    writeSync(2, bannerText(config, process.env.NO_COLOR === undefined));
+    writeSync(2, bannerText(config, server.hasAuthentication === true, process.env.NO_COLOR === undefined));
   }
   return await end;
 }

@@ -219,7 +219,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
     log.info("closed etcd server", fields);
   };
   let stopping: Promise<void> | undefined;
-  return { failure, stop: () => stopping ??= stop() };
+  return { failure, hasAuthentication: member.facade.access.isEnabled, stop: () => stopping ??= stop() };
 }
 
 interface Running {
@@ -397,6 +397,7 @@ function makeHandlers(parts: Running & Pick<OperationsParts, "pilot" | "authenti
     audit,
     console: () => consoleSetting(config, member),
     hasHttpKeys: config.httpKeys,
+    grpcUrl: config.listenClientHttpUrls.length > 0 ? config.advertiseClientUrls[0].text : undefined,
     events: parts.events,
     metrics: api,
     measuresCalls: config.metrics === "extensive",
@@ -408,7 +409,7 @@ function makeHandlers(parts: Running & Pick<OperationsParts, "pilot" | "authenti
 
 /** Starts to serve clients. */
 function serve({ config, log, member, front }: Running, { methods, operations, debug }: Handlers): void {
-  log.info("ready to serve client requests");
+  log.info("ready to serve client requests", undefined, "notable");
   member.onOutOfService(() => front.sendAway());
   front.start({
     central: new OwnCentral({ ...operations, debug, methods, clock: systemClock }),

@@ -8,6 +8,8 @@ import { raiseSignal } from "../terminal/mod.ts";
 
 /** A server that responds to its clients. */
 export interface RunningServer {
+  /** Whether authentication was enabled when a member began to serve. */
+  readonly hasAuthentication?: boolean;
   /** Drains and closes everything; resolves when nothing is left that a sudden end could hurt. */
   stop(): Promise<void>;
   /** Resolves if the server cannot continue by itself (a failed fsync, a lost listener); never while all is well. */

@@ -7,7 +7,7 @@ import { builtExecutable } from "../runner/executable.ts";
 
 const BUILT = [builtExecutable()];
 const FROM_SOURCE = [process.execPath, join(import.meta.dirname, "../../src/main.ts")];
-const SERVING = "successfully notified init daemon";
+const SERVING = /successfully notified init daemon|greeting hello/;
 
 /** Runs a member on a terminal of its own, presses Ctrl-C when it serves, and returns the lines until it has ended. */
 async function linesOf(command: readonly string[], ...flags: string[]): Promise<string[]> {
@@ -24,9 +24,9 @@ async function linesOf(command: readonly string[], ...flags: string[]): Promise<
       cols: 200,
       rows: 50,
       data(terminal, data) {
-        const isServing = text.includes(SERVING);
+        const isServing = SERVING.test(text);
         text += new TextDecoder().decode(data);
-        if (!isServing && text.includes(SERVING)) terminal.write("\x03");
+        if (!isServing && SERVING.test(text)) terminal.write("\x03");
         if (text.endsWith("ended\r\n")) resolve(text);
       },
     },
@@ -51,3 +51,21 @@ test("without it a terminal shows what to try, and readable lines", async () => 
   expect(lines.some((line) => /try +npm start -- put --endpoints unix:\S+ greeting hello/.test(line))).toBe(true);
   expect(lines.some((line) => line.startsWith("{"))).toBe(false);
 }, 120_000);
+
+test("a start on a terminal shows only readiness and what needs attention, and later records as usual", async () => {
+  const lines = await linesOf(BUILT, "--unsafe-no-fsync"), text = lines.join("\n");
+  const start = lines.slice(0, lines.findIndex((line) => line.includes("compatible with etcd")));
+  expect(start.filter((line) => line.includes("INFO"))).toEqual([
+    expect.stringContaining("ready to serve client requests"),
+  ]);
+  expect(text).not.toMatch(/default name|simple token/);
+  expect(text).toMatch(/fsync is off.*closed etcd server/s);
+}, 120_000);
+
+test.each(["--log-level=info", "--log-format=console", "--log-outputs=stdout"])(
+  "%s shows the whole start",
+  async (flag) => {
+    expect((await linesOf(BUILT, flag)).join("\n")).toMatch(/default name.*starting an etcd server/s);
+  },
+  120_000,
+);

@@ -25,6 +25,7 @@ function recorder(): { log: ProcessLogger; told: unknown[] } {
     error: keep("error"),
     fatal: keep("fatal"),
     named: () => log,
+    endQuietStart() {},
     setLevel: keep("level"),
     reopen: keep("reopen"),
     close: () => Promise.resolve(),

@@ -13,6 +13,8 @@ export interface ServedPages {
   readonly console?: () => ConsoleSetting;
   /** `--http-keys`. Default: false. */
   readonly hasHttpKeys?: boolean;
+  /** Where gRPC is served, if not on the port of the pages. */
+  readonly grpcUrl?: string;
 }
 
 /** It responds to every caller. An expired token counts as none. */
@@ -31,6 +33,7 @@ export function whoAmI(
     isAdmin: access.checkAdmin(caller) === undefined,
     consoleMode: MODES[served.console?.() ?? "off"],
     hasHttpKeys: served.hasHttpKeys,
+    grpcUrl: isKnown ? served.grpcUrl : "",
     version: KEELSON_VERSION,
     etcdVersion: ETCD_VERSION,
     clusterId: member.clusterId,

@@ -24,6 +24,7 @@ export interface ForwardOptions {
   readonly caller: Caller;
   readonly links: Links;
   readonly isReadOnly: boolean;
+  readonly commandPrefix: string;
 }
 
 export function forwardedMethods(options: ForwardOptions): Method[] {
@@ -62,7 +63,8 @@ async function forwardUnary(call: UnaryCall, request: Uint8Array, forward: Forwa
   // The member's --console and --http-keys are about what the member serves.
   const schema = Inspect.whoAmI.response;
   const mode = forward.isReadOnly ? ConsoleMode.READ_ONLY : ConsoleMode.ON;
-  call.reply(schema.encode({ ...schema.decode(response), console_mode: mode, has_http_keys: false }));
+  const own = { console_mode: mode, has_http_keys: false, command_prefix: forward.commandPrefix };
+  call.reply(schema.encode({ ...schema.decode(response), ...own }));
 }
 
 async function forwardStream(call: StreamCall, request: Uint8Array, forward: ForwardOptions): Promise<void> {

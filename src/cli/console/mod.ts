@@ -6,7 +6,7 @@
  * 1. It listens on loopback only, and serves no API besides the console's.
  * 2. No request is forwarded without a session, and each link opens one session.
  *
- * Read in this order: links, forward, serve.
+ * Read in this order: links, command_prefix, forward, serve.
  */
 
 import type { Command } from "../../terminal/command_line/mod.ts";

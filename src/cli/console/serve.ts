@@ -8,6 +8,7 @@ import { ownError } from "../../transport/rpc/call/mod.ts";
 import { consoleFiles } from "../../server/mod.ts";
 import { openSession, type Session } from "../../connection/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { commandPrefixOf } from "./command_prefix.ts";
 import { forwardedMethods } from "./forward.ts";
 import { Links } from "./links.ts";
 
@@ -19,6 +20,7 @@ const DRAIN_MS = 500;
 
 export async function serveConsole(invocation: Invocation): Promise<number> {
   const { flags, console } = invocation;
+  const commandPrefix = commandPrefixOf(flags);
   const session = await openSession(invocation);
   await checkCluster(session);
   const server = await listen(Number(flags.integer("port")));
@@ -41,7 +43,10 @@ export async function serveConsole(invocation: Invocation): Promise<number> {
     },
     console: {
       isOn: () => true,
-      methods: withoutChanges(forwardedMethods({ caller: session.caller, links, isReadOnly }), () => isReadOnly),
+      methods: withoutChanges(
+        forwardedMethods({ caller: session.caller, links, isReadOnly, commandPrefix }),
+        () => isReadOnly,
+      ),
       files: consoleFiles,
       cookie: `keelson-console-${address.split(":")[1]}`,
     },

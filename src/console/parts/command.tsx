@@ -10,12 +10,11 @@ import { notify } from "./notice.tsx";
 /** The shell's words for each way; a way that a screen lacks is left out. */
 export interface Commands {
   readonly keelson?: string;
-  readonly etcdctl?: string;
   readonly curl?: string;
   readonly typescript?: string;
 }
 
-const TITLES = { keelson: "keelson", etcdctl: "etcdctl", curl: "curl", typescript: "TypeScript" } as const;
+const TITLES = { keelson: "keelson", curl: "curl", typescript: "TypeScript" } as const;
 
 const shown = signal<Commands | undefined>(undefined);
 /** Of the screen that is open, for the key that shows them. */
@@ -28,6 +27,16 @@ export function word(text: string): string {
   if (/^[\w./:@%+=-]+$/.test(text)) return text;
   const isEscaped = /\\(?:x[0-9a-f]{2}|\\)/.test(text);
   return isEscaped ? `$'${text.replaceAll("'", "\\'")}'` : `'${text.replaceAll("'", "'\\''")}'`;
+}
+
+/** The program with the flags that reach this cluster as this user. It prompts for the password. */
+export function keelson(): string {
+  const { command_prefix: prefix, grpc_url: grpcUrl, user } = who.value ?? {};
+  if (prefix) return prefix;
+  const url = grpcUrl ||
+    `${location.protocol}//${location.hostname}:${location.port || (location.protocol === "https:" ? 443 : 80)}`;
+  const isDefault = url === "http://localhost:2379" || url === "http://127.0.0.1:2379";
+  return `keelson${isDefault ? "" : ` --endpoints=${word(url)}`}${user ? ` --user=${word(user)}` : ""}`;
 }
 
 export function base64(bytes: Uint8Array | string): string {
@@ -78,7 +87,10 @@ export function showCommands(): void {
 }
 
 export function CommandButton({ commands }: { readonly commands: Commands }) {
-  current = commands;
+  // The port of `keelson console` serves no API that curl or a program could call.
+  if (!who.value?.command_prefix) current = commands;
+  else current = commands.keelson === undefined ? undefined : { keelson: commands.keelson };
+  if (current === undefined) return null;
   return <button type="button" onClick={showCommands}>As command</button>;
 }
 

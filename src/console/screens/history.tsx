@@ -1,7 +1,7 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { type Change, type HistoryResponse, Inspect } from "../../client/messages/mod.ts";
 import { restore, saveValue, takeBack } from "../parts/changes.ts";
-import { base64, type Commands, curlCall, typescript, word } from "../parts/command.tsx";
+import { base64, type Commands, curlCall, keelson, typescript, word } from "../parts/command.tsx";
 import { Diff } from "../parts/diff.tsx";
 import { takeFocus } from "../parts/focus.ts";
 import { ago, count, size, time } from "../parts/format.ts";
@@ -241,7 +241,7 @@ function ChangeView({ name, changes, chosen, other }: ChangeViewProps) {
 
 function commandsOf(key: string): Commands {
   return {
-    etcdctl: `etcdctl watch ${word(key || "app/theme")} --rev 1 --prev-kv`,
+    keelson: `${keelson()} watch ${word(key || "app/theme")} --rev 1 --prev-kv`,
     curl: curlCall(Inspect.history, { key: base64(keyBytes(key || "app/theme")) }),
     typescript: typescript(
       `const { changes } = await etcd.call(Inspect.history, {\n  key: new TextEncoder().encode(${

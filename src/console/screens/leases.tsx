@@ -3,7 +3,7 @@ import { prefixRange } from "../../client/mod.ts";
 import { utf8Text } from "../../base/bytes.ts";
 import { ask } from "../parts/ask.tsx";
 import { restore } from "../parts/changes.ts";
-import { base64, type Commands, gateway, typescript, word } from "../parts/command.tsx";
+import { base64, type Commands, gateway, keelson, typescript, word } from "../parts/command.tsx";
 import { count, counted, duration, id } from "../parts/format.ts";
 import { keyBytes, keyText } from "../../base/text/key_text.ts";
 import { notify } from "../parts/notice.tsx";
@@ -136,7 +136,7 @@ function LeaseList({ known: { leases, total }, chosen }: { readonly known: Known
     return (
       <Empty title="There are no leases">
         <p>A key with a lease is deleted when the lease's TTL expires. Try it:</p>
-        <pre class="code" tabIndex={0}>etcdctl lease grant 60</pre>
+        <pre class="code" tabIndex={0}>{keelson()} lease grant 60</pre>
       </Empty>
     );
   }
@@ -230,7 +230,7 @@ function QueueList({ queues, chosen }: { readonly queues: readonly Queue[]; read
     return (
       <Empty title="No locks are held">
         <p>Locks and elections appear here with their waiters. Try it:</p>
-        <pre class="code" tabIndex={0}>etcdctl lock nightly</pre>
+        <pre class="code" tabIndex={0}>{keelson()} lock nightly</pre>
       </Empty>
     );
   }
@@ -316,7 +316,7 @@ function commandsOf(lease: string, lock: string): Commands {
   if (lock !== "") {
     const { key, range_end } = prefixRange(keyBytes(`${lock}/`));
     return {
-      etcdctl: `etcdctl get ${word(`${lock}/`)} --prefix --sort-by CREATE`,
+      keelson: `${keelson()} get ${word(`${lock}/`)} --prefix --sort-by CREATE`,
       curl: gateway("kv/range", { key: base64(key), range_end: base64(range_end), sort_target: "CREATE" }),
       typescript: typescript(`await using lock = await etcd.lock(${JSON.stringify(lock)});`),
     };
@@ -324,7 +324,7 @@ function commandsOf(lease: string, lock: string): Commands {
   if (lease !== "") {
     const number = BigInt(`0x${/^[0-9a-f]+$/.test(lease) ? lease : "0"}`);
     return {
-      etcdctl: `etcdctl lease timetolive ${word(lease)} --keys`,
+      keelson: `${keelson()} lease timetolive ${word(lease)} --keys`,
       curl: gateway("lease/timetolive", { ID: String(number), keys: true }),
       typescript: typescript(
         `const answer = await etcd.call(Lease.timeToLive, { ID: 0x${number.toString(16)}n, keys: true });`,
@@ -333,7 +333,7 @@ function commandsOf(lease: string, lock: string): Commands {
     };
   }
   return {
-    etcdctl: "etcdctl lease list",
+    keelson: `${keelson()} lease list`,
     curl: gateway("lease/leases", {}),
     typescript: typescript("const { leases } = await etcd.call(Lease.leases, {});", "Lease"),
   };

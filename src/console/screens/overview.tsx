@@ -7,7 +7,7 @@ import {
   type OverviewResponse,
 } from "../../client/messages/mod.ts";
 import { overview } from "../cluster.ts";
-import { type Commands, gateway, typescript } from "../parts/command.tsx";
+import { type Commands, gateway, keelson, typescript } from "../parts/command.tsx";
 import { count, counted, duration, id, ms, size, time } from "../parts/format.ts";
 import { Icon } from "../parts/icons.tsx";
 import { Head, Meter } from "../parts/screen.tsx";
@@ -24,20 +24,22 @@ const ROLES = ["Unreachable", "Leader", "Follower", "Learner", "Candidate"] as c
 const EVENTS_SHOWN = 10;
 const SPARK_MS = 15_000;
 
-const COMMANDS: Commands = {
-  etcdctl: "etcdctl endpoint status --cluster -w table\netcdctl endpoint health --cluster",
-  curl: gateway("maintenance/status", {}),
-  typescript: typescript(
-    "for await (const overview of etcd.stream(Inspect.overview, {})) console.log(overview.summary);",
-    "Inspect",
-  ),
-};
+function commands(): Commands {
+  return {
+    keelson: `${keelson()} endpoint status --cluster -w table\n${keelson()} endpoint health --cluster`,
+    curl: gateway("maintenance/status", {}),
+    typescript: typescript(
+      "for await (const overview of etcd.stream(Inspect.overview, {})) console.log(overview.summary);",
+      "Inspect",
+    ),
+  };
+}
 
 export function Overview() {
   const state = overview.value;
   return (
     <>
-      <Head title="Overview" commands={COMMANDS} />
+      <Head title="Overview" commands={commands()} />
       {state === undefined
         ? (
           <div class="body">

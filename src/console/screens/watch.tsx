@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { prefixRange, type WatchEvent } from "../../client/mod.ts";
-import { base64, type Commands, gateway, plainHttp, typescript, word } from "../parts/command.tsx";
+import { base64, type Commands, gateway, keelson, plainHttp, typescript, word } from "../parts/command.tsx";
 import { excerptOf } from "../parts/decode_value.ts";
 import { Diff } from "../parts/diff.tsx";
 import { count, counted, shortTime, time } from "../parts/format.ts";
@@ -122,7 +122,7 @@ export function Watch() {
                 <p>
                   Every change of {key || (prefix === "" ? "any key" : `a key below ${prefix}`)} appears here. Try it:
                 </p>
-                <pre class="code" tabIndex={0}>{`etcdctl put ${word(key || `${prefix}hello`)} "$(date)"`}</pre>
+                <pre class="code" tabIndex={0}>{`${keelson()} put ${word(key || `${prefix}hello`)} "$(date)"`}</pre>
               </Empty>
             )
             : (
@@ -195,7 +195,7 @@ function commandsOf(key: string, prefix: string): Commands {
   const { key: from, range_end: to } = prefixRange(keyBytes(prefix));
   const create_request = key === "" ? { key: base64(from), range_end: base64(to) } : { key: base64(keyBytes(key)) };
   return {
-    etcdctl: `etcdctl watch ${range} --prev-kv`,
+    keelson: `${keelson()} watch ${range} --prev-kv`,
     curl: plainHttp(key === "" ? "prefix" : "key", keyBytes(key || prefix), "watch") ??
       gateway("watch", { create_request }, true),
     typescript: typescript(

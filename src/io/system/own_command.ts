@@ -1,6 +1,7 @@
 /** How this very program is called: it starts members by itself, and tells people what to type. */
 
 import process from "node:process";
+import { shellWord } from "../../base/text/key_text.ts";
 
 /** Made by `bun build --compile`, rather than run from its sources. */
 export const IS_EXECUTABLE: boolean = globalThis.Bun?.isStandaloneExecutable === true;
@@ -15,6 +16,12 @@ export function ownCommand(): string[] {
 /** The same for people, as they have typed it. */
 export function typedCommand(): string {
   // The npm package's launcher names itself in argv0.
-  if (IS_EXECUTABLE || process.argv0.endsWith("keelson")) return process.argv0;
+  if (IS_EXECUTABLE || process.argv0.endsWith("keelson")) return typedWord(process.argv0);
   return process.versions["deno"] === undefined ? "npm start --" : "deno task start";
+}
+
+/** One argument, quoted for this platform's shell if necessary. */
+export function typedWord(word: string): string {
+  if (process.platform !== "win32") return shellWord(word);
+  return /^[\w=:.\\/~-]+$/.test(word) ? word : `"${word}"`;
 }

@@ -23,6 +23,8 @@ export interface LogOptions {
   readonly journal?: SendToJournal;
   /** False keeps a terminal's lines without colours. Default: true. */
   readonly isColoured?: boolean;
+  /** Until `endQuietStart`, a terminal on standard error shows only what needs attention. Other outputs get every line. */
+  readonly startsQuietly?: boolean;
 }
 
 /** The log of the process: as `Logger`, with what only the command needs. */
@@ -33,6 +35,8 @@ export interface ProcessLogger extends Logger {
   fatal(message: string, fields?: LogFields): void;
   /** From now on. Loggers with names follow. */
   setLevel(level: LogLevel): void;
+  /** See `LogOptions.startsQuietly`. */
+  endQuietStart(): void;
   /** Opens files again that another program has moved away. One that cannot be opened continues as it is, and the log says so. */
   reopen(): void;
   /** Resolves once rotated files are as few and as small as was asked for. */
@@ -53,7 +57,8 @@ export function openLog(options: LogOptions): ProcessLogger {
       return { output: new JournalOutput(options.journal, "etcd"), format: formatJson };
     }
     const output = openOutput(target, options.rotation);
-    return { output, format: chooseFormat(options, output.isTerminal) };
+    const isQuiet = options.startsQuietly && target === "stderr" && output.isTerminal;
+    return { output, format: chooseFormat(options, output.isTerminal), isQuiet };
   });
   return new ChannelLogger(
     {
@@ -75,6 +80,7 @@ function chooseFormat(options: LogOptions, isTerminal: boolean): LogFormat {
 interface Channel {
   readonly output: Output;
   readonly format: LogFormat;
+  isQuiet?: boolean;
 }
 
 /** The state that a logger shares with its named loggers. */
@@ -107,12 +113,12 @@ class ChannelLogger implements ProcessLogger {
     this.#write("debug", message, fields);
   }
 
-  info(message: string, fields?: LogFields): void {
-    this.#write("info", message, fields);
+  info(message: string, fields?: LogFields, relevance?: "notable"): void {
+    this.#write("info", message, fields, relevance !== "notable");
   }
 
-  warn(message: string, fields?: LogFields): void {
-    this.#write("warn", message, fields);
+  warn(message: string, fields?: LogFields, relevance?: "routine"): void {
+    this.#write("warn", message, fields, relevance === "routine");
   }
 
   error(message: string, fields?: LogFields): void {
@@ -131,6 +137,10 @@ class ChannelLogger implements ProcessLogger {
     this.#core.rank = RANKS[level];
   }
 
+  endQuietStart(): void {
+    for (const channel of this.#core.channels) channel.isQuiet = false;
+  }
+
   reopen(): void {
     for (const { output } of this.#core.channels) {
       try {
@@ -145,7 +155,7 @@ class ChannelLogger implements ProcessLogger {
     await Promise.all(this.#core.channels.map(({ output }) => output.close()));
   }
 
-  #write(level: LogLevel, message: string, fields: LogFields | undefined): void {
+  #write(level: LogLevel, message: string, fields: LogFields | undefined, isRoutine: boolean = false): void {
     if (!this.isEnabled(level)) return;
     const { sampler, repeats, clock, channels } = this.#core;
     if (level === "warn" || level === "error") {
@@ -161,7 +171,8 @@ class ChannelLogger implements ProcessLogger {
       message,
       fields,
     };
-    for (const { output, format } of channels) {
+    for (const { output, format, isQuiet } of channels) {
+      if (isQuiet && isRoutine) continue;
       output.write(`${format(record)}\n`, level, (count) => `${format(droppedRecord(record, count))}\n`);
     }
   }

@@ -38,7 +38,7 @@ export class Narrator {
     this.#firstMs.clear();
     this.conditions = [];
     if (kind === "none") return;
-    this.#log.info("autopilot action", { action: kind, reason });
+    this.#log.info("autopilot action", { action: kind, reason }, "notable");
     this.#add(reason, false);
   }
 

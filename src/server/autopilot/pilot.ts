@@ -136,7 +136,7 @@ export class Pilot {
     const { plan, disk, stage } = this.#state.record;
     if (plan?.restores && !this.#state.hasWal) {
       await this.#backups.refreshSource(LOOK_MS);
-      log.info("restored the backup", { result: await restoreBackup(config, plan, this.#backups.source) });
+      log.info("restored the backup", { result: await restoreBackup(config, plan, this.#backups.source) }, "notable");
     }
     this.#backups.forget();
     // The backup is read while the data is opened.

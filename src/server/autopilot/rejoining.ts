@@ -46,6 +46,7 @@ export async function startRejoining(
     }
   };
   return {
+    hasAuthentication: server.hasAuthentication,
     failure: supervise().catch((error: Error) => error),
     async stop() {
       isStopping = true;

@@ -4,6 +4,7 @@ import type { Page } from "playwright-core";
 import { Auth, Lease } from "../../../src/client/messages/mod.ts";
 import type { Client } from "../../../src/client/mod.ts";
 import { until } from "../../harness/until.ts";
+import { runShownCommands } from "./commands.ts";
 import { NAMESPACES_SCREEN } from "./namespaces.ts";
 
 export interface Visit {
@@ -40,9 +41,7 @@ export const SCREENS: readonly ScreenCase[] = [
     async mouse({ page, sees }) {
       await sees(/^Healthy/);
       await sees("console-1");
-      await button(page, "As command").click();
-      await sees("etcdctl endpoint status --cluster -w table");
-      await button(page, "Close").click();
+      await runShownCommands(page);
     },
     async keys({ page, sees }) {
       await press(page, "?");

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { freePorts } from "../../harness/free_ports.ts";
 import { Process } from "../../processes/process.ts";
 import { builtExecutable } from "../../runner/mod.ts";
+import { runShownCommands } from "./commands.ts";
 import { append } from "./everyday.ts";
 import { withConsole } from "./members.ts";
 import { check, sees, type Trial } from "./trial.ts";
@@ -37,6 +38,7 @@ export async function secret(trial: Trial): Promise<void> {
       await sees(page, /^Healthy: 3 of 3/);
       await page.getByRole("heading", { name: "Autopilot" }).waitFor();
       await trial.look(page, "autopilot");
+      await runShownCommands(page);
       await append(page, new URL("#/keys?key=app/ini", link).href, "x");
       check(keelson("get", "app/ini", "--print-value-only", ...patient) === "onex\n", "the edit has not arrived");
       await page.context().close();

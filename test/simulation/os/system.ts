@@ -54,6 +54,7 @@ export function openLog(): ProcessLogger {
     error: write("error"),
     fatal: write("fatal"),
     named: () => log,
+    endQuietStart() {},
     setLevel() {},
     reopen() {},
     close: () => Promise.resolve(),

@@ -560,6 +560,8 @@ export const WhoAmIResponse = /* @__PURE__ */ schema("WhoAmIResponse", () => ({
   member_name: string(9),
   roles: repeated(string(10)),
   has_http_keys: bool(11),
+  grpc_url: string(12),
+  command_prefix: string(13),
 }));
 export type WhoAmIResponse = Of<typeof WhoAmIResponse>;
 

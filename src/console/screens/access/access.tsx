@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import { Auth } from "../../../client/messages/mod.ts";
 import type { EtcdError } from "../../../client/mod.ts";
 import { ask } from "../../parts/ask.tsx";
-import { type Commands, gateway, typescript, word } from "../../parts/command.tsx";
+import { type Commands, gateway, keelson, typescript, word } from "../../parts/command.tsx";
 import { Icon } from "../../parts/icons.tsx";
 import { notify } from "../../parts/notice.tsx";
 import { Rows } from "../../parts/rows.tsx";
@@ -62,7 +62,7 @@ export function Access() {
       >
         {!isEnabled && !mayWrite.value && (
           <span class="quiet">
-            This console is read-only. To enable it, run <code>keelson auth enable</code>.
+            This console is read-only. To enable it, run <code>{keelson()} auth enable</code>.
           </span>
         )}
         {mayChange && (isEnabled
@@ -139,7 +139,7 @@ function askToDisable(): void {
 function commandsOf(user: string, role: string, isRoles: boolean): Commands {
   if (user !== "") {
     return {
-      etcdctl: `etcdctl user get ${word(user)} --detail`,
+      keelson: `${keelson()} user get ${word(user)} --detail`,
       curl: gateway("auth/user/get", { name: user }),
       typescript: typescript(
         `const { roles } = await etcd.call(Auth.userGet, { name: ${JSON.stringify(user)} });`,
@@ -149,7 +149,7 @@ function commandsOf(user: string, role: string, isRoles: boolean): Commands {
   }
   if (role !== "") {
     return {
-      etcdctl: `etcdctl role get ${word(role)}`,
+      keelson: `${keelson()} role get ${word(role)}`,
       curl: gateway("auth/role/get", { role }),
       typescript: typescript(
         `const { perm } = await etcd.call(Auth.roleGet, { role: ${JSON.stringify(role)} });`,
@@ -159,7 +159,7 @@ function commandsOf(user: string, role: string, isRoles: boolean): Commands {
   }
   const kind = isRoles ? "role" : "user";
   return {
-    etcdctl: `etcdctl ${kind} list`,
+    keelson: `${keelson()} ${kind} list`,
     curl: gateway(`auth/${kind}/list`, {}),
     typescript: typescript(`const { ${kind}s } = await etcd.call(Auth.${kind}List, {});`, "Auth"),
   };

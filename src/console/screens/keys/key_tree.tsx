@@ -1,5 +1,6 @@
 import { useEffect, useMemo } from "preact/hooks";
 import { overview } from "../../cluster.ts";
+import { keelson } from "../../parts/command.tsx";
 import { ask } from "../../parts/ask.tsx";
 import { countBelow, deleteBelow, restoreBelow } from "../../parts/changes.ts";
 import { count, counted, size } from "../../parts/format.ts";
@@ -131,7 +132,7 @@ function NoKeys() {
     <section class="list" aria-label="All keys">
       <Empty title="There are no keys yet">
         <p>Create the first one here, or from a terminal:</p>
-        <pre class="code" tabIndex={0}>etcdctl put greeting "good morning"</pre>
+        <pre class="code" tabIndex={0}>{keelson()} put greeting "good morning"</pre>
         {mayWrite.value && (
           <button type="button" class="primary" onClick={() => go("keys", { new: "1" })}>New key</button>
         )}

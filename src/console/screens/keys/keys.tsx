@@ -1,6 +1,15 @@
 import { Inspect } from "../../../client/messages/mod.ts";
 import { overview } from "../../cluster.ts";
-import { base64, type Commands, curlCall, gateway, plainHttp, typescript, word } from "../../parts/command.tsx";
+import {
+  base64,
+  type Commands,
+  curlCall,
+  gateway,
+  keelson,
+  plainHttp,
+  typescript,
+  word,
+} from "../../parts/command.tsx";
 import { keyBytes } from "../../../base/text/key_text.ts";
 import { Empty, Head } from "../../parts/screen.tsx";
 import { useShortcuts } from "../../parts/shortcuts.ts";
@@ -62,7 +71,7 @@ function commandsOf(key: string, folder: string, find: string, revision: string)
   if (key !== "") {
     const bytes = base64(keyBytes(key));
     return {
-      etcdctl: `etcdctl get ${word(key)}${at}`,
+      keelson: `${keelson()} get ${word(key)}${at}`,
       curl: plainHttp("key", keyBytes(key), past) ??
         gateway("kv/range", { key: bytes, ...revision === "" ? {} : { revision } }),
       typescript: typescript(
@@ -72,12 +81,12 @@ function commandsOf(key: string, folder: string, find: string, revision: string)
   }
   if (find !== "") {
     return {
-      etcdctl: `etcdctl get "" --prefix --keys-only | grep -i -F ${word(find)}`,
+      keelson: `${keelson()} get "" --prefix --keys-only | grep -i -F ${word(find)}`,
       curl: curlCall(Inspect.search, { text: base64(find) }, true),
     };
   }
   return {
-    etcdctl: `etcdctl get ${word(folder) || '""'} --prefix --keys-only${at}`,
+    keelson: `${keelson()} get ${word(folder) || '""'} --prefix --keys-only${at}`,
     curl: plainHttp("prefix", keyBytes(folder), "children", past) ??
       curlCall(Inspect.listFolder, { prefix: base64(keyBytes(folder)), ...revision === "" ? {} : { revision } }),
     typescript: typescript(`const entries = await etcd.list(${JSON.stringify(folder)});`),

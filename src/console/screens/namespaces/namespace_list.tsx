@@ -1,6 +1,7 @@
 import { useState } from "preact/hooks";
 import { keyText } from "../../../base/text/key_text.ts";
 import { type IgnoredNamespace, type Namespace, Namespaces } from "../../../client/messages/mod.ts";
+import { keelson } from "../../parts/command.tsx";
 import { count, counted } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";
 import { Empty, Problem } from "../../parts/screen.tsx";
@@ -24,7 +25,7 @@ export function NamespaceList() {
       {value.namespaces.length > 0 ? <Table namespaces={value.namespaces} /> : (
         <Empty title="There are no namespaces">
           <p>A namespace gives a key prefix its own quota, rate limit and share of the member:</p>
-          <pre class="code" tabIndex={0}>keelson namespace create acme --prefix /acme/ --bytes 2GiB</pre>
+          <pre class="code" tabIndex={0}>{keelson()} namespace create acme --prefix /acme/ --bytes 2GiB</pre>
         </Empty>
       )}
     </>

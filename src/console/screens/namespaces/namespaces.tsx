@@ -1,6 +1,6 @@
 import { keyBytes } from "../../../base/text/key_text.ts";
 import { Namespaces as Service } from "../../../client/messages/mod.ts";
-import { base64, type Commands, curlCall, word } from "../../parts/command.tsx";
+import { base64, type Commands, curlCall, keelson, word } from "../../parts/command.tsx";
 import { Empty, Head } from "../../parts/screen.tsx";
 import { route } from "../../route.ts";
 import { who } from "../../session.ts";
@@ -32,7 +32,7 @@ function commandsOf(name: string): Commands {
   // The command reads the escapes itself, so the shell must pass them on unchanged.
   const argument = name.includes("\\") ? `'${name.replaceAll("'", "'\\''")}'` : word(name);
   return {
-    keelson: name === "" ? "keelson namespace list" : `keelson namespace get ${argument}`,
+    keelson: name === "" ? `${keelson()} namespace list` : `${keelson()} namespace get ${argument}`,
     curl: name === "" ? curlCall(Service.list, {}) : curlCall(Service.get, { name: base64(keyBytes(name)) }),
   };
 }
