@@ -20,7 +20,7 @@ import { TextReader } from "./text_reader.ts";
 
 const EXPORT: FileKind = {
   name: "keelson export ",
-  mismatch: "is not an export file\nJSON and YAML need a name that ends in .json, .yaml or .yml. " +
+  mismatch: "is not an export file\nIf it holds JSON or YAML, rename it to end in .json, .yaml or .yml. " +
     "For a snapshot, use `keelson rollback --prefix PREFIX --from FILE`.",
   advice: "Copy or export it again.",
 };

@@ -1,7 +1,7 @@
 /** `keelson import`. */
 
 import { existsSync, statSync } from "node:fs";
-import { concatBytes, latin1, startsWith } from "../../base/bytes.ts";
+import { concatBytes, latin1 } from "../../base/bytes.ts";
 import { keyText } from "../../base/text/key_text.ts";
 import { abortError } from "../../client/mod.ts";
 import type { File } from "../../io/disk.ts";
@@ -33,10 +33,13 @@ export async function importFile(invocation: Invocation): Promise<number> {
     if (foreign !== undefined && newPrefix === undefined && flags.boolean("prune")) {
       throw badArguments(
         `${path} (${foreign.name}) names no prefix, so it is unclear which keys --prune should delete\n` +
-          "Omit --prune, or add --prefix, which is put before each key.",
+          "Omit --prune, or import a file from `keelson export`.\n" +
+          "--prefix renames keys: with --prefix /app/, color becomes /app/color. Add it only if the file's keys lack it.",
       );
     }
     const prefix = newPrefix ?? head.prefix;
+    // Consul's keys lack the leading slash, so "/" is no sign of an unset variable here.
+    const hasFullNames = foreign !== undefined && !flags.boolean("prune") && ["", "/"].includes(latin1(prefix));
     const revision = head.revision === undefined ? "" : ` at revision ${head.revision}`;
     session = await openCluster(invocation);
     return await reconcile(
@@ -46,14 +49,15 @@ export async function importFile(invocation: Invocation): Promise<number> {
         ...options,
         title: `Import of ${path} (${foreign?.name ?? prefixName(head.prefix)}${revision})` +
           (newPrefix === undefined ? "" : ` into ${prefixName(newPrefix)}`),
-        prefix: newPrefix ?? (foreign === undefined ? prefix : commonFolder(foreign.keys)),
+        prefix: hasFullNames ? concatBytes([prefix, commonPrefix(foreign.keys)]) : prefix,
+        isPrefixDerived: hasFullNames,
         source: fileSource(head, prefix),
         keepsOtherKeys: !flags.boolean("prune"),
         isFile: true,
         hasOwnPrefix: newPrefix === undefined,
         doubts: [
           ...foreign?.doubts ?? [],
-          ...newPrefix ? doubtsOf(head.prefix, newPrefix) : [],
+          ...newPrefix && !hasFullNames ? doubtsOf(head.prefix, newPrefix) : [],
           ...newPrefix && foreign ? joinDoubts(newPrefix, foreign.keys) : [],
         ],
       }),
@@ -79,18 +83,21 @@ function doubtsOf(exported: Uint8Array, prefix: Uint8Array): string[] {
 /** Whether putting `prefix` before the keys gives names that the user is unlikely to want. */
 function joinDoubts(prefix: Uint8Array, keys: readonly Stored[]): string[] {
   const endsInSlash = prefix.at(-1) === SLASH, endsInWord = /[a-z\d]$/i.test(latin1(prefix));
-  const odd = keys.find(({ key }) => startsWith(key, prefix) || (key[0] === SLASH ? endsInSlash : endsInWord));
+  // A key repeats /prod/app/ if it begins with prod/app/ or app/, with or without a leading slash.
+  const tails = latin1(prefix).split("/").map((_, i, parts) => parts.slice(i).join("/")).filter(Boolean);
+  const repeats = (name: string): boolean => tails.some((tail) => name.startsWith(tail) || name.startsWith(`/${tail}`));
+  const odd = keys.find(({ key }) => repeats(latin1(key)) || (key[0] === SLASH ? endsInSlash : endsInWord));
   if (odd === undefined) return [];
   const joined = keyText(concatBytes([prefix, odd.key]));
   return [`--prefix is put before each key of this file, so ${keyText(odd.key)} would become ${joined}.`];
 }
 
-/** The longest prefix of the sorted keys that ends in "/". The import reads no other keys, and needs no permission for them. */
-function commonFolder(keys: readonly Stored[]): Uint8Array {
+/** The longest common prefix of the sorted keys. The import reads no other keys, and needs no permission for them. */
+function commonPrefix(keys: readonly Stored[]): Uint8Array {
   if (keys.length === 0) return new Uint8Array(0);
   const first = keys[0].key, last = keys.at(-1)!.key;
   let size = 0;
-  for (let i = 0; i < first.length && first[i] === last[i]; i++) if (first[i] === SLASH) size = i + 1;
+  while (size < first.length && first[size] === last[size]) size++;
   return first.subarray(0, size);
 }
 

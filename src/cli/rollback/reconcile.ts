@@ -62,7 +62,7 @@ export async function reconcile(invocation: Invocation, session: Session, task: 
 async function perform(run: Run): Promise<number> {
   const { invocation, invocation: { flags, console }, session, task, files, say } = run;
   const plan = await preview(run);
-  const findings = await checkPlan(session.caller, plan);
+  const findings = await checkPlan(session.caller, plan, task);
   const obstacles = flags.boolean("skip-checks") ? [] : findings.obstacles;
   const doubts = task.doubts === undefined || flags.boolean("force") || plan.changeCount === 0
     ? []
@@ -148,7 +148,7 @@ async function preview({ invocation, task, files, signal, line, say }: Run): Pro
   if (plan.summary.reserved > 0 && task.reservedWords !== undefined) {
     say(`To restore the namespace definitions too:\n  ${commandLine(invocation, task.reservedWords)}\n`);
   }
-  invocation.console.error(new PrefixCheck(plan.prefix).note);
+  if (!task.isPrefixDerived) invocation.console.error(new PrefixCheck(plan.prefix).note);
   return plan;
 }
 

@@ -35,6 +35,8 @@ export interface Task {
   readonly reservedWords?: readonly string[];
   /** The command that takes --overwrite. Default: that which continues the plan. */
   readonly overwriteWords?: readonly string[];
+  /** The prefix is only what the keys to write have in common, so it selects no others. */
+  readonly isPrefixDerived?: boolean;
   /** With --continue. */
   readonly isContinued?: boolean;
 }
@@ -107,6 +109,7 @@ export interface SourceTask extends WriteOptions {
   readonly isFile: boolean;
   /** The prefix is from the file, not from the command line. */
   readonly hasOwnPrefix?: boolean;
+  readonly isPrefixDerived?: boolean;
   readonly doubts?: readonly string[];
   readonly reservedWords?: readonly string[];
 }
@@ -118,6 +121,7 @@ export function sourceTask({ caller }: Session, task: SourceTask): Task {
   const { title, prefix, source, keepsOtherKeys, leases } = task;
   return {
     reservedWords: task.reservedWords,
+    isPrefixDerived: task.isPrefixDerived,
     async plan(files, listeners, onTitle) {
       onTitle(title);
       const baseRevision = task.baseRevision ?? await currentRevision(caller, prefix);

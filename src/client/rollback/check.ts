@@ -26,7 +26,11 @@ export interface Findings {
 }
 
 /** Other clients write on, so a plan without obstacles can still fail. Rejects with EtcdError, and what the spool throws. */
-export async function checkPlan(cluster: Cluster, plan: Plan): Promise<Findings> {
+export async function checkPlan(
+  cluster: Cluster,
+  plan: Plan,
+  { isPrefixDerived }: { readonly isPrefixDerived?: boolean } = {},
+): Promise<Findings> {
   const { prefix, summary } = plan;
   if (plan.changeCount === 0) return { obstacles: [], doubts: [], warnings: [] };
   const layout = await Layout.read(cluster, prefix), prefixCheck = await PrefixCheck.in(cluster, prefix);
@@ -37,7 +41,8 @@ export async function checkPlan(cluster: Cluster, plan: Plan): Promise<Findings>
       prefixCheck.add(change.key);
     }
   }
-  const doubt = prefixCheck.doubt(summary.update + summary.delete === 0);
+  // A prefix that was derived from the keys to write cannot be mistyped.
+  const doubt = isPrefixDerived ? prefixCheck.tenantsDoubt() : prefixCheck.doubt(summary.update + summary.delete === 0);
   const { obstacles, warnings } = await verdictOf(cluster, totals);
   return { obstacles, doubts: doubt === undefined ? [] : [doubt], warnings };
 }

@@ -48,15 +48,20 @@ export class PrefixCheck {
   /** A sentence, if the prefix is probably a mistake. `isHarmless`: no existing key is changed or disclosed. */
   doubt(isHarmless: boolean): string | undefined {
     if (this.#isTenant) return undefined;
-    const text = keyText(this.#prefix), { size } = this.#covered;
-    if (size > 1) {
-      const named = [...this.#covered].sort().slice(0, NAMED_MAX).map((one) => keyText(bytesFromLatin1(one)));
-      return `The prefix ${text} covers ${size} tenants: ${named.join(", ")}${size > NAMED_MAX ? ", ..." : "."}`;
-    }
+    const text = keyText(this.#prefix), ofTenants = this.tenantsDoubt();
+    if (ofTenants !== undefined) return ofTenants;
     if (this.#sibling !== undefined) {
       return `The prefix ${text} does not end in "/", so it also matches ${this.#sibling}.`;
     }
     return text === "/" && !isHarmless ? 'The prefix is "/", as it would be with an unset shell variable.' : undefined;
+  }
+
+  /** A sentence, if the prefix covers several tenants. */
+  tenantsDoubt(): string | undefined {
+    const text = keyText(this.#prefix), { size } = this.#covered;
+    if (this.#isTenant || size <= 1) return undefined;
+    const named = [...this.#covered].sort().slice(0, NAMED_MAX).map((one) => keyText(bytesFromLatin1(one)));
+    return `The prefix ${text} covers ${size} tenants: ${named.join(", ")}${size > NAMED_MAX ? ", ..." : "."}`;
   }
 
   /** A line for standard error if the prefix could match its siblings, and otherwise empty. */

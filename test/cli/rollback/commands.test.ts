@@ -149,11 +149,14 @@ test("a flat map is imported below --prefix, and export does not replace it", as
   expect(readFileSync(path, "utf8")).toBe('{"b": 1.10, "a": "x"}');
 });
 
-test.each([["/one/a", "/two/a"], ["one", "two"]])("the keys %s and %s keep their names", async (first, second) => {
-  const path = fileWith(JSON.stringify({ [first]: "1", [second]: "2" }));
-  expect(await run("import --yes", path)).toMatchObject({ code: 0, error: "" });
-  expect((await run("get", second)).out).toBe(`${second}\n2\n`);
-});
+test.each([["/one/a", "/two/a"], ["one", "two"], ["/team1/a", "/team2/a"]])(
+  "the keys %s and %s keep their names",
+  async (first, second) => {
+    const path = fileWith(JSON.stringify({ [first]: "1", [second]: "2" }));
+    expect(await run("import --yes", path)).toMatchObject({ code: 0, error: "" });
+    expect((await run("get", second)).out).toBe(`${second}\n2\n`);
+  },
+);
 
 test("the output of `get -w json` brings a key back with its lease", async () => {
   const lease = (await run("lease grant 600")).out.split(" ")[1];
@@ -166,6 +169,7 @@ test("the output of `get -w json` brings a key back with its lease", async () =>
 
 test.each([
   ['{"/d1/a": "1"}', "/d1", "would become /d1/d1/a"],
+  ['{"d8/a": "1"}', "/prod/d8/", "would become /prod/d8/d8/a"],
   ['{"/a": "1"}', "/d2/", "would become /d2//a"],
   ['{"a": "1"}', "/d3", "would become /d3a"],
   ['{"header":{},"kvs":[{"key":"YQ=="}],"count":1}', "/d4/", "--keys-only"],
@@ -178,3 +182,24 @@ test.each([
   expect((await run("get --prefix", prefix)).out).toBe("");
   expect((await run(line, path, "--force")).code).toBe(0);
 });
+
+test("Consul's keys may get a leading slash, but not their own folder again", async () => {
+  const path = fileWith('[{"key":"app/a","flags":0,"value":"MQ=="},{"key":"web/a","flags":0,"value":""}]');
+  await etcd.put("/app/a", "old");
+  expect((await run("import --prune --yes", path)).error).toContain("--prefix renames keys");
+  expect((await run("import --prefix /app/ --prune --yes", path)).error).toContain("would become /app/app/a");
+  expect((await run("import --prefix / --prune --yes", path)).error).toContain("unset shell variable");
+  expect(await run("import --prefix / --yes", path)).toMatchObject({ code: 0, error: "" });
+  expect((await run("get --prefix /app/")).out).toBe("/app/a\n1\n");
+});
+
+test("a grant on the common prefix of a file's keys is enough to import it", async () => {
+  const grant = ["role add app", "role grant-permission app readwrite app. --prefix", "user grant-role app app"];
+  for (const line of ["user add root:pw", "user add app:pw", ...grant, "auth enable"]) {
+    expect((await run(line)).code).toBe(0);
+  }
+  const result = await run("import --yes --user app:pw", fileWith('{"app.a": "1", "app.b": "2"}'));
+  await run("auth disable --user root:pw");
+  expect(result).toMatchObject({ code: 0, error: "" });
+  expect((await run("get --prefix app.")).out).toBe("app.a\n1\napp.b\n2\n");
+}, 30_000);

@@ -124,7 +124,7 @@ test.each([
   ["a.yaml", "prefix: |-\nkeys: {}\n", "line 1: the prefix is missing"],
   ["a.yaml", "prefix: /\nkeys:\n  /a: &secret\n", "line 3: the value of /a is missing"],
   ["a.yaml", "prefix: /\nkeys:\n  /a:\n    base64:\n", "line 4: the value of /a is missing"],
-  ["a.txt", '{"prefix": "/", "keys": {}}', "need a name that ends in .json"],
+  ["a.txt", '{"prefix": "/", "keys": {}}', "rename it to end in .json"],
 ])("a bad file is refused with its cause (%#)", async (path, contents, message) => {
   await expect(read(path, contents)).rejects.toThrow(message);
 });
