@@ -42,3 +42,11 @@ test("a directory in place of a snapshot's file is refused before the download",
 test("--port is pointed to --endpoints, not to a flag with a similar spelling", async () => {
   expect((await run("get a --port 3000")).error).toContain("Did you mean --endpoints HOST:PORT?");
 });
+
+test.each([
+  ["gateway start --port 3", "--listen-addr"],
+  ["grpc-proxy start --port 3", "--listen-addr"],
+  ["dev --host x", "--port"],
+])("%s is pointed to the command's own %s", async (line, flag) => {
+  expect((await run(line)).error).toContain(`Did you mean ${flag} `);
+});

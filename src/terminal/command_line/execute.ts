@@ -100,6 +100,10 @@ export function flagAdvice(name: string, known: readonly string[]): string {
     return "A member takes its address and port as URLs, for example:\n" +
       "  --listen-client-urls http://localhost:3000 --advertise-client-urls http://localhost:3000\n";
   }
+  if (ADDRESS_FLAGS.includes(name) && known.includes("listen-addr")) return "Did you mean --listen-addr HOST:PORT?\n";
+  if (ADDRESS_FLAGS.includes(name) && known.includes("port")) {
+    return "This command listens only on loopback. Did you mean --port PORT?\n";
+  }
   if (ADDRESS_FLAGS.includes(name) && known.includes("endpoints")) return "Did you mean --endpoints HOST:PORT?\n";
   const near = namesNear(name, known).map((text) => `--${text}`);
   return near.length === 0 ? "" : `Did you mean ${near.join(" or ")}?\n`;
