@@ -12,6 +12,7 @@
  */
 
 export { speaksTls } from "./endpoint.ts";
+export { variableName } from "./environment.ts";
 export { diagnose, readConditions } from "./diagnosis.ts";
 export { explain, headline, problemsOf, withFirstLine } from "./explain.ts";
 export { openCaller } from "./open_caller.ts";

@@ -5,13 +5,13 @@ import { ETCD_VERSION, KEELSON_VERSION } from "../base/version.ts";
 import type { MemberUrl } from "../cluster/membership/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { isSecureScheme } from "../io/net.ts";
-import { typedCommand, typedWord } from "../io/system/mod.ts";
+import { typedClientCommand, type TypedFlags } from "../io/system/mod.ts";
 
 export function bannerText(config: Config, hasAuthentication: boolean, isColoured: boolean): string {
   const bold = (text: string) => isColoured ? `\x1b[1m${text}\x1b[0m` : text;
   const urls = [...config.listenClientUrls, ...config.listenClientHttpUrls].map((url) => url.text);
   const { flags, certificate } = connectionOf(config, hasAuthentication);
-  const command = (name: string): string => [typedCommand(), name, ...flags.map(typedWord)].join(" ");
+  const command = (name: string): string => typedClientCommand(name, flags);
   // A browser has no client certificate, and root may have no password.
   const page = certificate === undefined ? consoleUrl(config) : command("console");
   const lines = [
@@ -29,29 +29,28 @@ export function bannerText(config: Config, hasAuthentication: boolean, isColoure
 }
 
 interface Connection {
-  readonly flags: readonly string[];
+  readonly flags: TypedFlags;
   /** Where the client's certificate comes from, if it needs one. */
   readonly certificate?: "secret" | "own";
 }
 
 function connectionOf(config: Config, hasAuthentication: boolean): Connection {
   const urls = config.listenClientUrls, secure = urls.find(({ scheme }) => isSecureScheme(scheme));
-  const endpoint = (url: MemberUrl): string[] => {
-    const text = reachableUrl(url, config);
-    return /^http:\/\/(?:localhost|127\.0\.0\.1):2379$/.test(text) ? [] : ["--endpoints", text];
-  };
+  const endpoint = (url: MemberUrl): TypedFlags => ({ endpoints: reachableUrl(url, config) });
   if (secure !== undefined && config.secretFile !== "") {
-    return { flags: [...endpoint(secure), "--secret-file", resolve(config.secretFile)], certificate: "secret" };
+    return { flags: { ...endpoint(secure), "secret-file": resolve(config.secretFile) }, certificate: "secret" };
   }
   const url = urls.find(({ scheme }) => !isSecureScheme(scheme)) ?? urls[0];
-  const login = hasAuthentication ? ["--user", "root"] : [];
-  if (url !== secure) return { flags: [...endpoint(url), ...login] };
+  const login: TypedFlags = hasAuthentication ? { user: "root" } : {};
+  if (url !== secure) return { flags: { ...endpoint(url), ...login } };
   const { certificateFile, caFile, requiresCertificate } = config.clientSecurity;
   // --trusted-ca-file is the CA of clients, which need not have signed the member's certificate. So that itself is trusted.
-  const trust = certificateFile === "" ? ["--insecure-skip-tls-verify"] : ["--cacert", resolve(certificateFile)];
-  const flags = [...endpoint(url), ...trust, ...requiresCertificate ? [] : login];
+  const trust: TypedFlags = certificateFile === ""
+    ? { "insecure-skip-tls-verify": true }
+    : { cacert: resolve(certificateFile) };
+  const flags = { ...endpoint(url), ...trust, ...requiresCertificate ? {} : login };
   if (!requiresCertificate && caFile === "") return { flags };
-  return { flags: [...flags, "--cert", "CERT_FILE", "--key", "KEY_FILE"], certificate: "own" };
+  return { flags: { ...flags, cert: "CERT_FILE", key: "KEY_FILE" }, certificate: "own" };
 }
 
 function consoleUrl(config: Config): string | undefined {

@@ -2,6 +2,7 @@
 
 import { hostname } from "node:os";
 import process from "node:process";
+import { isLoopbackEndpoint } from "../base/addresses.ts";
 import { type Condition, conditionOf } from "../base/conditions/condition.ts";
 import { ApiMetrics, ClusterEvents, serviceDescriptors, services, withoutChanges } from "../api/mod.ts";
 import { Budget } from "../transport/admission/mod.ts";
@@ -428,7 +429,11 @@ function serve({ config, log, member, front }: Running, { methods, operations, d
   });
   for (const { address, traffic, isSecure, allowsCleartext } of front.addresses) {
     const fields = { traffic, address };
-    if (allowsCleartext) log.info("serving client traffic insecurely; this is strongly discouraged!", fields);
+    const isLocal = isLoopbackEndpoint(address) || !/^(?:[\d.]+|\[.*\]):\d+$/.test(address); // Or a Unix socket.
+    const relevance = isLocal ? undefined : "notable";
+    if (allowsCleartext) {
+      log.info("serving client traffic insecurely; this is strongly discouraged!", fields, relevance);
+    }
     if (isSecure) log.info("serving client traffic securely", fields);
   }
 }

@@ -9,6 +9,8 @@ export interface LogLine {
 
 export class RecordingLog implements Logger {
   readonly lines: LogLine[] = [];
+  /** The info messages that a quiet start shows. */
+  readonly notable: string[] = [];
 
   isEnabled(): boolean {
     return true;
@@ -18,7 +20,8 @@ export class RecordingLog implements Logger {
     this.lines.push({ level: "debug", message, fields });
   }
 
-  info(message: string, fields: LogFields = {}): void {
+  info(message: string, fields: LogFields = {}, relevance?: "notable"): void {
+    if (relevance === "notable") this.notable.push(message);
     this.lines.push({ level: "info", message, fields });
   }
 

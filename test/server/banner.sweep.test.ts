@@ -32,7 +32,7 @@ function shell(line: string): string {
 }
 
 /** Resolves when the terminal shows `expected`. */
-async function onTerminal(line: string, expected: RegExp) {
+async function onTerminal(line: string, expected: RegExp, endSignal: NodeJS.Signals = "SIGKILL") {
   const { promise, resolve, reject } = Promise.withResolvers<string>();
   let text = "";
   const child = Bun.spawn(["sh", "-c", `exec env ${line}`], {
@@ -48,7 +48,7 @@ async function onTerminal(line: string, expected: RegExp) {
   return {
     text: await promise,
     async [Symbol.asyncDispose]() {
-      child.kill("SIGKILL");
+      child.kill(endSignal);
       await child.exited;
     },
   };
@@ -103,6 +103,30 @@ test("with a root password, commands ask for it and never show it", async () => 
   expect(shell(`${prefix} get greeting`)).toEndWith("hello\n");
 }, TIMEOUT_MS);
 
+test("settings from variables are printed as variables, without the password", async () => {
+  const variables = `ETCDCTL_ENDPOINTS=unix://none ETCDCTL_USER=root:${PASSWORD}`;
+  await using member = await startMember("http", "", `ETCD_ROOT_PASSWORD=${PASSWORD} ${variables}`);
+  expect(shell(`export ${variables}; ${member.line("try")}`)).toEndWith("OK\n");
+  const prefix = await commandPrefixOf(`${variables} ETCDCTL_ENDPOINTS=${member.url} ${KEELSON} console`);
+  expect(prefix).toContain(member.url);
+  expect(member.text + prefix).not.toContain(PASSWORD);
+  for (const start of ["", `export ${variables};`]) {
+    expect(shell(`${start} ${prefix} get greeting`)).toEndWith("hello\n");
+  }
+}, TIMEOUT_MS);
+
+test("the command that `dev` prints overrides an exported endpoint", async () => {
+  const [port] = await freePorts(1), variable = "ETCDCTL_ENDPOINTS=unix://none";
+  await using dev = await onTerminal(`${variable} ${KEELSON} dev --empty --port ${port}`, /curl/, "SIGINT");
+  expect(shell(`export ${variable}; ${/.*greeting hello/.exec(dev.text)![0]}`)).toBe("OK\n");
+}, TIMEOUT_MS);
+
+test("a quiet start reports cleartext on every address but loopback", async () => {
+  const [port] = await freePorts(1);
+  await using member = await startMember("http", `--listen-client-http-urls http://0.0.0.0:${port}`);
+  expect(member.text.match(/traffic insecurely.*/g)).toEqual([expect.stringContaining(`:${port}`)]);
+}, TIMEOUT_MS);
+
 test("a console on a port without gRPC is told the endpoint for its commands", async () => {
   const [port] = await freePorts(1);
   await using member = await startMember("http", `--listen-client-http-urls http://127.0.0.1:${port}`);
@@ -126,5 +150,7 @@ test.each([
   ["get a --cert cert --key cert", "--cert must hold a certificate"],
   ["make-mirror unixs://none --dest-cert cert --dest-key KEY_FILE", "the private key in --dest-key does not match"],
 ])("%s is refused before it connects", (line, reason) => {
-  expect(shell(`${KEELSON} ${line} --endpoints unixs://none`)).toStartWith(`Error: ${reason}`);
+  const output = shell(`${KEELSON} ${line} --endpoints unixs://none; echo $?`);
+  expect(output).toStartWith(`Error: ${reason}`);
+  expect(output).toEndWith("\n128\n");
 }, TIMEOUT_MS);

@@ -20,7 +20,7 @@ const DRAIN_MS = 500;
 
 export async function serveConsole(invocation: Invocation): Promise<number> {
   const { flags, console } = invocation;
-  const commandPrefix = commandPrefixOf(flags);
+  const commandPrefix = commandPrefixOf(flags, console.environment);
   const session = await openSession(invocation);
   await checkCluster(session);
   const server = await listen(Number(flags.integer("port")));

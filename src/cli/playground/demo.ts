@@ -9,7 +9,7 @@ import { formatDuration } from "../../base/text/duration.ts";
 import { type Caller, EtcdError } from "../../client/mod.ts";
 import { KV } from "../../client/messages/mod.ts";
 import { type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
-import { typedCommand } from "../../io/system/mod.ts";
+import { typedClientCommand } from "../../io/system/mod.ts";
 import { putDemoData } from "./demo_data.ts";
 import type { LocalMember } from "../../package/local/mod.ts";
 import { firstPort, interruption, ownMembers, startAll, temporaryDirectory } from "./members.ts";
@@ -117,7 +117,9 @@ class Demo {
       const text = `${await this.#screen()}\n${this.#writes()}\n` +
         "\nPress 1, 2 or 3 to kill a member, and again to restart it; q quits.\n" +
         `Console: ${this.#consoleUrl()}\n` +
-        `In another terminal: ${typedCommand()} watch demo/counter --endpoints ${this.#settings.endpoints.join(",")}\n`;
+        `In another terminal: ${
+          typedClientCommand("watch demo/counter", { endpoints: this.#settings.endpoints.join(",") })
+        }\n`;
       this.#console.out(isOutputTerminal ? inPlace(text) : `${text}\n`);
       await sleep(STATUS_INTERVAL_MS / 2);
     }

@@ -2,7 +2,7 @@
 
 import { rmSync } from "node:fs";
 import { connect } from "../../client/grpc/mod.ts";
-import { privateListenUrl, typedCommand } from "../../io/system/mod.ts";
+import { privateListenUrl, typedClientCommand } from "../../io/system/mod.ts";
 import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { putDemoData } from "./demo_data.ts";
 import { firstPort, interruption, ownMembers, startAll, temporaryDirectory } from "./members.ts";
@@ -35,17 +35,16 @@ export async function runDev({ flags, console }: Invocation): Promise<number> {
 }
 
 function helloText(address: string, isEmpty: boolean): string {
-  const endpoint = address === "127.0.0.1:2379" ? "" : ` --endpoints ${address}`;
-  const command = typedCommand();
+  const command = (name: string): string => typedClientCommand(name, { endpoints: address });
   return [
     `Serving at http://${address}. Pages on localhost may call it. Ctrl-C deletes all data.`,
     `Console: http://${address}/console/`,
     "",
     "In another terminal:",
     "",
-    ...isEmpty ? [] : [`  ${command} get${endpoint} app/ --prefix`],
-    `  ${command} watch${endpoint} greeting`,
-    `  ${command} put${endpoint} greeting hello`,
+    ...isEmpty ? [] : [`  ${command("get")} app/ --prefix`],
+    `  ${command("watch")} greeting`,
+    `  ${command("put")} greeting hello`,
     `  curl http://${address}/kv/greeting`,
     "",
   ].map((line) => `${line}\n`).join("");

@@ -25,3 +25,19 @@ export function typedWord(word: string): string {
   if (process.platform !== "win32") return shellWord(word);
   return /^[\w=:.\\/~-]+$/.test(word) ? word : `"${word}"`;
 }
+
+/** Values by the flag's name. */
+export type TypedFlags = Readonly<Record<string, string | true>>;
+
+/** A command refuses a flag whose variable is exported, so the line sets that variable instead, where a shell can. */
+export function typedClientCommand(command: string, flags: TypedFlags): string {
+  const variables: string[] = [], words: string[] = [];
+  for (const [name, value] of Object.entries(flags)) {
+    const variable = `ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}`, text = String(value);
+    const isExported = name !== "secret-file" && Boolean(process.env[variable]);
+    if (!isExported && name === "endpoints" && /^(?:http:\/\/)?(?:localhost|127\.0\.0\.1):2379$/.test(text)) continue;
+    if (isExported && process.platform !== "win32") variables.push(`${variable}=${typedWord(text)}`);
+    else words.push(value === true ? `--${name}` : `--${name} ${typedWord(text)}`);
+  }
+  return [...variables, typedCommand(), command, ...words].join(" ");
+}

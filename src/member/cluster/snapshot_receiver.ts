@@ -43,7 +43,7 @@ export class SnapshotReceiver {
     const startMs = clock.monotonicMs();
     const fields = { "from": idText(from), "snapshot-index": snapshot.index };
     try {
-      log.info("receiving database snapshot", fields);
+      log.info("receiving database snapshot", fields, "notable");
       const progress = new ProgressLog(this.#parts, "still receiving database snapshot", fields);
       const size = await snapshots.receive(
         isRepair(message) ? "repair" : snapshot,

@@ -39,6 +39,6 @@ export class ProgressLog {
       "progress": `${formatSize(doneSize)} of ${formatSize(totalSize)}`,
       "rate": `${formatSize(Math.round(sizePerSecond))}/s`,
       "remaining": formatDuration(1000 * Math.ceil(Math.max(0, totalSize - doneSize) / sizePerSecond)),
-    });
+    }, "notable");
   }
 }

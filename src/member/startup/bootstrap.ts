@@ -400,7 +400,7 @@ class Replay {
     const { clock, log } = this.#options, nowMs = clock.monotonicMs();
     if (nowMs - this.#loggedMs >= PROGRESS_INTERVAL_MS) {
       this.#loggedMs = nowMs;
-      log.info("replaying the WAL", { "index": entry.index, "applied-entries": this.count });
+      log.info("replaying the WAL", { "index": entry.index, "applied-entries": this.count }, "notable");
     }
     this.log.append(entry);
     // The entry at hand is applied before the next one comes: as far as memory goes it is already.

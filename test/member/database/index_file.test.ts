@@ -47,6 +47,7 @@ describe("a start", () => {
     Object.defineProperty(clock, "readingMs", { get });
     await (await TestMember.start({ disk, clock, member: { log, indexedSizeMin: 1 } })).stop();
     expect([log.with("loading the database").length > 0, log.with(message).length]).toEqual([true, 1]);
+    expect(log.notable).toEqual(expect.arrayContaining(["loading the database", message]));
   });
 
   test("takes values of a few hundred bytes as stubs, too", async () => {
