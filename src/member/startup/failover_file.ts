@@ -31,6 +31,11 @@ const UPKEEP: ReadonlySet<number> = new Set([
   RaftOperation.ALARM,
   RaftOperation.LEASE_CHECKPOINT,
   RaftOperation.AUTHENTICATE,
+  RaftOperation.AUTH_STATUS,
+  RaftOperation.AUTH_USER_GET,
+  RaftOperation.AUTH_USER_LIST,
+  RaftOperation.AUTH_ROLE_GET,
+  RaftOperation.AUTH_ROLE_LIST,
   RaftOperation.CLUSTER_VERSION_SET,
   RaftOperation.CLUSTER_MEMBER_ATTR_SET,
 ]);

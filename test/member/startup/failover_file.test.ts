@@ -1,0 +1,17 @@
+import { expect, test } from "bun:test";
+import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
+import { TestMember } from "../../harness/member.ts";
+
+test("queries of users and roles are entries, but do not count as writes", async () => {
+  let lastWriteIndex!: () => number;
+  const server = await TestMember.start({
+    member: { admit: (data) => Promise.resolve(void (lastWriteIndex = () => data.standing().lastWrite.index)) },
+  });
+  await server.call(Auth.method.authStatus, {});
+  await server.call(Auth.method.userList, {});
+  await server.call(Auth.method.roleList, {});
+  expect(lastWriteIndex()).toBe(0);
+  await server.call(Auth.method.roleAdd, { name: "a" });
+  expect(lastWriteIndex()).toBeGreaterThan(0);
+  await server.stop();
+});
