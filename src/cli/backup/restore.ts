@@ -79,6 +79,11 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
         `The backup also has ${hasLater ? "other" : "earlier"} timelines: \`keelson backup list\` shows them.\n`,
       );
     }
+    if (!isSpecified && state.revision === 1 && newest > 1) {
+      console.error(
+        `Warning: this state has never held a key, but another timeline reaches revision ${newest}. Select it with --timeline.\n`,
+      );
+    }
     const caveat = caveatOf(found!);
     if (caveat !== undefined) console.error(`Warning: ${caveat}\n`);
     if (!isDry && bump() > 0n) {

@@ -24,7 +24,7 @@
  *                    a rival serves                                                         challenge: probe both again
  *                    it is unreachable, no rival serves, and one refuses                    leave for that
  *                    it is its turn, or that of a rival                                     probe that
- *                    an election would be over                                              connect anew, on trial
+ *                    an election would be over                                              open a connection on trial
  *     challenged     the rival has served again, and the margin has passed                  leave; keep if data arrives
  *
  * A timeout alone cannot tell a failed member from a slow request, a slow link or an election, so only a rival makes calls

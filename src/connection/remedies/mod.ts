@@ -171,7 +171,7 @@ export const ETCD_EXPLANATIONS: Readonly<Record<string, readonly [cause: string,
   ],
   "etcdserver: unhealthy cluster": [
     "After this change the reachable members would not form a quorum.",
-    "See `endpoint health --cluster`, and remove a member that is lost before adding another.",
+    "`status` names the members and links that are down. Remove a member that is lost before adding another.",
   ],
   "etcdserver: bad leader transferee": [
     "Leadership can only be transferred to another voting member.",

@@ -142,3 +142,17 @@ test.each([false, true])(
     expect((await backup(...restore)).out).toContain(`(cluster ${hasKey ? later : first},`);
   },
 );
+
+test("a restore warns of an empty timeline that has the ID of the cluster before it", async () => {
+  const world = await BackupWorld.start(1), { clock } = world.server;
+  await world.pass(5, 1);
+  await world.archive(true);
+  await world.server.stop();
+  await clock.advance(600_000);
+  world.server = await TestMember.start({ seed: 2, clock });
+  world.startArchiver();
+  await world.pass(25);
+  await world.server.stop();
+  const from = writeStore(world, mkdtempSync(join(directory, "wiped-")));
+  expect((await backup("restore", "--from", from, "--dry-run")).error).toContain("Select it with --timeline");
+});
