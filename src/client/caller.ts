@@ -6,7 +6,7 @@
 import { hex } from "../base/bytes.ts";
 import { CLIENT_RETRY_MS } from "../base/limits.ts";
 import { WireError } from "../base/varint.ts";
-import { attempt, Endpoints, type Need, type Turn, WriteOrder } from "./failover/mod.ts";
+import { Endpoints, type Need, type Turn, WriteOrder } from "./failover/mod.ts";
 import {
   abortError,
   cancellation,
@@ -167,9 +167,9 @@ export class Caller {
     options: QueuedOptions,
     make: (transport: Transport, headers: Headers, patienceMs: number | undefined) => Promise<Result>,
   ): Promise<Result> {
-    const isRepeatable = need === "connection", queuedMs = options.sinceMs ? performance.now() - options.sinceMs : 0;
+    const isRepeatable = need === "connection";
     let token = "", refusals = 0;
-    return attempt(this.#endpoints, {
+    return this.#endpoints.attempt({
       headers: async (timeoutMs) => {
         const headers = await this.#login.headers(options.signal, timeoutMs);
         token = this.#login.token;
@@ -190,10 +190,12 @@ export class Caller {
         }
         return isRepeatable && isMomentary(error) ? "next" : undefined;
       },
-      need,
+      isRepeatable,
+      needsQuorum: need === "quorum",
       turn,
       signal: options.signal,
-      timeoutMs: options.waitsForReady ? Infinity : this.#endpoints.connectTimeoutMs - queuedMs,
+      waitsForReady: options.waitsForReady,
+      sinceMs: options.sinceMs,
     });
   }
 

@@ -1,7 +1,7 @@
 /** The token by which servers know who calls. A new one is asked for when a server refuses the old one. */
 
 import { wrongType } from "./arguments.ts";
-import { attempt, type Endpoints } from "./failover/mod.ts";
+import type { Endpoints } from "./failover/mod.ts";
 import { EtcdError, isMomentary } from "./error.ts";
 import { ETCDSERVERPB_AUTH_AUTHENTICATE } from "./messages/gen/paths/mod.ts";
 import { AuthenticateRequest, AuthenticateResponse } from "./messages/mod.ts";
@@ -101,12 +101,12 @@ export class Login {
   async #run(timeoutMs: number): Promise<void> {
     const bytes = AuthenticateRequest.encode({ name: this.#options.user, password: this.#options.password });
     try {
-      const reply = await attempt(this.#endpoints, {
+      const reply = await this.#endpoints.attempt({
         call: (transport, headers, patienceMs) =>
           callUnary(transport, ETCDSERVERPB_AUTH_AUTHENTICATE, bytes, headers, undefined, patienceMs),
         repeatsAt: (error) => isMomentary(error) ? "next" : undefined,
-        need: "connection",
-        timeoutMs,
+        isRepeatable: true,
+        sinceMs: performance.now() + timeoutMs - this.#endpoints.connectTimeoutMs,
       });
       this.#use(AuthenticateResponse.decode(reply).token);
     } catch (error) {

@@ -6,8 +6,7 @@ import { failuresText, isHopeless } from "../failure.ts";
 import type { Headers, Transport } from "../transport.ts";
 import { pause } from "../waiting.ts";
 import { ABANDONED } from "./connection.ts";
-import type { Endpoints } from "./endpoints.ts";
-import { IDLE_MS, type Need, SUSPICION_MS } from "./facts.ts";
+import { IDLE_MS, SUSPICION_MS } from "./facts.ts";
 import type { Turn } from "./write_order.ts";
 
 /** A call that waits for a shared login, or for an earlier write, checks its own time limit at this interval. */
@@ -24,18 +23,37 @@ export interface Attempts<Result> {
   call(transport: Transport, headers: Headers, patienceMs: number): Promise<Result>;
   /** Decides after an error of a call that a server may have seen: the endpoint at which it is repeated, if any. */
   repeatsAt(error: EtcdError): "same" | "next" | undefined;
-  readonly need: Need;
+  readonly isRepeatable: boolean;
+  /** False if a member without a quorum would serve or refuse the call at once. Default: true. */
+  readonly needsQuorum?: boolean;
   /** For a write. If the call fails, its caller must pass it. */
   readonly turn?: Turn;
   readonly signal?: AbortSignal;
-  /** Milliseconds for which servers that cannot be reached are tried again. */
-  readonly timeoutMs: number;
+  /** Servers that cannot be reached are tried until `signal` is aborted, instead of for `connectTimeoutMs`. */
+  readonly waitsForReady?: boolean;
+  /** By `performance.now()`: from when `connectTimeoutMs` counts. Default: now. */
+  readonly sinceMs?: number;
+}
+
+/** As in `Endpoints`. */
+interface Targets {
+  readonly count: number;
+  readonly connectTimeoutMs: number;
+  readonly closed: AbortSignal;
+  readonly transport: Transport;
+  reach(
+    signal?: AbortSignal,
+    isRepeatable?: boolean,
+    timeoutMs?: number,
+    needsQuorum?: boolean,
+  ): Promise<void> | undefined;
+  moveOn(from: Transport, error: EtcdError): void;
 }
 
 /** Makes a call until it succeeds. One that no server has seen is always made again. Rejects with the last EtcdError. */
-export async function attempt<Result>(endpoints: Endpoints, attempts: Attempts<Result>): Promise<Result> {
-  const { signal, turn } = attempts, { count: length, closed } = endpoints;
-  const untilMs = performance.now() + attempts.timeoutMs, leftMs = () => untilMs - performance.now();
+export async function attempt<Result>(endpoints: Targets, attempts: Attempts<Result>): Promise<Result> {
+  const { signal, turn, sinceMs = performance.now() } = attempts, { count: length, closed } = endpoints;
+  const leftMs = () => attempts.waitsForReady ? Infinity : sinceMs + endpoints.connectTimeoutMs - performance.now();
   const failures = new Map<Transport, EtcdError>(), hopeless = new Set<Transport>();
   for (let count = 1, unreached = 0, abandoned = 0, patienceMs = SUSPICION_MS;; count++) {
     let headers: Headers, earlier: Promise<void> | undefined;
@@ -43,7 +61,7 @@ export async function attempt<Result>(endpoints: Endpoints, attempts: Attempts<R
       do {
         closed.throwIfAborted();
         headers = await attempts.headers?.(Math.min(SHARED_WAIT_MS, leftMs())) ?? [];
-        const reaching = endpoints.reach(attempts.need, signal, leftMs());
+        const reaching = endpoints.reach(signal, attempts.isRepeatable, leftMs(), attempts.needsQuorum);
         if (reaching) await reaching;
       } while ((earlier = turn?.wait()) && !await endsSoon(earlier, signal));
     } catch (error) {

@@ -5,6 +5,7 @@ import { EtcdError, isFromLearner, isWrongProtocol } from "../error.ts";
 import { failuresText, isHopeless } from "../failure.ts";
 import type { Transport } from "../transport.ts";
 import { unlessAborted } from "../waiting.ts";
+import { attempt, type Attempts } from "./attempt.ts";
 import { ABANDONED, Connection, type Supervisor } from "./connection.ts";
 import { type Action, decide, isLate } from "./decide.ts";
 import { type Need, STEP_MS, type View, type WaitingCall } from "./facts.ts";
@@ -73,8 +74,13 @@ export class Endpoints implements Supervisor {
     return isPointless || performance.now() - sinceMs >= this.connectTimeoutMs;
   }
 
+  attempt<Result>(attempts: Attempts<Result>): Promise<Result> {
+    return attempt(this, attempts);
+  }
+
   /** Waits until `transport` meets the need of a call. Undefined: it does. Rejects with an EtcdError. */
-  reach(need: Need, signal: AbortSignal | undefined, timeoutMs: number): Promise<void> | undefined {
+  reach(signal?: AbortSignal, isRepeatable = true, timeoutMs = 0, needsQuorum = true): Promise<void> | undefined {
+    const need: Need = isRepeatable ? "connection" : needsQuorum ? "quorum" : "response";
     const current = this.#current, waiters = this.#waiters;
     const isConnected = current.isConnected !== false, isFollowing = isConnected && need === "connection";
     if (waiters.size === 0 && (isFollowing || (isConnected && !current.suspicion && current.isTrusted))) {
@@ -92,9 +98,9 @@ export class Endpoints implements Supervisor {
   }
 
   /** Leaves `from` for the next endpoint, unless another call has done so already. */
-  moveOn(from: Transport, { reason }: EtcdError): void {
+  moveOn(from: Transport, error?: EtcdError): void {
     if (this.#current !== from) return;
-    this.#current.noteFailure(reason === "NO_LEADER" ? "refusing" : "unreachable");
+    this.#current.noteFailure(error?.reason === "NO_LEADER" ? "refusing" : "unreachable");
     this.#current = this.#inTurn(1)[0];
   }
 

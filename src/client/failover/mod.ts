@@ -9,10 +9,9 @@
  *    neither complete nor be repeated, so it may wait for one probe on a quiet connection that gets no heartbeats.
  *    Reads wait with it, so that the program sees the same order as without the probe.
  *
- * Read in this order: facts, decide, patience, probe, hedged_call, connection, endpoints, write_order, attempt.
+ * Read in this order: facts, decide, patience, probe, hedged_call, connection, write_order, attempt, endpoints.
  */
 
-export { attempt } from "./attempt.ts";
 export { ABANDONED } from "./connection.ts";
 export { Endpoints } from "./endpoints.ts";
 export { type Need, SUSPICION_MS } from "./facts.ts";

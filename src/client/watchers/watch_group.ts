@@ -59,7 +59,7 @@ export class WatchGroup implements WatcherOwner {
       try {
         const headers = await this.#login.headers(signal, 0);
         token = this.#login.token;
-        await this.#endpoints.reach("connection", signal, 0);
+        await this.#endpoints.reach(signal);
         ({ transport } = this.#endpoints);
         signal.throwIfAborted();
         await this.#hold(transport, [...headers, ...REQUIRES_LEADER], () => {
