@@ -105,7 +105,7 @@ export class Caller {
   ): Promise<Response> {
     const bytes = this.#encode(method, request);
     const { signal } = options, isWrite = !method.isRepeatable || WRITES.includes(method.path);
-    const turn = isWrite ? this.#writes.enter() : undefined, need = needOf(method, request, options);
+    const need = needOf(method, request, options), turn = isWrite ? this.#writes.enter() : undefined;
     let doubt: EtcdError | undefined;
     try {
       const response = await this.#attempt(need, turn, options, (transport, headers, patienceMs) => {
