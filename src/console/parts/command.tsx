@@ -16,6 +16,12 @@ export interface Commands {
 
 const TITLES = { keelson: "keelson", curl: "curl", typescript: "TypeScript" } as const;
 
+const TRUST = {
+  keelson: "pass its file with --cacert",
+  curl: "export the path of its file as CURL_CA_BUNDLE",
+  typescript: "export the path of its file as NODE_EXTRA_CA_CERTS",
+} as const;
+
 const shown = signal<Commands | undefined>(undefined);
 /** Of the screen that is open, for the key that shows them. */
 let current: Commands | undefined;
@@ -44,9 +50,32 @@ export function base64(bytes: Uint8Array | string): string {
   return btoa(binary.join(""));
 }
 
+/** Undefined if authentication is disabled. */
+function loginName(): string | undefined {
+  return who.value?.is_access_control_enabled ? who.value.user : undefined;
+}
+
+/** Adds a login to a command that ends with curl's arguments. The password comes from the environment. */
+function withLogin(command: string): string {
+  const name = loginName();
+  if (name === undefined) return command;
+  return `TOKEN=$(jq -n --arg name ${word(name)} '{name: $name, password: env.PASSWORD}' |
+  curl -fsS ${origin}/etcdserverpb.Auth/Authenticate -H 'content-type: application/json' -d @- | jq -r .token)
+${command} -H "Authorization: $TOKEN"`;
+}
+
+/** What the user has to supply. A page can find out neither whether the CA is a public one, nor where its file is. */
+export function prerequisitesOf(way: keyof Commands): string {
+  const needsPassword = way !== "keelson" && loginName() !== undefined;
+  return [
+    needsPassword ? "Export your password as PASSWORD first." : "",
+    location.protocol === "https:" ? `If your machine does not trust the member's CA, ${TRUST[way]}.` : "",
+  ].join(" ").trim();
+}
+
 /** A call of etcd's JSON gateway. */
 export function gateway(path: string, body: object, isStream = false): string {
-  return `curl ${isStream ? "-N " : ""}${origin}/v3/${path} -d ${word(JSON.stringify(body))}`;
+  return withLogin(`curl ${isStream ? "-N " : ""}${origin}/v3/${path} -d ${word(JSON.stringify(body))}`);
 }
 
 /**
@@ -59,27 +88,30 @@ export function plainHttp(kind: "key" | "prefix", bytes: Uint8Array, ...options:
   const isPath = kind === "key" && fitsPath(name);
   const query = [isPath ? "" : `${kind}=${name}`, ...options].filter((parameter) => parameter !== "").join("&");
   const url = `${origin}/kv${isPath ? `/${name}` : ""}${query === "" ? "" : `?${query}`}`;
-  const token = who.value.is_access_control_enabled ? ' -H "Authorization: $TOKEN"' : "";
-  return `curl -f${options.includes("watch") ? "N" : ""}${token} ${word(url)}`;
+  return withLogin(`curl -f${options.includes("watch") ? "N" : ""} ${word(url)}`);
 }
 
 /** A call of a method that only Connect offers. */
 export function curlCall({ path }: { readonly path: string }, body: object, isStream = false): string {
   const url = origin + path;
   const json = JSON.stringify(body);
-  if (!isStream) return `curl ${url} -H 'content-type: application/json' -d ${word(json)}`;
+  if (!isStream) return withLogin(`curl ${url} -H 'content-type: application/json' -d ${word(json)}`);
   // Streams have a byte of flags and the size before each message.
   const size = json.length;
   const prefix = [0, 0, 0, size >> 8, size & 255].map((byte) => `\\${byte.toString(8)}`).join("");
-  return `printf '${prefix}%s' ${
-    word(json)
-  } |\n  curl -N ${url} -H 'content-type: application/connect+json' --data-binary @-`;
+  return withLogin(
+    `printf '${prefix}%s' ${
+      word(json)
+    } |\n  curl -N ${url} -H 'content-type: application/connect+json' --data-binary @-`,
+  );
 }
 
 /** `messages`: what it needs of them, "Inspect" for example. */
 export function typescript(body: string, messages = ""): string {
   const imports = messages === "" ? "" : `import { ${messages} } from "keelson/messages";\n`;
-  return `import { connect } from "keelson";\n${imports}\nconst etcd = connect("${origin}");\n${body}`;
+  const name = loginName();
+  const login = name === undefined ? "" : `, { user: ${JSON.stringify(name)}, password: process.env.PASSWORD }`;
+  return `import { connect } from "keelson";\n${imports}\nconst etcd = connect("${origin}"${login});\n${body}`;
 }
 
 export function showCommands(): void {
@@ -99,13 +131,14 @@ export function ShownCommands() {
   if (commands === undefined) return null;
   return (
     <Dialog title="As command" onClose={() => shown.value = undefined} isWide>
-      {Object.entries(commands).map(([way, text]) => (
+      {(Object.entries(commands) as [keyof Commands, string][]).map(([way, text]) => (
         <section key={way} class="stack">
           <div class="tools">
-            <h3 class="quiet small">{TITLES[way as keyof Commands]}</h3>
-            <CopyButton text={text} what={TITLES[way as keyof Commands]} />
+            <h3 class="quiet small">{TITLES[way]}</h3>
+            <CopyButton text={text} what={TITLES[way]} />
           </div>
           <pre class="code" tabIndex={0}>{text}</pre>
+          {prerequisitesOf(way) !== "" && <p class="quiet small">{prerequisitesOf(way)}</p>}
         </section>
       ))}
       <div class="tools end">

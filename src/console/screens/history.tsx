@@ -1,7 +1,6 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { type Change, type HistoryResponse, Inspect } from "../../client/messages/mod.ts";
 import { restore, saveValue, takeBack } from "../parts/changes.ts";
-import { base64, type Commands, curlCall, keelson, typescript, word } from "../parts/command.tsx";
 import { Diff } from "../parts/diff.tsx";
 import { takeFocus } from "../parts/focus.ts";
 import { ago, count, size, time } from "../parts/format.ts";
@@ -13,6 +12,7 @@ import { useChangesOf } from "../parts/use_changes.ts";
 import { Value } from "../parts/value.tsx";
 import { go, href, route } from "../route.ts";
 import { etcd, explain, mayWrite } from "../session.ts";
+import { commandsOf } from "./history_commands.ts";
 
 const PAGE_LENGTH = 100n;
 const NOTHING = new Uint8Array(0);
@@ -237,17 +237,4 @@ function ChangeView({ name, changes, chosen, other }: ChangeViewProps) {
       )}
     </>
   );
-}
-
-function commandsOf(key: string): Commands {
-  return {
-    keelson: `${keelson()} watch ${word(key || "app/theme")} --rev 1 --prev-kv`,
-    curl: curlCall(Inspect.history, { key: base64(keyBytes(key || "app/theme")) }),
-    typescript: typescript(
-      `const { changes } = await etcd.call(Inspect.history, {\n  key: new TextEncoder().encode(${
-        JSON.stringify(key || "app/theme")
-      }),\n});`,
-      "Inspect",
-    ),
-  };
 }

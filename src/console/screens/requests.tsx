@@ -18,13 +18,15 @@ interface Seen {
   readonly call: SlowCall;
 }
 
-const COMMANDS: Commands = {
-  curl: curlCall(Inspect.slowCalls, {}, true),
-  typescript: typescript(
-    "for await (const call of etcd.stream(Inspect.slowCalls, {})) console.log(call.method, call.duration_ms);",
-    "Inspect",
-  ),
-};
+function commandsOf(): Commands {
+  return {
+    curl: curlCall(Inspect.slowCalls, {}, true),
+    typescript: typescript(
+      "for await (const call of etcd.stream(Inspect.slowCalls, {})) console.log(call.method, call.duration_ms);",
+      "Inspect",
+    ),
+  };
+}
 
 export function Requests() {
   const [calls, setCalls] = useState<readonly Seen[]>([]);
@@ -51,7 +53,7 @@ export function Requests() {
   }, []);
   return (
     <>
-      <Head title="Slow requests" commands={COMMANDS} />
+      <Head title="Slow requests" commands={commandsOf()} />
       <div class={`split${chosen === undefined ? "" : " chosen"}`}>
         <section class="list" aria-label="Slow requests">
           <div class="tools">

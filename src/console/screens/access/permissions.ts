@@ -11,7 +11,7 @@ export const ROOT = "root";
 /** By Permission.permType of authpb. */
 export const KINDS = ["Read", "Write", "Read and write"] as const;
 
-function isLast(end: Uint8Array): boolean {
+export function isLast(end: Uint8Array): boolean {
   return end.length === 1 && end[0] === 0;
 }
 

@@ -13,23 +13,32 @@ import {
 import { keyBytes } from "../../../base/text/key_text.ts";
 import { Empty, Head } from "../../parts/screen.tsx";
 import { useShortcuts } from "../../parts/shortcuts.ts";
+import { useLoaded } from "../../parts/use_loaded.ts";
 import { go, href, route } from "../../route.ts";
-import { mayWrite } from "../../session.ts";
+import { mayWrite, who } from "../../session.ts";
+import type { Role } from "../access/permissions.ts";
+import { readRole } from "../access/read.ts";
 import { Found } from "./found.tsx";
 import { NewKey } from "./key_editor.tsx";
 import { KeyTree } from "./key_tree.tsx";
 import { KeyView } from "./key_view.tsx";
+import { searchCommand } from "./search_command.ts";
 
 export function Keys() {
   const { get } = route.value;
   const [key, folder, find, revision] = [get("key"), get("folder"), get("find"), get("revision")];
   const isNew = get("new") !== "";
   const parent = folder || key.slice(0, key.lastIndexOf("/") + 1);
+  const roleNames = find === "" || who.value!.is_admin ? [] : who.value!.roles;
+  const { value: roles = [] } = useLoaded(
+    (signal) => Promise.all(roleNames.map((name) => readRole(name, signal))),
+    [roleNames.join()],
+  );
   const create = () => go("keys", { new: "1", folder: parent });
   useShortcuts(mayWrite.value ? [{ keys: "n", text: "New key", run: create }] : []);
   return (
     <>
-      <Head title="Keys" commands={commandsOf(key, parent, find, revision)}>
+      <Head title="Keys" commands={commandsOf(key, parent, find, revision, roles)}>
         {revision !== "" && (
           <span class="tag warn">
             As it was at revision {revision} · <a href={href("keys", { key, folder })}>back to now</a>
@@ -65,7 +74,7 @@ function Nothing() {
   );
 }
 
-function commandsOf(key: string, folder: string, find: string, revision: string): Commands {
+function commandsOf(key: string, folder: string, find: string, revision: string, roles: readonly Role[]): Commands {
   const at = revision === "" ? "" : ` --rev ${revision}`;
   const past = revision === "" ? "" : `revision=${revision}`;
   if (key !== "") {
@@ -80,8 +89,9 @@ function commandsOf(key: string, folder: string, find: string, revision: string)
     };
   }
   if (find !== "") {
+    const command = searchCommand(find, roles);
     return {
-      keelson: `${keelson()} get "" --prefix --keys-only | grep -i -F ${word(find)}`,
+      ...command === undefined ? {} : { keelson: command },
       curl: curlCall(Inspect.search, { text: base64(find) }, true),
     };
   }

@@ -1,0 +1,29 @@
+/** A search as a command. Unlike the console's search, `get` is denied unless the user may read its whole range. */
+
+import { equalBytes } from "../../../base/bytes.ts";
+import { keyText } from "../../../base/text/key_text.ts";
+import type { Permission } from "../../../client/messages/mod.ts";
+import { prefixEnd } from "../../../client/mod.ts";
+import { keelson, word } from "../../parts/command.tsx";
+import { who } from "../../session.ts";
+import { isLast, KINDS, type Role } from "../access/permissions.ts";
+
+/** Undefined if the user's `roles` permit no reads. An administrator needs none. */
+export function searchCommand(text: string, roles: readonly Role[]): string | undefined {
+  const readable = roles.flatMap(({ permissions }) => permissions).filter(({ permType }) =>
+    KINDS[permType] !== "Write"
+  );
+  const ranges = who.value?.is_admin ? ['--prefix ""'] : [...new Set(readable.map(argumentsOf))];
+  if (ranges.length === 0) return undefined;
+  const gets = ranges.map((range) => `${keelson()} get --keys-only ${range}`);
+  // Ranges may overlap.
+  const keys = gets.length === 1 ? gets[0] : `{\n  ${gets.join("\n  ")}\n} | sort -u`;
+  return `${keys} | grep -i -F -e ${word(text)}`;
+}
+
+function argumentsOf({ key, range_end: end }: Permission): string {
+  const first = `-- ${word(isLast(key) ? "" : keyText(key))}`;
+  if (end.length === 0) return first;
+  if (isLast(end)) return `--from-key ${first}`;
+  return equalBytes(end, prefixEnd(key)) ? `--prefix ${first}` : `${first} ${word(keyText(end))}`;
+}
