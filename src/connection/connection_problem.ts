@@ -10,7 +10,7 @@ export interface Problem {
   /** The text without the endpoint, if it begins with that. */
   readonly detail?: string;
   readonly remedy?: string;
-  /** A cleartext connection was closed. A TLS server does that, but so do a peer port and a member in quarantine. */
+  /** A cleartext connection was closed. A TLS server does that, but so do a port without gRPC and a member in quarantine. */
   readonly isGuess?: boolean;
   /** Nothing listens on the port. */
   readonly isRefused?: boolean;
@@ -32,7 +32,9 @@ export function connectionProblem(error: EtcdError, endpoint: string, { tls }: C
   }
   const text = codes.join(" "), isSecure = speaksTls(endpoint, tls !== undefined);
   if (/NO_APPLICATION_PROTOCOL/.test(text)) {
-    return { ...about(endpoint, "does not offer gRPC: it may be a member's peer port."), remedy: USE_CLIENT_PORT };
+    const detail =
+      "does not offer gRPC: it may be an HTTP-only port (--listen-client-http-urls) or a member's peer port.";
+    return { ...about(endpoint, detail), remedy: USE_CLIENT_PORT };
   }
   // A request is sent only once the server has spoken HTTP/2, which proves that TLS is set up right.
   const advice = error.status === "UNAVAILABLE" && error.isUnsent ? tlsAdvice(text, isSecure, tls?.secret) : undefined;

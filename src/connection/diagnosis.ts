@@ -69,7 +69,17 @@ async function stateOf(endpoint: string, settings: ClientSettings): Promise<Endp
     if (problem?.isGuess && await isPeerPort(endpoint, settings)) {
       return { state: "unreachable", ...about(endpoint, "is a member's peer port."), remedy: USE_CLIENT_PORT };
     }
-    return waitingState(endpoint, await (problem?.isGuess ? report : Promise.race([report, []]))) ?? {
+    const waiting = waitingState(endpoint, await (problem?.isGuess ? report : Promise.race([report, []])));
+    if (waiting !== undefined) return waiting;
+    // A response in cleartext rules TLS out.
+    if (problem?.isGuess && "text" in await readPage(settings, endpoint, "/version")) {
+      return {
+        state: "unreachable",
+        ...about(endpoint, "serves HTTP but not gRPC, as a port of --listen-client-http-urls does."),
+        remedy: "Pass one of the member's --listen-client-urls in --endpoints.",
+      };
+    }
+    return {
       state: "unreachable",
       ...problem ??
         (error.status === "DEADLINE_EXCEEDED"

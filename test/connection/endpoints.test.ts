@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { runTool } from "../cli/tool.ts";
 import { freePorts } from "../harness/free_ports.ts";
-import { startServer } from "../http/support.ts";
+import { startDoors, startServer, tcpUrl } from "../http/support.ts";
 
 const member = await startServer();
 const directory = mkdtempSync(join(tmpdir(), "endpoints-"));
@@ -90,4 +90,13 @@ test("--command-timeout ends the wait, and each endpoint gets its own reason", a
     expect.stringMatching(/^127\.0\.0\.1:1 refuses connections/),
     expect.stringContaining(`${silent} does not respond`),
   ]);
+});
+
+test("a command that is sent to an HTTP-only port is told so, and gets no advice about TLS", async () => {
+  const [port] = await freePorts(1);
+  const doors = await startDoors([], {}, [tcpUrl(0)], [tcpUrl(port)]);
+  const { error } = await put([`127.0.0.1:${port}`], "--command-timeout", "200ms").finally(doors.stop);
+  expect(error).toContain("serves HTTP but not gRPC");
+  expect(error).toContain("--listen-client-urls in --endpoints");
+  expect(error).not.toContain("TLS");
 });
