@@ -176,10 +176,13 @@ export const MEMBER_ROWS = {
 
 export const OTHERS = "{others} (cluster {otherClusterId}, revision {otherRevision})";
 
+/** A member that takes no part in Raft applies nothing, so its revision alone can make it look empty. */
+const OWN_DATA = "revision {ownRevision}[ with unapplied writes in its WAL (up to log index {unappliedIndex})]";
+
 function held<Why extends string, More extends string = "">(why: Why, more = "" as More) {
   return [
     "conflict",
-    `{name} at {peerUrl} is held at revision {ownRevision}, because ${why}`,
+    `{name} at {peerUrl} is held at ${OWN_DATA}, because ${why}`,
     `to give up the data of {name}, move its data directory away or run there: {discardCommand}. To keep it and give up the other, stop all members, run there: {keepCommand}, and start {name} first${more}`,
   ] as const;
 }
@@ -278,12 +281,12 @@ export const AUTOPILOT_ROWS = {
   PEER_HELD: ["conflict", "{hold}"],
   DISK_REVERTED: [
     "conflict",
-    "{name} at {peerUrl} waits at revision {ownRevision}, because its disk has lost entries that it had acknowledged",
+    `{name} at {peerUrl} waits at ${OWN_DATA}, because its disk has lost entries that it had acknowledged`,
     "it continues once the others have a quorum without it, or elect a leader again",
   ],
   CONTESTED: [
     "conflict",
-    "{name} at {peerUrl} waits at revision {ownRevision}, because {other} at {otherUrl} (cluster {otherClusterId}) has other data",
+    `{name} at {peerUrl} waits at ${OWN_DATA}, because {other} at {otherUrl} (cluster {otherClusterId}) has other data`,
     "stop the members of one side and empty their disks. To give up the data of {name}, move its data directory away",
   ],
   ID_TAKEN: [

@@ -5,6 +5,7 @@ import {
   condition,
   type ConditionCode,
   conditionOf,
+  type Facts,
   type FactsOf,
   sentenceOf,
 } from "../../base/conditions/condition.ts";
@@ -23,7 +24,11 @@ export function hold<C extends HoldCode>(sides: Sides, code: C, evidence: Eviden
   // The other side may have been restored or recovered itself, and clients have then seen revisions far above these.
   const lead = Math.max(0, ...otherSide.map((other) => other.revision - revision));
   const bumpRevision = lead > 0 ? lead + RECOVERY_REVISION_BUMP : undefined;
-  return keepHold(sides, { code, facts: { ...evidence, ownRevision: revision, bumpRevision } });
+  return keepHold(sides, { code, facts: { ...evidence, ...progressOf(sides.own), bumpRevision } });
+}
+
+function progressOf({ revision, lastWrite, appliedIndex }: DataDisk): Facts {
+  return { ownRevision: revision, unappliedIndex: lastWrite.index > appliedIndex ? lastWrite.index : undefined };
 }
 
 /** The name, the address and the commands are today's: the disk may have been moved since it was held. */
@@ -51,7 +56,7 @@ export function pause<C extends "DISK_REVERTED" | "CONTESTED">(
 ): Decision {
   return stop(
     "round",
-    conditionOf(code, { ...evidence, name: own.name, peerUrl: own.peerUrl, ownRevision: own.revision }),
+    conditionOf(code, { ...evidence, name: own.name, peerUrl: own.peerUrl, ...progressOf(own) }),
   );
 }
 

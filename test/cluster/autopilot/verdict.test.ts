@@ -352,6 +352,13 @@ test("the command to keep held data raises the revision above that of the other 
   expect(reasonBeside(7)).toContain("recover --archive s3://b, and start b first");
 });
 
+test("a held member with unapplied writes does not look empty", () => {
+  const reasonAt = (revision: number) =>
+    judgeData(viewOf([idle("c", AHEAD, { revision, appliedIndex: revision }), serving("a", FORKED)]))!.reason;
+  expect(reasonAt(1)).toContain("held at revision 1 with unapplied writes in its WAL (up to log index 20), because");
+  expect(reasonAt(20)).toContain("held at revision 20, because");
+});
+
 test("a hold is recorded as facts, and its advice follows the disk to another directory", () => {
   const [{ code, facts }] = judgeData(viewOf([idle("c", AHEAD), serving("a", FORKED)]))!.conditions!;
   const held = { supersededBy: "for 0.3.0", hold: JSON.parse(JSON.stringify({ code, facts })) };
