@@ -3,7 +3,7 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import process from "node:process";
-import { connect } from "keelson";
+import { connect } from "keelson/grpc";
 import { Flag } from "./schemas.ts";
 
 const etcd = connect(process.argv[2]);

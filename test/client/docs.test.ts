@@ -4,6 +4,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import process from "node:process";
 import { inspect } from "node:util";
 import { connect } from "../../src/client/mod.ts";
 import { blocksOf } from "../docs/page.ts";
@@ -57,3 +58,16 @@ test.each(examples.map((example, index) => [index + 1, example] as const))("exam
 });
 
 test("there are examples", () => expect(examples.length).toBeGreaterThan(8));
+
+test("the example's service registers itself, follows its flags, and leaves when it is stopped", async () => {
+  await using etcd = connect(server.url);
+  await etcd.deleteAll("flags/");
+  await etcd.put("flags/french", JSON.stringify({ isOn: true, description: "" }));
+  await using service = Bun.spawn([process.execPath, join(root, "docs/example/service.ts"), server.url]);
+  await service.stdout.getReader().read();
+  const key = `services/greeter/${service.pid}`, { url } = JSON.parse((await etcd.get(key))!.text());
+  expect(await (await fetch(url)).text()).toBe("Bonjour");
+  service.kill();
+  expect(await service.exited).toBe(0);
+  expect(await etcd.get(key)).toBeUndefined();
+}, 30_000);
