@@ -2,6 +2,7 @@
 import { mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { CLIENT_DIRECTORY, NODE_ETCD3 } from "../interop/cases/node_client.ts";
+import { bundle, type Transport, TRANSPORTS } from "../interop/clients/bundle.ts";
 import { RELEASE_0_4 } from "../interop/cluster/releases.ts";
 import type { Server } from "../interop/process.ts";
 import { executeOrThrow } from "../processes/execute.ts";
@@ -10,10 +11,6 @@ import { PROJECT_DIRECTORY } from "../runner/mod.ts";
 import { Cluster } from "./cluster.ts";
 import { bound, type ClusterGroup, type Group, type Row, type Scale, throughput } from "./definitions.ts";
 import { cpuMicroseconds, type Figures, perSecond } from "./measure.ts";
-
-const MODULES = { grpc: "src/client/grpc/mod.ts", fetch: "src/client/mod.ts" };
-type Transport = keyof typeof MODULES;
-const TRANSPORTS = Object.keys(MODULES) as Transport[];
 
 /** From the first port of the measured cluster to that of 0.4.0's. */
 const RELEASE_PORT_OFFSET = 10;
@@ -93,12 +90,4 @@ async function gets(server: Server, { protocolSeconds }: Scale): Promise<Figures
   const own = (transport: Transport) =>
     bundle(PROJECT_DIRECTORY, transport, dirname(server.dataDirectory)).then(rateOf);
   return { grpc: await own("grpc"), etcd3: await rateOf("etcd3"), fetch: await own("fetch") };
-}
-
-/** Writes the client of `checkout` as JavaScript into `directory`, and resolves to its path. */
-async function bundle(checkout: string, transport: Transport, directory: string): Promise<string> {
-  const { outputs } = await Bun.build({ entrypoints: [join(checkout, MODULES[transport])], external: ["node:*"] });
-  const path = join(directory, `${transport}.mjs`);
-  await Bun.write(path, outputs[0]);
-  return path;
 }

@@ -24,12 +24,15 @@ export class SecretCluster {
   readonly seats: readonly Seat[];
   /** A path into a folder that is replaced through a symbolic link, as Kubernetes replaces a mounted Secret. */
   readonly secretFile: string;
+  /** What members and commands are started with from now on. At first it is the subject. */
+  program: readonly string[];
   readonly #context: Context;
   readonly #processes = new Map<Seat, Process>();
   #versionCount = 0;
 
   constructor(context: Context, network?: ClusterNetwork) {
     this.#context = context;
+    this.program = context.settings.subject.split(/\s+/);
     const address = () => `127.0.0.1:${context.takePort()}`;
     this.seats = ["m1", "m2", "m3"].map((name, i) => {
       const client = address(), peer = network ? new URL(network.peerUrlOf(i)).host : address();
@@ -47,7 +50,7 @@ export class SecretCluster {
   }
 
   command(...args: string[]): string[] {
-    return [...this.#context.settings.subject.split(/\s+/), ...args];
+    return [...this.program, ...args];
   }
 
   async keelson(...args: string[]): Promise<string> {

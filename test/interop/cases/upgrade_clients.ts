@@ -1,0 +1,73 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { checkoutOf } from "../../compatibility/clients/releases.ts";
+import { delay, until } from "../../harness/until.ts";
+import { Process } from "../../processes/process.ts";
+import { bundle, type Transport, TRANSPORTS } from "../clients/bundle.ts";
+import { SETTLING } from "../cluster/cluster.ts";
+import { RELEASE_0_5 } from "../cluster/releases.ts";
+import { SecretCluster } from "../cluster/secret_cluster.ts";
+import type { Case, Context } from "../context.ts";
+import { CLIENT_DIRECTORY } from "./node_client.ts";
+
+const LOGIN = "app:word";
+/** Longer than the client's default TTL, so that a lease ends if it is no longer renewed. */
+const BEYOND_TTL_MS = 13_000;
+const PHASE_REVISION_COUNT = 50;
+
+export const upgradeClients: Case = {
+  name: "upgrade_clients",
+  about: "TypeScript clients of 0.5.0 lose nothing while its cluster with a secret is upgraded, and goes back",
+  nightly: "builds a release from the repository's history",
+  needs: [RELEASE_0_5],
+  async run(context) {
+    const cluster = new SecretCluster(context);
+    const subject = cluster.program, released = [RELEASE_0_5.path];
+    const flags = ["--secret-file", cluster.secretFile, "--bcrypt-cost=4"];
+    cluster.program = released;
+    await cluster.setSecrets(await cluster.keelson("secret", "new"));
+    await cluster.found(cluster.seats, "https", flags);
+    await cluster.asRoot("role", "add", "app");
+    await cluster.asRoot("role", "grant-permission", "app", "readwrite", "app/", "--prefix");
+    await cluster.asRoot("user", "add", LOGIN);
+    await cluster.asRoot("user", "grant-role", "app", "app");
+    await cluster.issue("app", "certificates");
+    assert.match(await cluster.asRoot("auth", "status"), /Status: true/);
+
+    const services = await Promise.all(TRANSPORTS.map((transport) => startService(context, cluster, transport)));
+    await expectProgress(cluster, services, "before the upgrade");
+    for (const [step, program] of Object.entries({ upgrade: subject, downgrade: released })) {
+      cluster.program = program;
+      for (const seat of cluster.seats) {
+        await cluster.launch(seat, ["https"], flags);
+        await cluster.ready(seat);
+        await expectProgress(cluster, services, `after the ${step} of ${seat.name}`);
+      }
+      await delay(BEYOND_TTL_MS);
+      await expectProgress(cluster, services, `a TTL after the ${step}`);
+    }
+    for (const service of services) {
+      const { code } = await service.stop("SIGTERM", SETTLING.timeoutMs);
+      assert.equal(code, 0, `${service} has failed its checks, which are in ${service.logPath}`);
+    }
+    return services.map((service) => service.lastLogLine()).join("; ");
+  },
+};
+
+async function startService(context: Context, cluster: SecretCluster, transport: Transport): Promise<Process> {
+  const module = await bundle(checkoutOf("0.5.0"), transport, context.directory);
+  const urls = cluster.seats.map(({ client }) => `https://${client}`);
+  const command = ["node", join(CLIENT_DIRECTORY, "service.mjs"), module, transport, LOGIN, ...urls];
+  const environment = { NODE_EXTRA_CA_CERTS: cluster.path("certificates", "ca.crt") };
+  return context.adopt(new Process(cluster.path(`${transport}.log`)).launch(command, { environment }));
+}
+
+/** Waits until all members are healthy, and each service has then written, observed and watched new revisions. */
+async function expectProgress(cluster: SecretCluster, services: readonly Process[], phase: string): Promise<void> {
+  await until(() => cluster.asRoot("endpoint", "health"), `health ${phase}`, SETTLING);
+  const goal = JSON.parse(await cluster.asRoot("get", "app/", "-w", "json")).header.revision + PHASE_REVISION_COUNT;
+  for (const service of services) {
+    const isReached = () => Number(/^reached (\d+)$/.exec(service.lastLogLine())?.[1]) >= goal;
+    await service.reaches(isReached, `reaches revision ${goal} ${phase}`, { timeoutMs: SETTLING.timeoutMs });
+  }
+}
