@@ -7,11 +7,15 @@ import {
   Archive,
   type ArchivedTimeline,
   BackupError,
+  currentRecordings,
   DamagedObjectError,
   type LoadParts,
   readRecordings,
   type Recording,
+  type Replayed,
+  stateAt,
   summarizeTimelines,
+  type Target,
 } from "../../backup/mod.ts";
 import { DiskError } from "../../io/disk.ts";
 import { ObjectsError } from "../../io/objects.ts";
@@ -91,6 +95,36 @@ export async function selectedRecordings(
   if (selected.length > 0) return { archive, all, selected };
   const ids = all.map(({ id }) => id).join(", ") || "none";
   throw new CommandError(ExitCode.ERROR, `${address} holds no timeline ${JSON.stringify(wanted)}\nIt has ${ids}.`);
+}
+
+export interface StateRequest {
+  readonly archive: Archive;
+  readonly selected: readonly Recording[];
+  readonly target: Target;
+  readonly parts: LoadParts;
+  onProgress(index: number): void;
+}
+
+/**
+ * The state that the flags select. If they select none, it is the newest state of the cluster that `--restore-if-empty` would
+ * restore. Rejects with a CommandError if that state is empty although the backup has data, as after a start on a wiped disk.
+ */
+export async function selectedState(flags: FlagValues, request: StateRequest): Promise<Replayed> {
+  const { archive, selected, target, parts, onProgress } = request;
+  if (target.kind !== "newest" || flags.isSet("cluster") || flags.isSet("timeline")) {
+    return await stateAt(selected, target, parts, onProgress);
+  }
+  const ends = await backupEnds(archive);
+  const found = await stateAt(currentRecordings(selected, ends.timelines), target, parts, onProgress);
+  if (found.state.revision > 1 || ends.revision <= 1) return found;
+  await found.state.close();
+  const choices = selected.flatMap(({ id, timeline, end }) =>
+    end === undefined ? [] : `  --cluster ${timeline.name.cluster} --timeline ${id}   (up to revision ${end.revision})`
+  );
+  throw new CommandError(
+    ExitCode.ERROR,
+    `the newest timeline has never held a key, but another one has\nAdd one of these:\n${choices.join("\n")}`,
+  );
 }
 
 export async function loadParts(flags: FlagValues, console: Console): Promise<LoadParts> {

@@ -1,23 +1,14 @@
 /** `backup restore`: the state of a moment, as a data directory or a snapshot file. */
 
 import { randomUUID } from "node:crypto";
-import {
-  BackupError,
-  caveatOf,
-  currentRecordings,
-  incarnationOf,
-  parseMoment,
-  type Replayed,
-  stateAt,
-  type Target,
-} from "../../backup/mod.ts";
+import { BackupError, caveatOf, incarnationOf, parseMoment, type Replayed, type Target } from "../../backup/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { CommandError, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { writeStateDirectory, writeStateFile } from "../utl/mod.ts";
-import { asCommandError, backupEnds, loadParts, selectedRecordings } from "./clusters.ts";
+import { asCommandError, backupEnds, loadParts, selectedRecordings, selectedState } from "./clusters.ts";
 import { recordRestoredFrom } from "./lineage.ts";
 
 export async function restoreBackup(invocation: Invocation): Promise<number> {
@@ -36,15 +27,14 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
   let found: Replayed | undefined;
   try {
     const { archive, selected } = await selectedRecordings(invocation);
-    const { revision: newest, endMsOf, timelines } = await backupEnds(archive);
-    const isSpecified = target.kind !== "newest" || flags.isSet("cluster") || flags.isSet("timeline");
-    const candidates = isSpecified ? selected : currentRecordings(selected, timelines);
+    const ends = await backupEnds(archive);
     const parts = await loadParts(flags, console);
     const readState = async (progress: FileProgress) => {
-      found = await stateAt(candidates, target, { ...parts, progress }, (index) => {
+      const onProgress = (index: number): void => {
         progress.check();
         line.show(() => `restoring: entry ${index}`);
-      });
+      };
+      found = await selectedState(flags, { archive, selected, target, parts: { ...parts, progress }, onProgress });
       line.clear();
       return found.state.buckets();
     };
@@ -52,14 +42,14 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
     const bump = () => {
       const { revision } = found!.state;
       const more = flags.integer("bump-revision");
-      return more === 0n ? 0n : BigInt(Math.max(newest, revision) - revision) + more;
+      return more === 0n ? 0n : BigInt(Math.max(ends.revision, revision) - revision) + more;
     };
     const parent = () => {
       const { recording: { timeline, end }, base } = found!;
       return {
         history: incarnationOf(timeline, base),
         ranges: end!.ranges,
-        backupEndMs: endMsOf(timeline.name.cluster),
+        backupEndMs: ends.endMsOf(timeline.name.cluster),
       };
     };
     let place = output;
@@ -77,11 +67,6 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
       const hasLater = selected.some(({ end }) => end !== undefined && end.ms > recording.end!.ms);
       console.out(
         `The backup also has ${hasLater ? "other" : "earlier"} timelines: \`keelson backup list\` shows them.\n`,
-      );
-    }
-    if (!isSpecified && state.revision === 1 && newest > 1) {
-      console.error(
-        `Warning: this state has never held a key, but another timeline reaches revision ${newest}. Select it with --timeline.\n`,
       );
     }
     const caveat = caveatOf(found!);

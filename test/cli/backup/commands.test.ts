@@ -121,38 +121,47 @@ test("a place that is none is refused", async () => {
   );
 });
 
+/** A backup of a member with keys, and then of a member that started empty. */
+async function withLaterMember(member: { clusterToken?: string }, hasKey = false) {
+  const world = await BackupWorld.start(1);
+  await world.pass(5, 1);
+  await world.archive(true);
+  const { clock, member: { clusterId: firstId } } = world.server;
+  await world.server.stop();
+  await clock.advance(600_000);
+  world.server = await TestMember.start({ seed: 2, clock, member });
+  if (hasKey) await world.server.call(KV.method.put, { key: Uint8Array.of(1) });
+  world.startArchiver();
+  await world.pass(25);
+  const [first, later] = [firstId, world.server.member.clusterId].map((id) => id.toString(16));
+  await world.server.stop();
+  return { first, later, store: writeStore(world, mkdtempSync(join(directory, "later-"))) };
+}
+
+test("the empty timeline of a wiped member is not restored, and each printed choice works", async () => {
+  const { store } = await withLaterMember({});
+  const { code, error } = await backup("restore", "--from", store, "--data-dir", join(directory, "wiped"));
+  expect(code).toBe(1);
+  expect(readdirSync(directory)).not.toContain("wiped");
+  const choices = [...error.matchAll(/(--cluster \S+ --timeline \S+) +\(up to (revision \d+)/g)];
+  expect(choices).toHaveLength(2);
+  for (const [, flags, revision] of choices) {
+    expect((await backup("restore", "--from", store, "--dry-run", ...flags.split(" "))).out).toContain(
+      `${revision} of`,
+    );
+  }
+});
+
 test.each([false, true])(
-  "a later cluster is restored only if it has held a key (%p), or is selected",
+  "a later cluster is restored or exported only if it has held a key (%p), or is selected",
   async (hasKey) => {
-    const place = mkdtempSync(join(directory, "later-"));
-    const world = await BackupWorld.start(1);
-    await world.pass(5, 1);
-    await world.archive(true);
-    const { clock, member: { clusterId: firstId } } = world.server;
-    await world.server.stop();
-    await clock.advance(600_000);
-    world.server = await TestMember.start({ seed: 2, clock, member: { clusterToken: "later" } });
-    if (hasKey) await world.server.call(KV.method.put, { key: Uint8Array.of(1) });
-    world.startArchiver();
-    await world.pass(25);
-    const [first, later] = [firstId, world.server.member.clusterId].map((id) => id.toString(16));
-    await world.server.stop();
-    const restore = ["restore", "--from", writeStore(world, place), "--dry-run"];
+    const { first, later, store } = await withLaterMember({ clusterToken: "later" }, hasKey);
+    const exported = await runTool(["export", "--all", "--from", store, join(directory, "all")], {
+      program: "keelson",
+    });
+    expect(exported.out).toContain(`(cluster ${hasKey ? later : first})`);
+    const restore = ["restore", "--from", store, "--dry-run"];
     expect((await backup(...restore, "--cluster", later)).out).toContain(`(cluster ${later},`);
     expect((await backup(...restore)).out).toContain(`(cluster ${hasKey ? later : first},`);
   },
 );
-
-test("a restore warns of an empty timeline that has the ID of the cluster before it", async () => {
-  const world = await BackupWorld.start(1), { clock } = world.server;
-  await world.pass(5, 1);
-  await world.archive(true);
-  await world.server.stop();
-  await clock.advance(600_000);
-  world.server = await TestMember.start({ seed: 2, clock });
-  world.startArchiver();
-  await world.pass(25);
-  await world.server.stop();
-  const from = writeStore(world, mkdtempSync(join(directory, "wiped-")));
-  expect((await backup("restore", "--from", from, "--dry-run")).error).toContain("Select it with --timeline");
-});
