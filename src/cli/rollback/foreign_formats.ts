@@ -21,6 +21,8 @@ export interface Foreign {
   readonly keys: readonly Stored[];
   /** Why the file may not hold what the user expects. Writing then needs --force. */
   readonly doubts: readonly string[];
+  /** Nothing marks the format, so the file may be any other text, such as `404: Not Found`. */
+  readonly isFormatGuessed?: boolean;
 }
 
 const KEY_VALUE_FIELDS = ["key", "value", "lease", "create_revision", "mod_revision", "version"] as const;
@@ -58,7 +60,7 @@ function parseFlatMap(reader: TextReader): Foreign {
     }
     return [name, { key, value: reader.bytes(node, what), lease: 0n }];
   });
-  return { name: "a flat map", keys: reader.inOrder(entries), doubts: [] };
+  return { name: "a flat map", keys: reader.inOrder(entries), doubts: [], isFormatGuessed: true };
 }
 
 function isNull(node: Node): boolean {

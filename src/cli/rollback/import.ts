@@ -54,6 +54,7 @@ export async function importFile(invocation: Invocation): Promise<number> {
         source: fileSource(head, prefix),
         keepsOtherKeys: !flags.boolean("prune"),
         isFile: true,
+        isFormatGuessed: foreign?.isFormatGuessed,
         hasOwnPrefix: newPrefix === undefined,
         doubts: [
           ...foreign?.doubts ?? [],

@@ -107,6 +107,8 @@ export interface SourceTask extends WriteOptions {
   readonly keepsOtherKeys: boolean;
   /** A source without keys is probably the wrong one. */
   readonly isFile: boolean;
+  /** The source may be an error message that was saved in place of a download. */
+  readonly isFormatGuessed?: boolean;
   /** The prefix is from the file, not from the command line. */
   readonly hasOwnPrefix?: boolean;
   readonly isPrefixDerived?: boolean;
@@ -116,6 +118,8 @@ export interface SourceTask extends WriteOptions {
 
 const PRUNES_ALL =
   "The file's prefix is empty, so it covers all keys of all tenants, and --prune deletes those that it lacks.";
+const PRUNES_MOST =
+  "--prune would delete most keys under the prefix. Check the file: a failed download can look like a flat map.";
 
 export function sourceTask({ caller }: Session, task: SourceTask): Task {
   const { title, prefix, source, keepsOtherKeys, leases } = task;
@@ -152,6 +156,7 @@ export function sourceTask({ caller }: Session, task: SourceTask): Task {
       ...task.doubts ?? [],
       // Only `--all` asks for every key. An empty prefix in a file may be a template's unset variable.
       ...task.hasOwnPrefix && prefix.length === 0 && summary.delete > 0 ? [PRUNES_ALL] : [],
+      ...task.isFormatGuessed && summary.delete > summary.update + summary.unchanged ? [PRUNES_MOST] : [],
       ...task.isFile && summary.sourceCount === 0 ? ["The source has no key with this prefix."] : [],
     ],
   };

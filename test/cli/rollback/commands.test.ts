@@ -139,9 +139,20 @@ function fileWith(contents: string): string {
   return path;
 }
 
+test.each(['{"404": "Not Found"}', '{"message": "Not Found"}'])(
+  "the failed download %s prunes nothing",
+  async (text) => {
+    for (const name of ["a", "b", "message"]) await etcd.put(`/site/${name}`, "1");
+    const before = (await run("get --prefix /site/")).out;
+    expect((await run("import --prefix /site/ --prune --yes", fileWith(text))).error).toContain("a failed download");
+    expect((await run("get --prefix /site/")).out).toBe(before);
+  },
+);
+
 test("a flat map is imported below --prefix, and export does not replace it", async () => {
   const path = fileWith('{"b": 1.10, "a": "x"}');
   await etcd.put("/flat/old", "1");
+  await etcd.put("/flat/a", "1");
   expect((await run("import --prune --force --yes", path)).error).toContain("names no prefix");
   expect((await run("import --prefix /flat/ --prune --yes", path)).out).toContain("(a flat map) into /flat/");
   expect((await run("get --prefix /flat/")).out).toBe("/flat/a\nx\n/flat/b\n1.10\n");
