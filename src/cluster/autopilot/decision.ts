@@ -15,6 +15,8 @@ import type { Founder, Plan, Report } from "./report.ts";
 export interface View {
   /** This member's data was made without `--cluster-peers`, and has not run with it yet. */
   readonly isAdopting?: boolean;
+  /** This member has a `--wal-dir`. */
+  readonly isWalDirDedicated?: boolean;
   readonly own: Report;
   /** The others, each once. Each responded at the peer URL that it advertises. */
   readonly peers: readonly Report[];

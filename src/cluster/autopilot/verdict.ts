@@ -93,11 +93,12 @@ function stillHeld(sides: Sides): Decision | undefined {
 /**
  * A user tries plain `keelson` on each machine, and then starts a cluster there. Each disk is a cluster of one. It must yield
  * before it meets a rival: otherwise it would serve, and enabling authentication would be its first write. One that has a backup
- * stays, because that backup would keep empty members from founding a cluster.
+ * stays, because that backup would keep empty members from founding a cluster. So does one with a `--wal-dir`, whose files
+ * cannot be renamed out of a mount point.
  */
 function unused({ own, view }: Sides): Decision | undefined {
   if (!view.isAdopting || view.own.size === 1 || isTakingPart(own) || !isUnused(own)) return undefined;
-  if (ownTimelineOf(own, view.archived) !== undefined) return undefined;
+  if (view.isWalDirDedicated || ownTimelineOf(own, view.archived) !== undefined) return undefined;
   return { kind: "set_aside", isUnused: true, reason: "this member ran alone, and never held a key, user or lease" };
 }
 

@@ -80,18 +80,24 @@ export class DiskState {
     this.#record = record;
   }
 
-  /** Moves the data out of the way, and continues as an empty disk with a new ID. No member may be running on it. */
+  /**
+   * Moves the data out of the way, and continues as an empty disk with a new ID. No member may be running on it.
+   * Unused data must have its WAL in the data directory, so that one rename moves the whole member.
+   */
   async setAside({ isUnused = false }: { isUnused?: boolean } = {}): Promise<void> {
     const { disk, clock, log, config: { dataDir, walDir, isWalDirDedicated } } = this.#parts;
     await this.#refuseInUse();
     if (this.#record.stage !== "removed") {
       const time = new Date(clock.wallMs()).toISOString().replace(/[-:]|\.\d+/g, "");
       const aside = `removed-${this.#record.disk}-${time}${isUnused ? UNUSED_SUFFIX : ""}`;
-      // A crash between the moves would otherwise leave half a member.
-      await this.save({ disk: this.#record.disk, stage: "removed", aside });
+      const record: DiskRecord = { disk: this.#record.disk, stage: "removed", aside };
+      // The stored record finishes the moves after a crash. Unused data is judged again instead, because a start without
+      // the autopilot may have written to it by then.
+      if (isUnused) this.#record = record;
+      else await this.save(record);
     }
     const aside = `${dataDir}/${this.#record.aside}`;
-    for (const name of ["member", "backup"]) {
+    for (const name of ["backup", "member"]) {
       if (await disk.stat(`${dataDir}/${name}`) === undefined) continue;
       await disk.makeDirectory(aside);
       await disk.rename(`${dataDir}/${name}`, `${aside}/${name}`);

@@ -292,6 +292,7 @@ export class Pilot {
       ...settings,
       own: this.#report(""),
       isAdopting: this.#state.hasWal && this.#state.record.stage === "empty",
+      isWalDirDedicated: config.isWalDirDedicated,
       archived,
       witnesses: [],
       contacts: new Map(),

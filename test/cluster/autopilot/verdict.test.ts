@@ -453,6 +453,7 @@ test.each<[string, Report, Partial<View>, string]>([
   ["stays alone", { ...idle("a", UNUSED), size: 1 }, {}, "continues"],
   ["serves already", serving("a", UNUSED), {}, "continues"],
   ["has run with the autopilot", idle("a", UNUSED), { isAdopting: false }, "continues"],
+  ["has a --wal-dir", idle("a", UNUSED), { isWalDirDedicated: true }, "continues"],
   ["has a backup", idle("a", UNUSED), { archived: [{ ...A, history: OLD, log: BASE.log }] }, "continues"],
 ])("a lone member that %s", (_, own, more, expected) => {
   expect(verdictOf([own], { isAdopting: true, ...more })).toBe(expected);

@@ -100,3 +100,11 @@ test.each([true, false])(
     expect(dataIn(root)).toEqual([expect.stringMatching(/^d\/removed-.*\/member\/snap\/db$/)]);
   },
 );
+
+test.each([0, 1])("a move of unused data that ended at step %d is not resumed without a new check", async (step) => {
+  const root = machineWith({ "d/member/snap/db": "keys", "d/backup/file": "" });
+  const state = await open(root, undefined, endingAt(step));
+  await expect(state.setAside({ isUnused: true })).rejects.toThrow("killed");
+  expect((await open(root)).wasMember).toBe(false);
+  expect(dataIn(root)).toEqual(["d/member/snap/db"]);
+});
