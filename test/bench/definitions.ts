@@ -168,7 +168,7 @@ export const mainThread: FigureDefinition = { title: "its main thread per reques
 /** Rows that share a server: each round of a group starts one afresh, runs its rows in order and stops it. */
 export interface Group {
   readonly rows: string[];
-  /** Groups that fill a large store run once, whatever the rounds. */
+  /** Groups that fill a large store run once, unless `--rounds` is given. */
   readonly once: boolean;
   /** etcd has nothing to compare with. */
   readonly isOursAlone?: true;

@@ -5,7 +5,7 @@
  * It has the options of test/runner, where --only names rows, and these:
  *
  *   --smoke                a run that is too short to be quoted
- *   --rounds N             rounds of each group
+ *   --rounds N             rounds of each group; by default three, or one if it fills a large store
  *   --kubernetes-seconds N length of a Kubernetes profile; below 300, compactions are more frequent than in Kubernetes
  *   --tenant-seconds N     length of the row namespace-tenants
  *   --services N           size of the row fleet-services
@@ -136,7 +136,7 @@ function machine() {
 /** Throws if a round failed, after the others: their results are still worth having. */
 async function runGroup(group: Group | ClusterGroup, assignment: Assignment): Promise<void> {
   const failures: string[] = [];
-  const rounds = "rounds" in group ? group.rounds(scale) : group.once ? 1 : scale.rounds;
+  const rounds = "rounds" in group ? group.rounds(scale) : group.once && !flags.rounds ? 1 : scale.rounds;
   for (let round = 0; round < rounds; round++) {
     const order: ServerKind[] = round % 2 === 0 ? ["etcd", "subject"] : ["subject", "etcd"];
     for (const kind of order) {

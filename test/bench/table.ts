@@ -41,7 +41,7 @@ export function printTable(
       title = "";
     }
   }
-  console.log(`${reached} reached, ${missed.length} fall short (medians of ${scale.rounds} rounds; large stores once)`);
+  console.log(`${reached} reached, ${missed.length} fall short (medians of up to ${scale.rounds} rounds)`);
   return missed;
 }
 
