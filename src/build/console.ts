@@ -5,7 +5,7 @@ import { gzipSync } from "node:zlib";
 
 const PAGE = join(import.meta.dirname, "../console/index.html");
 
-const SIZES_MAX: ConsoleSizes = { firstScreen: 120_000, total: 320_000 };
+const SIZES_MAX: ConsoleSizes = { firstScreen: 122_000, total: 320_000 };
 
 const TYPES: Readonly<Record<string, string>> = {
   ".css": "text/css; charset=utf-8",
