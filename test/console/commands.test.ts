@@ -7,6 +7,8 @@ import { utf8 } from "../../src/base/bytes.ts";
 import { Auth, Inspect, KV } from "../../src/client/messages/mod.ts";
 import { connect, prefixRange } from "../../src/client/mod.ts";
 import { startConsole } from "../http/support.ts";
+import { onPath } from "../runner/requirement.ts";
+import { testWith } from "../runner/test_with.ts";
 
 const PASSWORD = `it's "$ecret" \\`;
 const TIMEOUT_MS = 60_000;
@@ -64,7 +66,7 @@ test("a search reads only the ranges that the user may read", async () => {
   expect(searchCommand("theme", [])).toBeUndefined();
 }, TIMEOUT_MS);
 
-test.skipIf(!Bun.which("curl") || !Bun.which("jq"))("curl logs in", async () => {
+testWith([onPath("curl"), onPath("jq")], "curl logs in", async () => {
   const key = base64("app/theme");
   expect(await shell(gateway("kv/range", { key }))).toContain(key);
   expect(await shell(curlCall(Inspect.history, { key }))).toContain(key);
