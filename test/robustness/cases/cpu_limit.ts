@@ -1,4 +1,4 @@
-/** The minimum of docs/sizing.md. No command is retried, and etcdctl keeps its default timeouts. */
+/** The minimum of docs/sizing.md. No command is retried, and etcdctl keeps its default timeouts except for a login. */
 import { CPU_CGROUP, CpuCgroup } from "../../bench/cpu_cgroup.ts";
 import { goProgram, programPath } from "../../interop/tools.ts";
 import { execute } from "../../processes/execute.ts";
@@ -13,7 +13,7 @@ type Etcdctl = (command: string, options?: { input?: string; until?: string }) =
 
 export const cpuLimit: Case = {
   name: "cpu_limit",
-  about: "a member with 0.1 CPU serves etcdctl's commands within their default timeouts, also with a password",
+  about: "a member with 0.1 CPU serves etcdctl's commands within their default command timeout, also with a password",
   nightly: "needs a CPU cgroup, and takes a minute",
   needs: [CPU_CGROUP, goProgram("etcdctl")],
   async run(context) {
@@ -40,7 +40,8 @@ export const cpuLimit: Case = {
       if (ms > slowest.ms) slowest = { command, ms };
       return stdout;
     };
-    const anonymous = etcdctlWith(), root = etcdctlWith("--user", "root:password");
+    // The manual says to raise the dial timeout, which covers the login: its 2 s allow only 200 ms of CPU time.
+    const anonymous = etcdctlWith(), root = etcdctlWith("--user", "root:password", "--dial-timeout", "5s");
 
     await server.start();
     await runCommands(anonymous, peerUrl);
