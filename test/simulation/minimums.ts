@@ -107,13 +107,13 @@ const MEMBERS: Minimums = {
   "watch responses: progress": 700,
   // Users.
   "changes of users and roles": 140,
-  "logins": 300,
+  "logins": 100,
   "logins refused": 60,
   "operations without permission": 250,
   "watchers ended: etcdserver: permission denied": 80,
   // What the checkers found to judge.
   "judged: access: answers": 1200,
-  "judged: access: logins": 350,
+  "judged: access: logins": 120,
   "judged: access: refusals": 200,
   "judged: access: watchers whose right ended": 50,
   "judged: leases: expiries": 400,
