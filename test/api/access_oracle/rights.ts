@@ -184,7 +184,8 @@ function txn({ compare, success, failure }: TxnRequest, rights: Rights): Need[] 
       case "requestDeleteRange":
         return remove(request.value);
       case "requestTxn":
-        return txn(request.value, rights);
+        // Even an empty one goes through the log, which a caller without a user may not cause.
+        return ["user", ...txn(request.value, rights)];
       default:
         return [];
     }
