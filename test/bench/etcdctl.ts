@@ -3,11 +3,14 @@ import type { Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
 import { executeOrThrow } from "../processes/execute.ts";
 
+/** A saturated member throttles the rewrite of its database, which then takes minutes for each gigabyte. */
+const TIMEOUT_SECONDS = 300;
+
 export function etcdctl(server: Server, args: string[]) {
   return executeOrThrow(
     programPath("etcdctl"),
-    ["--endpoints", server.endpoint, "--command-timeout", "120s", "--dial-timeout", "10s", ...args],
-    { timeoutMs: 300_000 },
+    ["--endpoints", server.endpoint, "--command-timeout", `${TIMEOUT_SECONDS}s`, "--dial-timeout", "10s", ...args],
+    { timeoutMs: 2 * TIMEOUT_SECONDS * 1000 },
   );
 }
 

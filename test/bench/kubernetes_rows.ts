@@ -14,7 +14,7 @@ import {
   type Scale,
 } from "./definitions.ts";
 import { compact, endpointStatus, etcdctl } from "./etcdctl.ts";
-import { cpuMicroseconds, type Figures, perSecond, printProgress } from "./measure.ts";
+import { type Figures, perSecond, printProgress } from "./measure.ts";
 
 const SMALL: Profile = { nodes: 100, pods: 10_000, podSize: 10_000, podRate: 100, eventRate: 20 };
 /** Kubernetes' supported limit. */
@@ -66,6 +66,7 @@ export const KUBERNETES_ROWS: Row[] = [
       cpu: figure("CPU time per second", "s", 3, atMost(0.4)),
       cold: figure("the same while warming up", "s", 3),
       p99: latency("write p99"),
+      coldP99: latency("the same while warming up"),
     },
   },
   {
@@ -74,6 +75,7 @@ export const KUBERNETES_ROWS: Row[] = [
     figures: {
       quiet: figure("updates, no compaction", "/s", 0, atLeast(3)),
       rewriting: figure("in compaction and rewrite", "%", 0, { kind: "value", least: 90 }),
+      rewrite: figure("time of compaction and rewrite", "s", 1),
       compacting: figure("compaction every 10 s", "/s", 0, atLeast(5)),
       restart: restart(atMost(0.25)),
     },
@@ -113,10 +115,12 @@ export const KUBERNETES_GROUPS: Group[] = [
     ...group("kubernetes-1gb", objects(1000), async (store, profile, scale) => {
       const quiet = await inClosedLoop(store, profile, 0, async (server) => {
         const { quiet } = await quietRate(store, scale);
+        const startMs = performance.now();
         const rewriting = await rateDuring(server, () => compactAndRewrite(server));
+        const rewrite = (performance.now() - startMs) / 1000;
         // A server that is still warming up would make the share look better.
         const after = await rateDuring(server, () => delay(scale.besideSeconds * WARM_UP_SHARE * 1000));
-        return { quiet, rewriting: 100 * rewriting / Math.max(quiet, after) };
+        return { quiet, rewrite, rewriting: 100 * rewriting / Math.max(quiet, after) };
       });
       const compactionSeconds = Math.min(FREQUENT_COMPACTION_SECONDS, scale.besideSeconds / 2);
       const compacting = await inClosedLoop(store, profile, compactionSeconds, async (server) => ({
@@ -225,14 +229,14 @@ export async function runProfile(store: Store, profile: Profile, { kubernetesSec
 
 /** At this rate the JIT compiler is busy for the first minute, so that period is reported apart. */
 async function cpuAtFixedRate(store: Store, profile: Profile, { besideSeconds }: Scale): Promise<Figures> {
-  const { pid } = store.servers[0]!;
-  const period = (seconds: number) => perSecond(() => cpuMicroseconds(pid) / 1e6, () => delay(seconds * 1000));
-  let figures: Figures = {};
-  const during = async () => {
-    figures = { cold: await period(3 * besideSeconds), cpu: await period(besideSeconds) };
+  const cold = await run(store, profile, { seconds: 3 * besideSeconds });
+  const warm = await run(store, profile, { seconds: besideSeconds });
+  return {
+    cpu: warm.cpuSeconds / warm.seconds,
+    cold: cold.cpuSeconds / cold.seconds,
+    p99: warm.writes.p99!,
+    coldP99: cold.writes.p99!,
   };
-  const { writes } = await run(store, profile, { during });
-  return { ...figures, p99: writes.p99! };
 }
 
 /** Measures while 64 writers update objects as fast as they can. */
