@@ -22,7 +22,6 @@ import { ObjectsError } from "../../io/objects.ts";
 import { systemCompression } from "../../io/stores/mod.ts";
 import { systemCrypto, systemDisk } from "../../io/system/mod.ts";
 import { OldRequestError } from "../../state/apply/mod.ts";
-import { FIRST_REVISION } from "../../state/mvcc/mod.ts";
 import {
   CommandError,
   type Console,
@@ -100,8 +99,6 @@ export async function selectedRecordings(
 
 export interface StateRequest {
   readonly archive: Archive;
-  /** Those of `archive`, if the caller has read them already. */
-  readonly ends?: BackupEnds;
   readonly selected: readonly Recording[];
   readonly target: Target;
   readonly parts: LoadParts;
@@ -117,9 +114,9 @@ export async function selectedState(flags: FlagValues, request: StateRequest): P
   if (target.kind !== "newest" || flags.isSet("cluster") || flags.isSet("timeline")) {
     return await stateAt(selected, target, parts, onProgress);
   }
-  const ends = request.ends ?? await backupEnds(archive);
+  const ends = await backupEnds(archive);
   const found = await stateAt(currentRecordings(selected, ends.timelines), target, parts, onProgress);
-  if (found.state.revision > FIRST_REVISION || ends.revision <= FIRST_REVISION) return found;
+  if (found.state.revision > 1 || ends.revision <= 1) return found;
   await found.state.close();
   const choices = selected.flatMap(({ id, timeline, end }) =>
     end === undefined ? [] : `  --cluster ${timeline.name.cluster} --timeline ${id}   (up to revision ${end.revision})`

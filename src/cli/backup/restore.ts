@@ -34,14 +34,7 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
         progress.check();
         line.show(() => `restoring: entry ${index}`);
       };
-      found = await selectedState(flags, {
-        archive,
-        ends,
-        selected,
-        target,
-        parts: { ...parts, progress },
-        onProgress,
-      });
+      found = await selectedState(flags, { archive, selected, target, parts: { ...parts, progress }, onProgress });
       line.clear();
       return found.state.buckets();
     };
