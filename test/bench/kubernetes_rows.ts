@@ -66,7 +66,7 @@ export const KUBERNETES_ROWS: Row[] = [
       cpu: figure("CPU time per second", "s", 3, atMost(0.4)),
       cold: figure("the same while warming up", "s", 3),
       p99: latency("write p99"),
-      coldP99: latency("the same while warming up"),
+      coldP99: latency("write p99 while warming up"),
     },
   },
   {
@@ -75,7 +75,7 @@ export const KUBERNETES_ROWS: Row[] = [
     figures: {
       quiet: figure("updates, no compaction", "/s", 0, atLeast(3)),
       rewriting: figure("in compaction and rewrite", "%", 0, { kind: "value", least: 90 }),
-      rewrite: figure("time of compaction and rewrite", "s", 1),
+      rewriteSeconds: figure("time of compaction and rewrite", "s", 1),
       compacting: figure("compaction every 10 s", "/s", 0, atLeast(5)),
       restart: restart(atMost(0.25)),
     },
@@ -117,10 +117,10 @@ export const KUBERNETES_GROUPS: Group[] = [
         const { quiet } = await quietRate(store, scale);
         const startMs = performance.now();
         const rewriting = await rateDuring(server, () => compactAndRewrite(server));
-        const rewrite = (performance.now() - startMs) / 1000;
+        const rewriteSeconds = (performance.now() - startMs) / 1000;
         // A server that is still warming up would make the share look better.
         const after = await rateDuring(server, () => delay(scale.besideSeconds * WARM_UP_SHARE * 1000));
-        return { quiet, rewrite, rewriting: 100 * rewriting / Math.max(quiet, after) };
+        return { quiet, rewriteSeconds, rewriting: 100 * rewriting / Math.max(quiet, after) };
       });
       const compactionSeconds = Math.min(FREQUENT_COMPACTION_SECONDS, scale.besideSeconds / 2);
       const compacting = await inClosedLoop(store, profile, compactionSeconds, async (server) => ({
