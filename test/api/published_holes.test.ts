@@ -1,6 +1,6 @@
 /**
  * The holes that were published of etcd's access control, each under its number, and what else must not open it. Those of
- * its ports are in test/http/certificates.test.ts and test/robustness/cases/tls.ts; of signed tokens, in test/transport/tokens.
+ * its ports are in test/http/server/certificates.test.ts and test/robustness/cases/tls.ts; of signed tokens, in test/transport/tokens.
  */
 import { describe, expect, test } from "bun:test";
 import { latin1, utf8 } from "../../src/base/bytes.ts";

@@ -1,9 +1,11 @@
 import { expect, test } from "bun:test";
-import { globSync, readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, globSync, readdirSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 
 const ROOT = join(import.meta.dirname, "../..");
 const COMMENT = /^\s*(?:\/\*|\*|\/\/).*$/gm;
+/** The folders of `test` that test the product as a whole, the repository, or the tools of other tests. */
+const SUITES = ["compatibility", "docs", "drill", "harness", "runner", "simulation", "tidy"];
 
 function sources(): [path: string, comments: string][] {
   return globSync("src/**/*.{ts,tsx}", { cwd: ROOT }).filter((path) => !path.startsWith("src/gen/"))
@@ -32,4 +34,10 @@ test("a reading order names only what is in its folder", () => {
 test("no folder of src has more than 30 files", () => {
   const folders = Map.groupBy(sources(), ([path]) => join(path, ".."));
   expect([...folders].filter(([, files]) => files.length > 30).map(([folder]) => folder)).toEqual([]);
+});
+
+test("every unit test is in a folder that mirrors one of src", () => {
+  const strays = globSync("**/*.test.{ts,tsx}", { cwd: join(ROOT, "test") })
+    .filter((path) => !SUITES.includes(path.split("/")[0]) && !existsSync(join(ROOT, "src", dirname(path))));
+  expect(strays).toEqual([]);
 });

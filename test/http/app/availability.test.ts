@@ -1,0 +1,112 @@
+import { afterEach, beforeEach, expect, test } from "bun:test";
+import { Buffer } from "node:buffer";
+import { once } from "node:events";
+import { connect } from "node:http2";
+import { ApiError } from "../../../src/api/mod.ts";
+import { Availability } from "../../../src/http/app/availability.ts";
+import { SimulatedClock } from "../../harness/simulated_clock.ts";
+import { until } from "../../harness/until.ts";
+import { ask, RawConnection, startServer, type TestServer } from "../support.ts";
+
+const OUTAGE = { message: ApiError.DISK_STALLED.message, details: ApiError.DISK_STALLED.details, unableMs: 0 };
+/** An envelope that creates a watcher of the key "a", in both Watch services. */
+const CREATE = Buffer.from("\0\0\0\0\x05\n\x03\n\x01a");
+const GRPC = { ":path": "/etcdserverpb.Watch/Watch", "content-type": "application/grpc", hasleader: "true" };
+const CONNECT = { ":path": "/keelson.v1.Watch/Watch", "content-type": "application/connect+proto", hasleader: "true" };
+
+let member: TestServer;
+beforeEach(async () => {
+  member = await startServer({ keys: { clusterId: "1", valueSizeMax: 1024 } });
+});
+afterEach(() => member.stop());
+
+async function get(path: string, awaited: string, connection = new RawConnection(member.port)): Promise<RawConnection> {
+  connection.send(`GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
+  await connection.until((text) => text.includes(awaited));
+  return connection;
+}
+
+class Session {
+  readonly #session = connect(member.url).on("goaway", () => this.hasGoaway = true).on("error", () => {});
+  hasGoaway = false;
+
+  /** Returns a function that waits until the watch has received a text. */
+  async watch(headers: Record<string, string>): Promise<(text: string) => Promise<unknown>> {
+    let received = "";
+    const stream = this.#session.request({ ":method": "POST", ...headers }).on("error", () => {});
+    await once(stream.on("data", (bytes) => received += bytes).end(CREATE), "data");
+    return (text) => until(() => received.includes(text), () => `${text} in ${received}`);
+  }
+}
+
+const put = (body: string) => ask(member.url, "/kv/a", { method: "PUT", body });
+
+test("an outage closes the connections of /kv, idle or watching, and no others", async () => {
+  const [watch, idle, other] = [
+    await get("/kv/a?watch", "synced"),
+    await get("/kv/a", "404"),
+    await get("/livez", "ok"),
+  ];
+  member.server.setOutage(OUTAGE);
+  expect(await watch.closed()).toMatch(/event: interrupted\n.*MEMBER_DISK_STALLED/);
+  await idle.closed();
+  await get("/version", "etcdserver", other);
+});
+
+test("a new watch is refused until the outage ends: with 200 for a page, and 503 for a proxy", async () => {
+  member.server.setOutage(OUTAGE);
+  expect(await (await get("/kv/a?watch", "interrupted")).until(() => true)).toStartWith("HTTP/1.1 200");
+  expect((await ask(member.url, "/kv/a?watch", { headers: { hasleader: "true" } })).status).toBe(503);
+  member.server.setOutage(undefined);
+  const watch = await get("/kv/a?watch", "synced");
+  await member.server.stop(10_000);
+  expect(await watch.closed()).toContain("server stopped");
+});
+
+test("GOAWAY precedes the end of a Connect watch, and one that needs no leader continues", async () => {
+  const session = new Session();
+  const [ended, kept] = [await session.watch(CONNECT), await session.watch({ ...CONNECT, hasleader: "false" })];
+  member.server.setOutage(OUTAGE);
+  await ended("disk is stalled");
+  expect(session.hasGoaway).toBe(true);
+  await put("later");
+  await kept("later");
+});
+
+test("Observe ends, and is refused, without asking for a leader", async () => {
+  const headers = { ...CONNECT, ":path": "/keelson.v1.Watch/Observe", hasleader: "false" };
+  const ended = await new Session().watch(headers);
+  member.server.setOutage(OUTAGE);
+  const refused = await new Session().watch(headers);
+  await Promise.all([ended('"unavailable"'), refused('"unavailable"')]);
+});
+
+test("a native gRPC stream continues, even on a connection that it shares with Connect", async () => {
+  const session = new Session(), [native, ended] = [await session.watch(GRPC), await session.watch(CONNECT)];
+  member.server.setOutage(OUTAGE);
+  const refused = await session.watch(CONNECT);
+  await Promise.all([ended("disk is stalled"), refused("disk is stalled"), put("later")]);
+  await native("later");
+  expect(session.hasGoaway).toBe(false);
+});
+
+test("a connection that has been served since the member lost its leader stays open", async () => {
+  const reading = await get("/kv/a?serializable", "404");
+  member.server.setOutage({ ...OUTAGE, unableMs: 60_000 });
+  await get("/version", "etcdserver", reading);
+});
+
+test("a client that retries 40 times a second reconnects 9 times in an outage of a minute", async () => {
+  const clock = new SimulatedClock(), availability = new Availability(new AbortController().signal, clock);
+  availability.setOutage(OUTAGE);
+  const closedAtMs = [];
+  for (let ms = 0, budget = {}; ms < 60_000; ms += 25, await clock.advance(25)) {
+    let isRetired = false;
+    const env = { budget, headers: new Map(), outlet: { retireConnection: () => isRetired = true } };
+    await availability.guard({ res: new Response(null, { status: 503 }), env } as never, async () => {});
+    if (!isRetired) continue;
+    closedAtMs.push(ms);
+    budget = {};
+  }
+  expect([closedAtMs[0], closedAtMs.length]).toEqual([500, 9]);
+});
