@@ -1,9 +1,8 @@
 /** Runs one tier of the `*.test.ts` files: `bun test/main.ts quick|sweeps|nightly [ARGUMENTS OF bun test]`. */
 import { spawnSync } from "node:child_process";
 
-const NOT_QUICK = ["test/{interop,browser,robustness}/**", "**/*.{sweep,nightly}.test.ts"];
 const TIERS: Record<string, string[] | undefined> = {
-  quick: NOT_QUICK.flatMap((pattern) => ["--path-ignore-patterns", pattern]),
+  quick: ["--path-ignore-patterns", "**/*.{sweep,nightly}.test.ts"],
   sweeps: [".sweep.test.ts"],
   nightly: [".nightly.test.ts"],
 };

@@ -25,7 +25,7 @@
 import { basename, join, resolve } from "node:path";
 import { readOptions, refuse } from "../harness/options.ts";
 import { programPath } from "../interop/tools.ts";
-import { builtExecutable, CACHE_ROOT, onPath, ROOT_USER } from "../runner/mod.ts";
+import { builtExecutable, CACHE_ROOT, onPath, ROOT_USER, tierOf } from "../runner/mod.ts";
 import { Coverage } from "./coverage.ts";
 import { Isolation, type Outcome } from "./isolation.ts";
 import { KEPT, planOfKept } from "./kept.ts";
@@ -100,7 +100,7 @@ function planWithSteps(seed: number): Plan {
 
 /** Undefined if seeds follow each other until the time is over. */
 function listedPlans(): Plan[] | undefined {
-  if (flags.tier !== undefined) return KEPT.filter(({ tier }) => tier === flags.tier).map(planOfKept);
+  if (flags.tier !== undefined) return KEPT.filter((kept) => tierOf(kept) === flags.tier).map(planOfKept);
   if (listedSeeds !== undefined) return listedSeeds.map(planWithSteps);
   if (minutes !== Infinity && !flags.plan) return undefined;
   return flags.pairs ? [] : [planWithSteps(firstSeed)];

@@ -22,6 +22,11 @@ export interface CaseDescription {
   readonly timeoutMs?: number;
 }
 
+export function tierOf({ nightly, release }: Pick<CaseDescription, "nightly" | "release">): string {
+  if (release !== undefined) return "release";
+  return nightly === undefined ? "ci" : "nightly";
+}
+
 /** The file that exports each case, relative to the directory of its suite. */
 export const CASE_FILES = new WeakMap<CaseDescription, string>();
 

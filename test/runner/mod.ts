@@ -10,7 +10,7 @@
  * Files: case.ts, requirement.ts, suite.ts (selection and totals), case_process.ts, executable.ts, packages.ts, cache.ts.
  * test_with.ts gives the tests of `npm test` the same visible skip.
  */
-export { type CaseDescription, findCases, withEvidence } from "./case.ts";
+export { type CaseDescription, findCases, tierOf, withEvidence } from "./case.ts";
 export type { Assignment } from "./case_process.ts";
 export { CACHE_ROOT, PROJECT_DIRECTORY } from "./cache.ts";
 export { builtExecutable } from "./executable.ts";

@@ -1,6 +1,6 @@
 /** Selects the cases of a suite, provides what they need, runs them, and prints a line for each and the totals. */
 import { constants } from "node:os";
-import { CASE_FILES, type CaseDescription } from "./case.ts";
+import { CASE_FILES, type CaseDescription, tierOf } from "./case.ts";
 import {
   type Assignment,
   killRunningCases,
@@ -87,11 +87,6 @@ function select<Case extends CaseDescription>(cases: readonly Case[], { only, ti
   const chosen = [...new Set(named ?? cases)].filter((test) => tier === undefined || tier === tierOf(test));
   if (chosen.length === 0) throw new UsageError("no case is selected");
   return chosen;
-}
-
-function tierOf({ nightly, release }: CaseDescription): string {
-  if (release !== undefined) return "release";
-  return nightly === undefined ? "ci" : "nightly";
 }
 
 function positiveInteger(flag: string, text: string | undefined, fallback: number): number {

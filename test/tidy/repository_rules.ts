@@ -32,7 +32,7 @@ export const REPOSITORY_RULES: readonly Rule[] = [
     name: "a measurement of time in `npm test`; count operations, or use a simulated clock",
     pattern:
       /\b(?:performance|Date)\.now\(\) - [a-z]|\bprocess\.(?:cpuUsage|hrtime|resourceUsage)\b|\bBun\.nanoseconds\b/,
-    files: /^test\/(?!interop\/|browser\/|robustness\/).*(?<!\.sweep|\.nightly)\.test\.tsx?$/,
+    files: /^test\/.*(?<!\.sweep|\.nightly)\.test\.tsx?$/,
   },
 ];
 
