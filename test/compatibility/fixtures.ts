@@ -7,6 +7,8 @@
  *                           killed.txt  stopped.txt   their state; the snapshot's is stopped.txt
  *   archive-COMMIT.tar.gz   plain/  encrypted/    backup archives of one member; `key` opens the second
  *                           earlier.txt  latest.txt   the state at a revision in the middle, and at the end
+ *   logins-COMMIT.tar.gz    data/                 from 0.6.0 on: a killed member, with member/tokens
+ *                           tokens.json           the simple tokens of its `Logins`
  *   managed-COMMIT.tar.gz   data/                 a stopped self-managing member, with autopilot.json, an index file and
  *                                                 the namespace "acme"; `secret` is its --secret-file
  *                           certs/                the CA, and a certificate issued to root
@@ -39,6 +41,18 @@ export const EXPORT_NAMES = ["acme.export", "acme.json", "acme.yaml"];
 /** Enough values of 1 MiB for an index file. */
 export const MANAGED_LARGE_COUNT = 80;
 
+/** A century, so that the recorded tokens never expire. */
+export const LOGINS_FLAGS = ["--auth-token-ttl", String(100 * 365 * 86_400)];
+
+export interface Logins {
+  /** Its login precedes the checkpoint, so only member/tokens has it. */
+  readonly saved: string;
+  /** Only the WAL has it. */
+  readonly logged: string;
+  /** It is in member/tokens, but the WAL has a later change of its user's password. */
+  readonly revoked: string;
+}
+
 export function managedLargeValue(number: number): string {
   return `${number} `.padEnd(1 << 20, "x");
 }
@@ -65,7 +79,7 @@ export async function waitForHold(): Promise<Hold> {
 }
 
 /** Such as "data-552e87d". */
-export function fixtureNames(kind: "data" | "archive" | "managed"): string[] {
+export function fixtureNames(kind: "data" | "archive" | "logins" | "managed"): string[] {
   return readdirSync(FIXTURE_DIRECTORY).filter((file) => file.startsWith(`${kind}-`)).sort()
     .map((file) => file.replace(".tar.gz", ""));
 }

@@ -5,7 +5,7 @@
  *
  * record_managed.ts writes the fixture of a self-managing member.
  */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -15,7 +15,7 @@ import { Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
 import { execute, executeOrThrow } from "../processes/execute.ts";
 import { Process } from "../processes/process.ts";
-import { FIXTURE_ADVERTISED_PORT, FIXTURE_DIRECTORY, revisionOf } from "./fixtures.ts";
+import { FIXTURE_ADVERTISED_PORT, FIXTURE_DIRECTORY, type Logins, LOGINS_FLAGS, revisionOf } from "./fixtures.ts";
 
 const { values: flags, positionals: [commit, executable] } = parseArgs({
   options: { "without-archive": { type: "boolean" }, "without-auth": { type: "boolean" } },
@@ -27,8 +27,13 @@ const login = hasAuth ? ["--user", "root:root"] : [];
 
 await record("data", recordData);
 if (!flags["without-archive"]) await record("archive", recordArchives);
+if (hasAuth) await record("logins", recordLogins, LOGINS_FLAGS);
 
-async function record(kind: string, fill: (server: Server, output: string) => Promise<void>): Promise<void> {
+async function record(
+  kind: string,
+  fill: (server: Server, output: string) => Promise<void>,
+  ownFlags: readonly string[] = [],
+): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "keelson-fixture-")), output = join(directory, "output");
   mkdirSync(output);
   const [clientPort, peerPort] = await freePorts(2);
@@ -39,7 +44,7 @@ async function record(kind: string, fill: (server: Server, output: string) => Pr
     clientPort,
     peerPort,
     advertisedPort: FIXTURE_ADVERTISED_PORT,
-    flags: ["--snapshot-count", "150", ...hasAuth ? ["--bcrypt-cost", "4"] : []],
+    flags: ["--snapshot-count", "150", ...hasAuth ? ["--bcrypt-cost", "4"] : [], ...ownFlags],
   });
   try {
     await server.start();
@@ -66,6 +71,31 @@ async function recordData(server: Server, output: string): Promise<void> {
   await executeOrThrow(programPath("etcdctl"), save);
   await server.stop();
   await copyData(server, join(output, "stopped"));
+}
+
+async function recordLogins(server: Server, output: string): Promise<void> {
+  const post = async (path: string, request: object, token = ""): Promise<string> => {
+    const init = { method: "POST", headers: { authorization: token }, body: JSON.stringify(request) };
+    const response = await fetch(`${server.url}/v3/auth/${path}`, init);
+    if (!response.ok) throw new Error(`${path}: ${await response.text()}`);
+    return (await response.json() as { token: string }).token;
+  };
+  const logIn = (name: string) => post("authenticate", { name, password: name });
+  for (const name of ["root", "ann"]) {
+    await post("user/add", { name, password: name });
+    await post("user/grant", { user: name, role: "root" });
+  }
+  await post("enable", {});
+  const saved = await logIn("root"), revoked = await logIn("ann");
+  await server.restart();
+  const path = join(server.dataDirectory, "member", "tokens"), file = readFileSync(path);
+  const logins: Logins = { saved, logged: await logIn("root"), revoked };
+  await post("user/changepw", { name: "ann", password: "another" }, saved);
+  await server.stop("SIGKILL");
+  // The file is as it would be after a power failure, since appends to it are not synced.
+  writeFileSync(path, file);
+  await copyData(server, join(output, "data"));
+  writeFileSync(join(output, "tokens.json"), JSON.stringify(logins));
 }
 
 /** Most of a WAL segment is preallocated zeros, which become a hole. */

@@ -8,7 +8,7 @@ import { engineEnvironment } from "../../simulation/engine.ts";
 import type { Difference } from "./compare.ts";
 import { CORRECTED, isIntended } from "./intended.ts";
 
-const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, ...seeds([])];
+const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 20, ...seeds([])];
 const TIMEOUT_MS = 600_000;
 
 let differences: Difference[];

@@ -7,6 +7,8 @@ import {
   fixtureNames,
   HELD_ENDPOINT,
   heldFlags,
+  type Logins,
+  LOGINS_FLAGS,
   MANAGED_ENDPOINT,
   MANAGED_LARGE_COUNT,
   managedFlags,
@@ -31,11 +33,13 @@ export const storedData: Case = {
   name: "stored_data",
   about: "data directories, snapshots and backup archives of earlier releases open whole, and etcd takes them back",
   async run(context) {
-    const data = fixtureNames("data"), archives = fixtureNames("archive"), managed = fixtureNames("managed");
+    const data = fixtureNames("data"), archives = fixtureNames("archive");
+    const logins = fixtureNames("logins"), managed = fixtureNames("managed");
     for (const name of data) await openData(context, unpackFixture(name, context.directory));
     for (const name of archives) await openArchives(context, unpackFixture(name, context.directory));
+    for (const name of logins) await openLogins(context, unpackFixture(name, context.directory));
     for (const name of managed) await openManaged(context, unpackFixture(name, context.directory));
-    return [...data, ...archives, ...managed].join(", ");
+    return [...data, ...archives, ...logins, ...managed].join(", ");
   },
 };
 
@@ -71,6 +75,18 @@ async function openArchives(context: Context, folder: string): Promise<void> {
       await server.stop("SIGKILL");
     }
   }
+}
+
+async function openLogins(context: Context, folder: string): Promise<void> {
+  const server = await start(context, "subject", join(folder, "data"), LOGINS_FLAGS);
+  const { saved, logged, revoked }: Logins = JSON.parse(readFileSync(join(folder, "tokens.json"), "utf8"));
+  const statusOf = async (authorization: string) =>
+    (await fetch(`${server.url}/v3/auth/user/list`, { method: "POST", headers: { authorization }, body: "{}" })).status;
+  deepEqual(
+    { saved: await statusOf(saved), logged: await statusOf(logged), revoked: await statusOf(revoked) },
+    { saved: 200, logged: 200, revoked: 401 },
+  );
+  await server.stop("SIGKILL");
 }
 
 /** etcd's client connects with the certificate of that release, so the secret still gives the same CA. */
@@ -131,13 +147,14 @@ async function stateOf(server: Server, flags: string[] = []): Promise<string> {
   return (await executeOrThrow(programPath("state"), ["record", "--endpoint", server.endpoint, ...flags])).stdout;
 }
 
-async function start(context: Context, kind: ServerKind, dataDirectory: string): Promise<Server> {
+async function start(context: Context, kind: ServerKind, dataDirectory: string, flags: string[] = []): Promise<Server> {
   const server = context.adopt(
     new Server({
       kind,
       command: kind === "etcd" ? etcdCommand() : context.settings.subject,
       directory: context.directory,
       dataDirectory,
+      flags,
       clientPort: context.takePort(),
       peerPort: context.takePort(),
       advertisedPort: FIXTURE_ADVERTISED_PORT,

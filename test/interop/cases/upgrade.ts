@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
-import { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, RELEASE_0_5 } from "../cluster/releases.ts";
+import { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, RELEASE_0_5, RELEASE_0_6 } from "../cluster/releases.ts";
 import { Traffic } from "../cluster/traffic.ts";
 import { Trio } from "../cluster/trio.ts";
 import type { Case, Context } from "../context.ts";
@@ -50,6 +50,14 @@ export const upgradeFromFifthRelease: Case = {
   nightly: TIER_REASON,
   needs: [RELEASE_0_5],
   run: (context) => upgradeFrom(context, [RELEASE_0_5.path]),
+};
+
+export const upgradeFromSixthRelease: Case = {
+  name: "upgrade_0_6",
+  about: "the same from 0.6.0",
+  nightly: TIER_REASON,
+  needs: [RELEASE_0_6],
+  run: (context) => upgradeFrom(context, [RELEASE_0_6.path]),
 };
 
 async function upgradeFrom(context: Context, released: string[]): Promise<string> {

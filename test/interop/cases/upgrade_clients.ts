@@ -5,7 +5,7 @@ import { delay, until } from "../../harness/until.ts";
 import { Process } from "../../processes/process.ts";
 import { bundle, type Transport, TRANSPORTS } from "../clients/bundle.ts";
 import { SETTLING } from "../cluster/cluster.ts";
-import { RELEASE_0_5 } from "../cluster/releases.ts";
+import { RELEASE_0_6 } from "../cluster/releases.ts";
 import { SecretCluster } from "../cluster/secret_cluster.ts";
 import type { Case, Context } from "../context.ts";
 import { CLIENT_DIRECTORY } from "./node_client.ts";
@@ -17,12 +17,12 @@ const PHASE_REVISION_COUNT = 50;
 
 export const upgradeClients: Case = {
   name: "upgrade_clients",
-  about: "TypeScript clients of 0.5.0 lose nothing while its cluster with a secret is upgraded, and goes back",
+  about: "TypeScript clients of 0.6.0 lose nothing while its cluster with a secret is upgraded, and goes back",
   nightly: "builds a release from the repository's history",
-  needs: [RELEASE_0_5],
+  needs: [RELEASE_0_6],
   async run(context) {
     const cluster = new SecretCluster(context);
-    const subject = cluster.program, released = [RELEASE_0_5.path];
+    const subject = cluster.program, released = [RELEASE_0_6.path];
     const flags = ["--secret-file", cluster.secretFile, "--bcrypt-cost=4"];
     cluster.program = released;
     await cluster.setSecrets(await cluster.keelson("secret", "new"));
@@ -55,7 +55,7 @@ export const upgradeClients: Case = {
 };
 
 async function startService(context: Context, cluster: SecretCluster, transport: Transport): Promise<Process> {
-  const module = await bundle(checkoutOf("0.5.0"), transport, context.directory);
+  const module = await bundle(checkoutOf("0.6.0"), transport, context.directory);
   const urls = cluster.seats.map(({ client }) => `https://${client}`);
   const command = ["node", join(CLIENT_DIRECTORY, "service.mjs"), module, transport, LOGIN, ...urls];
   const environment = { NODE_EXTRA_CA_CERTS: cluster.path("certificates", "ca.crt") };

@@ -8,6 +8,7 @@ export const RELEASE_0_2: InstalledProgram = releaseAt("39dba083");
 export const RELEASE_0_3: InstalledProgram = releaseAt("0a9b5ff9");
 export const RELEASE_0_4: InstalledProgram = releaseAt("25816405");
 export const RELEASE_0_5: InstalledProgram = releaseAt("efcd7e03");
+export const RELEASE_0_6: InstalledProgram = releaseAt("73b53e55");
 
 function releaseAt(commit: string): InstalledProgram {
   return {
