@@ -3,6 +3,7 @@ import { BROWSER_GROUPS, BROWSER_ROWS } from "./browser_rows.ts";
 import { CLIENT_GROUPS, CLIENT_ROWS } from "./client_rows.ts";
 import { CLUSTER_GROUPS, CLUSTER_ROWS } from "./cluster_rows.ts";
 import type { ClusterGroup, Group, Row } from "./definitions.ts";
+import { FAILOVER_GROUPS, FAILOVER_ROWS } from "./failover_rows.ts";
 import { FLEET_GROUPS, FLEET_ROWS } from "./fleet_rows.ts";
 import { FRONT_GROUPS, FRONT_ROWS } from "./front_rows.ts";
 import { HTTP_KEYS_GROUPS, HTTP_KEYS_ROWS } from "./http_keys_rows.ts";
@@ -38,6 +39,7 @@ export const ROWS: Row[] = [
   ...NAMESPACE_ROWS,
   ...TAKEOVER_ROWS,
   ...CLUSTER_ROWS,
+  ...FAILOVER_ROWS,
   ...FLEET_ROWS,
   ...THREAD_ROWS,
   ...KUBERNETES_ROWS,
@@ -60,6 +62,7 @@ export const GROUPS: (Group | ClusterGroup)[] = [
   ...NAMESPACE_GROUPS,
   ...TAKEOVER_GROUPS,
   ...CLUSTER_GROUPS,
+  ...FAILOVER_GROUPS,
   ...FLEET_GROUPS,
   ...THREAD_GROUPS,
   ...KUBERNETES_GROUPS,

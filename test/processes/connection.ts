@@ -4,6 +4,7 @@
  * any bytes.
  */
 import { createConnection, type Socket } from "node:net";
+import { connect as connectTls } from "node:tls";
 import { concatBytes } from "../../src/base/bytes.ts";
 import { HpackDecoder } from "../../src/transport/rpc/http2/hpack.ts";
 import { CLIENT_PREFACE, Flag, FRAME_HEADER_SIZE, FrameType, Setting } from "../../src/transport/rpc/common/mod.ts";
@@ -29,6 +30,8 @@ export const LOST = -1;
 export interface ConnectionOptions {
   /** Default: the loopback address. */
   readonly host?: string;
+  /** The certificate of the CA that verifies the server. Default: no TLS. */
+  readonly ca?: string | undefined;
   /** Window of each stream. Given, nothing is granted beyond it unless `grant` is called. Default: as much as is read. */
   readonly streamWindow?: number;
   /** The same for the connection. Default: never in the way. */
@@ -58,9 +61,12 @@ export class Connection {
 
   /** Resolves when the socket is connected. */
   static async open(port: number, options: ConnectionOptions = {}): Promise<Connection> {
-    const socket = createConnection({ port, host: options.host ?? "127.0.0.1", noDelay: true });
+    const { host = "127.0.0.1", ca } = options;
+    const socket = ca === undefined
+      ? createConnection({ port, host, noDelay: true })
+      : connectTls({ port, host, ca, ALPNProtocols: ["h2"] }).setNoDelay();
     await new Promise<void>((resolve, reject) => {
-      socket.once("connect", resolve);
+      socket.once(ca === undefined ? "connect" : "secureConnect", resolve);
       socket.once("error", reject);
     });
     return new Connection(socket, options);

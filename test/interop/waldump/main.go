@@ -1,8 +1,11 @@
 // Waldump reads a data directory's log with etcd's own WAL package, which checks every record's CRC, and prints each entry
 // as a line of text, without what differs between two servers that were told the same: request ids, member ids, times.
+// With -unique it prints no entries, and fails if two committed entries hold the same request.
 package main
 
 import (
+	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -17,12 +20,14 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
+var isUniqueRequired = flag.Bool("unique", false, "check that no request was committed twice")
+
 func main() {
-	if len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "usage: waldump DATA-DIR")
+	if flag.Parse(); flag.NArg() != 1 {
+		fmt.Fprintln(os.Stderr, "usage: waldump [-unique] DATA-DIR")
 		os.Exit(2)
 	}
-	if err := dump(filepath.Join(os.Args[1], "member", "wal")); err != nil {
+	if err := dump(filepath.Join(flag.Arg(0), "member", "wal")); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -46,6 +51,9 @@ func dump(directory string) error {
 	if err != nil {
 		return fmt.Errorf("read: %w", err)
 	}
+	if *isUniqueRequired {
+		return checkUnique(entries, state.GetCommit())
+	}
 	var m pb.Metadata
 	if err := proto.Unmarshal(metadata, &m); err != nil {
 		return fmt.Errorf("metadata: %w", err)
@@ -56,6 +64,24 @@ func dump(directory string) error {
 		fmt.Printf("%d %s %s\n", entry.GetTerm(), entry.GetType(), describe(entry))
 	}
 	return nil
+}
+
+// checkUnique compares the entries' bytes, which include the ID of the request.
+func checkUnique(entries []*raftpb.Entry, commitIndex uint64) error {
+	var repeated []error
+	first := map[string]*raftpb.Entry{}
+	for _, entry := range entries {
+		if len(entry.Data) == 0 || entry.GetIndex() > commitIndex {
+			continue
+		}
+		if earlier, isKnown := first[string(entry.Data)]; isKnown {
+			repeated = append(repeated, fmt.Errorf("entry %d of term %d repeats entry %d of term %d: %s",
+				entry.GetIndex(), entry.GetTerm(), earlier.GetIndex(), earlier.GetTerm(), describe(entry)))
+		} else {
+			first[string(entry.Data)] = entry
+		}
+	}
+	return errors.Join(repeated...)
 }
 
 func describe(entry *raftpb.Entry) string {
