@@ -19,9 +19,9 @@
  * Below: http/ (HTTP/1.1 over byte streams) and codec/ (the bytes of messages and streams).
  *
  * Read: transport; identity, context; to a peer and from it: stream_kind, stream_writer, stream_reader, post,
- * pipeline, snapshot_encoding, snapshot_post, prober, peer;
+ * pipeline, prober, peer;
  * to those who are not known yet: remotes; the port: routes with bodies, request_server,
- * snapshot_intake and snapshot_pieces; request_call; reports; peer_transport.
+ * snapshots/ (encoding, post, intake, pieces); request_call; reports; peer_transport.
  */
 export { PEER_REQUESTS_MAX } from "./http/mod.ts";
 export { PeerTransport, type PeerTransportParts } from "./peer_transport.ts";

@@ -8,7 +8,7 @@ import { PeerStatus } from "./peer_status.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Prober } from "./prober.ts";
 import { callRequest } from "./request_call.ts";
-import { postSnapshot } from "./snapshot_post.ts";
+import { postSnapshot } from "./snapshots/post.ts";
 import { APPEND_STREAM, MESSAGE_STREAM, type StreamKind } from "./stream_kind.ts";
 import { StreamReader } from "./stream_reader.ts";
 import { StreamWriter } from "./stream_writer.ts";

@@ -29,8 +29,8 @@ import {
   SNAPSHOT_ENCODING,
   SNAPSHOT_ENCODING_FIELD,
   SNAPSHOT_PATH,
-} from "./snapshot_encoding.ts";
-import { receiveSnapshot } from "./snapshot_intake.ts";
+} from "./snapshots/encoding.ts";
+import { receiveSnapshot } from "./snapshots/intake.ts";
 import { STREAM_KINDS } from "./stream_kind.ts";
 import { timestampOf } from "./timestamp.ts";
 

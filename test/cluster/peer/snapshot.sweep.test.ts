@@ -1,7 +1,7 @@
 /** Snapshots, from a member's database to a peer's disk. */
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
-import { PEER_SNAPSHOT_HELD_HIGH } from "../../../src/cluster/peer/snapshot_pieces.ts";
+import { PEER_SNAPSHOT_HELD_HIGH } from "../../../src/cluster/peer/snapshots/pieces.ts";
 import { WireWriter } from "../../../src/base/varint.ts";
 import { writeSnapshotHead } from "../../../src/cluster/peer/codec/mod.ts";
 import { type Message, MessageType, newMessage } from "../../../src/cluster/raft/mod.ts";

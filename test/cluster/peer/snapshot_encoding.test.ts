@@ -6,7 +6,7 @@ import {
   compressedFrames,
   decompressedBlocks,
   SNAPSHOT_FRAME_BLOCK_SIZE,
-} from "../../../src/cluster/peer/snapshot_encoding.ts";
+} from "../../../src/cluster/peer/snapshots/encoding.ts";
 import { simulatedZstd } from "../../harness/simulated_zstd.ts";
 import { databaseOf, Machine, requestHead, snapshotMessage, World } from "./world.ts";
 

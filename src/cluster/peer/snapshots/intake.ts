@@ -1,14 +1,14 @@
-import { EMPTY_BYTES } from "../../base/bytes.ts";
-import type { BackgroundCompression } from "../../io/compression.ts";
-import type { HttpExchange, HttpField } from "../../io/net.ts";
-import { idText } from "../membership/mod.ts";
-import type { Message } from "../raft/mod.ts";
-import { isCredible } from "./identity.ts";
-import { SnapshotBodyDecoder } from "./codec/mod.ts";
-import type { PeerContext } from "./context.ts";
-import { reply, replyText } from "./reply.ts";
-import { decompressedBlocks } from "./snapshot_encoding.ts";
-import { SnapshotPieces } from "./snapshot_pieces.ts";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import type { BackgroundCompression } from "../../../io/compression.ts";
+import type { HttpExchange, HttpField } from "../../../io/net.ts";
+import { idText } from "../../membership/mod.ts";
+import type { Message } from "../../raft/mod.ts";
+import { isCredible } from "../identity.ts";
+import { SnapshotBodyDecoder } from "../codec/mod.ts";
+import type { PeerContext } from "../context.ts";
+import { reply, replyText } from "../reply.ts";
+import { decompressedBlocks } from "./encoding.ts";
+import { SnapshotPieces } from "./pieces.ts";
 
 export interface SnapshotRequest {
   readonly context: PeerContext;

@@ -1,23 +1,23 @@
-import { WireWriter } from "../../base/varint.ts";
-import type { BackgroundCompression } from "../../io/compression.ts";
-import type { Message } from "../raft/mod.ts";
-import { writeSnapshotHead } from "./codec/mod.ts";
-import type { PeerContext } from "./context.ts";
-import { fieldValue, type HttpBodySource, HttpError } from "./http/mod.ts";
-import { PEER_REPLY_SIZE_MAX } from "./limits.ts";
-import type { PeerMetrics } from "./peer_statistics.ts";
-import type { PeerStatus } from "./peer_status.ts";
-import { post } from "./post.ts";
-import { PROBING_PATH } from "./prober.ts";
+import { WireWriter } from "../../../base/varint.ts";
+import type { BackgroundCompression } from "../../../io/compression.ts";
+import type { Message } from "../../raft/mod.ts";
+import { writeSnapshotHead } from "../codec/mod.ts";
+import type { PeerContext } from "../context.ts";
+import { fieldValue, type HttpBodySource, HttpError } from "../http/mod.ts";
+import { PEER_REPLY_SIZE_MAX } from "../limits.ts";
+import type { PeerMetrics } from "../peer_statistics.ts";
+import type { PeerStatus } from "../peer_status.ts";
+import { post } from "../post.ts";
+import { PROBING_PATH } from "../prober.ts";
 import {
   COMPRESSED_SNAPSHOT_PATH,
   compressedFrames,
   SNAPSHOT_ENCODING,
   SNAPSHOT_ENCODING_FIELD,
   SNAPSHOT_PATH,
-} from "./snapshot_encoding.ts";
-import type { SnapshotView } from "./transport.ts";
-import type { UrlPicker } from "./url_picker.ts";
+} from "./encoding.ts";
+import type { SnapshotView } from "../transport.ts";
+import type { UrlPicker } from "../url_picker.ts";
 
 /** Milliseconds in which a peer takes nothing of a snapshot; then it has failed. */
 const PEER_SNAPSHOT_STALL_MS = 30_000;

@@ -9,8 +9,8 @@
  *   frame   | size of the block: 4, big-endian | size of the data: 4, big-endian | data: a zstd frame with a checksum |
  */
 
-import type { BackgroundCompression } from "../../io/compression.ts";
-import type { SnapshotView } from "./transport.ts";
+import type { BackgroundCompression } from "../../../io/compression.ts";
+import type { SnapshotView } from "../transport.ts";
 
 export const SNAPSHOT_PATH = "/raft/snapshot";
 export const COMPRESSED_SNAPSHOT_PATH = "/raft/snapshot/zstd";

@@ -1,4 +1,4 @@
-import type { HttpExchange } from "../../io/net.ts";
+import type { HttpExchange } from "../../../io/net.ts";
 
 /** Bytes of a snapshot that were received and wait for the disk, above which no more is read, and at which it continues. */
 export const PEER_SNAPSHOT_HELD_HIGH = 4 * 1024 * 1024;
