@@ -155,6 +155,7 @@ export function assemble(
     ...core,
     capacity,
     leadership,
+    electionTimeoutMs: options.electionTicks * options.tickMs,
     addAsLeader: (data) => loop.proposer.addAsLeader(data),
   });
 
@@ -213,6 +214,7 @@ export function assemble(
     replayEndIndex: raft.log.lastIndex,
     snapshotCatchUpEntries: options.snapshotCatchUpEntries,
     send: (messages) => peers.send(messages),
+    honorsFences: (id) => options.transport!.honorsFences(id),
     // A rebuild replays the log from wherever the fetched database ends.
     logHold: () =>
       integrity.rebuild.isRunning ? { index: 0, snapshotSize: checkpointer.fileSize } : walCatchUp.memoryHold,

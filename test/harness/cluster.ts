@@ -32,6 +32,8 @@ export class MemoryNetwork {
   readonly #cuts = new Set<string>();
   /** Decides over every message; by default all get through. */
   filter: (message: Message) => boolean = () => true;
+  /** The members that their peers take for etcd or an earlier release. */
+  readonly withoutFences = new Set<bigint>();
   snapshotCount = 0;
 
   constructor(clock: SimulatedClock) {
@@ -148,6 +150,10 @@ class MemoryTransport implements Transport {
 
   versionOf(id: bigint): string | undefined {
     return this.activeSinceMs(id) === undefined ? undefined : "3.7.5";
+  }
+
+  honorsFences(id: bigint): boolean {
+    return !this.#network.withoutFences.has(id);
   }
 
   async *#pieces(to: bigint, view: SnapshotView): AsyncGenerator<Uint8Array> {

@@ -12,12 +12,14 @@ import {
 } from "@bufbuild/protobuf";
 import { services } from "../../src/api/mod.ts";
 import { silentLogger } from "../../src/io/log.ts";
+import { CANCELED } from "../../src/transport/rpc/call/mod.ts";
 import type { Method, RpcError } from "../../src/transport/rpc/call/call.ts";
 import {
   callUnary,
   type LocalStreamCall,
   metadataFromPairs,
   startStream,
+  startUnary,
   type StreamMethod,
   type UnaryMethod,
 } from "../../src/transport/rpc/call/local.ts";
@@ -59,6 +61,13 @@ export class ClusterClient {
     const bytes = toBinary(method.input, create(method.input, request));
     const answer = callUnary(this.#method(method) as UnaryMethod, bytes, this.#options);
     return fromBinary(method.output, await this.#cluster.wait(answer));
+  }
+
+  /** Begins a unary call without letting time pass. Its result is "done", or "code text" of its error. */
+  begin<I extends DescMessage>(method: DescMethodUnary<I>, request: MessageInitShape<I>) {
+    const bytes = toBinary(method.input, create(method.input, request));
+    const call = startUnary(this.#method(method) as UnaryMethod, bytes, this.#options);
+    return { result: call.response.then(() => "done", errorText), cancel: () => call.cancel(CANCELED) };
   }
 
   /** "code text" of the error that a call fails with; "none" if it does not. */

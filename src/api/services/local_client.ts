@@ -134,7 +134,8 @@ export class LocalClient {
 
   #options(budget: MemoryBudget): LocalCallOptions {
     const { metadata, peer, deadlineMs } = this.#call;
-    return { metadata, peer, deadlineMs, budget };
+    // A request that cleans up after a canceled call has no origin, so that it is proposed again after a failover.
+    return { metadata, peer, deadlineMs, budget, origin: this.#cancelCause === undefined ? this.#call : undefined };
   }
 }
 

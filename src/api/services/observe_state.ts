@@ -17,8 +17,6 @@ import { type Observation, withStandardCode } from "./observe_call.ts";
 `${ObserveResponseField.entries}` as const satisfies `${RangeResponseField.kvs}`;
 
 const PAGE_LENGTH_MAX = 1000;
-/** A read is refused if its user's permissions change while it runs, although the token may still be valid. */
-const ATTEMPTS_MAX = 5;
 
 /** One buffer for all small pages: a call copies a message before the next one is written. */
 const scratch = new WireWriter(4096);
@@ -94,12 +92,9 @@ export class ObservedState {
     });
   }
 
-  #read(options: Partial<RangeRequest>, settle: Parameters<StateFacade["range"]>[3], attempt = 1): void {
+  #read(options: Partial<RangeRequest>, settle: Parameters<StateFacade["range"]>[3]): void {
     const request = Object.assign(decodeRangeRequest(EMPTY_BYTES), this.#observation.range, options);
-    this.#facade.range(this.#caller, this.#call, request, (found, held) => {
-      if (found === "auth_old_revision" && attempt < ATTEMPTS_MAX) this.#read(options, settle, attempt + 1);
-      else settle(found, held);
-    });
+    this.#facade.range(this.#caller, this.#call, request, settle);
   }
 
   #sendPage(head: WireWriter, found: SmallRange, held: Reservation | undefined): boolean {

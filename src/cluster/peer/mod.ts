@@ -15,10 +15,11 @@
  * 4. What the handler is given comes from a member of this cluster, for this member, and in the name of who sent it, as far
  *    as names are enough to tell.
  * 5. Whatever others send, what is kept of it is bounded in size and in time.
+ * 6. A fenced proposal is read only by a program that honors its fence.
  *
  * Below: http/ (HTTP/1.1 over byte streams) and codec/ (the bytes of messages and streams).
  *
- * Read: transport; identity, context; to a peer and from it: stream_kind, stream_writer, stream_reader, post,
+ * Read: transport; identity, fence, context; to a peer and from it: stream_kind, stream_writer, stream_reader, post,
  * pipeline, prober, peer;
  * to those who are not known yet: remotes; the port: routes with bodies, request_server,
  * snapshots/ (encoding, post, intake, pieces); request_call; reports; peer_transport.

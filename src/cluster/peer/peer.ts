@@ -78,8 +78,8 @@ export class Peer {
   }
 
   /** Takes a stream that the peer has opened: see StreamWriter. */
-  attach(kind: StreamKind, exchange: HttpExchange, version: string | undefined): void {
-    (kind === APPEND_STREAM ? this.#appendWriter : this.#messageWriter).attach(exchange, version);
+  attach(kind: StreamKind, exchange: HttpExchange): void {
+    (kind === APPEND_STREAM ? this.#appendWriter : this.#messageWriter).attach(exchange);
   }
 
   /**
@@ -88,8 +88,9 @@ export class Peer {
    */
   send(message: Message): void {
     let isSent: boolean;
-    if (message.type === MessageType.APPEND && this.#appendWriter.isAttached) isSent = this.#appendWriter.send(message);
-    else if (this.#messageWriter.isAttached) isSent = this.#messageWriter.send(message);
+    if (message.type === MessageType.APPEND && this.#appendWriter.takes(message)) {
+      isSent = this.#appendWriter.send(message);
+    } else if (this.#messageWriter.takes(message)) isSent = this.#messageWriter.send(message);
     else isSent = this.#pipeline.send(message);
     if (isSent) this.#isDropping = false;
     else this.#drop();

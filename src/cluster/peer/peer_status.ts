@@ -1,6 +1,10 @@
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
+import type { HttpField } from "../../io/net.ts";
 import { idText } from "../membership/mod.ts";
+import { honorsFences } from "./fence.ts";
+import { fieldValue } from "./http/mod.ts";
+import { SERVER_VERSION_FIELD } from "./identity.ts";
 import type { PeerMetrics } from "./peer_statistics.ts";
 
 /** Whether a peer can be reached, since when, and what it says it is. */
@@ -12,6 +16,8 @@ export class PeerStatus {
   #sinceMs: number | undefined;
   #version: string | undefined;
   #streamCount = 0;
+  /** Stays as it is while the peer cannot be reached: proposals for a leader that has just died need their fence most. */
+  honorsFences = false;
 
   constructor(clock: Clock, log: Logger, id: bigint, metrics: PeerMetrics) {
     this.#clock = clock;
@@ -30,10 +36,11 @@ export class PeerStatus {
     return this.#sinceMs === undefined ? undefined : this.#version;
   }
 
-  /** A stream to or from the peer was opened; `version` is what the peer says it is. */
-  streamOpened(version: string | undefined): void {
+  /** A stream to or from the peer was opened; `fields` are the header fields that the peer has sent for it. */
+  streamOpened(fields: readonly HttpField[]): void {
     this.#streamCount++;
-    this.#version = version;
+    this.#version = fieldValue(fields, SERVER_VERSION_FIELD);
+    this.honorsFences = honorsFences(fields);
     this.#activate();
   }
 

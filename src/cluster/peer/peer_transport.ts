@@ -177,6 +177,10 @@ export class PeerTransport implements Transport {
     return this.#peers.get(id)?.status.version;
   }
 
+  honorsFences(id: bigint): boolean {
+    return this.#peers.get(id)?.status.honorsFences === true;
+  }
+
   #handle(exchange: Http1Exchange): void {
     exchange.path = withUnreservedDecoded(exchange.path);
     if (this.#reports !== undefined && serveReport(exchange, this.#reports)) return;

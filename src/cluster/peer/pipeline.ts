@@ -1,6 +1,7 @@
 import type { Message } from "../raft/mod.ts";
 import { writeMessage } from "./codec/mod.ts";
 import { emptyWriter, type PeerContext } from "./context.ts";
+import { FENCED_PROPOSAL_PATH, isFenced } from "./fence.ts";
 import type { PeerMetrics } from "./peer_statistics.ts";
 import type { PeerStatus } from "./peer_status.ts";
 import { post } from "./post.ts";
@@ -65,7 +66,7 @@ export class Pipeline {
       peerId: this.#peerId,
       picker: this.#picker,
       status: this.#status,
-      path: "/raft",
+      path: isFenced(message) ? FENCED_PROPOSAL_PATH : "/raft",
       from: message.from,
       contentType: "application/protobuf",
       body,

@@ -10,6 +10,7 @@ import { serveRequest } from "./request_server.ts";
 import { Bodies } from "./bodies.ts";
 import { decodeMessage } from "./codec/mod.ts";
 import type { PeerContext } from "./context.ts";
+import { FENCE_FIELD, FENCED_PROPOSAL_PATH } from "./fence.ts";
 import { fieldValue } from "./http/mod.ts";
 import {
   CLUSTER_ID_FIELD,
@@ -65,7 +66,7 @@ export class Routes {
     }
     const path = exchange.path.split("?", 1)[0];
     const { compression } = this.#context;
-    if (path === PIPELINE_PATH) this.#takeMessage(exchange);
+    if (path === PIPELINE_PATH || path === FENCED_PROPOSAL_PATH) this.#takeMessage(exchange);
     else if (path.startsWith(STREAM_PATH)) this.#openStream(exchange, path);
     else if (path === SNAPSHOT_PATH) this.#takeSnapshot(exchange, undefined);
     else if (path === COMPRESSED_SNAPSHOT_PATH && compression !== undefined) this.#takeSnapshot(exchange, compression);
@@ -112,8 +113,8 @@ export class Routes {
       });
       return replyText(exchange, 412, "to field mismatch", fields);
     }
-    exchange.respond(200, fields);
-    peer.attach(kind, exchange, fieldValue(exchange.headers, SERVER_VERSION_FIELD));
+    exchange.respond(200, [...fields, FENCE_FIELD]);
+    peer.attach(kind, exchange);
   }
 
   #takeMessage(exchange: HttpExchange): void {

@@ -6,8 +6,9 @@ import { idText } from "../membership/mod.ts";
 import type { Message } from "../raft/mod.ts";
 import { CodecError } from "./codec/mod.ts";
 import type { PeerContext } from "./context.ts";
+import { FENCE_FIELD } from "./fence.ts";
 import { fieldValue, type HttpCall, type HttpCallListener, type HttpError, type PeerUrl } from "./http/mod.ts";
-import { CLUSTER_ID_FIELD, hasStreams, isCredible, SERVER_VERSION_FIELD } from "./identity.ts";
+import { CLUSTER_ID_FIELD, hasStreams, isCredible } from "./identity.ts";
 import type { PeerMetrics } from "./peer_statistics.ts";
 import type { PeerStatus } from "./peer_status.ts";
 import type { StreamDecoder, StreamKind } from "./stream_kind.ts";
@@ -71,7 +72,7 @@ export class StreamReader implements HttpCallListener {
     this.#call = client.request(this.#url, {
       method: "GET",
       path: this.#kind.path + idText(identity.id),
-      headers: [...fields, ["X-Raft-To", idText(this.#peerId)]],
+      headers: [...fields, ["X-Raft-To", idText(this.#peerId)], FENCE_FIELD],
       // A refusal has just shown that its connection works.
       needsNewConnection: this.#refusal === 0,
       patience: {
@@ -97,7 +98,7 @@ export class StreamReader implements HttpCallListener {
     if (!hasStreams(headers)) return this.#refuse("it is no member that has streams");
     const { identity, log } = this.#context;
     this.#decoder = this.#kind.decoder(identity.id, this.#peerId, this.#receive);
-    this.#status.streamOpened(fieldValue(headers, SERVER_VERSION_FIELD));
+    this.#status.streamOpened(headers);
     log.info("established TCP streaming connection with remote peer", this.#logFields());
   }
 

@@ -3,6 +3,7 @@ import type { HttpExchange } from "../../io/net.ts";
 import { idText } from "../membership/mod.ts";
 import type { Message } from "../raft/mod.ts";
 import { emptyWriter, type PeerContext } from "./context.ts";
+import { honorsFences, isFenced } from "./fence.ts";
 import type { PeerMetrics } from "./peer_statistics.ts";
 import type { PeerStatus } from "./peer_status.ts";
 import type { StreamEncoder, StreamKind } from "./stream_kind.ts";
@@ -25,6 +26,7 @@ export class StreamWriter {
   readonly #status: PeerStatus;
   readonly #metrics: PeerMetrics;
   #exchange: HttpExchange | undefined;
+  #honorsFences = false;
   #encoder: StreamEncoder;
   #heartbeat: Timer | undefined;
 
@@ -37,19 +39,25 @@ export class StreamWriter {
     this.#encoder = kind.encoder();
   }
 
-  get isAttached(): boolean {
-    return this.#exchange !== undefined;
+  /** Whether a stream is attached whose reader may get this message. */
+  takes(message: Message): boolean {
+    return this.#exchange !== undefined && (this.#honorsFences || !isFenced(message));
   }
 
   /** Uses a stream that the peer has asked for, after the response's head was sent. Ends the previous one. */
-  attach(exchange: HttpExchange, version: string | undefined): void {
-    const { log, clock, readTimeoutMs } = this.#context;
-    if (this.#release()) log.warn("closed TCP streaming connection with remote peer", this.#logFields());
+  attach(exchange: HttpExchange): void {
+    const { log, clock, readTimeoutMs, handler } = this.#context;
+    if (this.#release()) {
+      log.warn("closed TCP streaming connection with remote peer", this.#logFields());
+      // The peer has given up the previous stream, perhaps before its end.
+      handler.reportUnreachable(this.#peerId);
+    }
     this.#exchange = exchange;
+    this.#honorsFences = honorsFences(exchange.headers);
     this.#encoder = this.#kind.encoder();
     exchange.onAbort(() => this.#lose(exchange));
     this.#heartbeat = clock.every(readTimeoutMs / HEARTBEATS_PER_TIMEOUT, () => this.#sendHeartbeat());
-    this.#status.streamOpened(version);
+    this.#status.streamOpened(exchange.headers);
     log.info("established TCP streaming connection with remote peer", this.#logFields());
   }
 

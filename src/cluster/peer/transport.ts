@@ -35,7 +35,7 @@ export interface PeerResponse {
 export type AskUrl = (peerUrl: string, request: PeerRequest, timeoutMs: number) => Promise<PeerResponse | undefined>;
 
 /**
- * How a member reaches the others. Messages may be lost, doubled and reordered, but arrive unchanged or not at all, and
+ * How a member reaches the others. Messages may be lost and reordered, but arrive once and unchanged or not at all, and
  * `Message.from` is who really sent them. Nothing here throws or waits; peers that are not known are ignored.
  */
 export interface Transport {
@@ -71,6 +71,11 @@ export interface Transport {
   activeSinceMs(id: bigint): number | undefined;
   /** The version that the peer reports, such as "3.7.1"; undefined if unknown. */
   versionOf(id: bigint): string | undefined;
+  /**
+   * Whether the peer honored fences when it last opened or served a stream. If it has since restarted as a program that does
+   * not, fenced proposals for it are lost.
+   */
+  honorsFences(id: bigint): boolean;
 }
 
 /**

@@ -18,6 +18,7 @@
  * - A removed member votes for the last voter even if its own log is longer.
  * - A request for votes leaves only after the candidate's own vote is durable.
  * - Consecutive proposals of a follower share a message.
+ * - A follower may fence a proposal with its term. Only the leader of that term appends it, and no member passes it on.
  * - A leader sends entries that have left memory from the WAL (`OlderLog`) instead of a snapshot.
  *
  * Absent: storage (the driver keeps it and reports when entries are durable), retries (heartbeats find out that a

@@ -1,4 +1,8 @@
-/** Proposals: a leader appends them, a follower passes them on, everyone else drops them. */
+/**
+ * Proposals: a leader appends them, a follower passes them on, everyone else drops them.
+ *
+ * A PROPOSAL message that has a term is _fenced_: only the leader of that term may append it, and it is never passed on.
+ */
 
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { decodeConfChange, isLeaveJoint } from "./conf_change/mod.ts";
@@ -27,13 +31,14 @@ export function appendOwnProposal(state: State, data: Uint8Array, type: EntryTyp
 
 /** PROPOSAL at a follower. The proposer is not told whether it arrives. */
 export function forwardProposal(state: State, message: Message): StepOutcome {
+  if (message.term !== 0) return "proposal dropped";
   if (state.leader === NO_MEMBER || !state.settings.forwardsProposals) return "proposal dropped";
   state.forward(message, state.leader);
   return "accepted";
 }
 
-/** This member's own proposal, while it does not lead. Small consecutive ones share a message. */
-export function forwardOwnProposal(state: State, entry: Entry): StepOutcome {
+/** This member's own proposal, while it does not lead. `fence` is a term, or 0. Small consecutive ones share a message. */
+export function forwardOwnProposal(state: State, entry: Entry, fence: number): StepOutcome {
   if (state.role !== "follower" || state.leader === NO_MEMBER || !state.settings.forwardsProposals) {
     return "proposal dropped";
   }
@@ -41,13 +46,14 @@ export function forwardOwnProposal(state: State, entry: Entry): StepOutcome {
   const mayShare = entry.type === EntryType.NORMAL && entry.data.length <= SHARED_ENTRY_SIZE_MAX;
   if (
     mayShare && open !== undefined && open.message === messages[messages.length - 1] &&
-    open.entries.length < SHARED_ENTRIES_MAX
+    open.message.term === fence && open.entries.length < SHARED_ENTRIES_MAX
   ) {
     open.entries.push(entry);
     return "accepted";
   }
   const message = newMessage(MessageType.PROPOSAL, state.leader), entries = [entry];
   message.from = state.id;
+  message.term = fence;
   message.entries = entries;
   messages.push(message);
   state.openProposal = mayShare ? { message, entries } : undefined;

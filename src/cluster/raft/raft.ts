@@ -125,10 +125,14 @@ export class Raft {
    * Appends a proposal to the log, or passes it on to the leader. False: dropped, since there is no leader, leadership
    * is being handed over, or too much is uncommitted; the caller responds to its client. True does not mean that it will be
    * committed.
+   *
+   * A `fence` other than 0 is the only term in which the proposal may be appended. It travels with the proposal, so give it
+   * only if the leader honors it.
    */
-  propose(data: Uint8Array, type: EntryType = EntryType.NORMAL): boolean {
+  propose(data: Uint8Array, type: EntryType = EntryType.NORMAL, fence = 0): boolean {
+    if (fence !== 0 && fence !== this.#state.term) return false;
     if (this.#state.role === "leader") return appendOwnProposal(this.#state, data, type) === "accepted";
-    return forwardOwnProposal(this.#state, { term: 0, index: 0, type, data }) === "accepted";
+    return forwardOwnProposal(this.#state, { term: 0, index: 0, type, data }, fence) === "accepted";
   }
 
   /**

@@ -1,4 +1,7 @@
+import type { Steps } from "../../base/steps.ts";
+import { mayPropose } from "../../state/apply/mod.ts";
 import { type AuthError, type AuthStore, type KeySpan, NO_USER, type Requester } from "../../state/auth/mod.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
 import type { Call } from "../../transport/rpc/call/mod.ts";
 
 /**
@@ -33,6 +36,21 @@ export function isNameless({ proof, refusal }: Caller): boolean {
   return proof === "certificate" && refusal !== undefined;
 }
 
+/** The user on whose behalf the caller's operation is proposed. */
+export function requesterFor(
+  keyspace: Keyspace,
+  caller: Caller,
+  operation: number,
+  body: Uint8Array,
+): Requester | AuthError {
+  return caller.proof === "oidc" ? chooseUser(keyspace, caller, operation, body) : caller.identify();
+}
+
+/** Only an OIDC caller can be several users. In `requesterFor`, this closure would be allocated for every write. */
+function chooseUser(keyspace: Keyspace, caller: Caller, operation: number, body: Uint8Array): Requester | AuthError {
+  return caller.identify((user) => mayPropose(keyspace, operation, body, user));
+}
+
 /** Every user that the caller may act as. For showing and charging; a request needs one user. */
 export function usersOf(caller: Caller): Requester[] | AuthError {
   const users: Requester[] = [], first = caller.identify((user) => (users.push(user), false));
@@ -55,7 +73,7 @@ export function permittedSpans(auth: AuthStore, caller: Caller, kind: "read" | "
   return lists.length > 0 ? lists.flat() : found[0] as AuthError;
 }
 
-/** A value that changes whenever the caller may have lost a permission. A long read fails if it differs at its end. */
+/** A value that changes whenever the caller may have lost a permission. A long read is checked again if it differs at its end. */
 export function accessVersion(auth: AuthStore, caller: Caller): unknown {
   if (!isRestricted(auth, caller)) return 0;
   // Any change ends such a token, as in etcd.
@@ -64,6 +82,20 @@ export function accessVersion(auth: AuthStore, caller: Caller): unknown {
   const requester = caller.identify();
   if (typeof requester === "string") return requester;
   return caller.proof === "guest" ? auth.guestRanges(requester.guestRole) : auth.lossRevisionOf(requester.username);
+}
+
+/** Attempts at a long check of permissions, while users or roles keep changing. */
+const CHECK_ATTEMPTS_MAX = 16;
+
+/** Runs steps that check the caller's permissions, and runs them again if users or roles have changed in between. */
+export function* repeatWhileOutdated<T>(
+  auth: AuthStore,
+  begin: () => Steps<T | "auth_old_revision">,
+): Steps<T | "auth_old_revision"> {
+  for (let attempt = 1;; attempt++) {
+    const { revision } = auth, result = yield* begin();
+    if (result !== "auth_old_revision" || auth.revision === revision || attempt === CHECK_ATTEMPTS_MAX) return result;
+  }
 }
 
 /** "guest" is "none" while a guest role is set. */
@@ -106,7 +138,7 @@ export class ReplaceableCaller implements Caller {
 }
 
 /** How long the client of a call is willing to wait. */
-export type Patience = Pick<Call, "isClosed"> & Partial<Pick<Call, "deadlineMs">>;
+export type Patience = Pick<Call, "isClosed"> & Partial<Pick<Call, "deadlineMs" | "origin">>;
 
 /** That of the member's own requests, and of those from peers: the request timeout applies. */
 export const NO_DEADLINE: Patience = { isClosed: false };
@@ -114,6 +146,11 @@ export const NO_DEADLINE: Patience = { isClosed: false };
 /** The call has a deadline that has not passed. It may then wait beyond the request timeout, wherever waiting can help. */
 export function isPatient({ isClosed, deadlineMs = Infinity }: Patience): boolean {
   return deadlineMs !== Infinity && !isClosed;
+}
+
+/** The client has gone, or its deadline has passed. */
+export function isAbandoned({ isClosed, origin }: Patience): boolean {
+  return isClosed || origin?.isClosed === true;
 }
 
 /** What a waiting request needs of its call: the budget for its response, and whether the client still waits. */

@@ -7,8 +7,8 @@
  * Installing a snapshot cancels everything that copies the state (`Replica`). Otherwise the snapshot would wait for a
  * checkpoint, the checkpoint for the end of an entry, and that entry for the snapshot.
  *
- * Read: options, capacity_model, replica, request_ids, pending_proposals, pending_reads, applied_waits, inbox, jobs (shared_work),
- * turn_clock, timeline, replayed_state (passed_over, conf_state), statistics (measured_disk, database_sizes,
+ * Read: options, capacity_model, replica, request_ids, pending_proposals (member_error), pending_reads, applied_waits, inbox,
+ * jobs (shared_work), turn_clock, timeline, replayed_state (passed_over, conf_state), statistics (measured_disk, database_sizes,
  * process_statistics), progress_log; assemble.
  */
 
@@ -25,7 +25,9 @@ export {
   type Patience,
   permittedSpans,
   type Proof,
+  repeatWhileOutdated,
   ReplaceableCaller,
+  requesterFor,
   usersOf,
   type WaitingCall,
 } from "./caller.ts";
@@ -45,7 +47,8 @@ export type {
   MemberOptions,
 } from "./options.ts";
 export { logPassedOver } from "./passed_over.ts";
-export { MEMBER_ERROR_TEXTS, type MemberError, PendingProposals, type Settle } from "./pending_proposals.ts";
+export { MEMBER_ERROR_TEXTS, type MemberError } from "./member_error.ts";
+export { PendingProposals, type Settle } from "./pending_proposals.ts";
 export { PendingReads, type Read } from "./pending_reads.ts";
 export {
   type AutopilotEvent,

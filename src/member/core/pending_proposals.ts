@@ -1,56 +1,28 @@
-import { REASONS } from "../../base/errors/reasons.ts";
-import type { Outcome } from "../../state/apply/mod.ts";
-import { NO_USER, type Requester } from "../../state/auth/mod.ts";
+/**
+ * The writes of this member's callers, from their arrival until their outcome is known.
+ *
+ * A write is proposed again if, and only if, its earlier attempt is known to have had no effect:
+ *
+ * 1. **It was lost with its leader.** A fenced proposal can be appended only in the term in which it was made, and the terms in a
+ *    log never decrease. So once this member has applied an entry of a later term without having seen the proposal, the proposal
+ *    will never be applied. That conclusion fails if this member has skipped entries, or if the proposal had no fence because the
+ *    leader was etcd or an earlier release. The outcome is then reported as unknown.
+ * 2. **Users or roles changed on its way.** Every member refuses an entry whose auth revision is old. The caller is then
+ *    identified again, and the write becomes a new request.
+ *
+ * Repeated writes keep their order. Newer writes wait in the queue while an earlier one may still have to be repeated.
+ */
+import { assert } from "../../base/assert.ts";
 import { IdMap } from "../../base/id_map.ts";
+import { failed, type Outcome } from "../../state/apply/mod.ts";
+import { type AuthError, NO_USER, type Requester } from "../../state/auth/mod.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
 import type { Reservation } from "../../transport/admission/mod.ts";
-import { encodeRaftRequest, encodeRequester } from "../../transport/wire/mod.ts";
-import { isPatient, NO_DEADLINE, type Patience } from "./caller.ts";
+import { decodeRaftRequest, encodeRaftRequest, encodeRequester, RaftOperation } from "../../transport/wire/mod.ts";
+import { type Caller, isAbandoned, isPatient, NO_DEADLINE, type Patience, requesterFor } from "./caller.ts";
+import type { MemberError } from "./member_error.ts";
 import type { RequestIds } from "./request_ids.ts";
 import type { Statistics } from "./statistics.ts";
-
-/** Committed entries that wait to be applied; with more, new proposals are rejected with "too many requests" (as etcd). */
-const UNAPPLIED_ENTRIES_MAX = 5000;
-/** Bytes of proposals queued for the next append; beyond it new ones are rejected with "too many requests". */
-export const PROPOSALS_SIZE_MAX = 256 * 1024 * 1024;
-
-/** Why a proposal or a read got no response from the state machine. */
-export type MemberError =
-  | "no_leader"
-  | "leader_changed"
-  | "timeout"
-  /** The request came during an election and may have been lost with the previous leader. */
-  | "timeout_leader_failure"
-  /** This member has not been in touch with the leader, or with a quorum, all the time. */
-  | "timeout_connection_lost"
-  /** There was no leader all the time that would have taken it. */
-  | "not_taken"
-  | "stopped"
-  | "too_many_requests"
-  /** A put, while the disk has no space for its checkpoint. */
-  | "disk_full"
-  | "memory_full"
-  /** This member has space, but too many others do not. */
-  | "no_quorum_space"
-  | "revisions_exhausted"
-  | "request_too_large";
-
-/** How etcd puts these errors where they reach people (clients get them with a code). */
-export const MEMBER_ERROR_TEXTS: Readonly<Record<MemberError, string>> = {
-  no_leader: "etcdserver: no leader",
-  leader_changed: "etcdserver: leader changed",
-  timeout: "etcdserver: request timed out",
-  timeout_leader_failure: "etcdserver: request timed out, possibly due to previous leader failure",
-  timeout_connection_lost: "etcdserver: request timed out, possibly due to connection lost",
-  // For a proposal that waits for a leader etcd responds only with Go's own error.
-  not_taken: "context deadline exceeded",
-  stopped: "etcdserver: server stopped",
-  too_many_requests: "etcdserver: too many requests",
-  disk_full: REASONS.DISK_FULL.text,
-  memory_full: REASONS.MEMORY_FULL.text,
-  no_quorum_space: REASONS.NO_QUORUM_SPACE.text,
-  revisions_exhausted: REASONS.REVISIONS_EXHAUSTED.text,
-  request_too_large: "etcdserver: request is too large",
-};
 
 /** Called exactly once: with an outcome, or with the reason why there is none. */
 export type Settle = (outcome: Outcome | undefined, error: MemberError | undefined) => void;
@@ -61,16 +33,33 @@ export interface Waiter {
   readonly reservation: Reservation | undefined;
 }
 
+/**
+ * - "queued": Raft does not have it, and no earlier attempt can take effect.
+ * - "fenced", "unfenced": Raft has it. Only an unfenced proposal can be appended in a later term than its own.
+ * - "applied": its entry has been applied. Its caller may still have to wait for an alarm.
+ */
+type Stage = "queued" | "fenced" | "unfenced" | "applied" | "settled";
+
 interface Pending extends Waiter {
-  /** The sequence of its request. */
-  readonly id: number;
+  /** The sequence of its request ID. */
+  id: number;
+  /** Its first `id`, which gives the order of arrival. */
+  readonly order: number;
   readonly operation: number;
   readonly settle: Settle;
   readonly sinceMs: number;
   readonly call: Patience;
+  /** Undefined if the caller cannot be identified again. */
+  readonly caller: Caller | undefined;
+  /** The entry, and the auth revision in it. */
+  data: Uint8Array;
+  authRevision: number;
+  stage: Stage;
+  /** The term of its last attempt, and how many attempts this member had made with that one. Both are 0 before the first. */
+  term: number;
+  attempt: number;
   /** Where the log ended at the request timeout; 0 before that. If its entry is not applied with that index, it was lost. */
   lastIndex: number;
-  readonly size: number;
 }
 
 /** The entries of the log that are not applied yet. */
@@ -79,25 +68,36 @@ interface Backlog {
   readonly lastIndex: number;
 }
 
-/** Encoded entries on their way into the log, and the callers that wait for what becomes of them. */
+export interface PendingProposalsParts {
+  readonly ids: RequestIds;
+  readonly keyspace: Keyspace;
+  readonly statistics: Statistics;
+  readonly requestSizeMax: number;
+}
+
 export class PendingProposals {
-  /** Bytes of the proposals that are not settled yet. */
+  /** Bytes of the proposals that are not settled yet, and of those among them that are queued. */
   pendingSize = 0;
-  readonly #ids: RequestIds;
-  readonly #requestSizeMax: number;
-  readonly #statistics: Statistics;
+  queuedSize = 0;
+  readonly #parts: PendingProposalsParts;
   readonly #pending = new IdMap<Pending>();
   /** No pending request came before this time. */
   #oldestMs = -Infinity;
-  #queue: Uint8Array[] = [];
-  #queueSequences: number[] = [];
-  #queueSize = 0;
+  #queue: Pending[] = [];
+  #isQueueSorted = true;
+  /** Attempts of an earlier term or auth revision than `#awaitedAt`. The queue waits until their fate is known. */
+  #awaited: Pending[] = [];
+  #awaitedAt = { term: 0, authRevision: 0 };
+  #appliedTerm = 0;
+  #attemptCount = 0;
+  /** The last attempt before the connection to the leader last broke. */
+  #interruptedAttempt = 0;
+  /** Attempts up to this one are not repeated after a failover. */
+  #unrepeatableAttempt = 0;
   #isStopped = false;
 
-  constructor(ids: RequestIds, requestSizeMax: number, statistics: Statistics) {
-    this.#ids = ids;
-    this.#requestSizeMax = requestSizeMax;
-    this.#statistics = statistics;
+  constructor(parts: PendingProposalsParts) {
+    this.#parts = parts;
   }
 
   /** Proposals accepted and not yet settled. */
@@ -105,66 +105,119 @@ export class PendingProposals {
     return this.#pending.size;
   }
 
-  /**
-   * Encodes and queues an operation. `body` is copied. `unapplied` is the number of committed entries that wait to be
-   * applied: beyond etcd's limit nothing more is taken in. `reservation` is as `ApplyContext.reservation`; it stays the caller's.
-   */
+  get hasQueued(): boolean {
+    return this.#queue.length > 0;
+  }
+
+  /** Encodes and queues an operation. `body` is copied. `reservation` is as `ApplyContext.reservation`; it stays the caller's. */
   add(
     operation: number,
     body: Uint8Array,
-    unapplied: number,
     nowMs: number,
     settle: Settle,
     reservation?: Reservation,
     requester: Requester = NO_USER,
     call: Patience = NO_DEADLINE,
+    caller?: Caller,
   ): void {
     if (this.#isStopped) return settle(undefined, "stopped");
-    if (unapplied > UNAPPLIED_ENTRIES_MAX || this.#queueSize > PROPOSALS_SIZE_MAX) {
-      return settle(undefined, "too_many_requests");
-    }
-    const id = this.#ids.next();
+    const id = this.#parts.ids.next();
     const data = encodeRaftRequest(operation, body, id, encodeRequester(requester));
-    if (data.length > this.#requestSizeMax) return settle(undefined, "request_too_large");
-    this.#pending.add({
+    if (data.length > this.#parts.requestSizeMax) return settle(undefined, "request_too_large");
+    const pending: Pending = {
       id: id.sequence,
+      order: id.sequence,
       operation,
       settle,
       sinceMs: nowMs,
       call,
+      caller,
+      data,
+      authRevision: requester.authRevision,
+      stage: "queued",
+      term: 0,
+      attempt: 0,
       lastIndex: 0,
-      size: data.length,
       reservation,
-    });
+    };
+    this.#pending.add(pending);
     this.pendingSize += data.length;
-    this.#enqueue(data, id.sequence);
+    this.#enqueue(pending);
   }
 
-  /** Hands out everything queued; what `propose` returns false for stays in the queue, for a leader that takes it. */
-  drain(propose: (data: Uint8Array) => boolean): void {
-    const queue = this.#queue;
-    const sequences = this.#queueSequences;
-    if (queue.length === 0) return;
-    this.#queue = [];
-    this.#queueSequences = [];
-    this.#queueSize = 0;
-    for (let i = 0; i < queue.length; i++) if (!propose(queue[i])) this.#enqueue(queue[i], sequences[i]);
+  /**
+   * Gives the queued proposals to Raft, which is in `term`, unless they must wait for earlier ones. `isFenced` says whether they
+   * can be appended only in that term. A proposal for which `propose` returns false stays in the queue.
+   */
+  drain(term: number, isFenced: boolean, propose: (data: Uint8Array) => boolean): void {
+    if (this.#mustWait(term)) return;
+    for (const pending of this.#takeQueue()) {
+      if (pending.stage !== "queued") continue;
+      if (pending.attempt > 0 && isAbandoned(pending.call)) {
+        this.#end(pending, undefined, "not_taken");
+        continue;
+      }
+      const refusal = this.#isOutdated(pending) ? this.#renew(pending) : undefined;
+      if (refusal !== undefined) this.#end(pending, failed(refusal), undefined);
+      else if (!propose(pending.data)) this.#enqueue(pending);
+      else {
+        if (pending.attempt > 0) this.#parts.statistics.repeatedProposalCount++;
+        pending.stage = isFenced ? "fenced" : "unfenced";
+        pending.term = term;
+        pending.attempt = ++this.#attemptCount;
+      }
+    }
   }
 
   /** Returns undefined if no caller here waits for the outcome of this request. */
   waiterFor(member: number, sequence: number): Waiter | undefined {
-    return member === this.#ids.member ? this.#pending.get(sequence) : undefined;
+    return this.#find(member, sequence);
   }
 
-  /** An entry was applied, at `nowMs`. Other members' requests may have the same sequence. */
-  settle(member: number, sequence: number, outcome: Outcome, nowMs: number): void {
-    if (member !== this.#ids.member) return;
-    const pending = this.#pending.get(sequence);
+  /** A request has been applied. `settle` follows, perhaps only after a failover. */
+  onApplied(member: number, sequence: number): void {
+    const pending = this.#find(member, sequence);
     if (pending === undefined) return;
-    this.#pending.delete(sequence);
-    this.pendingSize -= pending.size;
-    this.#statistics.requestSeconds.observe(pending.operation, true, nowMs - pending.sinceMs);
-    pending.settle(outcome, undefined);
+    pending.stage = "applied";
+    // This write has overtaken those that the broken connection has lost. Repeating them would reverse the order.
+    if (pending.attempt > this.#interruptedAttempt) {
+      this.#unrepeatableAttempt = Math.max(this.#unrepeatableAttempt, this.#interruptedAttempt);
+    }
+  }
+
+  /** Tells the caller the outcome of an entry that was applied at `nowMs`. */
+  settle(member: number, sequence: number, outcome: Outcome, nowMs: number): void {
+    const pending = this.#find(member, sequence);
+    if (pending === undefined) return;
+    if (outcome.error === "auth_old_revision" && this.#isOutdated(pending)) return this.#repeat(pending);
+    this.#parts.statistics.requestSeconds.observe(pending.operation, true, nowMs - pending.sinceMs);
+    this.#end(pending, outcome, undefined);
+  }
+
+  /** The state holds an entry of this term, and so all entries of earlier terms that will ever be committed. */
+  onTermApplied(term: number): void {
+    if (term <= this.#appliedTerm) return;
+    this.#appliedTerm = term;
+    for (const pending of this.#pending.values()) {
+      if (!isWithRaft(pending) || pending.term >= term) continue;
+      if (pending.stage === "fenced" && pending.attempt > this.#unrepeatableAttempt) this.#repeat(pending);
+      // A second login does no harm, so its caller tries again.
+      else if (pending.operation === RaftOperation.AUTHENTICATE) this.#end(pending, undefined, "leader_changed");
+      else if (pending.stage === "fenced") {
+        this.#parts.statistics.failedProposalCount++;
+        this.#end(pending, undefined, "timeout_leader_failure");
+      }
+    }
+  }
+
+  /** Committed entries will not be seen here, so every attempt so far may be among them. */
+  onSkipped(): void {
+    this.#unrepeatableAttempt = this.#attemptCount;
+  }
+
+  /** Messages to the leader may have been lost. */
+  onConnectionLost(): void {
+    this.#interruptedAttempt = this.#attemptCount;
   }
 
   /**
@@ -180,8 +233,9 @@ export class PendingProposals {
   ): void {
     if (nowMs - this.#oldestMs < timeoutMs) return;
     this.#oldestMs = nowMs;
+    const { statistics } = this.#parts;
     for (const pending of this.#pending.values()) {
-      const { id: sequence, operation, sinceMs } = pending;
+      const { operation, sinceMs } = pending;
       if (nowMs - sinceMs < timeoutMs) {
         this.#oldestMs = Math.min(this.#oldestMs, sinceMs);
         continue;
@@ -191,52 +245,92 @@ export class PendingProposals {
         this.#oldestMs = Math.min(this.#oldestMs, sinceMs);
         continue;
       }
-      this.#statistics.failedProposalCount++;
-      this.#statistics.requestSeconds.observe(operation, false, nowMs - sinceMs);
-      this.#fail(sequence, this.#isQueued(sequence) ? "not_taken" : error(sinceMs));
+      statistics.failedProposalCount++;
+      statistics.requestSeconds.observe(operation, false, nowMs - sinceMs);
+      this.#end(pending, undefined, pending.stage === "queued" ? "not_taken" : error(sinceMs));
     }
-    this.#dropGivenUp();
-  }
-
-  /** Fails the proposals of one operation that an earlier leader was given, so that their callers can repeat them. */
-  abandon(operation: number): void {
-    for (const { id, operation: own } of this.#pending.values()) {
-      if (own === operation && !this.#isQueued(id)) this.#fail(id, "leader_changed");
-    }
-  }
-
-  /** Queued requests are newer than all that were handed out. */
-  #isQueued(sequence: number): boolean {
-    return this.#queue.length > 0 && sequence >= this.#queueSequences[0];
+    // Proposals that have failed must not take the space of new ones.
+    for (const pending of this.#takeQueue()) if (pending.stage === "queued") this.#enqueue(pending);
   }
 
   /** Fails everything pending and refuses what comes. */
   stop(): void {
     this.#isStopped = true;
-    for (const { id } of this.#pending.values()) this.#fail(id, "stopped");
+    for (const pending of this.#pending.values()) this.#end(pending, undefined, "stopped");
   }
 
-  /**
-   * A proposal that no caller waits for any more must not take the space of what comes, or be applied after its client was told
-   * that no leader took it.
-   */
-  #dropGivenUp(): void {
-    const queue = this.#queue.splice(0), sequences = this.#queueSequences.splice(0);
-    this.#queueSize = 0;
-    sequences.forEach((sequence, i) => this.#pending.has(sequence) && this.#enqueue(queue[i], sequence));
+  /** Whether Raft has a proposal that may have to be repeated, which a queued one must not overtake. */
+  #mustWait(term: number): boolean {
+    const authRevision = this.#parts.keyspace.auth.revision;
+    if (term !== this.#awaitedAt.term || authRevision !== this.#awaitedAt.authRevision) {
+      this.#awaitedAt = { term, authRevision };
+      this.#awaited = this.#pending.values().filter((pending) =>
+        pending.term < term
+          ? pending.stage === "fenced"
+          : isWithRaft(pending) && this.#isOutdated(pending) && pending.attempt > this.#interruptedAttempt
+      );
+    }
+    while (this.#awaited.length > 0 && !isWithRaft(this.#awaited.at(-1)!)) this.#awaited.pop();
+    return this.#awaited.length > 0;
   }
 
-  #enqueue(data: Uint8Array, sequence: number): void {
-    this.#queue.push(data);
-    this.#queueSequences.push(sequence);
-    this.#queueSize += data.length;
+  /** Users or roles have changed since the caller was identified, and it can be identified again. */
+  #isOutdated({ caller, authRevision }: Pending): boolean {
+    return authRevision !== 0 && caller !== undefined && authRevision < this.#parts.keyspace.auth.revision;
   }
 
-  #fail(sequence: number, error: MemberError): void {
-    const pending = this.#pending.get(sequence);
-    if (pending === undefined) return;
-    this.#pending.delete(sequence);
-    this.pendingSize -= pending.size;
-    pending.settle(undefined, error);
+  /** Makes a queued proposal a new request with the current auth revision. Returns why its credential is invalid, if it is. */
+  #renew(pending: Pending): AuthError | undefined {
+    const { ids, keyspace } = this.#parts, { body } = decodeRaftRequest(pending.data);
+    const requester = requesterFor(keyspace, pending.caller!, pending.operation, body);
+    if (typeof requester === "string") return requester;
+    const id = ids.next(), data = encodeRaftRequest(pending.operation, body, id, encodeRequester(requester));
+    this.pendingSize += data.length - pending.data.length;
+    this.#pending.delete(pending.id);
+    pending.id = id.sequence;
+    pending.data = data;
+    pending.authRevision = requester.authRevision;
+    this.#pending.add(pending);
+    return undefined;
   }
+
+  #repeat(pending: Pending): void {
+    pending.stage = "queued";
+    pending.lastIndex = 0;
+    this.#isQueueSorted = false;
+    this.#enqueue(pending);
+  }
+
+  #enqueue(pending: Pending): void {
+    assert(pending.stage === "queued", "only a proposal without an open attempt is queued");
+    this.#queue.push(pending);
+    this.queuedSize += pending.data.length;
+  }
+
+  /** Empties the queue, and returns it in the order of arrival. */
+  #takeQueue(): Pending[] {
+    const queue = this.#queue;
+    if (!this.#isQueueSorted) queue.sort((a, b) => a.order - b.order);
+    this.#queue = [];
+    this.#isQueueSorted = true;
+    this.queuedSize = 0;
+    return queue;
+  }
+
+  /** Requests of other members may have the same sequence. */
+  #find(member: number, sequence: number): Pending | undefined {
+    return member === this.#parts.ids.member ? this.#pending.get(sequence) : undefined;
+  }
+
+  #end(pending: Pending, outcome: Outcome | undefined, error: MemberError | undefined): void {
+    if (pending.stage === "settled") return;
+    pending.stage = "settled";
+    this.#pending.delete(pending.id);
+    this.pendingSize -= pending.data.length;
+    pending.settle(outcome, error);
+  }
+}
+
+function isWithRaft({ stage }: Pending): boolean {
+  return stage === "fenced" || stage === "unfenced";
 }

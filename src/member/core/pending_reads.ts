@@ -3,7 +3,7 @@ import { RAFT_READS_MAX, type ReadState } from "../../cluster/raft/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import type { RequestId } from "../../transport/wire/mod.ts";
 import { NO_DEADLINE, type Patience } from "./caller.ts";
-import type { MemberError } from "./pending_proposals.ts";
+import type { MemberError } from "./member_error.ts";
 import type { Statistics } from "./statistics.ts";
 
 /** Called once: without an error when the read may go ahead at the applied state. */

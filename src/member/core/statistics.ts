@@ -51,6 +51,8 @@ export class Statistics implements WalObserver {
   failedProposalCount = 0;
   failedReadIndexCount = 0;
   slowReadIndexCount = 0;
+  /** Proposals that were made again, because the earlier attempt is known to have had no effect. */
+  repeatedProposalCount = 0;
 
   /** Durable writes to the log. */
   readonly walWriteSeconds = new Histogram(DISK_SECONDS);

@@ -10,7 +10,7 @@ import type { Entropy } from "../../io/entropy.ts";
 import { PASSWORD_SIZE_MAX } from "../../io/passwords.ts";
 import { VerifyOnlyError } from "../../io/tokens.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import { type AccessOptions, type Core, isPatient, type MemberError, type Patience } from "../core/mod.ts";
+import { type AccessOptions, type Core, isPatient, type MemberError, type Patience, type Settle } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 import { type SimpleTokens, stampLogin } from "../tokens/mod.ts";
 import type { CallerError } from "./callers.ts";
@@ -114,7 +114,7 @@ export class Logins {
         }
         return failed(error);
       }
-      const result = await this.#propose(username);
+      const result = await this.#propose(username, client);
       if (typeof result === "string" || result.error !== undefined) return result;
       // The password may have been changed while it was being compared. Changes of other users must not delay a login.
       const { auth } = replica.keyspace, user = auth.user(username);
@@ -149,13 +149,14 @@ export class Logins {
     return new Promise((resolve) => this.#parts.requests.linearizableRead(resolve));
   }
 
-  #propose(name: string): Promise<Outcome | MemberError> {
+  #propose(name: string, call: Patience): Promise<Outcome | MemberError> {
     const { clock, requests, tokens, access: { signedTokens } } = this.#parts;
     const simpleToken = signedTokens === undefined ? this.#tokenPrefix() : "";
     const schema = InternalAuthenticateRequestSchema, request = toBinary(schema, create(schema, { name, simpleToken }));
     const body = simpleToken === "" ? request : stampLogin(request, { wallMs: clock.wallMs(), ttlMs: tokens.ttlMs });
     return new Promise((resolve) => {
-      requests.propose(RaftOperation.AUTHENTICATE, body, (outcome, error) => resolve(outcome ?? error!));
+      const settle: Settle = (outcome, error) => resolve(outcome ?? error!);
+      requests.propose(RaftOperation.AUTHENTICATE, body, settle, undefined, undefined, call);
     });
   }
 

@@ -7,7 +7,7 @@ import type { Outcome } from "../../state/apply/mod.ts";
 import { AlarmType, type Keyspace } from "../../state/keyspace/mod.ts";
 import type { Reservation } from "../../transport/admission/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { Caller, Settle } from "../core/mod.ts";
+import type { Caller, Patience, Settle } from "../core/mod.ts";
 
 /** Attempts at one transaction, while other members raise their alarms in between. */
 const ATTEMPTS_MAX = 8;
@@ -24,6 +24,7 @@ export interface MaintenanceWritesParts {
     body: Uint8Array,
     settle: Settle,
     reservation?: Reservation,
+    call?: Patience,
   ) => void;
 }
 
@@ -51,10 +52,17 @@ export class MaintenanceWrites {
   }
 
   /** As StateFacade.propose, for a transaction. Beyond the quota, the response says only whether it wrote anything. */
-  propose(caller: Caller, operation: number, body: Uint8Array, settle: Settle, reservation?: Reservation): void {
+  propose(
+    caller: Caller,
+    operation: number,
+    body: Uint8Array,
+    settle: Settle,
+    reservation?: Reservation,
+    call?: Patience,
+  ): void {
     assert(operation === RaftOperation.TXN, "maintenance writes are transactions");
     const copy = new Uint8Array(body);
-    void this.#repeat(() => this.#attempt(caller, copy, reservation)).then((result) => settle(...result));
+    void this.#repeat(() => this.#attempt(caller, copy, reservation, call)).then((result) => settle(...result));
   }
 
   async #repeat(attempt: () => Promise<Result>): Promise<Result> {
@@ -66,7 +74,7 @@ export class MaintenanceWrites {
     return [outcome?.error === "no_space" && !isUnapplied(outcome) ? asSuccess(outcome) : outcome, error];
   }
 
-  async #attempt(caller: Caller, txn: Uint8Array, reservation: Reservation | undefined): Promise<Result> {
+  async #attempt(caller: Caller, txn: Uint8Array, reservation?: Reservation, call?: Patience): Promise<Result> {
     const { keyspace, propose, proposeOwn } = this.#parts;
     const alarms = keyspace.alarms.list(AlarmType.NOSPACE);
     const change = (action: AlarmAction): Promise<unknown>[] =>
@@ -78,7 +86,7 @@ export class MaintenanceWrites {
       });
     change(AlarmAction.DEACTIVATE);
     const settled = new Promise<Result>((resolve) =>
-      propose(caller, RaftOperation.TXN, txn, (...result) => resolve(result), reservation)
+      propose(caller, RaftOperation.TXN, txn, (...result) => resolve(result), reservation, call)
     );
     await Promise.all(change(AlarmAction.ACTIVATE));
     return await settled;

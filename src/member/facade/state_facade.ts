@@ -1,5 +1,5 @@
-import { type ApplyError, estimateApplyMs, failed, mayPropose, type Outcome } from "../../state/apply/mod.ts";
-import type { AuthError, Requester } from "../../state/auth/mod.ts";
+import { type ApplyError, estimateApplyMs, failed, type Outcome } from "../../state/apply/mod.ts";
+import type { AuthError } from "../../state/auth/mod.ts";
 import { type Reservation, Scheduler, type TimeAccount } from "../../transport/admission/mod.ts";
 import type { WireWriter } from "../../base/varint.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -18,6 +18,7 @@ import {
   type Caller,
   type MemberOptions,
   type Patience,
+  requesterFor,
   type Settle,
   SharedWork,
   type WaitingCall,
@@ -191,14 +192,11 @@ export class StateFacade {
   ): void {
     // A public port must not let anyone fill the WAL.
     if (caller.refusal !== undefined) return settle(failed(caller.refusal), undefined);
-    const requester = caller.proof === "oidc" ? this.#chooseUser(caller, operation, body) : caller.identify();
+    const requester = requesterFor(this.#keyspace, caller, operation, body);
     if (typeof requester === "string") return settle(failed(requester), undefined);
-    this.#parts.requests.propose(operation, body, settle, reservation, requester, call);
-  }
-
-  /** Only an OIDC caller can be several users. In `propose`, this closure would be allocated for every write. */
-  #chooseUser(caller: Caller, operation: number, body: Uint8Array): Requester | AuthError {
-    return caller.identify((user) => mayPropose(this.#keyspace, operation, body, user));
+    // A JWT is bound to its auth revision, so identifying its caller again cannot help.
+    const renewable = caller.proof === "jwt" ? undefined : caller;
+    this.#parts.requests.propose(operation, body, settle, reservation, requester, call, renewable);
   }
 
   /** Compacts the history; `isPhysical`: settles only when the deletions have been executed. */

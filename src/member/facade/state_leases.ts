@@ -4,7 +4,14 @@ import type { AuthError, Requester } from "../../state/auth/mod.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { LeaseListing, LeaseStatus } from "../../state/lease/mod.ts";
-import { type Caller, type Core, isRestricted, type MemberError, type Patience } from "../core/mod.ts";
+import {
+  type Caller,
+  type Core,
+  isRestricted,
+  type MemberError,
+  type Patience,
+  repeatWhileOutdated,
+} from "../core/mod.ts";
 import type { LeaseDuties } from "../leases/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 
@@ -43,7 +50,7 @@ export class StateLeases {
    */
   renew(caller: Caller, id: bigint, settle: LeaseRenewalSettle, call?: Patience): void {
     const { duties } = this.#parts;
-    this.#check(caller, this.#renewalAccess(caller, id), (denied) => {
+    this.#check(caller, () => this.#renewalAccess(caller, id), (denied) => {
       if (denied === undefined) duties.renewLease(id, settle, call);
       else settle(0, denied);
     });
@@ -93,7 +100,8 @@ export class StateLeases {
   /** Checks the caller's permission, and then begins a list of all leases. On the leader, those that expire first come first. */
   *list(caller: Caller): Steps<LeaseListing | AuthError> {
     const { keyspace } = this.#parts.replica;
-    const denied = isRestricted(keyspace.auth, caller) ? yield* this.#listAccess(caller) : undefined;
+    const check = () => this.#listAccess(caller);
+    const denied = isRestricted(keyspace.auth, caller) ? yield* repeatWhileOutdated(keyspace.auth, check) : undefined;
     return denied ?? keyspace.lessor.list();
   }
 
@@ -136,9 +144,14 @@ export class StateLeases {
   }
 
   /** Runs a check to its end: nearly always it has one step. Without access control there is none. */
-  #check(caller: Caller, steps: Steps<AuthError | undefined>, settle: (denied: AuthError | undefined) => void): void {
-    if (!isRestricted(this.#parts.replica.keyspace.auth, caller)) return settle(undefined);
-    const job = jobOf(steps, settle);
+  #check(
+    caller: Caller,
+    begin: () => Steps<AuthError | undefined>,
+    settle: (denied: AuthError | undefined) => void,
+  ): void {
+    const { auth } = this.#parts.replica.keyspace;
+    if (!isRestricted(auth, caller)) return settle(undefined);
+    const job = jobOf(repeatWhileOutdated(auth, begin), settle);
     if (job.step() === "running") this.#parts.runJob(job);
   }
 }

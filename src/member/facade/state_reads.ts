@@ -15,6 +15,7 @@ import {
 import type { AuthStore, Requester } from "../../state/auth/mod.ts";
 import { Reservation, Use } from "../../transport/admission/mod.ts";
 import { retryWithRoom } from "../../transport/rpc/call/mod.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
 import type { RangeJob } from "../../state/mvcc/mod.ts";
 import { RaftOperation, type RangeRequest, type TxnRequest } from "../../transport/wire/mod.ts";
 import {
@@ -25,6 +26,7 @@ import {
   isRestricted,
   type MemberError,
   READ_ONLY_TXN,
+  repeatWhileOutdated,
   type WaitingCall,
 } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
@@ -98,7 +100,7 @@ export class StateReads {
   ): void {
     const open = (error: MemberError | undefined): void => {
       const job = error ?? this.#check(caller, request) ?? this.#open(request, withCount);
-      if (typeof job !== "string") return this.#finish(caller, call, job, held, settle);
+      if (typeof job !== "string") return this.#finish(caller, call, request, job, held, settle);
       held.end();
       settle(job);
     };
@@ -172,7 +174,7 @@ export class StateReads {
     held: Reservation = new Reservation(call.budget, Use.RESULT),
   ): void {
     const again = (granted: Reservation): void => this.#range(caller, call, request, settle, sinceMs, startMs, granted);
-    this.#finish(caller, call, job, held, (found) => {
+    this.#finish(caller, call, request, job, held, (found) => {
       if (found === "response_too_large" && retryWithRoom(call, held, this.#parts, again)) return;
       const isFound = typeof found !== "string";
       this.#countRange(isFound, sinceMs, startMs);
@@ -218,7 +220,14 @@ export class StateReads {
   }
 
   /** Brings a range to its end; `held` ends where it has none. */
-  #finish(caller: Caller, call: WaitingCall, job: RangeJob, held: Reservation, settle: PartSettle): void {
+  #finish(
+    caller: Caller,
+    call: WaitingCall,
+    request: RangeRequest,
+    job: RangeJob,
+    held: Reservation,
+    settle: PartSettle,
+  ): void {
     // The client has left while its read waited: no step will be made that would hand the range over to `held`.
     if (call.isClosed) {
       job.close();
@@ -226,27 +235,22 @@ export class StateReads {
     }
     const { keyspace } = this.#parts.replica, version = accessVersion(keyspace.auth, caller);
     this.#runSteps(call, held, finishRange(job, held), (state) => {
-      const isPermitted = version === accessVersion(keyspace.auth, caller);
-      if (state === "done" && !held.isOver && isPermitted) return settle(job);
+      const denied = version === accessVersion(keyspace.auth, caller) ? undefined : this.#check(caller, request);
+      if (state === "done" && !held.isOver && denied === undefined) return settle(job);
       held.end();
-      settle(!isPermitted ? "auth_old_revision" : state === "done" ? "response_too_large" : state);
+      settle(denied ?? (state === "done" ? "response_too_large" : state));
     });
   }
 
   *#txnSteps(caller: Caller, request: TxnRequest, held: Reservation): Steps<Outcome> {
     const { keyspace } = this.#parts.replica;
-    const version = accessVersion(keyspace.auth, caller), authRevision = keyspace.auth.revision;
-    if (isRestricted(keyspace.auth, caller)) {
-      const check = (user: Requester) => checkAccess(keyspace, { kind: "txn", txn: request }, user);
-      const requester = caller.identify((user) => isPermittedSoFar(check(user)));
-      if (typeof requester === "string") return failed(requester);
-      const access = check(requester);
-      const denied = typeof access === "object" ? yield* access : access;
-      if (denied !== undefined) return failed(denied);
-      if (requester.authRevision > authRevision) return failed("auth_old_revision");
-    }
+    const { auth } = keyspace, version = accessVersion(auth, caller);
+    const check = () => repeatWhileOutdated(auth, () => txnAccess(keyspace, caller, request));
+    const denied = isRestricted(auth, caller) ? yield* check() : undefined;
+    if (denied !== undefined) return failed(denied);
     const outcome = yield* readTxn(keyspace, request, held);
-    return version === accessVersion(keyspace.auth, caller) ? outcome : failed("auth_old_revision");
+    const revoked = version === accessVersion(auth, caller) || !isRestricted(auth, caller) ? undefined : yield* check();
+    return revoked === undefined ? outcome : failed(revoked);
   }
 
   /** Runs the first step in this turn and the others in the client's time, as long as the call is open. */
@@ -269,6 +273,14 @@ function checkRead(auth: AuthStore, caller: Caller, request: RangeRequest): Appl
   if (typeof requester === "string") return requester;
   // A token signed by a later state than this member's says nothing about this one.
   return check(requester) ?? (requester.authRevision > auth.revision ? "auth_old_revision" : undefined);
+}
+
+function* txnAccess(keyspace: Keyspace, caller: Caller, txn: TxnRequest): Steps<ApplyError | undefined> {
+  const check = (user: Requester) => checkAccess(keyspace, { kind: "txn", txn }, user);
+  const requester = caller.identify((user) => isPermittedSoFar(check(user)));
+  if (typeof requester === "string") return requester;
+  const isAhead = requester.authRevision > keyspace.auth.revision, access = check(requester);
+  return (typeof access === "object" ? yield* access : access) ?? (isAhead ? "auth_old_revision" : undefined);
 }
 
 /** A request's bytes belong to its call, whose buffer is used again after this turn. */

@@ -3,7 +3,7 @@ import { CANCELED } from "../../transport/rpc/call/mod.ts";
 import type { ReportingSteps } from "../../base/steps.ts";
 import type { ApplyError } from "../../state/apply/mod.ts";
 import { beginJob, type Job, jobOf, type JobState, type Steps } from "../../base/steps.ts";
-import type { Caller, Replica, WaitingCall } from "../core/mod.ts";
+import { type Caller, repeatWhileOutdated, type Replica, type WaitingCall } from "../core/mod.ts";
 import { changesOf, type KeyChanges } from "./changes.ts";
 import { type FolderPage, type FolderQuery, listFolder } from "./folder.ts";
 import { InspectionError, Reader } from "./reader.ts";
@@ -25,8 +25,7 @@ export class Inspection {
 
   /** Lists what is directly below a prefix. */
   folder(caller: Caller, call: WaitingCall, query: FolderQuery): Promise<FolderPage | ApplyError> {
-    const reader = new Reader(this.#parts.replica, caller);
-    return this.#run(call, whileAllowed(reader, listFolder(reader, query)));
+    return this.#run(caller, call, (reader) => listFolder(reader, query));
   }
 
   /** What happened to a key before a revision (0: ever), the newest first. */
@@ -35,13 +34,14 @@ export class Inspection {
     call: WaitingCall,
     { key, beforeRevision, limit }: { key: Uint8Array; beforeRevision: number; limit: number },
   ): Promise<KeyChanges | ApplyError> {
-    const reader = new Reader(this.#parts.replica, caller);
-    return this.#run(call, whileAllowed(reader, changesOf(reader, key, beforeRevision, limit)));
+    return this.#run(caller, call, (reader) => changesOf(reader, key, beforeRevision, limit));
   }
 
   /** Rejects with CANCELED if the call ends first. */
-  #run<T>(call: WaitingCall, steps: Steps<T>): Promise<T> {
-    const { promise, resolve, reject } = Promise.withResolvers<T>(), job = jobOf(steps, resolve);
+  #run<T>(caller: Caller, call: WaitingCall, begin: (reader: Reader) => Steps<T>): Promise<T | ApplyError> {
+    const { replica } = this.#parts, reader = new Reader(replica, caller);
+    const steps = repeatWhileOutdated(replica.keyspace.auth, () => whileAllowed(reader, begin(reader)));
+    const { promise, resolve, reject } = Promise.withResolvers<T | ApplyError>(), job = jobOf(steps, resolve);
     const step = (): JobState => call.isClosed ? (reject(CANCELED), "done") : job.step();
     beginJob({ step }, (job) => this.#parts.runJob(job, call.budget.time));
     return promise;

@@ -200,6 +200,7 @@ export class ApplyQueue {
 
   #finish(entry: Entry, request: RaftRequest, startMs: number, outcome: Outcome): void {
     const { proposals, timeline, clock, publish, startCompaction, onApplied, onNoSpace } = this.#parts;
+    proposals.onApplied(request.member, request.sequence);
     this.#advance(entry);
     if (outcome.endRow > outcome.firstRow) publish(outcome.firstRow, outcome.endRow);
     if (outcome.compaction !== undefined) startCompaction(outcome.compaction);
@@ -214,9 +215,11 @@ export class ApplyQueue {
   }
 
   #advance(entry: Entry): void {
-    const { replica, raft } = this.#parts;
+    const { replica, raft, proposals } = this.#parts;
     replica.advance(entry);
     raft.applied(entry.index);
     this.#prefetch.release(entry.index);
+    if (replica.isBroken) proposals.onSkipped();
+    proposals.onTermApplied(entry.term);
   }
 }

@@ -2,34 +2,37 @@ import { FORWARDED_HELD_MAX, FORWARDED_HELD_MS_MAX, FORWARDED_HELD_SIZE_MAX } fr
 
 interface Held {
   readonly data: Uint8Array;
+  /** The term of its message. */
+  readonly fence: number;
   readonly sinceMs: number;
 }
 
 /**
- * Proposals that other members have passed on while this member has no leader to give them to: it is handing its
- * leadership over, or has lost its leader. Raft drops such a proposal silently, and its client would wait until it
- * times out, so it goes to the next leader instead. (etcd lets clients wait.) Each continues at most once, because a
- * proposal that is executed twice could do harm.
+ * Proposals that other members have forwarded while this member cannot use them: it is transferring its leadership, has lost
+ * its leader, or lacks capacity. Raft would drop them silently, and their clients would wait until they time out, as with etcd.
+ *
+ * Each is released at most once. A fenced proposal is then appended only if this member still leads in that term. Any other
+ * comes from etcd or an earlier release, which do not propose it again, so it goes to the next leader.
  */
 export class LeaderlessQueue {
   #held: Held[] = [];
   #size = 0;
 
   /** Keeps a proposal, if there is space. */
-  hold(data: Uint8Array, nowMs: number): void {
+  hold(data: Uint8Array, fence: number, nowMs: number): void {
     this.#dropStale(nowMs);
     if (this.#held.length >= FORWARDED_HELD_MAX || this.#size >= FORWARDED_HELD_SIZE_MAX) return;
-    this.#held.push({ data, sinceMs: nowMs });
+    this.#held.push({ data, fence, sinceMs: nowMs });
     this.#size += data.length;
   }
 
   /** Hands out what is there, in its order; not what no caller waits for any more. */
-  release(nowMs: number, propose: (data: Uint8Array) => void): void {
+  release(nowMs: number, propose: (data: Uint8Array, fence: number) => void): void {
     const held = this.#held;
     if (held.length === 0) return;
     this.#held = [];
     this.#size = 0;
-    for (const { data, sinceMs } of held) if (nowMs - sinceMs < FORWARDED_HELD_MS_MAX) propose(data);
+    for (const { data, fence, sinceMs } of held) if (nowMs - sinceMs < FORWARDED_HELD_MS_MAX) propose(data, fence);
   }
 
   /** Proposals that no caller waits for any more must not take the space of new ones. */

@@ -17,7 +17,7 @@ export interface LoopParts
     Omit<LogMemoryParts, "onCompacting">,
     Pick<LogWriterParts, "wal" | "saveSnapshot">,
     Pick<RaftMessagesParts, "inbox" | "send" | "capacity" | "directory" | "statistics">,
-    Pick<ProposerParts, "copies">,
+    Pick<ProposerParts, "copies" | "honorsFences">,
     Omit<ApplyQueueParts, "isCommitDurable" | "onEmptyEntry" | "onLoaded" | "timeline"> {
   readonly leadership: Leadership;
   readonly reconfiguration: Reconfiguration;
@@ -212,6 +212,8 @@ export class Loop {
     this.#hasJobStepped = false;
     if (changesState) this.#quietTicks = 0;
     this.#queue.run(this.#isApplyTimeUp);
+    // The entries may have shown that proposals must be repeated, or that queued ones need not wait any longer.
+    if (changesState && this.#parts.proposals.hasQueued) this.wake();
     if (this.#queue.isCommitAwaited) this.log.syncCommit();
     this.#memory.compact();
     if (this.#parts.replica.isBroken) return;
@@ -232,11 +234,13 @@ export class Loop {
   /** Gives up everything that waits to be applied: the leader's snapshot contains it. */
   #beginInstalling(): void {
     this.#queue.clear();
+    this.#parts.proposals.onSkipped();
     this.#parts.replica.beginInstalling();
   }
 
   #install(snapshot: Snapshot): void {
     this.#parts.installSnapshot(snapshot).then(() => {
+      this.#parts.proposals.onTermApplied(snapshot.term);
       this.#memory.offerSnapshot();
       this.wake();
     }, (error) => this.#isStopped || this.#fail(error as Error));

@@ -1,4 +1,4 @@
-import { type Message, MessageType, type Raft } from "../../cluster/raft/mod.ts";
+import { EntryType, type Message, MessageType, type Raft } from "../../cluster/raft/mod.ts";
 import type { Copies } from "../database/mod.ts";
 import { LeaderlessQueue } from "./leaderless_queue.ts";
 import type { Leadership } from "../leadership/mod.ts";
@@ -15,6 +15,8 @@ export interface ProposerParts {
   readonly capacity: Capacity;
   readonly copies: Copies;
   readonly reconfiguration: Reconfiguration;
+  /** See Transport.honorsFences. */
+  readonly honorsFences: (id: bigint) => boolean;
 }
 
 /** Hands raft all that is to enter the log: what clients of this member ask for, and what other members pass on. */
@@ -35,15 +37,20 @@ export class Proposer {
   /** Keeps a message for later: raft would refuse it now, or it has to be judged before. False: it is raft's. */
   hold(message: Message, nowMs: number): boolean {
     const { raft, leadership, reconfiguration, capacity } = this.#parts;
+    if (message.type !== MessageType.PROPOSAL) return false;
     const hasLeader = leadership.takesProposals;
-    // The proposal is forwarded to the leader.
+    // Raft forwards the proposal to the leader, or drops it if it is fenced.
     if (hasLeader && raft.role !== "leader") return false;
     if (reconfiguration.take(message)) return true;
-    if (message.type !== MessageType.PROPOSAL || (hasLeader && !capacity.isLimited)) return false;
+    if (hasLeader && !capacity.isLimited) {
+      // Proposals that have waited for a transfer that was aborted must not be overtaken.
+      this.#forwarded.release(nowMs, this.#proposeForwarded);
+      return false;
+    }
     // A delete may share its message with puts. What cannot be held is dropped, and its client times out.
     for (const entry of message.entries) {
-      if (hasLeader && capacity.admitProposal(entry)) raft.propose(entry.data);
-      else this.#forwarded.hold(entry.data, nowMs);
+      if (hasLeader && capacity.admitProposal(entry)) this.#proposeForwarded(entry.data, message.term);
+      else this.#forwarded.hold(entry.data, message.term, nowMs);
     }
     return true;
   }
@@ -57,10 +64,18 @@ export class Proposer {
     const { raft, leadership, log, proposals, reconfiguration, capacity, copies } = this.#parts;
     this.#proposeAsLeader();
     if (!leadership.takesProposals || !log.hasBegun) return;
-    if (raft.role !== "leader" || !capacity.isLimited) this.#forwarded.release(nowMs, (data) => raft.propose(data));
-    if (!copies.throttleWrites(nowMs)) proposals.drain((data) => raft.propose(data));
+    if (raft.role !== "leader" || !capacity.isLimited) this.#forwarded.release(nowMs, this.#proposeForwarded);
+    if (!copies.throttleWrites(nowMs) && proposals.hasQueued) {
+      const isFenced = raft.role === "leader" || this.#parts.honorsFences(raft.leader);
+      proposals.drain(raft.term, isFenced, (data) => raft.propose(data, EntryType.NORMAL, isFenced ? raft.term : 0));
+    }
     reconfiguration.propose();
   }
+
+  /** A term has one leader. So a member that was sent a fenced proposal, and has a leader in that term, is that leader. */
+  readonly #proposeForwarded = (data: Uint8Array, fence: number): void => {
+    this.#parts.raft.propose(data, EntryType.NORMAL, fence);
+  };
 
   #proposeAsLeader(): void {
     if (this.#ofLeader.length === 0) return;

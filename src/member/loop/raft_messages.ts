@@ -4,7 +4,7 @@ import type { Capacity } from "../space/mod.ts";
 import type { LogWriter } from "./log_writer.ts";
 import type { Proposer } from "./proposer.ts";
 
-export interface RaftMessagesParts extends Pick<Core, "directory" | "statistics"> {
+export interface RaftMessagesParts extends Pick<Core, "directory" | "statistics" | "proposals"> {
   readonly raft: Raft;
   readonly inbox: Inbox;
   readonly capacity: Capacity;
@@ -29,10 +29,13 @@ export class RaftMessages {
 
   /** Hands raft what has arrived, as far as the turn has time for it. */
   receive(): void {
-    const { raft, inbox, capacity, proposer, turn } = this.#parts;
+    const { raft, inbox, capacity, proposer, proposals, turn } = this.#parts;
     if (inbox.isEmpty) return;
     for (const { id, hasArrived } of inbox.takeSnapshotReports()) raft.reportSnapshot(id, hasArrived);
-    for (const id of inbox.takeUnreachable()) raft.reportUnreachable(id);
+    for (const id of inbox.takeUnreachable()) {
+      raft.reportUnreachable(id);
+      if (id === raft.leader) proposals.onConnectionLost();
+    }
     for (const id of inbox.takeGone()) raft.reportGone(id);
     for (let count = 1;; count++) {
       const message = inbox.next();

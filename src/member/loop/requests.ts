@@ -7,6 +7,7 @@ import { encodeRaftRequest, encodeRequester, RaftOperation } from "../../transpo
 import type { Leadership } from "../leadership/mod.ts";
 import type { Capacity } from "../space/mod.ts";
 import {
+  type Caller,
   isPatient,
   type Patience,
   type PendingProposals,
@@ -16,6 +17,11 @@ import {
   type RequestIds,
   type Settle,
 } from "../core/mod.ts";
+
+/** Committed entries that wait to be applied; with more, new proposals are rejected with "too many requests" (as etcd). */
+const UNAPPLIED_ENTRIES_MAX = 5000;
+/** Bytes of proposals that a member keeps outside its log; beyond it new ones are rejected with "too many requests". */
+export const PROPOSALS_SIZE_MAX = 256 * 1024 * 1024;
 
 const KEY_WRITES: readonly number[] = [RaftOperation.PUT, RaftOperation.DELETE_RANGE, RaftOperation.TXN];
 
@@ -30,6 +36,7 @@ export interface RequestsParts {
   readonly capacity: Capacity;
   /** The request timeout. See `expire`. */
   readonly timeoutMs: number;
+  readonly electionTimeoutMs: number;
   /** See Proposer.addAsLeader. */
   readonly addAsLeader: (data: Uint8Array) => void;
   /** Asks for a turn. */
@@ -39,8 +46,10 @@ export interface RequestsParts {
 /** Writes and linearizable reads, of clients and of this member's own duties. */
 export class Requests {
   readonly #parts: RequestsParts;
-  /** The last term in which this member had a leader. */
-  #termWithLeader = 0;
+  /** When `expire` last ended waits. */
+  #expiredMs = Infinity;
+  /** After a pause of the process: the time until which no wait ends. */
+  #graceEndMs: number | undefined;
   /** The applied index, and the tick at which it was first seen. */
   #applied = { index: 0, sinceMs: 0 };
 
@@ -56,6 +65,7 @@ export class Requests {
     reservation?: Reservation,
     requester?: Requester,
     call?: Patience,
+    caller?: Caller,
   ): void => {
     const { clock, raft, replica, proposals, capacity, wake } = this.#parts;
     if (replica.keyspace.store.revision >= REVISION_MAX && KEY_WRITES.includes(operation)) {
@@ -63,8 +73,12 @@ export class Requests {
     }
     const refusal = capacity.admitWrite(operation, body);
     if (refusal !== undefined) return settle(undefined, refusal);
-    const unapplied = raft.commitIndex - replica.appliedIndex;
-    proposals.add(operation, body, unapplied, clock.monotonicMs(), settle, reservation, requester, call);
+    // A leader's proposals share their bytes with its log once they are appended.
+    const keptSize = raft.role === "leader" ? proposals.queuedSize : proposals.pendingSize;
+    if (raft.commitIndex - replica.appliedIndex > UNAPPLIED_ENTRIES_MAX || keptSize > PROPOSALS_SIZE_MAX) {
+      return settle(undefined, "too_many_requests");
+    }
+    proposals.add(operation, body, clock.monotonicMs(), settle, reservation, requester, call, caller);
     wake();
   };
 
@@ -104,16 +118,22 @@ export class Requests {
   expire(nowMs: number): void {
     const { raft, replica: { appliedIndex }, proposals, reads, leadership, timeoutMs } = this.#parts;
     if (appliedIndex !== this.#applied.index) this.#applied = { index: appliedIndex, sinceMs: nowMs };
+    if (this.#isRecovering(nowMs)) return;
     const hasLeader = raft.leader !== NO_MEMBER;
-    if (hasLeader && raft.term !== this.#termWithLeader) {
-      this.#termWithLeader = raft.term;
-      // Only a login is safe to repeat.
-      proposals.abandon(RaftOperation.AUTHENTICATE);
-    }
     const backlog = hasLeader ? { appliedIndex, lastIndex: raft.log.lastIndex } : undefined;
     proposals.expire(nowMs, timeoutMs, leadership.whyTimedOut, backlog);
     const isAdvancing = hasLeader && nowMs - this.#applied.sinceMs < timeoutMs;
     reads.expire(nowMs, timeoutMs, (call) => isAdvancing && isPatient(call));
+  }
+
+  /** A process that was paused gets one election timeout to find the leader and catch up, before its overdue calls fail. */
+  #isRecovering(nowMs: number): boolean {
+    const { electionTimeoutMs } = this.#parts;
+    if (nowMs - this.#expiredMs > electionTimeoutMs) this.#graceEndMs ??= nowMs + electionTimeoutMs;
+    if (this.#graceEndMs !== undefined && nowMs < this.#graceEndMs) return true;
+    this.#expiredMs = nowMs;
+    this.#graceEndMs = undefined;
+    return false;
   }
 
   stop(): void {

@@ -82,6 +82,11 @@ export function ownMetrics(member: Member, budget: Budget): Metric[] {
       "Number of leadership transfers caused by a stalled disk.",
       statistics.diskHandOverCount,
     ),
+    counter(
+      "keelson_proposals_repeated_total",
+      "Number of times that this member proposed a write again, after a failover or a change of users or roles.",
+      statistics.repeatedProposalCount,
+    ),
     gauge(
       "keelson_forked_peers",
       "Number of reachable peers whose logs have forked from this member's.",

@@ -43,7 +43,7 @@ export const HOLES: readonly Hole[] = [
 
   // Reads.
   hole("range", READS, "auth.checkRead(user, request.key, request.rangeEnd)"),
-  hole("transaction that only reads", READS, 'checkAccess(keyspace, { kind: "txn", txn: request }, user)'),
+  hole("transaction that only reads", READS, 'checkAccess(keyspace, { kind: "txn", txn }, user)'),
   hole("renewal", LEASES, "yield* leaseAccess(keyspace, requester, id)"),
   hole("list of leases", LEASES, 'yield* leaseAccess(keyspace, requester, listing.id(i), "read")'),
   hole("keys that LeaseTimeToLive shows", LEASES, "this.#checkKeys(caller, keys)"),

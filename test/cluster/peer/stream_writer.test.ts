@@ -28,6 +28,7 @@ test("each stream can be read from its own beginning", () => {
   const context = {
     clock: { every: () => ({ cancel() {} }) },
     log: silentLogger,
+    handler: { reportUnreachable() {} },
     identity: { id: LOCAL },
     writer: new WireWriter(),
     readTimeoutMs: 5000,
@@ -37,8 +38,14 @@ test("each stream can be read from its own beginning", () => {
   /** The indexes that the reader of a new stream is given. */
   const sendOnNewStream = (...indexes: number[]): number[] => {
     const sent: Uint8Array[] = [];
-    const exchange = { pendingSize: 0, onAbort() {}, end() {}, write: (bytes: Uint8Array) => sent.push(bytes.slice()) };
-    writer.attach(exchange as unknown as HttpExchange, undefined);
+    const exchange = {
+      headers: [],
+      pendingSize: 0,
+      onAbort() {},
+      end() {},
+      write: (bytes: Uint8Array) => sent.push(bytes.slice()),
+    };
+    writer.attach(exchange as unknown as HttpExchange);
     for (const index of indexes) writer.send(append(index));
     const read: number[] = [];
     const decoder = APPEND_STREAM.decoder(REMOTE, LOCAL, ({ index }) => read.push(index + 1));

@@ -370,6 +370,32 @@ describe("a leader", () => {
   });
 });
 
+describe("a fenced proposal", () => {
+  const fenced = (term: number) => message(MessageType.PROPOSAL, 3n, term, { entries: [entry(0, 0)] });
+  const follower = () => {
+    const raft = member([2]);
+    raft.step(message(MessageType.HEARTBEAT, 2n, 2));
+    settle(raft);
+    return raft;
+  };
+
+  test("carries its term, and shares no message with one that has no fence", () => {
+    const raft = follower();
+    for (const fence of [2, 2, 0]) raft.propose(utf8("put"), EntryType.NORMAL, fence);
+    expect(settle(raft).map(({ term, entries }) => [term, entries.length])).toEqual([[2, 2], [0, 1]]);
+  });
+
+  test("is not made in another term", () => {
+    expect(follower().propose(utf8("put"), EntryType.NORMAL, 1)).toBe(false);
+  });
+
+  test.each([1, 2])("of term %d is not passed on by a follower in term 2", (term) => {
+    const raft = follower();
+    raft.step(fenced(term));
+    expect(settle(raft)).toEqual([]);
+  });
+});
+
 describe("what is not for raft", () => {
   test("local messages from elsewhere and answers of strangers are told apart", () => {
     const raft = member([]);

@@ -75,6 +75,7 @@ test("a start that fails while others are asked for their hashes leaves nothing 
     send() {},
     activeSinceMs: () => undefined,
     versionOf: () => undefined,
+    honorsFences: () => false,
   };
   const failure = cluster.wait(cluster.begin(machine, { transport }).catch((error) => error));
   expect(await failure).toBeInstanceOf(MemberRemovedError);

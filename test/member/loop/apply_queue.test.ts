@@ -31,6 +31,7 @@ function queueOf(parts: Partial<ApplyQueueParts>): ApplyQueue {
   const all: Partial<ApplyQueueParts> = {
     raft: { applied() {} } as unknown as ApplyQueueParts["raft"],
     replica: { phase: "whole", advance() {} } as unknown as Replica,
+    proposals: { onTermApplied() {} } as unknown as ApplyQueueParts["proposals"],
     timeline: new EntryTimeline(systemClock, { startMs: 0 }),
     isCommitDurable: () => true,
     applyConfChange() {},

@@ -72,7 +72,7 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
     "let isSent",
     "if (message.type === MessageType.PROPOSAL) this.last = message; let isSent",
   ],
-  ["send-proposal-again", "peer", "(exchange, version);", "(exchange, version); if (this.last) this.send(this.last);"],
+  ["send-proposal-again", "peer", "attach(exchange);", "attach(exchange); if (this.last) this.send(this.last);"],
   ["believe-any-sender", "peer/identity", "return from === sender ||", "return from !== 0n ||"],
   ["serve-any-cluster", "peer/identity", "=== idText(identity.clusterId) ?", "!== undefined ?"],
   [

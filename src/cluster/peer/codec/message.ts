@@ -54,7 +54,7 @@ const TRAVELLING: ReadonlySet<MessageType> = new Set([
   MessageType.PRE_VOTE_RESPONSE,
 ]);
 
-/** Messages that members send outside of any term. */
+/** Messages that members may send outside of any term. */
 const TERMLESS: ReadonlySet<MessageType> = new Set([MessageType.PROPOSAL, MessageType.READ_INDEX]);
 
 /** Most bytes before the entries: six numbers of up to ten bytes with their tags. */

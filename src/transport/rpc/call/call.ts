@@ -85,6 +85,8 @@ export interface Call {
   /** When its handler was called, on the same clock, if the transport has read it anyway: a reading is 2 % of a get. */
   readonly startMs?: number;
   readonly part?: RequestPart;
+  /** The client's call for which this process makes this one. It may close first, and does not cancel this call. */
+  readonly origin?: Pick<Call, "isClosed">;
   /** Memory held for the call counts here: the share of the client's connection. */
   readonly budget: MemoryBudget;
   /** True once the call got its response, cancelled, timed out or its connection went away. Replies to it are then dropped. */

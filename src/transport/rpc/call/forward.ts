@@ -34,6 +34,9 @@ abstract class ForwardedCall<Target extends Call> implements Call {
   get part(): RequestPart | undefined {
     return this.target.part;
   }
+  get origin(): Call["origin"] {
+    return this.target.origin;
+  }
   get budget(): MemoryBudget {
     return this.target.budget;
   }

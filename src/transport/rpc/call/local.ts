@@ -58,6 +58,7 @@ export interface LocalCallOptions {
   /** Memory held for the call counts here. Default: nowhere, for calls made by this process itself. */
   readonly budget?: MemoryBudget;
   readonly part?: RequestPart;
+  readonly origin?: Call["origin"];
 }
 
 const UNBOUNDED: MemoryBudget = { tryReserve: () => true, release() {} };
@@ -118,6 +119,7 @@ abstract class LocalCall implements Call {
   readonly deadlineMs: number;
   readonly budget: MemoryBudget;
   readonly part: RequestPart | undefined;
+  readonly origin: Call["origin"];
   protected readonly metrics: CallMetrics;
   readonly #begun: number;
   #isClosed = false;
@@ -134,6 +136,7 @@ abstract class LocalCall implements Call {
     this.deadlineMs = options.deadlineMs ?? Infinity;
     this.budget = options.budget ?? UNBOUNDED;
     this.part = options.part;
+    this.origin = options.origin;
   }
 
   get isClosed(): boolean {

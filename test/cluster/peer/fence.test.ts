@@ -1,0 +1,42 @@
+import { expect, test } from "bun:test";
+import { MessageType } from "../../../src/cluster/raft/mod.ts";
+import { entry, Machine, message, requestHead, World } from "./world.ts";
+
+const proposal = (from: bigint, to: bigint, term: number) =>
+  message(MessageType.PROPOSAL, from, to, { term, entries: [entry(0, `put with fence ${term}`)] });
+
+test("members learn from their streams that they honor fences, and remember it while a peer is down", async () => {
+  const world = new World();
+  const { a, b } = await world.pair();
+  a.transport.send([proposal(a.id, b.id, 7)]);
+  await world.clock.advance(50);
+  expect(b.handler.messages).toEqual([proposal(a.id, b.id, 7)]);
+  await world.wait(b.transport.stop());
+  await world.clock.advance(1000);
+  expect([a.transport.activeSinceMs(b.id), a.transport.honorsFences(b.id)]).toEqual([undefined, true]);
+});
+
+test("without a stream, a fenced proposal is posted", async () => {
+  const world = new World();
+  const a = new Machine(world, "a", 0xan).start(), b = new Machine(world, "b", 0xbn).start();
+  a.know(b).transport.send([proposal(a.id, b.id, 7)]);
+  await world.clock.advance(50);
+  expect(b.handler.messages).toEqual([proposal(a.id, b.id, 7)]);
+});
+
+test("a peer that returns as another program gets no fenced proposal on its stream or at /raft", async () => {
+  const world = new World();
+  const { a, b } = await world.pair();
+  await world.wait(b.transport.stop());
+  const paths: string[] = [];
+  const etcd = world.impostor("etcd", (exchange) => {
+    if (exchange.method === "POST") paths.push(exchange.path);
+    exchange.respond(404, []);
+    exchange.end();
+  });
+  a.transport.updatePeer(b.id, [etcd.url]);
+  const streamed = world.exchange(etcd.host, a, requestHead("GET /raft/stream/message/b", b.id, { "X-Raft-To": "a" }));
+  world.clock.after(500, () => a.transport.send([proposal(a.id, b.id, 7), proposal(a.id, b.id, 0)]));
+  expect((await streamed).match(/put with fence \d/g)).toEqual(["put with fence 0"]);
+  expect([paths, a.transport.honorsFences(b.id)]).toEqual([["/raft/fenced"], false]);
+});

@@ -1,0 +1,213 @@
+/** A member proposes a write again if it knows that the write had no effect, and only then. */
+import { afterEach, beforeEach, describe, expect, test } from "bun:test";
+import { utf8, utf8Text } from "../../src/base/bytes.ts";
+import { type Message, MessageType } from "../../src/cluster/raft/mod.ts";
+import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
+import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
+import { Lock } from "../../src/gen/v3lockpb/lock_pb.ts";
+import { PROPOSALS_SIZE_MAX } from "../../src/member/loop/requests.ts";
+import { ANONYMOUS } from "../../src/member/mod.ts";
+import { RaftOperation } from "../../src/transport/wire/mod.ts";
+import { Cluster, type ClusterMember } from "../harness/cluster.ts";
+import { ClusterClient } from "../harness/cluster_client.ts";
+import { enableAccess } from "../harness/users.ts";
+import { put, untilEqual } from "./cluster_support.ts";
+
+const { APPEND, PROPOSAL, TIMEOUT_NOW } = MessageType;
+const UNKNOWN = "14 etcdserver: request timed out, possibly due to previous leader failure";
+
+let cluster: Cluster, leader: ClusterMember, follower: ClusterMember, third: ClusterMember, client: ClusterClient;
+
+beforeEach(async () => {
+  cluster = await Cluster.start(3, { snapshotCatchUpEntries: 10, snapshotCount: 20, checkpointLogSize: 1024 });
+  leader = await cluster.untilLeader();
+  [follower, third] = cluster.others(leader);
+  client = new ClusterClient(cluster, follower);
+});
+afterEach(() => cluster.stopAll());
+
+const write = (key: string, through = client) => through.begin(KV.method.put, { key: utf8(key) });
+const results = (...calls: { result: Promise<string> }[]) =>
+  cluster.wait(Promise.all(calls.map(({ result }) => result)));
+const moveLeader = (from: ClusterMember, to: ClusterMember) =>
+  cluster.clockUntilSettled((settle) => from.running.moveLeader(to.running.id, settle));
+
+/** The key of each revision, as the follower has applied them. */
+function history(): string[] {
+  const { store } = follower.running.keyspace, keys: string[] = [];
+  for (let row = store.rowAtOrAfter(1); row < store.endRow; row++) keys.push(utf8Text(store.key(row)));
+  return keys;
+}
+
+/** Takes matching messages out of the network until the result is called, which returns them. */
+function intercept(matches: (message: Message) => boolean): () => Message[] {
+  const taken: Message[] = [];
+  cluster.network.filter = (message) => !matches(message) || !taken.push(message);
+  return () => (cluster.network.filter = () => true, taken);
+}
+
+function deliver(messages: readonly Message[]): void {
+  for (const message of messages) cluster.network.endpoints.get(message.to)!.handler.receive(message);
+}
+
+describe("after a failover", () => {
+  test("lost writes are applied once, in their order and before newer ones", async () => {
+    cluster.isolate(leader);
+    const lost = [write("a"), write("b")];
+    const { raftTerm } = follower.running;
+    await cluster.until(() => follower.running.raftTerm > raftTerm);
+    expect(await results(...lost, write("c"))).toEqual(["done", "done", "done"]);
+    expect([history(), follower.running.statistics.repeatedProposalCount]).toEqual([["a", "b", "c"], 2]);
+  });
+
+  test("a write that the successor has committed is not repeated", async () => {
+    intercept(({ type }) => type === MessageType.APPEND_RESPONSE);
+    const call = write("a");
+    await cluster.clock.advance(20);
+    cluster.isolate(leader);
+    cluster.network.filter = () => true;
+    expect([await results(call), history()]).toEqual([["done"], ["a"]]);
+    expect(follower.running.statistics.repeatedProposalCount).toBe(0);
+  });
+
+  test("a former leader repeats the writes that were removed from its log", async () => {
+    cluster.isolate(leader);
+    const call = write("a", new ClusterClient(cluster, leader));
+    await cluster.untilLeader((machine) => machine !== leader);
+    cluster.network.heal();
+    expect(await results(call)).toEqual(["done"]);
+    await untilEqual(cluster);
+    expect(history()).toEqual(["a"]);
+  });
+
+  test.each(["follows", "leads again"])("a late first attempt is dropped by a member that %s", async (role) => {
+    const release = intercept(({ type }) => type === PROPOSAL);
+    const call = write("a");
+    await cluster.clock.advance(20);
+    const late = release();
+    await moveLeader(leader, third);
+    if (role === "leads again") await moveLeader(third, leader);
+    deliver(late);
+    await cluster.clock.advance(500);
+    expect([late.length, await results(call), history()]).toEqual([1, ["done"], ["a"]]);
+  });
+
+  test("a write whose caller has gone is not repeated, nor the first step of its Lock call", async () => {
+    cluster.isolate(leader);
+    const calls = [write("a"), client.begin(Lock.method.unlock, { key: utf8("b") })];
+    await cluster.clock.advance(20);
+    expect(follower.running.statistics.repeatedProposalCount).toBe(0);
+    for (const { cancel } of calls) cancel();
+    await cluster.untilLeader((machine) => machine !== leader);
+    expect([await results(write("c")), history()]).toEqual([["done"], ["c"]]);
+    expect(follower.running.statistics.repeatedProposalCount).toBe(0);
+  });
+
+  test("a write that was given to etcd or an earlier release has no fence, and is not repeated", async () => {
+    cluster.network.withoutFences.add(leader.running.id);
+    const release = intercept(({ type }) => type === PROPOSAL);
+    const call = write("a");
+    await cluster.clock.advance(20);
+    const late = release();
+    await moveLeader(leader, third);
+    await cluster.clock.advance(500);
+    deliver(late);
+    expect([late[0].term, await results(call), history()]).toEqual([0, ["done"], ["a"]]);
+    expect(follower.running.statistics.repeatedProposalCount).toBe(0);
+  });
+
+  test("a write that may be in a snapshot has an unknown outcome, without a wait for the timeout", async () => {
+    const release = intercept(({ to, type }) => to === follower.running.id && type !== MessageType.HEARTBEAT);
+    const call = write("a"), beganMs = cluster.clock.nowMs;
+    await cluster.clock.advance(20);
+    await moveLeader(leader, third);
+    for (let i = 0; i < 200; i++) await put(cluster, third, "other", "value");
+    release();
+    expect([await results(call), cluster.network.snapshotCount]).toEqual([[UNKNOWN], 1]);
+    expect(cluster.clock.nowMs - beganMs).toBeLessThan(5000);
+    expect(history().filter((key) => key === "a")).toEqual(["a"]);
+  });
+
+  test("a write that a broken connection has lost is not applied behind a later one", async () => {
+    cluster.network.cut(follower.running.id, leader.running.id);
+    const lost = write("a");
+    await cluster.clock.advance(20);
+    cluster.network.heal();
+    await cluster.clock.advance(20);
+    await results(write("b"));
+    await moveLeader(leader, third);
+    expect([await results(lost), history()]).toEqual([[UNKNOWN], ["b"]]);
+  });
+});
+
+describe("a write that waits for a leadership transfer", () => {
+  test.each(["fenced", "unfenced"])("is applied once after the transfer if it is %s", async (kind) => {
+    if (kind === "unfenced") cluster.network.withoutFences.add(leader.running.id);
+    const release = intercept(({ type }) => type === TIMEOUT_NOW);
+    leader.running.moveLeader(third.running.id, () => {});
+    const call = write("a");
+    await cluster.clock.advance(50);
+    deliver(release());
+    await cluster.clock.advance(500);
+    expect([await results(call), history(), cluster.leader()]).toEqual([["done"], ["a"], third]);
+  });
+
+  test("is appended in its place if the transfer is aborted", async () => {
+    intercept(({ type }) => type === TIMEOUT_NOW);
+    leader.running.moveLeader(third.running.id, () => {});
+    const calls = [], keys = Array.from({ length: 1200 }, (_, i) => `${i}`);
+    for (const key of keys) {
+      calls.push(write(key));
+      await cluster.clock.advance(1);
+    }
+    expect([new Set(await results(...calls)), history(), cluster.leader()]).toEqual([new Set(["done"]), keys, leader]);
+  });
+});
+
+describe("after a change of users or roles", () => {
+  let root: ClusterClient;
+
+  beforeEach(async () => {
+    root = new ClusterClient(cluster, leader);
+    await enableAccess(root as never, { ann: ["rw a-z"] });
+    root.token = (await root.call(Auth.method.authenticate, { name: "root", password: "root" })).token;
+    client.token = (await client.call(Auth.method.authenticate, { name: "ann", password: "ann" })).token;
+  });
+
+  /** The follower proposes "a" and "b" before it learns of the change, and "c" before it learns of their fate. */
+  async function writeDuring(change: () => Promise<unknown>): Promise<string[]> {
+    const release = intercept(({ type }) => type === PROPOSAL);
+    const calls = [write("a"), write("b")];
+    await change();
+    await untilEqual(cluster);
+    calls.push(write("c"));
+    await cluster.clock.advance(20);
+    deliver(release());
+    return await results(...calls);
+  }
+
+  test("writes of other users succeed, in their order", async () => {
+    expect(await writeDuring(() => root.call(Auth.method.roleAdd, { name: "new" }))).toEqual(["done", "done", "done"]);
+    expect([history(), follower.running.statistics.repeatedProposalCount]).toEqual([["a", "b", "c"], 2]);
+  });
+
+  test("a user who has lost the permission is refused", async () => {
+    const errors = await writeDuring(() => root.call(Auth.method.userRevokeRole, { name: "ann", role: "ann" }));
+    expect([new Set(errors), history()]).toEqual([new Set(["7 etcdserver: permission denied"]), []]);
+  });
+
+  test("a token of the old password is refused", async () => {
+    const errors = await writeDuring(() => root.call(Auth.method.userChangePassword, { name: "ann", password: "new" }));
+    expect([new Set(errors), history()]).toEqual([new Set(["16 etcdserver: invalid auth token"]), []]);
+  });
+});
+
+test("the bytes that a follower keeps of forwarded writes are limited", async () => {
+  intercept(({ type }) => type === PROPOSAL || type === APPEND);
+  const body = new Uint8Array(2 ** 20), errors: unknown[] = [];
+  for (let size = 0; size <= PROPOSALS_SIZE_MAX; size += body.length) {
+    follower.running.facade.propose(ANONYMOUS, RaftOperation.PUT, body, (_, error) => errors.push(error));
+    await cluster.clock.advance(1);
+  }
+  expect(errors).toEqual(["too_many_requests"]);
+});
