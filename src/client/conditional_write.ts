@@ -59,6 +59,17 @@ export function conditionalWrite(
   writes: readonly KeyWrite[],
   policy: LeasePolicy,
 ): { compare: Init<Compare>[]; success: Init<RequestOp>[] } {
+  for (const { current, value, lease } of writes) {
+    const own = current?.lease ?? 0n, wanted = value === undefined ? 0n : lease ?? own;
+    assert(judgeLease(own, wanted, true, policy) === "write", "a key changes its lease only on request");
+  }
+  return writeIfUnchanged(writes);
+}
+
+/** As `conditionalWrite` with `ANY_LEASE`, which refuses nothing. A page that uses only this leaves out the policies. */
+export function writeIfUnchanged(
+  writes: readonly KeyWrite[],
+): { compare: Init<Compare>[]; success: Init<RequestOp>[] } {
   return {
     compare: writes.map(({ key, current }) => ({
       key,
@@ -66,12 +77,10 @@ export function conditionalWrite(
       mod_revision: current?.mod_revision ?? 0n,
     })),
     success: writes.map(({ key, current, value, lease }) => {
-      const own = current?.lease ?? 0n, wanted = value === undefined ? 0n : lease ?? own;
-      assert(judgeLease(own, wanted, true, policy) === "write", "a key changes its lease only on request");
       if (value === undefined) return { request_delete_range: { key } };
       // Naming the lease would need permission for all its other keys.
       const keepsLease = current !== undefined && current.lease !== 0n && (lease ?? current.lease) === current.lease;
-      return { request_put: keepsLease ? { key, value, ignore_lease: true } : { key, value, lease: wanted } };
+      return { request_put: keepsLease ? { key, value, ignore_lease: true } : { key, value, lease: lease ?? 0n } };
     }),
   };
 }

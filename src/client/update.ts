@@ -3,7 +3,7 @@
 import { latin1 } from "../base/bytes.ts";
 import { wrongType } from "./arguments.ts";
 import type { Caller, CallOptions } from "./caller.ts";
-import { ANY_LEASE, conditionalWrite } from "./conditional_write.ts";
+import { writeIfUnchanged } from "./conditional_write.ts";
 import { Entry } from "./entry.ts";
 import { EtcdError } from "./error.ts";
 import { grantOnce } from "./lease.ts";
@@ -105,10 +105,7 @@ async function update(
       const result = await change(current && new Entry(current));
       if (result === SKIP || (result === DELETE && current === undefined)) return current && new Entry(current);
       const value = result === DELETE ? undefined : toBytes(result as Bytes, "value");
-      const { compare, success } = conditionalWrite(
-        [{ key, current, value, lease: value && await leaseId() }],
-        ANY_LEASE,
-      );
+      const { compare, success } = writeIfUnchanged([{ key, current, value, lease: value && await leaseId() }]);
       const request = { compare, success: [...success, { request_range: { key } }] };
       const { succeeded, responses } = await caller.call(KV.txn, request, options).catch((error: EtcdError) => {
         // Revoking the lease would delete the key, if the write was applied after all.
