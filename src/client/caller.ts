@@ -71,7 +71,8 @@ export class Caller {
   readonly #options: CallerOptions;
   readonly #endpoints: Endpoints;
   readonly #login: Login;
-  readonly #writes = new WriteOrder();
+  /** @internal */
+  readonly writes: WriteOrder = new WriteOrder();
   readonly watches: Watches;
   #ended: Promise<void> | undefined;
 
@@ -96,16 +97,21 @@ export class Caller {
     });
   }
 
-  /** Rejects with an EtcdError. `onUnknownOutcome` is called for each failed attempt that a server may yet execute. */
+  /**
+   * Rejects with an EtcdError. `onUnknownOutcome` is called for each failed attempt that a server may yet execute. A write
+   * is sent after all earlier ones, unless it has reserved a `turn`.
+   */
   async call<Request, Response>(
     method: Method<Request, Response>,
     request: Init<Request>,
     options: QueuedOptions = {},
     onUnknownOutcome?: () => void,
+    turn?: Turn,
   ): Promise<Response> {
     const bytes = this.#encode(method, request);
-    const { signal } = options, isWrite = !method.isRepeatable || WRITES.includes(method.path);
-    const need = needOf(method, request, options), turn = isWrite ? this.#writes.enter() : undefined;
+    const { signal } = options, need = needOf(method, request, options);
+    const isWrite = need !== "connection" || (method.isRepeatable && WRITES.includes(method.path));
+    if (isWrite) turn ??= this.writes.enter();
     let doubt: EtcdError | undefined;
     try {
       const response = await this.#attempt(need, turn, options, (transport, headers, patienceMs) => {
@@ -281,15 +287,16 @@ function writeFailure(error: EtcdError, signal: AbortSignal | undefined, doubt: 
   return new EtcdError(status, message, { cause: error, details, retryAfterMs, applied: "maybe" });
 }
 
+/** As in etcd, a member serves a transaction by itself if all its operations are serializable reads. That is a read too. */
 function needOf({ isRepeatable, path }: Method<unknown, unknown>, request: unknown, options: CallOptions): Need {
   if (isRepeatable) return "connection";
-  const isLocal = path === KV.txn.path ? isSerializable(request as Init<TxnRequest>) : LOCAL.test(path);
+  let isLocal = LOCAL.test(path);
+  if (path === KV.txn.path) {
+    const { success, failure } = request as Init<TxnRequest>, operations = [...success ?? [], ...failure ?? []];
+    isLocal = operations.every((operation) => operation.request_range?.serializable);
+    if (isLocal && operations.length > 0) return "connection";
+  }
   return isLocal || options.requiresLeader ? "response" : "quorum";
-}
-
-/** As in etcd, a member serves a transaction by itself if all its operations are serializable reads. */
-function isSerializable({ success, failure }: Init<TxnRequest>): boolean {
-  return [...success ?? [], ...failure ?? []].every((operation) => operation.request_range?.serializable);
 }
 
 function isCancellation({ code }: EtcdError): boolean {

@@ -201,14 +201,16 @@ export class Txn {
   async commit(options?: CallOptions): Promise<TxnResult> {
     CALL.check(options);
     const compare = [...this.#conditions], branches = [[...this.#then], [...this.#else]];
-    for (const { built } of branches.flat()) {
-      if (built !== undefined) await this.#caller.waitFor(built, options?.signal);
-    }
+    const caller = this.#caller, pending = branches.flat().flatMap(({ built }) => built ?? []);
+    const turn = pending.length > 0 ? await caller.writes.reserve(Promise.all(pending)) : undefined;
+    for (const built of turn ? [] : pending) await caller.waitFor(built, options?.signal);
     const [success, failure] = branches.map((parts) =>
       parts.flatMap((part) => Object.freeze(part.operations.requests))
     );
     const request = { compare, success, failure };
-    const { header, succeeded, responses } = await this.#caller.call(KV.txn, request, options);
+    const sent = caller.call(KV.txn, request, options, undefined, turn);
+    // A request that is too large fails before it uses its turn.
+    const { header, succeeded, responses } = await sent.finally(turn?.pass);
     return { succeeded, revision: Number(header?.revision ?? 0n), results: responses.map(resultOf) };
   }
 }

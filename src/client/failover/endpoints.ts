@@ -7,8 +7,9 @@ import type { Transport } from "../transport.ts";
 import { unlessAborted } from "../waiting.ts";
 import { attempt, type Attempts } from "./attempt.ts";
 import { ABANDONED, Connection, type Supervisor } from "./connection.ts";
-import { type Action, decide, isLate } from "./decide.ts";
+import { decide } from "./decide.ts";
 import { type Need, STEP_MS, type View, type WaitingCall } from "./facts.ts";
+import { type Action, isLate } from "./row.ts";
 
 /** Without a quorum, a member that refuses still serves serializable reads. A late one may be only far away. */
 const RANKS = { serving: 0, refusing: 1, late: 2, unreachable: 3 } as const;

@@ -19,7 +19,7 @@ export const MARGIN = 4;
 
 /**
  * What a call needs before it is sent. A repeatable one can move later, so any "connection" will do. The others need a
- * member with a "quorum", or only a "response" if a member without one would serve or refuse them at once.
+ * member with a "quorum", or only a "response" if a member without one would serve or refuse them at once. A silent one does neither.
  */
 export type Need = "connection" | "response" | "quorum";
 
@@ -88,6 +88,8 @@ export interface Link {
   /** Grows while a probe may only be waiting behind other requests and responses. */
   readonly readCount: number;
 }
+
+export type Suspect = Link & { readonly suspicion: Suspicion };
 
 export interface View<Own extends Link = Link> {
   readonly nowMs: number;

@@ -8,8 +8,11 @@
  * 3. No call waits that the member could serve or refuse at once, with one exception. A write that reaches a silent member can
  *    neither complete nor be repeated, so it may wait for one probe on a quiet connection that gets no heartbeats.
  *    Reads wait with it, so that the program sees the same order as without the probe.
+ * 4. Whatever its options, a write goes to a member that is suspected of silence only after two elections have brought no
+ *    other. A page with one URL cannot choose, and is exempt.
  *
- * Read in this order: facts, decide, patience, probe, hedged_call, connection, write_order, attempt, endpoints.
+ * Read in this order: facts, decide, row, call_rows, connection_rows, patience, probe, hedged_call, connection,
+ * write_order, attempt, endpoints.
  */
 
 export { ABANDONED } from "./connection.ts";

@@ -1,3 +1,9 @@
+/**
+ * How long a reserved turn keeps later writes waiting. It must end before any I/O, since the program's code may itself await
+ * a later write. A timer would never fire under a test's fake ones.
+ */
+const RESERVED_MICROTASKS_MAX = 1000;
+
 export interface Turn {
   /** Resolves once all earlier writes have been sent. Undefined: they have. */
   wait(): Promise<void> | undefined;
@@ -25,5 +31,14 @@ export class WriteOrder {
       },
       reclaim: () => void unsent.splice(unsent.findLastIndex(({ number }) => number < own.number) + 1, 0, own),
     };
+  }
+
+  /** Takes a turn for a write that the program's async code still builds. Undefined: that code has failed, or waits for I/O. */
+  async reserve(building: Promise<unknown>): Promise<Turn | undefined> {
+    const turn = this.enter();
+    let isBuilt = false;
+    building.then(() => isBuilt = true, () => {});
+    for (let count = 0; count < RESERVED_MICROTASKS_MAX && !isBuilt; count++) await undefined;
+    return isBuilt ? turn : void turn.pass();
   }
 }

@@ -191,7 +191,7 @@ const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
 const IN_PROGRAMS: readonly [name: string, ...Replacement][] = [
   ["leave-a-single-url-unsupervised", "endpoints", " || !!transports[0].another", ""],
   ["trust-probes-for-a-silent-watch", "watchers/watch_stream", "if (frequent_heartbeats)", "if (false)"],
-  ["prefer-a-member-that-refuses", "failover/decide", "(isSettled && responding)", "responding"],
+  ["prefer-a-member-that-refuses", "failover/call_rows", "isSettled && responding", "responding"],
   [
     "keep-a-lock-at-a-silent-member",
     "client/caller",
@@ -199,7 +199,7 @@ const IN_PROGRAMS: readonly [name: string, ...Replacement][] = [
     "isRepeatable && !turn ? patienceMs",
   ],
   ["keep-a-login-at-a-silent-member", "client/login", "undefined, patienceMs)", "undefined, undefined, true)"],
-  ["connect-again-too-late", "failover/decide", "=== 0 ? ELECTION_MS", "=== 0 ? 4 * ELECTION_MS"],
+  ["connect-again-too-late", "failover/connection_rows", "=== 0 ? ELECTION_MS", "=== 0 ? 4 * ELECTION_MS"],
 ];
 
 export function seededBugs(): SeededBug[] {
