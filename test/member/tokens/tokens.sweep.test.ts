@@ -7,73 +7,35 @@ import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { InternalAuthenticateRequestSchema } from "../../../src/gen/etcdserverpb/raft_internal_pb.ts";
 import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
-import { ANONYMOUS, type Member, type MemberOptions } from "../../../src/member/mod.ts";
+import { ANONYMOUS } from "../../../src/member/mod.ts";
 import { Code, RpcError } from "../../../src/transport/rpc/call/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
-import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
-import { ClusterClient } from "../../harness/cluster_client.ts";
+import type { ClusterClient } from "../../harness/cluster_client.ts";
 import { MEMBER_DEFAULTS } from "../../harness/member.ts";
 import { untilEqual } from "../cluster_support.ts";
+import {
+  asRoot,
+  at,
+  cluster,
+  expectEverywhere,
+  follower,
+  INVALID,
+  KEY,
+  kill,
+  leader,
+  logIn,
+  read,
+  start,
+  startStopped,
+  TTL_MS,
+  useLongerThanTtl,
+  VALID,
+} from "./support.ts";
 
-const TTL_MS = 12_000, KEY = utf8("a"), FILE = `${MEMBER_DEFAULTS.dataDirectory}/member/tokens`;
-const VALID = "none", INVALID = "16 etcdserver: invalid auth token";
-
-let cluster: Cluster, leader: ClusterMember, follower: ClusterMember;
-const clients = new WeakMap<Member, ClusterClient>();
+const FILE = `${MEMBER_DEFAULTS.dataDirectory}/member/tokens`;
+const SHORT_LOG = { snapshotCatchUpEntries: 1 };
 
 afterEach(() => cluster.stopAll());
-
-function at(machine: ClusterMember, token?: string): ClusterClient {
-  const client = clients.get(machine.running) ?? new ClusterClient(cluster, machine);
-  clients.set(machine.running, client);
-  client.token = token;
-  return client;
-}
-
-const logIn = async (name = "ann") => (await at(leader).call(Auth.method.authenticate, { name, password: name })).token;
-const asRoot = async () => at(leader, await logIn("root"));
-const read = (machine: ClusterMember, token: string) =>
-  at(machine, token).errorOf(KV.method.range, { key: KEY, serializable: true });
-
-async function expectEverywhere(token: string, result: string): Promise<void> {
-  for (const one of cluster.machines) expect([one.name, await read(one, token)]).toEqual([one.name, result]);
-}
-
-/** Returns a token of ann. */
-async function start(count = 3, options: Partial<MemberOptions> = {}): Promise<string> {
-  cluster = await Cluster.start(count, { tokenTtlMs: TTL_MS, ...options });
-  leader = await cluster.untilLeader();
-  [follower] = cluster.others(leader);
-  for (const name of ["root", "ann"]) {
-    await at(leader).call(Auth.method.userAdd, { name, password: name });
-    await at(leader).call(Auth.method.userGrantRole, { user: name, role: "root" });
-  }
-  await at(leader).call(Auth.method.authEnable);
-  return await logIn();
-}
-
-async function useLongerThanTtl(machine: ClusterMember, token: string): Promise<void> {
-  for (let i = 0; i < 5; i++) {
-    expect(await read(machine, token)).toBe(VALID);
-    await cluster.clock.advance(TTL_MS / 4);
-  }
-}
-
-/** As `kill -9`: the disk keeps what was not synced. */
-function kill(machine: ClusterMember): void {
-  const disk = machine.disk.kill({ seed: 1 });
-  cluster.network.endpoints.delete(machine.running.id);
-  machine.running.stop().catch(() => {});
-  Object.assign(machine, { disk, member: undefined });
-}
-
-async function startStopped(options: Partial<MemberOptions> = {}): Promise<void> {
-  await cluster.wait(Promise.all(cluster.machines.map((one) => one.member ?? cluster.begin(one, options))));
-  await cluster.ready();
-  leader = await cluster.untilLeader();
-}
-
-const SHORT_LOG = { snapshotCatchUpEntries: 1 };
 
 /** Makes the leader send a snapshot to a member that is absent now. */
 async function outrunLog(): Promise<void> {
