@@ -14,6 +14,7 @@ import { ConversionRoom, gzipPieces, gzipWithSize, messagePieces } from "../../.
 import { sharedPieces } from "../../../../src/http/call/shared_pieces.ts";
 import { Budget, Reservation } from "../../../../src/transport/admission/mod.ts";
 import { type MessageBody, pathOf } from "../../../../src/transport/rpc/call/mod.ts";
+import { RING_SIZE } from "../../../harness/relay.ts";
 import { until } from "../../../harness/until.ts";
 import { RawConnection, startDoors } from "../../support.ts";
 
@@ -126,10 +127,12 @@ describe.each(FORMS)("%s as %s", (_, type, method) => {
     body = bodyWith(method, randomBytes(6_000_000));
     const stream = open("gzip").on("error", () => {});
     await until(() => stream.read(1000) !== null);
-    expect(body.position).toBeLessThan(body.size);
-    // A front thread also holds two pieces of its relay.
-    expect(server.budget.used).toBeLessThan(body.size / 2);
+    const { position } = body, { used } = server.budget;
     stream.destroy();
+    expect(position).toBeLessThan(body.size);
+    // Unary protobuf is compressed up to 1 MiB ahead, and a front thread also holds two pieces of its relay.
+    const aheadSize = method === range && !isJson ? 1 << 20 : 0;
+    expect(used).toBeLessThan(RING_SIZE === undefined ? aheadSize + (1 << 20) : body.size / 2);
     await until(() => body.closeCount === 1 && server.budget.used < 20_000);
   });
 });
