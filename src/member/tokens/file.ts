@@ -4,6 +4,7 @@
  * It is a cache. Appends are not synced, and a damaged page is skipped. What it lacks comes from the WAL or from a peer, or
  * else the client logs in again.
  */
+import { assert } from "../../base/assert.ts";
 import type { Incarnation } from "../../cluster/membership/mod.ts";
 import { readSmallFile, writeAtomically } from "../../io/atomic_file.ts";
 import { DiskError, type File } from "../../io/disk.ts";
@@ -79,6 +80,7 @@ export class TokenFile {
   }
 
   #begin(): void {
+    assert(this.#writing === undefined, "the token file has one writer at a time");
     const canAppend = this.#rewritten !== undefined && this.#size < 2 * this.#rewritten.size + SLACK_SIZE;
     this.#writing = this.#attempt(() => canAppend ? this.#append() : this.#rewrite())
       .finally(() => this.#writing = undefined);

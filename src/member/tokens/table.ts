@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { base64, copyOfText, utf8 } from "../../base/bytes.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Crypto } from "../../io/crypto.ts";
@@ -126,6 +127,7 @@ export class TokenTable {
   /** Takes rows that were read at `readMs` or later, from a table whose TTL was `ttlMs`. The shorter TTL applies. */
   merge(rows: readonly SharedRow[], ttlMs: number, readMs: number): void {
     const nowMs = this.#clock.monotonicMs(), baseMs = readMs - Math.max(0, ttlMs - this.ttlMs);
+    assert(readMs <= nowMs, "a row gains no time on its way");
     for (const [digest, username, remainingMs, authRevision] of rows) {
       const row = this.#byDigest.get(digest), expiresMs = baseMs + Math.min(remainingMs, ttlMs);
       if (row === undefined) {
@@ -149,6 +151,7 @@ export class TokenTable {
     for (; next < this.endPosition && rows.length < ROWS_PER_READ; next++) {
       const row = this.#publications[next - this.#firstPosition];
       if (row.position !== next || row.isLocal || !this.#isValid(row, nowMs)) continue;
+      assert(row.digest !== row.token, "a row leaves the process without its token");
       rows.push([row.digest, row.username, Math.floor(row.expiresMs - nowMs), row.authRevision]);
     }
     return { rows, next, hasMore: next < this.endPosition };

@@ -1,4 +1,5 @@
 import { create, toBinary } from "@bufbuild/protobuf";
+import { assert } from "../../base/assert.ts";
 import { base64 } from "../../base/bytes.ts";
 import { hasServed } from "../../cluster/membership/mod.ts";
 import { AuthUserChangePasswordRequestSchema } from "../../gen/etcdserverpb/auth_pb.ts";
@@ -199,6 +200,7 @@ export class SimpleTokens {
     const { tasks } = this.#parts;
     this.#resumeWaiters();
     this.#isFetchingForWaiters = this.#waiterCount > 0;
+    assert(this.#isFetchingForWaiters === this.#waiters.size > 0, "peers are asked as long as a call waits for them");
     if (!this.#isFetchingForWaiters) return;
     tasks.run(() => this.#exchange.fetchChanges());
     tasks.after(AWAITED_INTERVAL_MS, () => this.#fetchForWaiters());

@@ -1,5 +1,6 @@
 /** One connection of a server: its requests one after the other, each completed before the next is looked at. */
 
+import { assert } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { ByteStream, ByteStreamListener } from "../../io/net.ts";
 import type { BudgetShare, ClientJob, Scheduler } from "../admission/mod.ts";
@@ -244,6 +245,7 @@ export class ServerConnection
 
   /** For the scheduler. */
   step(): "done" {
+    assert(this.#turn === "awaited", "a connection is granted only a turn that it awaits");
     this.#turn = "granted";
     this.#input.resume();
     return "done";
@@ -265,6 +267,7 @@ export class ServerConnection
   }
 
   #begin(head: RequestHead): void {
+    assert(this.#exchange === undefined, "a request is read only after the previous response");
     const { clock, rules, handler } = this.#server;
     const exchange = this.#exchange = new Http1Exchange(this, head);
     const body = this.#body = new BodyReader(head.framing, head.size, BODY_PIECE_SIZE_MAX);
@@ -413,6 +416,7 @@ export class ServerConnection
    */
   #finish(state: "closing" | "linger" = this.#isBetweenRequests ? "closing" : "linger"): void {
     if (this.#state !== "head" && this.#state !== "body" && this.#state !== "response") return;
+    assert(this.#exchange === undefined, "a connection does not end gracefully within a response");
     this.#state = state;
     this.#isPaused = false;
     this.#deadlineMs = Infinity;

@@ -41,9 +41,11 @@ test("a token in constant use is published ten times in a TTL", async () => {
   expect(table.read(0).rows).toHaveLength(1);
 });
 
-test("a peer's slightly later date of the same login is not published again", () => {
+test("a peer's slightly later date of the same login is not published again", async () => {
   logIn("a.1");
-  table.merge(table.read(0).rows, TTL_MS, clock.nowMs + 50);
+  const { rows } = table.read(0);
+  await clock.advance(50);
+  table.merge(rows, TTL_MS, clock.nowMs);
   table.publishRenewals(0);
   expect(table.endPosition).toBe(1);
 });
