@@ -67,6 +67,12 @@ export interface ClientServerOptions extends ClientAppParts {
 
 export type ClientAddress = Pick<Listener, "url" | "address" | "traffic" | "isSecure" | "allowsCleartext">;
 
+/**
+ * A stopping server keeps idle HTTP/1.1 connections open this long. A busy client may already have sent its next request, and
+ * could not tell from a reset whether its write was applied. It gets a response with `Connection: close` instead.
+ */
+const IDLE_AT_STOP_MS = 100;
+
 const STOPPED = new RpcError(Code.UNAVAILABLE, "etcdserver: server stopped");
 
 /** Has this thread log the memory that it refuses, and the unexpected exceptions of its calls. */
@@ -194,7 +200,7 @@ export class ClientServer {
     for (const listener of this.#listeners) listener.close();
     this.#early.close();
     this.#stop.abort(STOPPED);
-    await Promise.all([this.#http1?.stop(deadlineMs), this.#http2?.drain(deadlineMs)]);
+    await Promise.all([this.#http1?.stop(deadlineMs, IDLE_AT_STOP_MS), this.#http2?.drain(deadlineMs)]);
   }
 }
 

@@ -83,20 +83,24 @@ export class Http1Server implements ConnectionServer {
   }
 
   /**
-   * Ends idle connections at once, and the others when they have responded, or after `deadlineMs`. Resolves when all are
+   * Ends idle connections after `idleMs`, and the others when they have responded, or after `deadlineMs`. Resolves when all are
    * gone. Streams that come later are destroyed.
    */
-  async stop(deadlineMs: number): Promise<void> {
+  async stop(deadlineMs: number, idleMs = 0): Promise<void> {
     this.#isStopping = true;
-    for (const connection of this.#connections) connection.retire();
+    const retireAll = (): void => this.#connections.forEach((connection) => connection.retire());
+    if (idleMs === 0) retireAll();
+    else this.#connections.forEach((connection) => connection.endReuse());
     if (this.#connections.size === 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#whenEmpty = resolve;
     const timer = this.clock.after(deadlineMs, () => {
       for (const connection of this.#connections) connection.drop();
     });
+    const idleTimer = this.clock.after(idleMs, retireAll);
     await promise;
     timer.cancel();
+    idleTimer.cancel();
   }
 
   #sweep(): void {

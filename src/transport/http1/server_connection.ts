@@ -91,10 +91,15 @@ export class ServerConnection
     this.#stalls = new Stalls(nowMs);
   }
 
-  /** Ends the connection, at once or after the response at hand. */
-  retire(): void {
+  /** Makes the current or next response the last one. */
+  endReuse(): void {
     this.#isReusable = false;
     this.#lingerMs = SHORT_LINGER_MS;
+  }
+
+  /** Ends the connection, at once or after the response at hand. */
+  retire(): void {
+    this.endReuse();
     if (this.#exchange === undefined) this.#finish();
   }
 

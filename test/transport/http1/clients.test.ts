@@ -201,6 +201,17 @@ test("blocked streams keep no buffer each, and get their own bytes later", async
   expect(port.budget.used).toBe(0);
 });
 
+test("a stop that waits for idle connections serves one more request on each, and then ends the others", async () => {
+  const port = new ClientPort((exchange) => reply(exchange, "last")), [busy, idle] = [port.connect(), port.connect()];
+  void port.server.stop(700, 100);
+  await port.clock.advance(50);
+  busy.send(GET);
+  await port.clock.advance(10);
+  expect([busy.received, idle.closings]).toEqual([responseOf("last", "connection: close\r\n"), []]);
+  await port.clock.advance(50);
+  expect(idle.closings).toEqual(["end", "destroy"]);
+});
+
 describe("retire", () => {
   test("ends the chosen idle connections at once, and no others", async () => {
     const port = new ClientPort(echo), clients = [port.connect(), port.connect()];
