@@ -18,6 +18,7 @@
  * 8. A leader decides by its clock only in its own log: what it proposes for leases is never passed on to another leader.
  * 9. Data that is known to differ from the majority's is never disclosed: to no client, no backup, no member that asks for a hash
  *    or a database. It counts as right again only once it was compared with a majority of the others, and is durable.
+ * 10. A write is proposed again only if its earlier attempt is known to have had no effect, so none is applied twice.
  *
  * Absent: how messages travel (peer).
  *

@@ -1,12 +1,13 @@
 /** A member proposes a write again if it knows that the write had no effect, and only then. */
+import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import { type Message, MessageType } from "../../src/cluster/raft/mod.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
-import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
+import { KV, PutRequestSchema } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lock } from "../../src/gen/v3lockpb/lock_pb.ts";
 import { PROPOSALS_SIZE_MAX } from "../../src/member/loop/requests.ts";
-import { ANONYMOUS } from "../../src/member/mod.ts";
+import { ANONYMOUS, type Caller } from "../../src/member/mod.ts";
 import { RaftOperation } from "../../src/transport/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
@@ -14,12 +15,18 @@ import { enableAccess } from "../harness/users.ts";
 import { put, untilEqual } from "./cluster_support.ts";
 
 const { APPEND, PROPOSAL, TIMEOUT_NOW } = MessageType;
+const QUOTA = 1_000_000;
 const UNKNOWN = "14 etcdserver: request timed out, possibly due to previous leader failure";
 
 let cluster: Cluster, leader: ClusterMember, follower: ClusterMember, third: ClusterMember, client: ClusterClient;
 
 beforeEach(async () => {
-  cluster = await Cluster.start(3, { snapshotCatchUpEntries: 10, snapshotCount: 20, checkpointLogSize: 1024 });
+  cluster = await Cluster.start(3, {
+    snapshotCatchUpEntries: 10,
+    snapshotCount: 20,
+    checkpointLogSize: 1024,
+    quotaBackendBytes: QUOTA,
+  });
   leader = await cluster.untilLeader();
   [follower, third] = cluster.others(leader);
   client = new ClusterClient(cluster, follower);
@@ -31,6 +38,12 @@ const results = (...calls: { result: Promise<string> }[]) =>
   cluster.wait(Promise.all(calls.map(({ result }) => result)));
 const moveLeader = (from: ClusterMember, to: ClusterMember) =>
   cluster.clockUntilSettled((settle) => from.running.moveLeader(to.running.id, settle));
+
+/** Proposes a put at the follower, without the admission of the API. */
+function propose(caller: Caller, request: MessageInitShape<typeof PutRequestSchema>): Promise<unknown> {
+  const body = toBinary(PutRequestSchema, create(PutRequestSchema, request));
+  return new Promise((resolve) => follower.running.facade.propose(caller, RaftOperation.PUT, body, resolve));
+}
 
 /** The key of each revision, as the follower has applied them. */
 function history(): string[] {
@@ -128,6 +141,17 @@ describe("after a failover", () => {
     expect(history().filter((key) => key === "a")).toEqual(["a"]);
   });
 
+  test("an applied write whose caller still waits for the NOSPACE alarm is not repeated", async () => {
+    let proposalCount = 0;
+    intercept(({ type, from }) => type === PROPOSAL && from === follower.running.id && ++proposalCount === 2);
+    const outcome = propose(ANONYMOUS, { key: utf8("a"), value: new Uint8Array(QUOTA) });
+    await cluster.until(() => proposalCount === 2, 1000);
+    await moveLeader(leader, third);
+    expect(await cluster.wait(outcome, 1000)).toMatchObject({ error: "no_space" });
+    await untilEqual(cluster);
+    expect(history()).toEqual(["a"]);
+  });
+
   test("a write that a broken connection has lost is not applied behind a later one", async () => {
     cluster.network.cut(follower.running.id, leader.running.id);
     const lost = write("a");
@@ -196,10 +220,26 @@ describe("after a change of users or roles", () => {
     expect([new Set(errors), history()]).toEqual([new Set(["7 etcdserver: permission denied"]), []]);
   });
 
+  test("a JWT is not identified again", async () => {
+    const release = intercept(({ type }) => type === PROPOSAL);
+    const claims = follower.running.keyspace.auth.requesterOf("ann");
+    const outcome = propose({ proof: "jwt", credential: claims, identify: () => claims }, { key: utf8("a") });
+    await root.call(Auth.method.roleAdd, { name: "new" });
+    deliver(release());
+    expect(await cluster.wait(outcome)).toMatchObject({ error: "auth_old_revision" });
+    expect(follower.running.statistics.repeatedProposalCount).toBe(0);
+  });
+
   test("a token of the old password is refused", async () => {
     const errors = await writeDuring(() => root.call(Auth.method.userChangePassword, { name: "ann", password: "new" }));
     expect([new Set(errors), history()]).toEqual([new Set(["16 etcdserver: invalid auth token"]), []]);
   });
+});
+
+test("a process that was paused for longer than the request timeout completes its writes", async () => {
+  const call = write("a");
+  await cluster.clock.pass(10_000);
+  expect([await results(call), history()]).toEqual([["done"], ["a"]]);
 });
 
 test("the bytes that a follower keeps of forwarded writes are limited", async () => {

@@ -1,7 +1,8 @@
 /**
  * Proposals: a leader appends them, a follower passes them on, everyone else drops them.
  *
- * A PROPOSAL message that has a term is _fenced_: only the leader of that term may append it, and it is never passed on.
+ * A PROPOSAL message that has a term is _fenced_: it can be appended only in that term. It is sent to the leader of that term,
+ * which has no other leader to pass it on to before the next term, and then ignores it like every message of an earlier term.
  */
 
 import { EMPTY_BYTES } from "../../base/bytes.ts";
@@ -31,7 +32,6 @@ export function appendOwnProposal(state: State, data: Uint8Array, type: EntryTyp
 
 /** PROPOSAL at a follower. The proposer is not told whether it arrives. */
 export function forwardProposal(state: State, message: Message): StepOutcome {
-  if (message.term !== 0) return "proposal dropped";
   if (state.leader === NO_MEMBER || !state.settings.forwardsProposals) return "proposal dropped";
   state.forward(message, state.leader);
   return "accepted";

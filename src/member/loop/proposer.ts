@@ -39,7 +39,7 @@ export class Proposer {
     const { raft, leadership, reconfiguration, capacity } = this.#parts;
     if (message.type !== MessageType.PROPOSAL) return false;
     const hasLeader = leadership.takesProposals;
-    // Raft forwards the proposal to the leader, or drops it if it is fenced.
+    // Raft forwards the proposal to the leader, or drops it if its fence is an earlier term.
     if (hasLeader && raft.role !== "leader") return false;
     if (reconfiguration.take(message)) return true;
     if (hasLeader && !capacity.isLimited) {

@@ -75,9 +75,9 @@ export class Requests {
     if (refusal !== undefined) return settle(undefined, refusal);
     // A leader's proposals share their bytes with its log once they are appended.
     const keptSize = raft.role === "leader" ? proposals.queuedSize : proposals.pendingSize;
-    if (raft.commitIndex - replica.appliedIndex > UNAPPLIED_ENTRIES_MAX || keptSize > PROPOSALS_SIZE_MAX) {
-      return settle(undefined, "too_many_requests");
-    }
+    // The backlog that a pause has left is no sign of overload.
+    const isBehind = raft.commitIndex - replica.appliedIndex > UNAPPLIED_ENTRIES_MAX && this.#graceEndMs === undefined;
+    if (isBehind || keptSize > PROPOSALS_SIZE_MAX) return settle(undefined, "too_many_requests");
     proposals.add(operation, body, clock.monotonicMs(), settle, reservation, requester, call, caller);
     wake();
   };

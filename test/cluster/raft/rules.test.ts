@@ -371,7 +371,6 @@ describe("a leader", () => {
 });
 
 describe("a fenced proposal", () => {
-  const fenced = (term: number) => message(MessageType.PROPOSAL, 3n, term, { entries: [entry(0, 0)] });
   const follower = () => {
     const raft = member([2]);
     raft.step(message(MessageType.HEARTBEAT, 2n, 2));
@@ -389,9 +388,9 @@ describe("a fenced proposal", () => {
     expect(follower().propose(utf8("put"), EntryType.NORMAL, 1)).toBe(false);
   });
 
-  test.each([1, 2])("of term %d is not passed on by a follower in term 2", (term) => {
+  test("is not passed on in a later term", () => {
     const raft = follower();
-    raft.step(fenced(term));
+    raft.step(message(MessageType.PROPOSAL, 3n, 1, { entries: [entry(0, 0)] }));
     expect(settle(raft)).toEqual([]);
   });
 });

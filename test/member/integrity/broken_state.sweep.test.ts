@@ -1,7 +1,7 @@
 /** A committed entry needs a value that is damaged on one member's disk. */
 import { expect, test } from "bun:test";
 import type { Cluster, ClusterMember } from "../../harness/cluster.ts";
-import { beginRead, put, untilEqual, valueAt } from "../cluster_support.ts";
+import { beginPut, beginRead, put, untilEqual, valueAt } from "../cluster_support.ts";
 import { damageValue, expectAllValues, isWell, proposeUseOf, startFilled } from "./damage_support.ts";
 
 const INDEXED = { indexedSizeMin: 0 };
@@ -55,6 +55,21 @@ test("while the third member is down it keeps the quorum, also after a restart, 
   await cluster.restart(third);
   await expectRepaired(cluster, bad);
   expect([valueAt(bad, "swapped"), valueAt(bad, "life")]).toEqual(["yes", "1"]);
+  await cluster.stopAll();
+});
+
+test("a write that the broken member has skipped is not proposed again after a failover", async () => {
+  const cluster = await startFilled(3, INDEXED);
+  const leader = await cluster.untilLeader();
+  const [bad, third] = cluster.others(leader);
+  const { revision } = bad.running.keyspace.store;
+  await damageValue(bad, 1);
+  proposeUseOf(bad, 1, "keep");
+  const skipped = beginPut(bad, "skipped", "value");
+  await cluster.until(() => bad.running.statistics.quarantineCount > 0);
+  await cluster.clockUntilSettled((settle) => leader.running.moveLeader(third.running.id, settle));
+  await expectRepaired(cluster, bad);
+  expect([skipped.answer, bad.running.keyspace.store.revision]).toEqual(["timeout_leader_failure", revision + 2]);
   await cluster.stopAll();
 });
 
