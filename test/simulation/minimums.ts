@@ -96,6 +96,16 @@ const MEMBERS: Minimums = {
   "members spoiled": 6,
   "members in quarantine": 6,
   "members that rebuilt their data": 5,
+  // Failovers.
+  "failovers: aborted transfer": 6,
+  "failovers: delayed proposals meet a former leader": 6,
+  "failovers: delayed proposals meet a leader that was elected again": 6,
+  "failovers: events in a row": 25,
+  "failovers: a call failed because its member installed a snapshot": 15,
+  "failovers: a call failed because it met an older program": 50,
+  "failovers: repeated writes": 450,
+  "failovers: writes in order": 3000,
+  "judged: committed requests": 10_000,
   // Clients.
   "operations of unknown outcome": 800,
   "operations refused": 400,

@@ -5,6 +5,7 @@ import { checkLeaderCompleteness } from "./checkers/leader_completeness.ts";
 import type { LeaseTolerance } from "./checkers/lease.ts";
 import type { SeedOptions, SeedResult } from "./seed_result.ts";
 import { runDivergedStart } from "./world/diverged_start.ts";
+import { runFailovers } from "./world/failovers.ts";
 import { ELECTION_TICKS, TICK_MS } from "./world/machine.ts";
 import { FAULTS_MIN, SIMULATED_MS_MIN, World } from "./world/world.ts";
 
@@ -36,16 +37,19 @@ export function runSeed(options: SeedOptions): SeedResult {
     // This holds for any part of a life, and may be the cause: a member whose committed log has forked is kept out.
     found.unshift(...checkLeaderCompleteness(observations).violations);
   }
-  const diverged = found.length === 0 ? runDivergedStart(options) : undefined;
-  if (diverged !== undefined) {
-    found.push(...diverged.violations);
-    coverage.add(diverged.coverage);
+  const lines = [...story.lines];
+  for (const run of [runFailovers, runDivergedStart]) {
+    const other = found.length === 0 ? run(options) : undefined;
+    if (other === undefined) continue;
+    found.push(...other.violations);
+    coverage.add(other.coverage);
+    lines.push(...other.story.lines);
   }
   const { user, system } = process.cpuUsage(startUsage);
   return {
     seed: options.seed,
     violations: found,
-    story: [...story.lines, ...diverged?.story.lines ?? []],
+    story: lines,
     coverage,
     simulatedMs: scheduler.nowMs,
     processorMs: (user + system) / 1000,

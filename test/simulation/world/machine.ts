@@ -88,6 +88,11 @@ export class Process {
   readonly #share = new Budget(MEMORY_BUDGET).share("clients");
   /** It was told to stop. */
   isStopping = false;
+  /** When it was told so, and when it replaced its state by a snapshot. */
+  stoppedMs = Infinity;
+  readonly installedMs: number[] = [];
+  /** See older_program.ts. */
+  isOlder = false;
   /** A disk operation was made to fail: the member may end itself. */
   hasFailedDisk = false;
   /** What the next entry that is applied in steps has besides. */
@@ -142,6 +147,7 @@ export class Machine {
   memberId: bigint | undefined;
   readonly #world: World;
   readonly #random: Random;
+  readonly #programs: Random;
   /** It comes to a cluster that is there already; otherwise it begins with it. */
   readonly #isJoining: boolean;
   /** The member's own disk, while something else is in its place. */
@@ -153,6 +159,7 @@ export class Machine {
   constructor(world: World, name: string, isJoining: boolean, random: Random) {
     this.#world = world;
     this.#random = random;
+    this.#programs = random.branch("programs");
     this.#isJoining = isJoining;
     this.name = name;
     this.clientUrl = `http://${name}:2379`;
@@ -188,8 +195,12 @@ export class Machine {
     });
     const process: Process = new Process(this, time, world.network.host(this.name, time), new MemberObserver(world));
     this.process = process;
+    process.isOlder = world.setup.hasOlderPrograms && this.#programs.chance(0.4);
     world.coverage.count("starts");
-    world.story.tell(() => `${this.name} starts${readingCostMs > 0 ? ", slowly" : ""}`);
+    if (process.isOlder) world.coverage.count("starts of older programs");
+    world.story.tell(() =>
+      `${this.name} starts${process.isOlder ? " an older program" : ""}${readingCostMs > 0 ? ", slowly" : ""}`
+    );
     time.run(0, () => {
       const transport = process.transport = this.#listen(process);
       Member.start(this.#memberOptions(process, transport)).then(
@@ -251,6 +262,7 @@ export class Machine {
     // Nobody tells it twice.
     if (process.isStopping) return;
     process.isStopping = true;
+    process.stoppedMs = this.#world.scheduler.nowMs;
     this.#world.story.tell(() => `${this.name} is told to stop`);
     this.#world.coverage.count("stops");
     process.time.run(0, () => {

@@ -25,6 +25,7 @@ import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import type { Event, LogEntry, RaftRole } from "../observations.ts";
 import { eventText } from "../checkers/text.ts";
 import type { Process } from "./machine.ts";
+import { wrapOlderPrograms } from "./older_program.ts";
 import type { World } from "./world.ts";
 
 /** Every so many entries the whole state is hashed. */
@@ -233,6 +234,9 @@ export class MemberObserver {
     if (role !== this.#role || term !== this.#term) {
       world.story.tell(() => `${world.nameOf(raft.id)} is ${role} in term ${term}, its log ends at ${log.lastIndex}`);
     }
+    for (let index = Math.max(this.#commit, log.offset) + 1; index <= commit; index++) {
+      world.committedRequests.add(log.entry(index), digestOf(log.entry(index)));
+    }
     if (role === "leader" && entries.length > 0) world.leaderCrashes.onStep(world.entered!, "append");
     if (role === "leader" && commit > this.#commit) world.leaderCrashes.onStep(world.entered!, "commit");
     this.#term = term;
@@ -258,7 +262,10 @@ export class MemberObserver {
   #countRole(role: RaftRole, term: number): void {
     const { coverage } = this.#world;
     if (role !== this.#role || term !== this.#term) {
-      if (role === "leader") coverage.count("elections won");
+      if (role === "leader") {
+        coverage.count("elections won");
+        this.#world.leaders.push({ process: this.#world.entered!, sinceMs: this.#world.scheduler.nowMs });
+      }
       if (role === "candidate") coverage.count("elections begun");
       if (role === "pre-candidate") coverage.count("pre-votes begun");
     }
@@ -309,7 +316,13 @@ export function observe(world: World | undefined): void {
 }
 
 function wrapDoors(): void {
-  const { ready } = Raft.prototype;
+  wrapOlderPrograms(() => current);
+  const { ready, propose } = Raft.prototype;
+  Raft.prototype.propose = function (this: Raft, ...parameters) {
+    const isTaken = propose.apply(this, parameters);
+    if (isTaken && current?.entered !== undefined) current.onPropose?.(current.entered, parameters[0]);
+    return isTaken;
+  };
   Raft.prototype.ready = function (this: Raft) {
     current?.entered?.observer.onRaft(this);
     return ready.call(this);
@@ -338,6 +351,7 @@ function wrapDoors(): void {
   const { install } = Replica.prototype;
   Replica.prototype.install = function (this: Replica, target) {
     install.call(this, target);
+    current?.entered?.installedMs.push(current.scheduler.nowMs);
     current?.entered?.observer.onInstalled();
   };
   const { install: installSnapshot } = SnapshotInstall.prototype;

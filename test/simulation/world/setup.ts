@@ -25,6 +25,8 @@ export interface Setup {
   /** See refused_leader.ts and slow_return.ts. */
   readonly hasRefusedLeader: boolean;
   readonly hasSlowReturn: boolean;
+  /** Some processes stand for etcd or an earlier release: see older_program.ts. */
+  readonly hasOlderPrograms: boolean;
   /** See diverged_start.ts. */
   readonly startsDiverged: boolean;
   /** Bytes of a cache of a few values, on disks that read late. Undefined: only outdated values leave memory. */
@@ -61,6 +63,7 @@ export function drawSetup(random: Random): Setup {
     hasFronts: random.branch("fronts").chance(0.2),
     hasRefusedLeader: random.branch("refused leader").chance(0.3),
     hasSlowReturn: random.branch("slow return").chance(0.25),
+    hasOlderPrograms: random.branch("older programs").chance(0.3),
     startsDiverged: false,
     valueCacheSize: random.branch("value cache").pick([undefined, undefined, 0, 100, 400]),
   };

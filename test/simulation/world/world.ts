@@ -16,6 +16,7 @@ import type { SeedOptions } from "../seed_result.ts";
 import { Administrator } from "./administrator.ts";
 import { BusyLoops } from "./busy_loops.ts";
 import { Client } from "./client.ts";
+import { CommittedRequests } from "./committed_requests.ts";
 import type { PendingCall } from "./connection.ts";
 import { planContests } from "./contest.ts";
 import { Coverage } from "./coverage.ts";
@@ -67,6 +68,11 @@ export class World {
   readonly network: SimulatedNetwork;
   readonly votes = new Votes((text) => this.violation(text));
   readonly busyLoops = new BusyLoops(() => this.scheduler.nowMs, (text) => this.violation(text));
+  readonly committedRequests = new CommittedRequests(this);
+  /** The processes that have won an election, in order. */
+  readonly leaders: { readonly process: Process; readonly sinceMs: number }[] = [];
+  /** A process gives Raft an entry. */
+  onPropose: ((process: Process, data: Uint8Array) => void) | undefined;
   readonly workload: Workload;
   readonly leaderCrashes: LeaderCrashes;
   readonly machines: Machine[] = [];

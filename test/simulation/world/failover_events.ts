@@ -1,0 +1,175 @@
+/** What happens to the leader, and to users and roles, in the world of failovers.ts. A quorum always remains. */
+
+import { create, type DescMessage, type DescMethodUnary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
+import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
+import { AS_ROOT, startCall } from "./connection.ts";
+import type { FailoverWriter } from "./failover_writer.ts";
+import { ELECTION_TICKS, type Machine, TICK_MS } from "./machine.ts";
+import type { Random } from "./random.ts";
+import type { World } from "./world.ts";
+
+const ELECTION_MS = ELECTION_TICKS * TICK_MS;
+/** Requests time out after 7.4 s. */
+const LONG_PAUSE_MS = 8000;
+
+/** A time in which the calls at a machine may fail, because of what the simulation has done to it. */
+export interface Excuse {
+  readonly machine: Machine;
+  readonly reason: "it was cut off" | "its disk stalled" | "its connection to the leader broke";
+  readonly startMs: number;
+  readonly endMs: number;
+}
+
+/** One event. `wait` lets simulated time pass. */
+export interface Scene {
+  readonly world: World;
+  readonly random: Random;
+  readonly leader: Machine;
+  readonly follower: Machine;
+  readonly third: Machine;
+  readonly writers: readonly FailoverWriter[];
+  readonly wait: (ms: number) => void;
+  readonly excuse: (machine: Machine, reason: Excuse["reason"], ms: number) => void;
+}
+
+export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> = {
+  "leader killed": (scene) => restart(scene, () => scene.leader.kill()),
+  "leader loses power": (scene) => restart(scene, () => scene.leader.crash()),
+  "leader stopped": (scene) => restart(scene, () => scene.leader.stop()),
+  "leader paused"({ world, random, leader, wait }) {
+    const ms = random.pick([random.between(ELECTION_MS, 4 * ELECTION_MS), LONG_PAUSE_MS]);
+    leader.process!.time.pauseUntil(world.scheduler.nowMs + ms);
+    wait(ms);
+  },
+  "leader cut off"({ world, random, leader, follower, third, wait, excuse }) {
+    const ms = random.between(2, 4) * ELECTION_MS, { network } = world;
+    const links = [follower, third].flatMap((
+      { name },
+    ) => [network.link(leader.name, name), network.link(name, leader.name)]);
+    for (const link of links) link.isCut = true;
+    // Its connections may need as long again to recover.
+    excuse(leader, "it was cut off", 2 * ms);
+    wait(ms);
+    for (const link of links) link.isCut = false;
+  },
+  "leader's disk stalls"({ world, random, leader, wait, excuse }) {
+    const ms = random.between(1, 3) * ELECTION_MS;
+    leader.diskState.stalledUntilMs = world.scheduler.nowMs + ms;
+    excuse(leader, "its disk stalled", ms);
+    wait(ms);
+  },
+  "leader moved": (scene) => move(scene, scene.leader, scene.follower),
+  "slow transfer"(scene) {
+    delay(scene, scene.leader, scene.third, scene.random.between(0.2, 0.8) * ELECTION_MS);
+    move(scene, scene.leader, scene.third);
+  },
+  "aborted transfer"(scene) {
+    const { leader: { process }, third } = scene;
+    process!.unheardBy = [third.memberId];
+    moveLeader(scene, scene.leader, third);
+    scene.wait(ELECTION_MS + 2 * TICK_MS);
+    process!.unheardBy = undefined;
+  },
+  "delayed proposals meet a former leader"(scene) {
+    delay(scene, scene.follower, scene.leader, 1500);
+    scene.wait(700);
+    move(scene, scene.leader, scene.third);
+    scene.wait(1000);
+  },
+  "delayed proposals meet a leader that was elected again"(scene) {
+    delay(scene, scene.follower, scene.leader, 2000);
+    scene.wait(700);
+    move(scene, scene.leader, scene.third);
+    scene.wait(scene.random.between(0, 300));
+    move(scene, scene.third, scene.leader);
+    scene.wait(1300);
+  },
+  "connection broken before a failover"(scene) {
+    const { world, leader, follower } = scene;
+    delay(scene, follower, leader, 800);
+    scene.excuse(follower, "its connection to the leader broke", 1500);
+    scene.wait(700);
+    world.network.reset(follower.name, leader.name);
+    scene.wait(1500);
+    move(scene, leader, scene.third);
+  },
+  "follower misses a failover, and gets a snapshot"(scene) {
+    const { leader, follower, third } = scene, processes = [leader.process!, third.process!];
+    for (const process of processes) process.unheardBy = [follower.memberId];
+    scene.excuse(follower, "it was cut off", 1000);
+    scene.wait(700);
+    move(scene, leader, third);
+    for (let i = 0; i < 40; i++) addRole(scene, third);
+    for (const process of processes) process.unheardBy = undefined;
+  },
+  "roles added"(scene) {
+    for (let i = 0; i < 4; i++) {
+      delay(scene, scene.follower, scene.leader, 500);
+      scene.wait(scene.random.between(100, 400));
+      addRole(scene, scene.leader);
+      scene.wait(600);
+    }
+  },
+  "password changed"(scene) {
+    const writer = scene.writers.find(({ user }) => user === scene.follower.name)!, password = `${writer.password}'`;
+    delay(scene, scene.follower, scene.leader, 800);
+    scene.wait(600);
+    if (administer(scene, scene.leader, Auth.method.userChangePassword, { name: writer.user, password })) {
+      writer.password = password;
+    }
+  },
+};
+
+/** The member returns before or after the election, perhaps as another program. */
+function restart({ random, leader, wait }: Scene, end: () => void): void {
+  end();
+  wait(random.pick([50, 2 * ELECTION_MS]));
+  leader.start();
+}
+
+/** What one machine sends to another in this time arrives at its end. */
+function delay({ world }: Scene, from: Machine, to: Machine, ms: number): void {
+  for (const stream of from.process?.host.streams ?? []) {
+    if (stream.remoteMachine === to.name) stream.holdUntil(world.scheduler.nowMs + ms);
+  }
+}
+
+function moveLeader({ world }: Scene, from: Machine, to: Machine): void {
+  begin(world, from, Maintenance.method.moveLeader, { targetID: to.memberId }, () => {});
+}
+
+function move(scene: Scene, from: Machine, to: Machine): void {
+  const { scheduler } = scene.world;
+  moveLeader(scene, from, to);
+  scheduler.runUntilDone(() => to.process?.member?.isLeader === true, scheduler.nowMs + ELECTION_MS, 5);
+}
+
+function addRole(scene: Scene, machine: Machine): void {
+  administer(scene, machine, Auth.method.roleAdd, { name: `role ${scene.world.nextMoment()}` });
+}
+
+/** Calls a machine as root, and waits for the response. Returns whether the call has succeeded. */
+export function administer<Request extends DescMessage>(
+  { world }: Pick<Scene, "world">,
+  machine: Machine,
+  method: DescMethodUnary<Request>,
+  request: MessageInitShape<Request>,
+): boolean {
+  let hasSucceeded: boolean | undefined;
+  begin(world, machine, method, request, (isDone) => hasSucceeded = isDone);
+  world.scheduler.runUntilDone(() => hasSucceeded !== undefined, Infinity, 5);
+  return hasSucceeded!;
+}
+
+function begin<Request extends DescMessage>(
+  world: World,
+  { process }: Machine,
+  { parent, name, input }: DescMethodUnary<Request>,
+  request: MessageInitShape<Request>,
+  settle: (hasSucceeded: boolean) => void,
+): void {
+  if (!process?.isReady) return settle(false);
+  const call = { path: `/${parent.typeName}/${name}`, bytes: toBinary(input, create(input, request)) };
+  startCall(world, process, { ...call, timeoutMs: LONG_PAUSE_MS, shown: AS_ROOT }, (answer) => settle(!!answer));
+}

@@ -1,0 +1,202 @@
+/**
+ * A short world of its own, in which the leader fails again and again while clients that never retry write at every member. Nothing
+ * else disturbs it, so it can judge what the main world cannot:
+ * 1. a call at a member that stays up fails only for a reason in `#reasonFor`;
+ * 2. each write is applied at most once, and an acknowledged one exactly once;
+ * 3. the writes of a client are applied in the order in which it sent them;
+ * 4. no write is proposed again after its caller has left, or applied behind a change of its user's password.
+ */
+
+import { latin1, utf8 } from "../../../src/base/bytes.ts";
+import { Permission_Type } from "../../../src/gen/authpb/auth_pb.ts";
+import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
+import { NO_ROW, RecordView } from "../../../src/state/mvcc/mod.ts";
+import type { SeedOptions } from "../seed_result.ts";
+import { administer, type Excuse, FAILOVER_EVENTS } from "./failover_events.ts";
+import { FailoverWriter, INVALID_TOKEN, type Write } from "./failover_writer.ts";
+import type { Process } from "./machine.ts";
+import { Random } from "./random.ts";
+import type { Setup } from "./setup.ts";
+import { World } from "./world.ts";
+
+const SETUP: Partial<Setup> = {
+  memberCount: 3,
+  hasFronts: false,
+  corruptionChecks: undefined,
+  valueCacheSize: undefined,
+  peerTimeoutMs: 5000,
+};
+/** Every second seed has this world. */
+const SEEDS_PER_WORLD = 2;
+const EVENT_COUNT = 6;
+/** The share of events that follow at once when the one before has left a leader. */
+const IN_A_ROW_SHARE = 0.3;
+const CALM_MS = 1500;
+/** A leader that is elected later than this before a call's timeout may not have had the time to commit it. */
+const RECOVERY_MS = 1000;
+const DEADLINE_MS = 30_000;
+const LOOK_MS = 20;
+
+/** Returns the world after its end, or undefined if this seed has none. */
+export function runFailovers(options: SeedOptions): World | undefined {
+  if (options.seed % SEEDS_PER_WORLD !== 0) return undefined;
+  const world = new World(options, SETUP);
+  world.run(() => new Failovers(world, new Random(options.seed).branch("failovers")).live());
+  return world;
+}
+
+class Failovers {
+  readonly #world: World;
+  readonly #random: Random;
+  readonly #writers: readonly FailoverWriter[];
+  readonly #excuses: Excuse[] = [];
+  /** The revision of the store after each password was replaced, at the latest. */
+  readonly #replacedRevisions = new Map<string, number>();
+  /** When Raft was given each key. */
+  readonly #proposedMs = new Map<string, number[]>();
+
+  constructor(world: World, random: Random) {
+    this.#world = world;
+    this.#random = random;
+    this.#writers = world.machines.map((machine) => new FailoverWriter(world, machine, random.branch(machine.name)));
+    world.onPropose = ({ machine }, data) => {
+      const key = /m\d\/\d+/.exec(latin1(data))?.[0];
+      if (!key?.startsWith(machine.name)) return;
+      this.#proposedMs.set(key, [...this.#proposedMs.get(key) ?? [], world.scheduler.nowMs]);
+    };
+  }
+
+  live(): void {
+    const world = this.#world, random = this.#random, { scheduler } = world;
+    for (const machine of world.machines) machine.start();
+    if (!this.#awaitLeader()) return;
+    this.#enableAuthentication();
+    for (const writer of this.#writers) writer.start();
+    for (let left = EVENT_COUNT; left > 0 && world.violations.length === 0; left--) {
+      if (random.chance(IN_A_ROW_SHARE)) world.coverage.count("failovers: events in a row");
+      else scheduler.runUntil(scheduler.nowMs + CALM_MS);
+      if (!this.#awaitLeader()) return;
+      this.#happen(random.pick(Object.keys(FAILOVER_EVENTS)));
+    }
+    scheduler.runUntil(scheduler.nowMs + CALM_MS);
+    for (const writer of this.#writers) writer.isStopped = true;
+    const isOver = ({ end, process }: Write) => end !== undefined || !process.isRunning;
+    const haveEnded = () => this.#writers.every(({ writes }) => writes.every(isOver));
+    if (!scheduler.runUntilDone(haveEnded, scheduler.nowMs + DEADLINE_MS, LOOK_MS)) {
+      world.violation("a call never ends");
+    }
+    if (this.#awaitLeader()) { for (const writer of this.#writers) this.#judge(writer); }
+  }
+
+  /** Waits until all members run and have the same leader. */
+  #awaitLeader(): boolean {
+    const world = this.#world, { scheduler, machines } = world;
+    const isLed = (): boolean => {
+      const leader = world.leaderMachine();
+      return leader?.process?.member?.isLeader === true &&
+        machines.every(({ process }) => process?.isReady && process.member!.raftStatus.leader === leader.memberId);
+    };
+    const hasLeader = scheduler.runUntilDone(isLed, scheduler.nowMs + DEADLINE_MS, LOOK_MS);
+    if (!hasLeader) world.violation("failovers: the members find no leader");
+    return hasLeader;
+  }
+
+  #enableAuthentication(): void {
+    const world = this.#world, leader = world.leaderMachine()!, { method } = Auth;
+    const perm = { permType: Permission_Type.WRITE, key: utf8("m"), rangeEnd: utf8("n") };
+    administer({ world }, leader, method.roleAdd, { name: "writer" });
+    administer({ world }, leader, method.roleGrantPermission, { name: "writer", perm });
+    for (const name of ["root", ...this.#writers.map(({ user }) => user)]) {
+      administer({ world }, leader, method.userAdd, { name, password: name });
+      administer({ world }, leader, method.userGrantRole, { user: name, role: name === "root" ? "root" : "writer" });
+    }
+    if (!administer({ world }, leader, method.authEnable, {})) world.violation("failovers: the set-up has failed");
+  }
+
+  #happen(name: string): void {
+    const world = this.#world, random = this.#random, { scheduler } = world, leader = world.leaderMachine()!;
+    const others = world.machines.filter((machine) => machine !== leader);
+    const [follower, third] = random.chance(0.5) ? others : others.reverse();
+    const passwords = this.#writers.map(({ password }) => password);
+    world.coverage.count(`failovers: ${name}`);
+    world.story.tell(() => `event: ${name}; ${leader.name} leads, and the follower is ${follower.name}`);
+    FAILOVER_EVENTS[name]({
+      world,
+      random,
+      leader,
+      follower,
+      third,
+      writers: this.#writers,
+      wait: (ms) => scheduler.runUntil(scheduler.nowMs + ms),
+      excuse: (machine, reason, ms) =>
+        this.#excuses.push({ machine, reason, startMs: scheduler.nowMs, endMs: scheduler.nowMs + ms }),
+    });
+    for (const password of passwords.filter((password, i) => password !== this.#writers[i].password)) {
+      this.#replacedRevisions.set(password, leader.process!.member!.keyspace.store.revision);
+    }
+  }
+
+  #judge({ writes }: FailoverWriter): void {
+    const world = this.#world, { store } = world.leaderMachine()!.process!.member!.keyspace, record = new RecordView();
+    let previous: { readonly write: Write; readonly revision: number } | undefined;
+    for (const write of writes) {
+      const { key, end, canceledMs = Infinity } = write, fail = (text: string) => world.violation(`${key} ${text}`);
+      if (end?.error !== undefined) {
+        const reason = this.#reasonFor(write, end.ms, end.error);
+        if (reason === undefined) fail(`has failed at a healthy member: ${end.error}`);
+        world.coverage.count(`failovers: a call failed because ${reason}`);
+      }
+      const repeatedMs = this.#proposedMs.get(key)?.slice(1) ?? [];
+      if (repeatedMs.length > 0) world.coverage.count("failovers: repeated writes");
+      if (repeatedMs.some((ms) => ms > canceledMs)) fail("was proposed again after its caller had left");
+      const row = store.getRow(utf8(key), 0);
+      if (row === NO_ROW) {
+        if (end !== undefined && end.error === undefined) fail("was acknowledged, and is lost");
+        continue;
+      }
+      store.readRecord(row, record);
+      const revision = record.modRevision;
+      if (record.version !== 1) fail(`was applied ${record.version} times`);
+      if (revision > (this.#replacedRevisions.get(write.password) ?? Infinity)) {
+        fail("was applied with a revoked token");
+      }
+      if (!this.#isOrdered(write)) continue;
+      if (previous !== undefined && previous.revision > revision) fail(`was applied before ${previous.write.key}`);
+      previous = { write, revision };
+      world.coverage.count("failovers: writes in order");
+    }
+  }
+
+  /** The list of reasons for which a call may fail. Each follows from what the simulation did or saw. */
+  #reasonFor(write: Write, endMs: number, error: string): string | undefined {
+    const { process, beganMs } = write, { raft } = this.#world.observations;
+    const isDuring = (ms: number) => ms >= beganMs && ms <= endMs;
+    if (write.canceledMs !== undefined) return "its caller left";
+    if (error === INVALID_TOKEN) {
+      return this.#replacedRevisions.has(write.password) ? "its password changed" : undefined;
+    }
+    if (process.stoppedMs <= endMs) return "its member stopped";
+    if (process.installedMs.some(isDuring)) return "its member installed a snapshot";
+    if (this.#meetsOlderProgram(process, beganMs, endMs)) return "it met an older program";
+    const excuse = this.#excuses.find((one) =>
+      one.machine === process.machine && one.startMs <= endMs && one.endMs >= beganMs
+    );
+    if (excuse !== undefined) return excuse.reason;
+    const campaigns = raft.filter(({ role, ms }) => role.endsWith("candidate") && ms <= endMs);
+    const isOverdue = endMs - beganMs > 5000 && campaigns.at(-1)!.ms > endMs - RECOVERY_MS;
+    return isOverdue ? "elections took all its time" : undefined;
+  }
+
+  /** Whether the process, or one that led shortly before or during this time, runs an older program. */
+  #meetsOlderProgram(process: Process, startMs: number, endMs: number): boolean {
+    const { leaders } = this.#world;
+    const first = leaders.findLastIndex(({ sinceMs }) => sinceMs <= startMs - RECOVERY_MS);
+    return process.isOlder ||
+      leaders.slice(Math.max(first, 0)).some((leader) => leader.sinceMs <= endMs && leader.process.isOlder);
+  }
+
+  /** Order holds for acknowledged writes, unless an older program passes them on or they are posted without a stream. */
+  #isOrdered({ process, beganMs, end }: Write): boolean {
+    return end !== undefined && end.error === undefined && !this.#meetsOlderProgram(process, beganMs, end.ms);
+  }
+}
