@@ -54,10 +54,14 @@ export class Program {
     this.resends = kind === "Connect with a fetch that resends";
     this.#fetch = kind === "gRPC" ? undefined : new SimulatedFetch(this.resends, random.pick(POOLINGS));
     const first = random.below(3), { endpoints } = stage, spreads = !isBalanced && random.chance(0.5);
-    // Behind a load balancer in HTTP mode, a change of a stream reaches any member. But a dead member's URL must not respond.
-    const isSpread = (url: string) =>
-      spreads && url.endsWith(CHANGE) && stage.someDownMs === Infinity && !stage.isInOutage;
-    const fetch: Fetch = (url, init) => this.#fetch!.fetch(isSpread(url) ? random.pick(endpoints) + CHANGE : url, init);
+    // Behind a load balancer in HTTP mode, a change of a stream reaches any member: also a failed one, until the health
+    // checks notice. But a dead member's URL must not respond.
+    const isSpread = (url: string) => spreads && url.endsWith(CHANGE) && stage.someDownMs === Infinity;
+    const spread = (url: string) => {
+      const up = endpoints.filter((_, i) => !stage.balancer.downSinceMs.has(stage.computers[i]));
+      return up.length === 0 ? url : random.pick(up) + CHANGE;
+    };
+    const fetch: Fetch = (url, init) => this.#fetch!.fetch(isSpread(url) ? spread(url) : url, init);
     this.process.fetch = this.#fetch && fetch;
     const list = isBalanced ? [stage.balancer.url] : endpoints.map((_, i) => endpoints[(first + i) % endpoints.length]);
     const transports = kind === "gRPC"

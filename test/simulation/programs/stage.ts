@@ -47,8 +47,6 @@ export class Stage {
   /** Since when some members, or all, have refused connections. */
   someDownMs = Infinity;
   allDownMs = Infinity;
-  /** A member has failed for so long that any load balancer would avoid it. */
-  isInOutage = false;
   /** Called just before a fault, and a moment after it. */
   onFault: () => void = () => {};
   readonly onFaultEnd: (() => void)[] = [];
@@ -130,7 +128,6 @@ export class Stage {
   takeOut(computer: Computer, failure: keyof typeof FAILURES): () => void {
     const { network } = this.cloud, member = this.#members[this.computers.indexOf(computer)];
     let isOver = false;
-    this.isInOutage = true;
     // A pause cannot be cut short, so it is extended.
     const freeze = (): void => {
       member.time.pauseUntil(this.nowMs + 1000);
@@ -147,7 +144,6 @@ export class Stage {
     }
     return () => {
       isOver = true;
-      this.isInOutage = false;
       network.heal();
       if (member.exit !== undefined) this.#start(computer);
       this.story.tell(() => "the outage has ended");
