@@ -37,6 +37,12 @@ test("a member that is cut off ends and refuses Observe, and another one continu
   }]);
 });
 
+test("a member that does not yet know that it is cut off sends no outdated state", async () => {
+  cluster.isolate(follower);
+  await new ClusterClient(cluster, leader).call(KV.method.put, { key });
+  expect(await observe(follower)()).toStartWith("14 etcdserver: ");
+});
+
 test("a learner, and a member whose disk is stalled, are unavailable for Observe", async () => {
   await cluster.healthy();
   const learner = await cluster.add("learner", true, leader);

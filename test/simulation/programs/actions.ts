@@ -1,5 +1,7 @@
 /** What a program does, each with its own checks. A handle is used for a random time, and then closed. */
 
+import { utf8, utf8Text } from "../../../src/base/bytes.ts";
+import { KeelsonWatch, type ObserveResponse } from "../../../src/client/messages/mod.ts";
 import { type CallOptions, EtcdError, type Held, type Observed } from "../../../src/client/mod.ts";
 import type { Program } from "./program.ts";
 import type { Write } from "./stage.ts";
@@ -9,6 +11,10 @@ export const DATA = "data/";
 
 /** The manual's limit for noticing a silent connection, and a margin. */
 const SILENCE_MS = 27_000;
+/** docs/browsers.md gives up a call of Observe after two missed heartbeats. */
+const OBSERVE_SILENCE_MS = 35_000;
+/** Event.type (frozen: on the wire). */
+const EVENT_DELETE = 1;
 
 type Action = (program: Program) => Promise<unknown>;
 
@@ -41,6 +47,83 @@ function checkIsCurrent(program: Program, what: string, observed: Observed): voi
     staleMs = undefined;
   });
   stage.onFaultEnd.push(() => check(stage.nowMs - SILENCE_MS));
+}
+
+/** A copy of `DATA` that the RPC Observe keeps, by the loop of docs/browsers.md. */
+class LiveCopy {
+  readonly entries = new Map<string, string>();
+  readonly #program: Program;
+  readonly #what: string;
+  #position = "";
+  #revision = 0;
+  #call: AbortController | undefined;
+  #isEnded = false;
+
+  constructor(program: Program, what: string) {
+    this.#program = program;
+    this.#what = what;
+  }
+
+  async follow(): Promise<void> {
+    const program = this.#program, { stage, process: { time }, random } = program;
+    while (!this.#isEnded && !program.isClosing) {
+      const call = this.#call = new AbortController(), floor = stage.revisionBefore(stage.nowMs);
+      const awaitMessage = () => time.after(OBSERVE_SILENCE_MS, () => call.abort());
+      const request = { prefix: utf8(DATA), position: this.#position };
+      let timer = awaitMessage();
+      try {
+        for await (const update of program.etcd.stream(KeelsonWatch.observe, request, { signal: call.signal })) {
+          timer.cancel();
+          timer = awaitMessage();
+          this.#apply(update, floor);
+        }
+        program.fail("state", `${this.#what} ends with success`);
+      } catch (error) {
+        if (!(error instanceof EtcdError)) throw error;
+        program.tell(`${this.#what} is interrupted: ${error.message}`);
+      }
+      timer.cancel();
+      await program.sleep(random.between(100, 3000));
+    }
+  }
+
+  end(): void {
+    this.#isEnded = true;
+    this.#call?.abort();
+  }
+
+  /** `floor` was acknowledged before the call began, so its state must include that revision. */
+  #apply({ reset, entries, events, position, synced, revision }: ObserveResponse, floor: number): void {
+    const program = this.#program;
+    if (reset) {
+      this.entries.clear();
+      this.#revision = Math.max(this.#revision, floor);
+      program.stage.coverage.count(`Observe: ${this.#position === "" ? "first states" : "resets"}`);
+    }
+    for (const { key, value } of entries) this.entries.set(utf8Text(key), utf8Text(value));
+    for (const { type, kv } of events) {
+      if (type === EVENT_DELETE) this.entries.delete(utf8Text(kv!.key));
+      else this.entries.set(utf8Text(kv!.key), utf8Text(kv!.value));
+    }
+    this.#position = position;
+    if (!synced) return;
+    if (revision < this.#revision) {
+      program.fail("state", `${this.#what} is synced at revision ${revision}, without ${this.#revision}`);
+    }
+    this.#revision = Number(revision);
+    if (reset || program.random.chance(0.2)) void this.#compare([...this.entries], this.#revision);
+  }
+
+  async #compare(seen: [string, string][], revision: number): Promise<void> {
+    const program = this.#program;
+    // The revision may be compacted, or the cluster unreachable.
+    const stored = await program.etcd.list(DATA, { revision }).catch(() => undefined);
+    if (stored === undefined) return;
+    program.stage.coverage.count("Observe: states that were compared");
+    const store = new Map(stored.map((entry) => [entry.key, entry.text()]));
+    const difference = compare(`at revision ${revision}, ${this.#what}`, seen, store);
+    if (difference) program.fail("state", difference);
+  }
 }
 
 async function write(program: Program, what: string, make: (key: string, options: CallOptions) => Promise<unknown>) {
@@ -187,6 +270,14 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     await program.lifetime();
     isEnded = program.lastChecks.delete(check);
     observed.close();
+  },
+
+  async callObserve(program) {
+    const what = `the call of Observe ${program.nextId()}`, copy = new LiveCopy(program, what);
+    const check = (store: ReadonlyMap<string, string>) => compare(what, copy.entries, store);
+    program.lastChecks.add(check);
+    void program.lifetime().then(() => (program.lastChecks.delete(check), copy.end()));
+    await copy.follow();
   },
 
   async watch(program) {

@@ -13,7 +13,7 @@ import { ROOT_LOGIN, Stage } from "./stage.ts";
 /** Enough for a client to give up a silent connection, and to catch up. */
 const RECOVERY_MS = 50_000;
 /** What a fault would otherwise seldom meet. */
-const AT_FAULTS = ["put", "put", "put", "observe", "watch"];
+const AT_FAULTS = ["put", "put", "put", "observe", "callObserve", "watch"];
 const LIFE_MS_MAX = 600_000;
 
 export function runPrograms({ seed, tellsStory }: SeedOptions): SeedResult {

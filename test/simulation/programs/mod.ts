@@ -1,8 +1,9 @@
 /**
  * Random programs of the public client, beside a cluster on the simulated operating system. They open, use and close every
  * kind of handle at any moment, over gRPC and over Connect, through faults, compactions and expired tokens. They are judged
- * by the client's four rules (src/client/mod.ts), and each observer must end equal to the store. Some have only the URL
- * of a load balancer. In an outage of one member, failover must also meet the time limits of docs/client.md.
+ * by the client's four rules (src/client/mod.ts), and each observer must end equal to the store. Each synced state of a call
+ * of Observe must equal it too. Some programs have only the URL of a load balancer. In an outage of one member, failover must
+ * also meet the time limits of docs/client.md.
  *
  * It knows nothing of what members do inside: the other worlds judge that.
  *
