@@ -124,7 +124,7 @@ export class Login {
       if (this.token === shown) this.#isDue = true;
       return refusals < RENEWALS_MAX;
     }
-    // A client that is known by its certificate is refused while users are being changed, and not a moment later.
+    // etcd and members up to 0.6.0 refuse a client that is known by its certificate while users are being changed.
     if (!this.#hasPassword) return error.reason === OLD_REVISION && this.token === "";
     // Another call may have a new one already.
     if (this.token === shown) this.#isDue = true;
