@@ -26,6 +26,7 @@ import { basename, join, resolve } from "node:path";
 import { readOptions, refuse } from "../harness/options.ts";
 import { programPath } from "../interop/tools.ts";
 import { builtExecutable, CACHE_ROOT, onPath, ROOT_USER, tierOf } from "../runner/mod.ts";
+import { isInconclusiveForbidden } from "../runner/starvation.ts";
 import { Coverage } from "./coverage.ts";
 import { Isolation, type Outcome } from "./isolation.ts";
 import { KEPT, planOfKept } from "./kept.ts";
@@ -36,6 +37,9 @@ import { shrink } from "./shrink.ts";
 import { commandOf } from "./site/programs.ts";
 import { hastenedClockLibrary } from "./soak.ts";
 import { INVARIANTS } from "./story.ts";
+
+/** The lines of a story that show a starved member, and the failures that it excuses. */
+const EXCUSE = / ms (late|for a core)|excused, since/;
 
 const flags = readOptions({
   seed: { type: "string", default: String(Math.floor(Date.now() / 1000)) },
@@ -72,7 +76,7 @@ const pairs = new MetPairs(join(CACHE_ROOT, "drill", `${pairsName}.txt`));
 const coverage = flags.pairs ? new Coverage(firstSeed) : undefined;
 /** The pairs that the running lives should meet, by seed. */
 const expected = new Map<number, ReadonlySet<string>>();
-const usedSeeds = new Set<number>(), kinds = new Set<string>();
+const usedSeeds = new Set<number>(), kinds = new Set<string>(), inconclusiveSeeds: number[] = [];
 const listed = listedPlans();
 
 if (flags.plan) {
@@ -152,7 +156,9 @@ async function drill(): Promise<number> {
   // The report is long, and would hide why a life has no verdict.
   if (brokenCount === 0) console.log(pairs.report());
   console.log(`${lifeCount} lives in ${minutesSince(beganMs).toFixed(1)} minutes, ${brokenCount} without a verdict`);
-  console.log(kinds.size === 0 ? "no violations" : `${kinds.size} kinds of violation: ${[...kinds].join("; ")}`);
+  const verdict = kinds.size === 0 ? "no violations" : `${kinds.size} kinds of violation: ${[...kinds].join("; ")}`;
+  console.log(inconclusiveSeeds.length === 0 ? verdict : `${verdict}, ${inconclusiveSeeds.length} inconclusive`);
+  if (inconclusiveSeeds.length > 0 && isInconclusiveForbidden()) return 1;
   return kinds.size === 0 && brokenCount === 0 ? 0 : 1;
 }
 
@@ -168,15 +174,15 @@ async function runAndReport(plan: Plan): Promise<boolean> {
   }
   const { violations, cpuSeconds, eventCount, operationCount, directory, ending, wholeSeconds, excusedCount } = outcome;
   pairs.add(outcome.pairs);
+  const verdict = violations.length > 0 ? "FAIL" : excusedCount > 0 ? "inconclusive" : "ok  ";
+  if (verdict === "inconclusive") inconclusiveSeeds.push(seed);
   console.log(
-    `${violations.length === 0 ? "ok  " : "FAIL"} seed ${seed} (${Math.round(minutesSince(sinceMs) * 60)} s, ` +
+    `${verdict} seed ${seed} (${Math.round(minutesSince(sinceMs) * 60)} s, ` +
       `${Math.round(cpuSeconds)} s of CPU, ${eventCount} of ${steps.length} events, ` +
       `${operationCount} register operations, whole for ${Math.round(wholeSeconds)} s): ${describeSetup(setup)}`,
   );
+  if (excusedCount > 0) console.log(outcome.lines.filter((line) => EXCUSE.test(line)).join("\n"));
   // The tiers print only lines that begin with a result.
-  if (excusedCount > 0) {
-    console.log(`skip seed ${seed}: ${excusedCount} timeouts are excused, since a member got no CPU`);
-  }
   if (ending !== undefined && violations.length === 0) {
     console.log(`skip seed ${seed}: it has ended early, and its last episode is not verified: ${ending}`);
   }

@@ -8,7 +8,10 @@ import {
   type MessageShape,
   toBinary,
 } from "@bufbuild/protobuf";
+import { STALL_TEXT, TooSlow } from "../runner/starvation.ts";
 import { Connection, type ConnectionOptions, LOST } from "./connection.ts";
+
+const UNAVAILABLE = 14;
 
 /** An answer that is not OK, or none at all (LOST). */
 export class CallError extends Error {
@@ -41,9 +44,14 @@ export class Client {
     method: DescMethodUnary<I, O>,
     request: MessageInitShape<I>,
   ): Promise<MessageShape<O>> {
+    const beganMs = performance.now();
     const { status, answer } = await this.connection.unary(pathOf(method), encode(method.input, request));
-    if (status.code !== 0 || answer === undefined) throw new CallError(method.name, status.code, status.message);
-    return fromBinary(method.output, answer);
+    if (status.code === 0 && answer !== undefined) return fromBinary(method.output, answer);
+    const error = new CallError(method.name, status.code, status.message);
+    if (status.code === UNAVAILABLE && STALL_TEXT.test(status.message)) {
+      error.cause = new TooSlow(status.message, performance.now() - beganMs);
+    }
+    throw error;
   }
 
   close(): void {

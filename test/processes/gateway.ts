@@ -1,4 +1,7 @@
+import { STALL_TEXT, TooSlow } from "../runner/starvation.ts";
+
 const TIMEOUT_MS = 5_000;
+const SERVICE_UNAVAILABLE = 503;
 
 /** Calls a method over the JSON gateway. Throws with the status and the text of the response if it is an error. */
 export async function gateway<Result>(
@@ -8,13 +11,18 @@ export async function gateway<Result>(
   token?: string,
   timeoutMs: number = TIMEOUT_MS,
 ): Promise<Result> {
-  const response = await fetch(`${clientUrl}/v3/${path}`, {
+  const url = `${clientUrl}/v3/${path}`, beganMs = performance.now();
+  const response = await fetch(url, {
     method: "POST",
     headers: token === undefined ? {} : { authorization: token },
     body: JSON.stringify(request),
     signal: AbortSignal.timeout(timeoutMs),
+  }).catch((error: Error) => {
+    throw error.name === "TimeoutError" ? new TooSlow(`${url}: ${error.message}`, timeoutMs) : error;
   });
   const text = await response.text();
-  if (!response.ok) throw new Error(`${clientUrl}/v3/${path}: ${response.status} ${text}`);
-  return JSON.parse(text) as Result;
+  if (response.ok) return JSON.parse(text) as Result;
+  const message = `${url}: ${response.status} ${text}`;
+  const isStall = response.status === SERVICE_UNAVAILABLE && STALL_TEXT.test(text);
+  throw isStall ? new TooSlow(message, performance.now() - beganMs) : new Error(message);
 }

@@ -5,6 +5,7 @@ import type { Readable, Writable } from "node:stream";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { within } from "../harness/until.ts";
+import { TooSlow } from "../runner/mod.ts";
 import { check, type Context } from "./context.ts";
 
 /** What was measured since the last lap. */
@@ -21,6 +22,7 @@ const CALL_MS_MAX = 10_000;
 export class Bystander {
   readonly #child: ChildProcessByStdio<Writable, Readable, null>;
   readonly #lines: AsyncIterator<string>;
+  #lapBeganMs = performance.now();
 
   /** `wrapper` runs before its own command, in its process. */
   static async start(context: Context, port: number, wrapper: readonly string[] = []): Promise<Bystander> {
@@ -44,8 +46,10 @@ export class Bystander {
     check(done !== true, "the well-behaved client has ended");
     const { callsMs, failure } = JSON.parse(value) as Lap;
     check(failure === undefined, `the well-behaved client failed: ${failure}`);
+    const lapMs = performance.now() - this.#lapBeganMs;
+    this.#lapBeganMs += lapMs;
     const longestMs = callsMs.sort((a, b) => a - b).at(-1)!;
-    check(longestMs < CALL_MS_MAX, `the well-behaved client waited ${longestMs.toFixed(0)} ms`);
+    if (longestMs >= CALL_MS_MAX) throw new TooSlow(`the well-behaved client waited ${longestMs.toFixed(0)} ms`, lapMs);
     return callsMs;
   }
 

@@ -3,6 +3,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { ownAssignment } from "./case_process.ts";
 import { MissingRequirement, type Requirement } from "./requirement.ts";
+import { slownessOf } from "./starvation.ts";
 
 export interface CaseDescription {
   readonly name: string;
@@ -16,7 +17,7 @@ export interface CaseDescription {
   readonly release?: string;
   /** Checked, installed or built before the case starts. */
   readonly needs?: readonly Requirement[];
-  /** It depends on elections, timeouts or disks, so no other case runs beside it. */
+  /** It judges by real time, or depends on elections or disks, so no other case runs beside it. */
   readonly isTimed?: boolean;
   /** The case is killed, and fails, after this time. Default: 15 minutes, and no limit with --long. */
   readonly timeoutMs?: number;
@@ -56,5 +57,6 @@ function isCase(value: unknown): boolean {
 export function withEvidence(error: unknown, context: { readonly directory: string; logTails(): string }): Error {
   if (error instanceof MissingRequirement) return error;
   const text = error instanceof Error ? error.message : String(error);
-  return new Error(`${text}\n${context.logTails()}its files are kept in ${context.directory}`);
+  const message = `${text}\n${context.logTails()}its files are kept in ${context.directory}`;
+  return new Error(message, { cause: slownessOf(error) });
 }

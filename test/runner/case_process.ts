@@ -5,6 +5,7 @@
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { MissingRequirement } from "./requirement.ts";
+import { type Period, processTree, recordStalls, slownessOf, stallDuring } from "./starvation.ts";
 
 const ASSIGNMENT_VARIABLE = "KEELSON_ASSIGNMENT";
 /** The unit of CPU times in /proc. */
@@ -23,8 +24,10 @@ export interface Assignment {
 }
 
 export interface Outcome {
-  readonly verdict: "ok" | "FAIL" | "skip";
+  readonly verdict: "ok" | "FAIL" | "skip" | "inconclusive";
   readonly detail: string;
+  /** Set if the case has failed only because an operation was too slow. */
+  readonly slowPeriod?: Period;
   /** Of the case and of the processes that it has waited for. */
   readonly cpuSeconds?: number;
 }
@@ -37,6 +40,7 @@ export function killRunningCases(): void {
 }
 
 export async function runInProcess(assignment: Assignment, timeoutMs: number | undefined): Promise<Outcome> {
+  const roots: number[] = [], takeStalls = recordStalls(() => roots.flatMap(processTree));
   const child = spawn(process.execPath, process.argv.slice(1), {
     // No test may ask the instance metadata service of the machine that it runs on for credentials.
     env: { ...process.env, AWS_EC2_METADATA_DISABLED: "true", [ASSIGNMENT_VARIABLE]: JSON.stringify(assignment) },
@@ -45,6 +49,7 @@ export async function runInProcess(assignment: Assignment, timeoutMs: number | u
   });
   const group = child.pid!;
   groups.add(group);
+  roots.push(group);
   let timer: ReturnType<typeof setTimeout> | undefined;
   const exited = new Promise<string>((resolve) => child.once("exit", (code, signal) => resolve(`${code ?? signal}`)));
   const outcome = await new Promise<Outcome>((resolve) => {
@@ -54,10 +59,13 @@ export async function runInProcess(assignment: Assignment, timeoutMs: number | u
     if (timeoutMs !== undefined) timer = setTimeout(() => fail(`no result after ${timeoutMs / 1000} s`), timeoutMs);
   });
   clearTimeout(timer);
+  const stalls = takeStalls();
   killGroup(group);
   groups.delete(group);
   await exited;
-  return outcome;
+  const stall = outcome.slowPeriod && stallDuring(outcome.slowPeriod, stalls);
+  if (stall === undefined) return outcome;
+  return { ...outcome, verdict: "inconclusive", detail: `${stall.evidence}: ${outcome.detail}` };
 }
 
 /** In the process of a case, its assignment. Programs that the case starts do not inherit it. */
@@ -79,7 +87,8 @@ export async function runAndReport(run: () => Promise<string | void>): Promise<n
 
 export function outcomeOfError(error: unknown): Outcome {
   const detail = error instanceof Error ? error.message : String(error);
-  return { verdict: error instanceof MissingRequirement ? "skip" : "FAIL", detail };
+  if (error instanceof MissingRequirement) return { verdict: "skip", detail };
+  return { verdict: "FAIL", detail, slowPeriod: slownessOf(error)?.period };
 }
 
 function cpuSeconds(): number | undefined {

@@ -6,9 +6,11 @@
  *  2. A case passes only if its own process reports so. A crash or a hang is a failure, and the next case still runs.
  *  3. Every case exported from a suite's `cases` folder runs: in the CI tier, unless it is marked `nightly` or `release`.
  *  4. A case whose requirement is missing is reported as skipped. With KEELSON_NO_SKIP=1 it fails.
+ *  5. A case is inconclusive only if it throws `TooSlow`, and a process was starved at that time. With KEELSON_CONCLUSIVE=1
+ *     that fails the run.
  *
- * Files: case.ts, requirement.ts, suite.ts (selection and totals), case_process.ts, executable.ts, packages.ts, cache.ts.
- * test_with.ts gives the tests of `npm test` the same visible skip.
+ * Files: case.ts, requirement.ts, suite.ts (selection and totals), case_process.ts, starvation.ts, executable.ts,
+ * packages.ts, cache.ts. test_with.ts gives the tests of `npm test` the same visible skip.
  */
 export { type CaseDescription, findCases, tierOf, withEvidence } from "./case.ts";
 export type { Assignment } from "./case_process.ts";
@@ -23,4 +25,5 @@ export {
   librariesFromNpm,
 } from "./packages.ts";
 export { MissingRequirement, onPath, type Requirement, ROOT_USER, runSetup, SetupFailure } from "./requirement.ts";
+export { TooSlow } from "./starvation.ts";
 export { COMMON_OPTIONS, runSuite } from "./suite.ts";

@@ -2,9 +2,10 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 
 /** The exit code, and the lines that follow the seed's, without their times. */
-async function run(args: string[], noSkip = "") {
+async function run(args: string[], variables: Record<string, string> = {}) {
   const command = [process.execPath, join(import.meta.dirname, "example_suite.ts"), "--subject", "none", ...args];
-  const suite = Bun.spawn(command, { env: { ...process.env, KEELSON_NO_SKIP: noSkip }, stderr: "ignore" });
+  const env = { ...process.env, KEELSON_NO_SKIP: "", KEELSON_CONCLUSIVE: "", ...variables };
+  const suite = Bun.spawn(command, { env, stderr: "ignore" });
   const text = (await new Response(suite.stdout).text()).replace(/^seed .*\n/m, "").replace(/(cpu +)?[\d.]+ s /g, "");
   const lines = text.split("\n").map((line) => line.replace(/ +cpu.*/, "").replace(/ +/g, " ").trim());
   return { code: await suite.exited, lines: lines.filter((line) => line !== "") };
@@ -34,7 +35,21 @@ test("a missing requirement is a visible skip, and a failure where skips are for
     code: 0,
     lines: ["skip lacks no-such-program is not installed", "skipped: lacks", "0 passed, 0 failed, 1 skipped"],
   });
-  expect((await run(["--only", "lacks"], "1")).code).toBe(1);
+  expect((await run(["--only", "lacks"], { KEELSON_NO_SKIP: "1" })).code).toBe(1);
+});
+
+test("starvation makes a late operation inconclusive, but excuses no other failure and no release", async () => {
+  const [late, lost, released] = await Promise.all([
+    run(["--only", "starves"]),
+    run(["--only", "starves_and_loses"]),
+    run(["--only", "starves"], { KEELSON_CONCLUSIVE: "1" }),
+  ]);
+  expect(late.lines[0]).toMatch(/^inconclusive starves .* \d+ ms .*: a put is late$/);
+  expect([late, lost, released].map(({ code, lines }) => [code, lines.at(-1)])).toEqual([
+    [0, "0 passed, 0 failed, 1 inconclusive"],
+    [1, "0 passed, 1 failed"],
+    [1, "0 passed, 0 failed, 1 inconclusive"],
+  ]);
 });
 
 test("a set-up is tried twice, and the retry is named", async () => {

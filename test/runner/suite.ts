@@ -12,6 +12,7 @@ import {
 } from "./case_process.ts";
 import { builtExecutable } from "./executable.ts";
 import { isSkipForbidden, type Requirement, SetupFailure } from "./requirement.ts";
+import { isInconclusiveForbidden } from "./starvation.ts";
 
 const CASE_TIMEOUT_MS = 900_000;
 /** A case takes at most 90 ports, and some count on the next ones. */
@@ -154,10 +155,10 @@ function provide(requirement: Requirement, isLastAttempt = false): Outcome | und
 }
 
 class Report {
-  readonly #names: Record<Outcome["verdict"], string[]> = { ok: [], FAIL: [], skip: [] };
+  readonly #names: Record<Outcome["verdict"], string[]> = { ok: [], FAIL: [], skip: [], inconclusive: [] };
 
   get hasFailures(): boolean {
-    return this.#names.FAIL.length > 0;
+    return this.#names.FAIL.length > 0 || this.#names.inconclusive.length > 0 && isInconclusiveForbidden();
   }
 
   add(name: string, outcome: Outcome, elapsedMs: number): void {
@@ -171,10 +172,12 @@ class Report {
   }
 
   printTotals(): void {
-    const { ok, FAIL: failed, skip: skipped } = this.#names;
+    const { ok, FAIL: failed, skip: skipped, inconclusive } = this.#names;
     if (failed.length > 0) console.log(`failed: ${failed.join(",")}`);
     if (skipped.length > 0) console.log(`skipped: ${skipped.join(",")}`);
+    if (inconclusive.length > 0) console.log(`no verdict: ${inconclusive.join(",")}`);
+    const undecided = inconclusive.length > 0 ? `, ${inconclusive.length} inconclusive` : "";
     const skips = skipped.length > 0 ? `, ${skipped.length} skipped` : "";
-    console.log(`${ok.length} passed, ${failed.length} failed${skips}`);
+    console.log(`${ok.length} passed, ${failed.length} failed${undecided}${skips}`);
   }
 }

@@ -4,7 +4,8 @@ import { join } from "node:path";
 import type { Context } from "../../robustness/context.ts";
 import { CLIENT_PORT, Deployment, DOMAIN } from "../../robustness/pods/deployment.ts";
 import type { Mount } from "../../robustness/pods/pod.ts";
-import { Errors, SAMPLE_MS, Starvation } from "../invariants/errors.ts";
+import { AFTERMATH_MS, SAMPLE_MS, Starvation } from "../../runner/starvation.ts";
+import { Errors } from "../invariants/errors.ts";
 import type { Setup } from "../setup.ts";
 import type { Story } from "../story.ts";
 import { Workload } from "../workload.ts";
@@ -57,7 +58,13 @@ export class Site {
     this.deployment = deployment;
     this.disks = disks;
     const starvation = new Starvation();
-    const starvedAtMs = () => starvation.sample(this.machines.flatMap(({ pod }) => pod?.runningPid ?? []));
+    let lastStarvedMs = -Infinity;
+    const starvedAtMs = () => {
+      const evidence = starvation.sample(this.machines.flatMap(({ pod }) => pod?.runningPid ?? []));
+      if (evidence === undefined) return lastStarvedMs;
+      if (performance.now() - lastStarvedMs > AFTERMATH_MS) story.comment(evidence);
+      return lastStarvedMs = performance.now();
+    };
     const timer = setInterval(starvedAtMs, SAMPLE_MS);
     context.onEnd(() => clearInterval(timer));
     this.errors = new Errors(story, starvedAtMs);
