@@ -20,7 +20,8 @@ export AWS_EC2_METADATA_DISABLED=true
 
 FAILURE_LINES=200
 # The result lines of test/runner and of test:release, without the details below them.
-CASE_LINES='^(ok|FAIL|skip):? '
+CASE_LINES='^(ok|FAIL|skip|inconclusive):? '
+SIMULATION_OUTPUT=.cache/ci/simulation.txt
 
 passed=0
 failed=()
@@ -49,11 +50,16 @@ sim() { npm run --silent sim -- "$@"; }
 with_fronts() { ETCD_FRONT_THREADS=2 "$@"; }
 on_deno() { interop --subject "$PWD/node_modules/.bin/deno run -A $PWD/src/main.ts" "$@"; }
 
-# For a step that only computes: it gets the CPU time that the others leave. Where the kernel groups processes by session
-# (sched(7), "autogroup"), the group's nice value counts, so each step has a session of its own.
-lower_priority() {
-  renice -n 7 $$ >/dev/null
-  [ ! -e /proc/self/autogroup ] || echo 7 >/proc/self/autogroup
+# The simulation prints one summary for each of its three worlds. Only the failed seeds count here.
+simulate() {
+  sim "$@" | tee $SIMULATION_OUTPUT
+  [ "$(grep -c ' simulated hours: 0 failed, ' $SIMULATION_OUTPUT)" -eq 3 ]
+}
+
+# Whether the last `simulate` has met enough faults. A failure is an alarm about the search, not about the product.
+step_minimums() {
+  grep '^met too seldom: ' $SIMULATION_OUTPUT
+  [ "$(grep -c ' failed, 0 kinds met too seldom; ' $SIMULATION_OUTPUT)" -eq 3 ]
 }
 
 # prepare TIER: installs and builds the outside programs that the cases of this tier need.
@@ -104,10 +110,12 @@ step() {
 
 indent() { sed 's/^/    /'; }
 
-# The last lines name every retry and every failure, and count the steps.
+# The last lines name every retry, inconclusive case and failure, and count the steps.
 summarize() {
   echo "--- $((SECONDS / 60)) min $((SECONDS % 60)) s, seed $CI_SEED, logs in $logs"
   (cd "$logs" && grep -aH '^retried set-up: ' -- *.log) || echo "no retries"
+  (cd "$logs" && grep -aH '^inconclusive ' -- *.log) | cut -c 1-200 |
+    awk '{ print } END { print NR " inconclusive" }'
   for name in "${failed[@]}"; do echo "failed: $name; to repeat it: CI_SEED=$CI_SEED .ci/${script##*/} $name"; done
   echo "$passed passed, ${#failed[@]} failed"
   [ ${#failed[@]} -eq 0 ]

@@ -30,7 +30,7 @@ export const clientInNode: Case = {
 export const clientInDeno: Case = {
   name: "client_deno",
   about: "the same in Deno",
-  nightly: "needs the packaged client",
+  release: "repeats client_node",
   run: (context) => runAll(context, [deno, "run", "-A"]),
 };
 

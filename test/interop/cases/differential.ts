@@ -27,6 +27,7 @@ export const differentialSmallCache: Case = {
   name: "differential_small_cache",
   about: "the same with large values and a cache of a few; no read blocks the member",
   nightly: "takes half a minute",
+  isTimed: true,
   run(context) {
     const { subject, operations, port } = context.settings;
     const count = Math.max(SMALL_CACHE_OPERATIONS_MIN, Math.ceil(operations * SMALL_CACHE_SHARE));
@@ -39,6 +40,7 @@ export const differentialProxy: Case = {
   name: "differential_proxy",
   about: "the same by several clients through the gRPC proxy, in front of Keelson and of etcd, and with users",
   nightly: "takes a minute",
+  isTimed: true,
   async run(context) {
     const { subject, operations } = context.settings;
     const flags = ["--proxy", `${subject} grpc-proxy start`, "--clients=4", "--restarts=1"];

@@ -100,6 +100,7 @@ export const httpKeysCluster: Case = {
   name: "http_keys_cluster",
   about: "ETags and event IDs on three members, through a restart and a wipe; refusals, and their audit lines",
   nightly: "takes more than 10 s",
+  isTimed: true,
   async run(context) {
     const audit = join(context.directory, "audit.log");
     const flags = ["--http-keys", "--bcrypt-cost", "4", "--audit-log", audit];

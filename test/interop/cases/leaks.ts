@@ -14,7 +14,7 @@ export const leaks: Case = {
 export const leaksLong: Case = {
   name: "leaks_long",
   about: "the search for leaks on new seeds, with and without guests and front threads",
-  nightly: "takes minutes",
+  release: "repeats leaks for minutes",
   async run(context) {
     const { seed, isLong } = context.settings;
     for (const [index, flags] of [[], [GUESTS], [GUESTS, "--front-threads=2"]].entries()) {

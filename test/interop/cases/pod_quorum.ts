@@ -10,6 +10,7 @@ export const podQuorum: Case = {
   name: "pod_quorum",
   about: "`pod pre-upgrade` and `pod pre-stop` know whether a member can be spared, with authentication and NOSPACE",
   nightly: "waits for elections and timeouts",
+  isTimed: true,
   async run(context) {
     const cluster = await Cluster.start(context, ["subject", "subject", "subject"]);
     const [first, second, third] = cluster.members;

@@ -58,6 +58,7 @@ export const recipes: Case = {
   name: "recipes",
   about: "the manual's Go and Python, with TLS and a user, through a hang, a partition, restarts and lost leases",
   nightly: "takes two minutes",
+  isTimed: true,
   needs: [PYTHON_CLIENTS],
   async run(context) {
     const network = await ProxiedNetwork.start(

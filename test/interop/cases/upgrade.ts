@@ -31,7 +31,7 @@ export const upgradeFromSecondRelease: Case = {
 export const upgradeFromThirdRelease: Case = {
   name: "upgrade_0_3",
   about: "the same from 0.3.0",
-  nightly: TIER_REASON,
+  release: TIER_REASON,
   needs: [RELEASE_0_3],
   run: (context) => upgradeFrom(context, [RELEASE_0_3.path]),
 };
@@ -39,7 +39,7 @@ export const upgradeFromThirdRelease: Case = {
 export const upgradeFromFourthRelease: Case = {
   name: "upgrade_0_4",
   about: "the same from 0.4.0",
-  nightly: TIER_REASON,
+  release: TIER_REASON,
   needs: [RELEASE_0_4],
   run: (context) => upgradeFrom(context, [RELEASE_0_4.path]),
 };
@@ -47,7 +47,7 @@ export const upgradeFromFourthRelease: Case = {
 export const upgradeFromFifthRelease: Case = {
   name: "upgrade_0_5",
   about: "the same from 0.5.0",
-  nightly: TIER_REASON,
+  release: TIER_REASON,
   needs: [RELEASE_0_5],
   run: (context) => upgradeFrom(context, [RELEASE_0_5.path]),
 };

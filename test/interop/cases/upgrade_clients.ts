@@ -19,6 +19,7 @@ export const upgradeClients: Case = {
   name: "upgrade_clients",
   about: "TypeScript clients of 0.6.0 lose nothing while its cluster with a secret is upgraded, and goes back",
   nightly: "builds a release from the repository's history",
+  isTimed: true,
   needs: [RELEASE_0_6],
   async run(context) {
     const cluster = new SecretCluster(context);

@@ -12,6 +12,7 @@ export const clusterTimeouts: Case = {
   name: "cluster_timeouts",
   about: "with a long election timeout, a leader that is paused for longer than the default one is not replaced",
   nightly: "waits for a long election timeout",
+  isTimed: true,
   async run(context) {
     const cluster = new Cluster(context, new LocalNetwork(context, CLUSTER_SIZE), { flags: FLAGS });
     await cluster.start();

@@ -15,6 +15,7 @@ export const cpuLimit: Case = {
   name: "cpu_limit",
   about: "a member with 0.1 CPU serves etcdctl's commands within their default command timeout, also with a password",
   nightly: "needs a CPU cgroup, and takes a minute",
+  isTimed: true,
   needs: [CPU_CGROUP, goProgram("etcdctl")],
   async run(context) {
     const cgroup = new CpuCgroup(CORES, `keelson-cpu-limit-${context.settings.port}`);

@@ -23,6 +23,7 @@ export const drain: Case = {
   name: "drain",
   about: "SIGTERM and SIGINT under load: calls under way are answered, the exit is by signal, the restart clean",
   nightly: "restarts a member three times under load",
+  isTimed: true,
   async run(context) {
     const server = context.server();
     /** The last acknowledged value of each key, and later ones that outlasted the grace period on a busy machine. */

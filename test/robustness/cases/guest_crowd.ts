@@ -45,6 +45,7 @@ export const guestCrowd: Case = {
   name: "guest_crowd",
   about: "guests are refused first: a service keeps its watch and lease, and another connects after the crowd",
   nightly: "opens 15,000 connections",
+  isTimed: true,
   async run(context) {
     const counts: string[] = [];
     for (const crowd of CROWDS) counts.push(`${await serve(context, crowd)} of ${crowd.pageCount}`);

@@ -27,6 +27,7 @@ export const hostile: Case = {
   name: "hostile",
   about: "bombs, malformed requests, stalled and vanishing clients: the others go on, and all memory is released",
   nightly: "takes a minute, and guards no data",
+  isTimed: true,
   async run(context) {
     const server = context.server();
     await server.start();

@@ -10,6 +10,7 @@ export const proxyFailover: Case = {
   name: "proxy_failover",
   about: "an idle gRPC proxy leaves each member that is partitioned or hangs, and its watch and lease continue",
   nightly: "waits for elections and health checks",
+  isTimed: true,
   async run(context) {
     const network = await ProxiedNetwork.start(context, CLUSTER_SIZE, (member) => cluster.members[member].runningPid);
     const cluster: Cluster = new Cluster(context, network), port = context.takePort(), address = `127.0.0.1:${port}`;

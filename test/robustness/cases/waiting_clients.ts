@@ -29,6 +29,7 @@ export const stalledClients: Case = {
   about:
     "clients that stop reading or sending are cut off once others wait for their memory, and a paused watcher is not",
   nightly: "waits for three stalls of 10 s",
+  isTimed: true,
   async run(context) {
     await Promise.all([0, 2].map((frontCount) => stall(context, frontCount)));
     return "the others were served";
