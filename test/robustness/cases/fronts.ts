@@ -1,10 +1,11 @@
 /** What only a member with front threads can get wrong. All other cases run with them, too, where ETCD_FRONT_THREADS is set. */
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { encodeEnvelope } from "@connectrpc/connect/protocol";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { autoFrontCount } from "../../../src/server/front_count.ts";
 import { delay, until, within } from "../../harness/until.ts";
-import { bytes, Client } from "../../processes/client.ts";
+import { bytes, Client, encode, pathOf } from "../../processes/client.ts";
 import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
 import { type Case, check, type Context } from "../context.ts";
 import { sourceCommand } from "../server.ts";
@@ -81,12 +82,16 @@ async function putInParallel(context: Context): Promise<void> {
   // On a slow machine they would time out. That limit grows with the election timeout.
   const flags = ["--unsafe-no-fsync", "--election-timeout=10000"];
   const port = context.takePort(), server = context.server({ port, wrapper: WITH_FRONTS, flags });
-  const request = { key: bytes("a"), value: new Uint8Array(1e6) };
+  // All calls share one copy. Encoding 300 would block this process for seconds, and a member refuses a burst that stalls.
+  const request = encodeEnvelope(0, encode(KV.method.put.input, { key: bytes("a"), value: new Uint8Array(1e6) }));
   await server.start();
   await Promise.all(Array.from({ length: 300 }, async () => {
     const client = await Client.open(port);
     context.onEnd(() => client.close());
-    await client.call(KV.method.put, request);
+    const stream = client.connection.open(pathOf(KV.method.put));
+    stream.sendBytes(request, true);
+    const { code, message } = await stream.done;
+    check(code === 0, `a large put ended with code ${code}: ${message}`);
   }));
   await server.stop("SIGKILL");
 }
