@@ -266,7 +266,12 @@ export class WatchGroup {
     if (newest !== undefined && newest.feeds.size > 0 && !newest.hasRequestedProgress) return newest;
     const stream: FeedStream<Feed> = new FeedStream<Feed>(this.#options, {
       request: ({ range, next }) => ({ ...range.request, start_revision: BigInt(next) }),
-      created: () => {},
+      created: (feed, { revision }) => {
+        // A resumed feed may start after the member's revision. It lacks nothing, but would get no progress response.
+        if (feed.next <= revision || feed.target) return;
+        this.#synced.add(feed);
+        this.#createTargets();
+      },
       received: (feed, message) => this.#deliver(feed, message),
       ended: (feed, message) => this.#ended(feed, message),
       failed: (feed, error) => this.#fail(feed, error),

@@ -287,6 +287,23 @@ test("a lost stream for catching up is resumed alone", async () => {
   expect(member.streams.map(({ startRevisions }) => startRevisions)).toEqual([[0n, 0n], [3n], [6n]]);
 });
 
+test("a watcher that has caught up before a lost connection gets progress without another write", async () => {
+  const { member, clock, group } = start(), past = new RecordingWatcher(3);
+  group.add(past);
+  member.create(1n, 10);
+  const lost = member.streams[1];
+  lost.create(2n, 10);
+  lost.put(2n, [4, 10]);
+  lost.listener!.onEnd(new EtcdError("UNAVAILABLE", "gone"));
+  await clock.advance(1000);
+  // The member ignores the progress requests of this stream until its revision reaches 11.
+  const resumed = member.streams[2];
+  expect(resumed.startRevisions).toEqual([11n]);
+  resumed.create(2n, 10);
+  member.streams[3]?.create(3n, 10);
+  expect([group.hasSent(past, 10), resumed.listener]).toEqual([true, undefined]);
+});
+
 test("after a lost connection it goes on with the first revision that was not sent", async () => {
   const { member, clock, group } = start();
   const watcher = new RecordingWatcher();
