@@ -13,8 +13,6 @@ import { FAILURES, ROOT_LOGIN, type Stage } from "./stage.ts";
 const FAILOVER_MS = 5000;
 /** What distance may add to that: handshakes, a probe, a login and the steps of a call. */
 const FAILOVER_ROUND_TRIPS = 12;
-/** As in etcd, a write that a follower has forwarded to a failed leader waits for the request timeout, here 7.5 s. */
-const LOST_PROPOSAL_MS = 8500;
 /** Locks of the default TTL survive if the balancer notices, and the others serve, this soon and this near. */
 const SURVIVABLE = { noticeMs: 2000, electionMs: 3000, distanceMs: 40 };
 /** One way, from the programs and the balancer to the members that stay. The member that fails is always near. */
@@ -27,7 +25,7 @@ export async function runOutage(stage: Stage, random: Random): Promise<void> {
   const travelMs = FAILOVER_ROUND_TRIPS * 2 * distanceMs, limitMs = FAILOVER_MS + travelMs;
   const services = Array.from({ length: SERVICE_COUNT }, (_, i) => new Service(stage, random.branch("service"), i));
   await using witness = connect(`${others[0].address}:2379`, ROOT_LOGIN);
-  const before = await publish(stage, witness);
+  await publish(stage, witness);
   stage.moveAway(others, distanceMs);
   await Promise.all(services.map((service) => service.start()));
   await stage.sleep(random.between(200, 5000));
@@ -35,7 +33,6 @@ export async function runOutage(stage: Stage, random: Random): Promise<void> {
   const startMs = stage.nowMs, repair = stage.takeOut(victim, failure);
   for (const service of services) service.beginCalls();
   const after = await publish(stage, witness), electionMs = stage.nowMs - startMs, revision = Number(after.revision);
-  const writesEndMs = after.raft_term === before.raft_term ? 0 : stage.nowMs + LOST_PROPOSAL_MS + travelMs;
   const rerouting = untilRerouted(stage, victim).then((noticedMs) => ({
     noticeMs: noticedMs - startMs,
     readyMs: stage.nowMs - startMs,
@@ -46,7 +43,7 @@ export async function runOutage(stage: Stage, random: Random): Promise<void> {
     if (!service.isBalanced) await stage.sleep(Math.max(0, SURVIVABLE.noticeMs - electionMs));
     const keepsLocks = noticeMs <= SURVIVABLE.noticeMs && readyMs <= SURVIVABLE.electionMs &&
       distanceMs <= SURVIVABLE.distanceMs;
-    const lapses = await service.judge({ startMs, revision, limitMs, writesEndMs, keepsLocks });
+    const lapses = await service.judge({ startMs, revision, limitMs, keepsLocks });
     const facts = `${failure}, ${distanceMs} ms to the others, which served after ${Math.round(readyMs)} ms`;
     return lapses.map((lapse) => `${lapse} (${facts})`);
   }));

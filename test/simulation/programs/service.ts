@@ -15,8 +15,6 @@ export interface Expectation {
   readonly revision: number;
   /** From now, for the failover. */
   readonly limitMs: number;
-  /** Until then a write may wait at a member that serves. */
-  readonly writesEndMs: number;
   readonly keepsLocks: boolean;
 }
 
@@ -90,14 +88,13 @@ export class Service {
   }
 
   /** Resolves to what went wrong. */
-  async judge({ startMs, revision, limitMs, writesEndMs, keepsLocks }: Expectation): Promise<string[]> {
+  async judge({ startMs, revision, limitMs, keepsLocks }: Expectation): Promise<string[]> {
     const { stage, description } = this.#program, config = this.#config;
     await stage.sleep(limitMs);
     stage.coverage.count(`failover: observers ${this.isBalanced ? "behind the balancer" : "with all URLs"}`);
     if (!config.isCurrent || config.revision < revision) {
       this.#lapses.push(`${description}: its observer is not current`);
     }
-    await stage.until(() => this.#waiting.size === 0 || stage.nowMs > writesEndMs);
     this.#reportWaiting();
     await Promise.race([Promise.all([this.#read(), this.#write()]), stage.sleep(limitMs)]);
     this.#reportWaiting();
