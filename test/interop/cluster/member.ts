@@ -4,9 +4,10 @@ import { MemberProcess } from "../../processes/member.ts";
 import type { End } from "../../processes/process.ts";
 import { etcdCommand } from "../process.ts";
 import { programPath } from "../tools.ts";
+import { RELEASE_0_6 } from "./releases.ts";
 
-/** Which program a member is: etcd 3.7.5, the newest etcd 3.6, or the server under test. */
-export type Kind = "etcd" | "etcd-3.6" | "subject";
+/** Which program a member is: etcd 3.7.5, the newest etcd 3.6, Keelson 0.6.0, or the server under test. */
+export type Kind = "etcd" | "etcd-3.6" | "keelson-0.6" | "subject";
 
 const STOP_TIMEOUT_MS = 20_000;
 const READY_TIMEOUT_MS = 90_000;
@@ -71,6 +72,7 @@ export class Member extends MemberProcess {
 
   protected override program(): readonly string[] {
     if (this.kind === "subject") return super.program();
+    if (this.kind === "keelson-0.6") return [RELEASE_0_6.path];
     return [this.kind === "etcd" ? etcdCommand() : programPath(this.kind)];
   }
 }

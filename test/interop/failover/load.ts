@@ -1,13 +1,12 @@
 /** A load of clients that never retry. It records every call, and checks afterwards that no write was lost or applied twice. */
 import assert from "node:assert/strict";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { delay } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
 import { bytes, prefixEnd, text } from "../../processes/client.ts";
 import type { Call, Caller } from "./callers.ts";
 
-const PIPELINE_PAUSE_MS = 4;
-/** High enough that a pipeline continues while its lost writes wait for the member's request timeout. */
-const PIPELINE_CALLS_MAX = 2000;
+/** A pipeline sends so many puts at once. */
+const BURST_COUNT = 4;
 /** A load ends by itself after this time, if a test has failed to stop it. */
 const LOAD_MS_MAX = 600_000;
 const EXAMPLES_MAX = 5;
@@ -39,6 +38,15 @@ export interface Pass {
 /** It throws if a response is wrong. */
 export type Script = (pass: Pass) => Promise<void>;
 
+export interface Pipeline {
+  /** The time between two bursts. */
+  readonly pauseMs: number;
+  /** It sends nothing while so many puts have no response. */
+  readonly openCountMax: number;
+  /** The member must apply the puts in the order in which they were sent. etcd does not. */
+  readonly isOrdered: boolean;
+}
+
 class FailedCall extends Error {}
 
 let loadCount = 0;
@@ -50,6 +58,7 @@ export class Load {
   readonly #deleted = new Set<string>();
   readonly #violations: string[] = [];
   readonly #clients: Promise<void>[] = [];
+  readonly #callers = new Set<Caller>();
   #endMs = Date.now() + LOAD_MS_MAX;
   #keyCount = 0;
 
@@ -71,8 +80,8 @@ export class Load {
     });
   }
 
-  /** Adds a client that sends puts without waiting for responses. `order` says whether the member must keep their order. */
-  pipeline(member: string, caller: Caller, order: "ordered" | "unordered"): void {
+  /** Adds a client that sends puts without waiting for responses. */
+  pipeline(member: string, caller: Caller, { pauseMs, openCountMax, isOrdered }: Pipeline): void {
     this.#add(caller, async () => {
       const puts: Promise<[key: string, revision: bigint] | undefined>[] = [];
       let openCount = 0;
@@ -82,13 +91,14 @@ export class Load {
         this.#kept.push(key);
         return [key, header!.revision];
       };
-      for (; this.#isRunning; await delay(PIPELINE_PAUSE_MS)) {
-        if (openCount === PIPELINE_CALLS_MAX) continue;
-        openCount++;
-        puts.push(put(this.#newKey()).catch(() => undefined).finally(() => openCount--));
+      for (; this.#isRunning; await delay(pauseMs)) {
+        for (let i = 0; i < BURST_COUNT && openCount < openCountMax; i++) {
+          openCount++;
+          puts.push(put(this.#newKey()).catch(() => undefined).finally(() => openCount--));
+        }
       }
       const applied = (await Promise.all(puts)).filter((put) => put !== undefined);
-      if (order === "unordered") return;
+      if (!isOrdered) return;
       for (let i = 1; i < applied.length; i++) {
         const [[first, firstRevision], [second, secondRevision]] = [applied[i - 1], applied[i]];
         if (firstRevision < secondRevision) continue;
@@ -99,13 +109,20 @@ export class Load {
     });
   }
 
-  /** Runs `work` beside the clients. Then it stops them, and waits for their calls. */
+  /** Waits until so many further calls have ended. */
+  async advance(count: number): Promise<void> {
+    const goal = this.calls.length + count;
+    await until(() => this.calls.length >= goal, `${count} calls end`);
+  }
+
+  /** Runs `work` beside the clients. Then it stops them, waits for their calls, and closes their callers. */
   async during<T>(work: () => Promise<T>): Promise<T> {
     try {
       return await work();
     } finally {
       this.#endMs = 0;
       await Promise.all(this.#clients);
+      for (const caller of this.#callers) caller.close?.();
     }
   }
 
@@ -137,7 +154,8 @@ export class Load {
   }
 
   #add(caller: Caller, client: () => Promise<void>): void {
-    this.#clients.push(client().finally(() => caller.close?.()));
+    this.#callers.add(caller);
+    this.#clients.push(client());
   }
 
   async #record<T>(member: string, kind: string, send: () => Promise<T>): Promise<T> {

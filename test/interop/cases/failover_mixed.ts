@@ -1,0 +1,80 @@
+import { delay } from "../../harness/until.ts";
+import { Cluster } from "../cluster/cluster.ts";
+import type { Kind, Member } from "../cluster/member.ts";
+import { RELEASE_0_6 } from "../cluster/releases.ts";
+import type { Case, Context } from "../context.ts";
+import { grpc } from "../failover/callers.ts";
+import { Load, type Pipeline } from "../failover/load.ts";
+import { expectNoRepeatedEntry, successorOf, whileFrozen } from "../failover/operator.ts";
+import { deletion, lease, transaction } from "../failover/scripts.ts";
+
+const PAUSE_MS = 15;
+/** It continues while its lost writes wait for the request timeout. */
+const PIPELINE: Pipeline = { pauseMs: PAUSE_MS, openCountMax: 2000, isOrdered: false };
+/** Between two transfers, and before a fault, so that writes are on their way to the leader again. */
+const STEP_MS = 150;
+/** A member that was away catches up from the log, so every WAL stays complete. */
+const LONG_LOG = ["--snapshot-count", "1000000", "--snapshot-catchup-entries", "1000000"];
+
+export const failoverBesideEtcd: Case = {
+  name: "failover_etcd",
+  about: "members change from etcd and back while leaders move, die and freeze: no write is lost or applied twice",
+  nightly: "takes more than a minute",
+  isTimed: true,
+  run: (context) => upAndBack(context, "etcd"),
+};
+
+export const failoverBesideRelease: Case = {
+  name: "failover_0_6",
+  about: "the same from 0.6.0, which passes a forwarded write on to the next leader",
+  nightly: "builds a release from the repository's history",
+  needs: [RELEASE_0_6],
+  isTimed: true,
+  run: (context) => upAndBack(context, "keelson-0.6"),
+};
+
+/** Calls may fail here, because the other program cannot tell a member that a write was not applied. */
+async function upAndBack(context: Context, other: Kind): Promise<string> {
+  const cluster = await Cluster.start(context, [other, other, other], { flags: LONG_LOG });
+  const load = new Load();
+  for (const { name, url } of cluster.members) {
+    load.pipeline(name, grpc({ url }), PIPELINE);
+    for (const script of [transaction, deletion, lease]) load.repeat(name, grpc({ url }), script, PAUSE_MS);
+  }
+  await load.during(async () => {
+    for (const [kind, signal] of [["subject", "SIGTERM"], [other, "SIGKILL"]] as const) {
+      for (const member of cluster.members) {
+        // The member leads when it stops, so its peers still have writes for it when the other program starts.
+        await lead(cluster, member);
+        await member.stop(signal);
+        member.kind = kind;
+        await cluster.restart(member);
+        if (cluster.members.some((each) => each.kind !== kind)) await disturb(cluster);
+      }
+    }
+  });
+  const leader = await cluster.leader();
+  await load.verify(grpc({ url: leader.url }));
+  await cluster.compare();
+  await expectNoRepeatedEntry(leader);
+  const failedCount = load.calls.filter(({ error }) => error !== undefined).length;
+  return `${load.calls.length} calls, ${failedCount} failed`;
+}
+
+/** Moves the leadership between all members in both directions. Then it freezes and kills a leader of each program. */
+async function disturb(cluster: Cluster): Promise<void> {
+  const { members } = cluster;
+  for (const n of [0, 1, 2, 0, 2, 1, 0]) await lead(cluster, members[n]);
+  for (const [member] of Map.groupBy(members, ({ kind }) => kind).values()) {
+    await lead(cluster, member);
+    await whileFrozen(member, () => successorOf(cluster, member));
+    await lead(cluster, member);
+    await member.stop("SIGKILL");
+    await cluster.restart(member);
+  }
+}
+
+async function lead(cluster: Cluster, member: Member): Promise<void> {
+  await cluster.moveLeader(member);
+  await delay(STEP_MS);
+}
