@@ -69,6 +69,18 @@ test("a write outlasts the request timeout only if it has a deadline and may be 
   expect(await cluster.wait(addRole("c", PATIENT), 8000)).toBe("timeout");
 });
 
+test("a write with a deadline gets the request timeout again when it is proposed again", async () => {
+  const [third] = cluster.others(leader).filter((machine) => machine !== follower);
+  cluster.network.filter = ({ type }) => type !== MessageType.PROPOSAL;
+  const [patient, hasty] = [addRole("a", PATIENT), addRole("b", HASTY)];
+  for (const [from, to] of [[leader, third], [third, leader]]) {
+    await cluster.clock.advance(5000);
+    if (to === leader) cluster.network.filter = () => true;
+    await cluster.clockUntilSettled((settle) => from.running.moveLeader(to.running.id, settle));
+  }
+  expect(await cluster.wait(Promise.all([patient, hasty]))).toEqual(["applied", expect.stringMatching(/^timeout/)]);
+});
+
 test("a read outlasts the request timeout only while its member applies entries", async () => {
   cluster.network.filter = ({ type }) => type !== MessageType.READ_INDEX;
   let result: string | undefined;

@@ -215,6 +215,19 @@ describe("after a change of users or roles", () => {
     expect([history(), follower.running.statistics.repeatedProposalCount]).toEqual([["a", "b", "c"], 2]);
   });
 
+  test("a write over a slower link is not starved by changes that follow each other without a pause", async () => {
+    cluster.network.filter = (message) => {
+      if (message.type === PROPOSAL) cluster.clock.after(30, () => deliver([message]));
+      return message.type !== PROPOSAL;
+    };
+    let result: string | undefined;
+    const beganMs = cluster.clock.nowMs;
+    void write("a").result.then((text) => result = text);
+    for (let i = 0; result === undefined; i++) await root.call(Auth.method.roleAdd, { name: `role ${i}` });
+    expect([result, history()]).toEqual(["done", ["a"]]);
+    expect(cluster.clock.nowMs - beganMs).toBeLessThan(1000);
+  });
+
   test("a user who has lost the permission is refused", async () => {
     const errors = await writeDuring(() => root.call(Auth.method.userRevokeRole, { name: "ann", role: "ann" }));
     expect([new Set(errors), history()]).toEqual([new Set(["7 etcdserver: permission denied"]), []]);

@@ -80,7 +80,7 @@ export function assembleCore(opened: OpenedState, upcalls: LoopUpcalls): Core {
     timeoutMs: requestTimeoutMs(options),
     replica,
     ids,
-    proposals: new PendingProposals({ ids, keyspace, statistics, requestSizeMax: options.requestSizeMax }),
+    proposals: new PendingProposals({ ids, keyspace, statistics, options, nowMs }),
     reads: new PendingReads({
       log,
       statistics,

@@ -7,7 +7,7 @@
  * Installing a snapshot cancels everything that copies the state (`Replica`). Otherwise the snapshot would wait for a
  * checkpoint, the checkpoint for the end of an entry, and that entry for the snapshot.
  *
- * Read: options, capacity_model, replica, request_ids, pending_proposals (member_error), pending_reads, applied_waits, inbox,
+ * Read: options, capacity_model, replica, request_ids, pending_proposals (member_error, access_change_pause), pending_reads, applied_waits, inbox,
  * jobs (shared_work), turn_clock, timeline, replayed_state (passed_over, conf_state), statistics (measured_disk, database_sizes,
  * process_statistics), progress_log; assemble.
  */

@@ -14,13 +14,15 @@
  */
 import { assert } from "../../base/assert.ts";
 import { IdMap } from "../../base/id_map.ts";
-import { failed, type Outcome } from "../../state/apply/mod.ts";
+import { changesAccess, failed, type Outcome } from "../../state/apply/mod.ts";
 import { type AuthError, NO_USER, type Requester } from "../../state/auth/mod.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import type { Reservation } from "../../transport/admission/mod.ts";
 import { decodeRaftRequest, encodeRaftRequest, encodeRequester, RaftOperation } from "../../transport/wire/mod.ts";
+import { AccessChangePause } from "./access_change_pause.ts";
 import { type Caller, isAbandoned, isPatient, NO_DEADLINE, type Patience, requesterFor } from "./caller.ts";
 import type { MemberError } from "./member_error.ts";
+import type { MemberOptions } from "./options.ts";
 import type { RequestIds } from "./request_ids.ts";
 import type { Statistics } from "./statistics.ts";
 
@@ -48,6 +50,8 @@ interface Pending extends Waiter {
   readonly operation: number;
   readonly settle: Settle;
   readonly sinceMs: number;
+  /** The request timeout counts from here. It begins again when the write of a call with a deadline is repeated. */
+  timedFromMs: number;
   readonly call: Patience;
   /** Undefined if the caller cannot be identified again. */
   readonly caller: Caller | undefined;
@@ -72,7 +76,8 @@ export interface PendingProposalsParts {
   readonly ids: RequestIds;
   readonly keyspace: Keyspace;
   readonly statistics: Statistics;
-  readonly requestSizeMax: number;
+  readonly options: Pick<MemberOptions, "requestSizeMax" | "tickMs">;
+  readonly nowMs: () => number;
 }
 
 export class PendingProposals {
@@ -81,13 +86,14 @@ export class PendingProposals {
   queuedSize = 0;
   readonly #parts: PendingProposalsParts;
   readonly #pending = new IdMap<Pending>();
-  /** No pending request came before this time. */
+  readonly #pause: AccessChangePause;
+  /** No pending request is timed from before this time. */
   #oldestMs = -Infinity;
   #queue: Pending[] = [];
   #isQueueSorted = true;
-  /** Attempts of an earlier term or auth revision than `#awaitedAt`. The queue waits until their fate is known. */
+  /** The attempts that the queue waits for, and the conditions under which they were selected. */
   #awaited: Pending[] = [];
-  #awaitedAt = { term: 0, authRevision: 0 };
+  #awaitedAt = { term: 0, isFenced: true, authRevision: 0 };
   #appliedTerm = 0;
   #attemptCount = 0;
   /** The last attempt before the connection to the leader last broke. */
@@ -98,6 +104,7 @@ export class PendingProposals {
 
   constructor(parts: PendingProposalsParts) {
     this.#parts = parts;
+    this.#pause = new AccessChangePause(parts.options.tickMs);
   }
 
   /** Proposals accepted and not yet settled. */
@@ -123,13 +130,14 @@ export class PendingProposals {
     if (this.#isStopped) return settle(undefined, "stopped");
     const id = this.#parts.ids.next();
     const data = encodeRaftRequest(operation, body, id, encodeRequester(requester));
-    if (data.length > this.#parts.requestSizeMax) return settle(undefined, "request_too_large");
+    if (data.length > this.#parts.options.requestSizeMax) return settle(undefined, "request_too_large");
     const pending: Pending = {
       id: id.sequence,
       order: id.sequence,
       operation,
       settle,
       sinceMs: nowMs,
+      timedFromMs: nowMs,
       call,
       caller,
       data,
@@ -149,10 +157,18 @@ export class PendingProposals {
    * Gives the queued proposals to Raft, which is in `term`, unless they must wait for earlier ones. `isFenced` says whether they
    * can be appended only in that term. A proposal for which `propose` returns false stays in the queue.
    */
-  drain(term: number, isFenced: boolean, propose: (data: Uint8Array) => boolean): void {
-    if (this.#mustWait(term)) return;
+  drain(nowMs: number, term: number, isFenced: boolean, propose: (data: Uint8Array) => boolean): void {
+    if (this.#mustWait(term, isFenced)) return;
+    const isPaused = this.#pause.isOn(nowMs);
+    let isHeld = false;
     for (const pending of this.#takeQueue()) {
       if (pending.stage !== "queued") continue;
+      // The writes behind a paused change wait with it, to keep their order.
+      isHeld ||= isPaused && changesAccess(pending.operation) && pending.operation !== RaftOperation.AUTHENTICATE;
+      if (isHeld) {
+        this.#enqueue(pending);
+        continue;
+      }
       if (pending.attempt > 0 && isAbandoned(pending.call)) {
         this.#end(pending, undefined, "not_taken");
         continue;
@@ -187,9 +203,11 @@ export class PendingProposals {
 
   /** Tells the caller the outcome of an entry that was applied at `nowMs`. */
   settle(member: number, sequence: number, outcome: Outcome, nowMs: number): void {
+    const isRefused = outcome.error === "auth_old_revision";
+    if (isRefused) this.#pause.onRefused(nowMs);
     const pending = this.#find(member, sequence);
     if (pending === undefined) return;
-    if (outcome.error === "auth_old_revision" && this.#isOutdated(pending)) return this.#repeat(pending);
+    if (isRefused && this.#isOutdated(pending)) return this.#repeat(pending);
     this.#parts.statistics.requestSeconds.observe(pending.operation, true, nowMs - pending.sinceMs);
     this.#end(pending, outcome, undefined);
   }
@@ -235,14 +253,14 @@ export class PendingProposals {
     this.#oldestMs = nowMs;
     const { statistics } = this.#parts;
     for (const pending of this.#pending.values()) {
-      const { operation, sinceMs } = pending;
-      if (nowMs - sinceMs < timeoutMs) {
-        this.#oldestMs = Math.min(this.#oldestMs, sinceMs);
+      const { operation, sinceMs, timedFromMs } = pending;
+      if (nowMs - timedFromMs < timeoutMs) {
+        this.#oldestMs = Math.min(this.#oldestMs, timedFromMs);
         continue;
       }
       pending.lastIndex = Math.min(pending.lastIndex || Infinity, backlog?.lastIndex ?? 0);
       if (isPatient(pending.call) && pending.lastIndex > (backlog?.appliedIndex ?? 0)) {
-        this.#oldestMs = Math.min(this.#oldestMs, sinceMs);
+        this.#oldestMs = Math.min(this.#oldestMs, timedFromMs);
         continue;
       }
       statistics.failedProposalCount++;
@@ -260,15 +278,16 @@ export class PendingProposals {
   }
 
   /** Whether Raft has a proposal that may have to be repeated, which a queued one must not overtake. */
-  #mustWait(term: number): boolean {
-    const authRevision = this.#parts.keyspace.auth.revision;
-    if (term !== this.#awaitedAt.term || authRevision !== this.#awaitedAt.authRevision) {
-      this.#awaitedAt = { term, authRevision };
-      this.#awaited = this.#pending.values().filter((pending) =>
-        pending.term < term
-          ? pending.stage === "fenced"
-          : isWithRaft(pending) && this.#isOutdated(pending) && pending.attempt > this.#interruptedAttempt
-      );
+  #mustWait(term: number, isFenced: boolean): boolean {
+    const authRevision = this.#parts.keyspace.auth.revision, last = this.#awaitedAt;
+    if (term !== last.term || isFenced !== last.isFenced || authRevision !== last.authRevision) {
+      this.#awaitedAt = { term, isFenced, authRevision };
+      this.#awaited = this.#pending.values().filter((pending) => {
+        // A leader that has stopped honoring fences has restarted as another program, so its term is over too.
+        const mayBeLost = pending.stage === "fenced" && (pending.term < term || !isFenced);
+        const isOnItsWay = isWithRaft(pending) && pending.term === term && pending.attempt > this.#interruptedAttempt;
+        return mayBeLost || (isOnItsWay && this.#isOutdated(pending));
+      });
     }
     while (this.#awaited.length > 0 && !isWithRaft(this.#awaited.at(-1)!)) this.#awaited.pop();
     return this.#awaited.length > 0;
@@ -297,6 +316,7 @@ export class PendingProposals {
   #repeat(pending: Pending): void {
     pending.stage = "queued";
     pending.lastIndex = 0;
+    if (isPatient(pending.call)) pending.timedFromMs = this.#parts.nowMs();
     this.#isQueueSorted = false;
     this.#enqueue(pending);
   }

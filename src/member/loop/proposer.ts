@@ -67,7 +67,12 @@ export class Proposer {
     if (raft.role !== "leader" || !capacity.isLimited) this.#forwarded.release(nowMs, this.#proposeForwarded);
     if (!copies.throttleWrites(nowMs) && proposals.hasQueued) {
       const isFenced = raft.role === "leader" || this.#parts.honorsFences(raft.leader);
-      proposals.drain(raft.term, isFenced, (data) => raft.propose(data, EntryType.NORMAL, isFenced ? raft.term : 0));
+      proposals.drain(
+        nowMs,
+        raft.term,
+        isFenced,
+        (data) => raft.propose(data, EntryType.NORMAL, isFenced ? raft.term : 0),
+      );
     }
     reconfiguration.propose();
   }

@@ -12,7 +12,8 @@ test("proposals that have timed out leave the queue, also while there is no lead
     ids: new RequestIds(1n, 0),
     keyspace,
     statistics,
-    requestSizeMax: Infinity,
+    options: { requestSizeMax: Infinity, tickMs: 100 },
+    nowMs: () => 0,
   });
   const errors: unknown[] = [];
   const add = (size: number, nowMs: number): void =>
@@ -24,7 +25,7 @@ test("proposals that have timed out leave the queue, also while there is no lead
   expect([errors, statistics.failedProposalCount]).toEqual([["not_taken", "not_taken"], 2]);
 
   const { queuedSize, pendingSize } = proposals, sizes: number[] = [];
-  proposals.drain(1, true, (data) => sizes.push(data.length) > 0);
+  proposals.drain(TIMEOUT_MS + 1, 1, true, (data) => sizes.push(data.length) > 0);
   expect([sizes, pendingSize, proposals.pendingCount]).toEqual([[queuedSize], queuedSize, 1]);
   expect(queuedSize).toBeLessThan(100);
 });

@@ -121,11 +121,15 @@ export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> =
   },
 };
 
-/** The member returns before or after the election, perhaps as another program. */
-function restart({ random, leader, wait }: Scene, end: () => void): void {
+/** The member returns before or after the election, perhaps as another program. A follower is slow to learn which. */
+function restart({ world, random, leader, follower, wait }: Scene, end: () => void): void {
+  const link = world.network.link(follower.name, leader.name), usual = { ...link };
+  link.delayMinMs = link.delayMaxMs = 300;
   end();
   wait(random.pick([50, 2 * ELECTION_MS]));
   leader.start();
+  wait(600);
+  Object.assign(link, usual);
 }
 
 /** What one machine sends to another in this time arrives at its end. */

@@ -177,7 +177,8 @@ class Failovers {
     }
     if (process.stoppedMs <= endMs) return "its member stopped";
     if (process.installedMs.some(isDuring)) return "its member installed a snapshot";
-    if (this.#meetsOlderProgram(process, beganMs, endMs)) return "it met an older program";
+    const hasLeaderChanged = this.#world.leaders.some(({ sinceMs }) => isDuring(sinceMs));
+    if (hasLeaderChanged && this.#meetsOlderProgram(process, beganMs, endMs)) return "it met an older program";
     const excuse = this.#excuses.find((one) =>
       one.machine === process.machine && one.startMs <= endMs && one.endMs >= beganMs
     );
