@@ -3,10 +3,12 @@ import { rmSync } from "node:fs";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { within } from "../harness/until.ts";
 import { bytes, Client } from "./client.ts";
+import { gateway } from "./gateway.ts";
 import { type LaunchOptions, Process } from "./process.ts";
 
 const READY_TIMEOUT_MS = 60_000;
 const READ_TIMEOUT_MS = 10_000;
+const CALL_TIMEOUT_MS = 60_000;
 /** Short, because benchmarks measure the time until a member is ready. */
 const READY_POLL_MS = 5;
 
@@ -89,6 +91,25 @@ export class MemberProcess extends Process {
   async withClient<T>(call: (client: Client) => Promise<T>, timeoutMs: number): Promise<T> {
     const client = await within(timeoutMs, Client.open(this.port));
     return await within(timeoutMs, call(client)).finally(() => client.close());
+  }
+
+  /** A call of the JSON gateway. */
+  call<T>(path: string, request: unknown): Promise<T> {
+    return gateway<T>(this.url, path, request, undefined, CALL_TIMEOUT_MS);
+  }
+
+  async put(key: string, value: string): Promise<void> {
+    await this.call("kv/put", { key: btoa(key), value: btoa(value) });
+  }
+
+  async get(key: string): Promise<string | undefined> {
+    const { kvs } = await this.call<{ kvs?: { value: string }[] }>("kv/range", { key: btoa(key) });
+    return kvs === undefined ? undefined : atob(kvs[0].value);
+  }
+
+  /** The complete lines that its last launch has logged. */
+  entries(): { readonly msg: string; readonly error?: string }[] {
+    return this.lastLog().split("\n").slice(0, -1).map((line) => JSON.parse(line));
   }
 
   protected program(): readonly string[] {

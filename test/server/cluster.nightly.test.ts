@@ -1,25 +1,21 @@
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, expect, test } from "bun:test";
 import { runTool } from "../cli/tool.ts";
 import { until } from "../harness/until.ts";
+import { Cluster, HASTY } from "../interop/cluster/cluster.ts";
+import { TemporaryHost } from "../interop/cluster/host.ts";
 import { initialCluster } from "../processes/cluster.ts";
-import { SourceCluster, type SourceMember } from "./cluster_processes.ts";
 
 const TIMEOUT_MS = 240_000;
-/** Changes of the membership need not wait until all members have been connected for 5 s. */
-const HASTY = ["--strict-reconfig-check=false"];
 
-const processes = new SourceCluster();
-let members: SourceMember[] = [];
-let cluster = "";
+const host = await TemporaryHost.create([process.execPath, "src/main.ts"]), processes = new Cluster(host);
+const place = (...names: string[]) => names.map((name) => processes.place({ name }));
+let members = place("a", "b", "c");
+const cluster = initialCluster(members);
 
-beforeAll(async () => {
-  members = await processes.add("a", "b", "c");
-  cluster = initialCluster(members);
-});
-afterAll(() => processes.close());
+afterAll(() => host.close());
 
 test("three processes become a cluster by etcd's flags", async () => {
-  for (const member of members) member.spawn("--initial-cluster", cluster, ...HASTY);
+  for (const member of members) member.spawn("--initial-cluster", cluster, HASTY);
   for (const member of members) await member.ready();
   await members[0].put("key", "value");
   for (const member of members) expect(await member.get("key")).toBe("value");
@@ -46,7 +42,7 @@ test("a leader that is told to stop hands over first, and exits, whatever its cl
   await Promise.all(work);
   await watch.body?.cancel().catch(() => {});
   await others[0].put("key", "without it");
-  leader.spawn("--initial-cluster", cluster, ...HASTY);
+  leader.spawn("--initial-cluster", cluster, HASTY);
   await leader.ready();
   expect(await leader.get("key")).toBe("without it");
 }, TIMEOUT_MS);
@@ -79,12 +75,12 @@ test("a member is removed, which ends it, and another one takes its place", asyn
   const list = await a.call<{ members: { ID: string; name: string }[] }>("cluster/member/list", {});
   const idOf = (name: string) => list.members.find((member) => member.name === name)!.ID;
   await a.call("cluster/member/remove", { ID: idOf("c") });
-  const [d] = await processes.add("d");
+  const [d] = place("d");
   await until(
     () => a.call("cluster/member/add", { peerURLs: [d.peerUrl] }).then(() => true, () => false),
     "d is added",
   );
-  d.spawn("--initial-cluster", initialCluster([a, b, d]), "--initial-cluster-state", "existing", ...HASTY);
+  d.spawn("--initial-cluster", initialCluster([a, b, d]), "--initial-cluster-state", "existing", HASTY);
   await d.ready();
   expect(await d.get("key")).toBe("without it");
 
@@ -100,10 +96,11 @@ test("a member is removed, which ends it, and another one takes its place", asyn
 
 test("a member joins by itself, also where it was killed before it had a vote", async () => {
   const [a] = members;
-  const [g] = await processes.add("g");
+  const [g] = place("g");
   const join = ["--join", a.url];
   g.spawn("--initial-cluster", "", ...join, "--join-as", "learner");
-  await g.ready();
+  // A learner serves no linearizable read.
+  await g.logs("now serving peer/client/metrics");
   await g.stop("SIGKILL");
   g.spawn("--initial-cluster", "", ...join);
   await g.logs("this member has a vote");
@@ -141,7 +138,7 @@ test("a survivor becomes a cluster of its own, with all that it had", async () =
 }, TIMEOUT_MS);
 
 test("a peer port in use is told as a client port is", async () => {
-  const [a, b] = await processes.add("e", "f");
+  const [a, b] = place("e", "f");
   a.spawn("--initial-cluster", initialCluster([a]));
   await a.ready();
   b.spawn("--initial-cluster", initialCluster([b]), "--listen-peer-urls", a.peerUrl);

@@ -2,14 +2,15 @@
 import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { SourceCluster } from "./cluster_processes.ts";
+import { Cluster } from "../interop/cluster/cluster.ts";
+import { TemporaryHost } from "../interop/cluster/host.ts";
 
-const processes = new SourceCluster();
-afterAll(() => processes.close());
+const host = await TemporaryHost.create([process.execPath, "src/main.ts"]);
+afterAll(() => host.close());
 
 test("a configuration that changes in the middle of requests costs none of them", async () => {
-  const [member] = await processes.add("a");
-  const path = join(processes.directory, "server.yaml");
+  const member = new Cluster(host).place({ name: "a" });
+  const path = join(host.directory, "server.yaml");
   const configure = (line: string) =>
     writeFileSync(
       path,

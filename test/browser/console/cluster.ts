@@ -1,5 +1,4 @@
 import { connect } from "../../../src/client/mod.ts";
-import { programPath } from "../../interop/tools.ts";
 import { SCREENS } from "./screens.ts";
 import { check, sees, type Trial } from "./trial.ts";
 
@@ -8,7 +7,7 @@ export async function cluster(trial: Trial): Promise<void> {
   const [east, west, old] = await trial.startMembers([
     { name: "east" },
     { name: "west" },
-    { name: "old", program: [programPath("server")] },
+    { name: "old", kind: "etcd" },
   ]);
   const page = await trial.newPage();
   const home = `${east.url}/console/`;

@@ -6,7 +6,7 @@ import { Authority } from "../../harness/certificates.ts";
 import { freePorts } from "../../harness/free_ports.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
-import { withConsole } from "./members.ts";
+import { withConsole } from "./served.ts";
 import { check, sees, type Trial } from "./trial.ts";
 
 const TABS = 10;

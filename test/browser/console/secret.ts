@@ -6,7 +6,7 @@ import { Process } from "../../processes/process.ts";
 import { builtExecutable } from "../../runner/mod.ts";
 import { runShownCommands } from "./commands.ts";
 import { append } from "./everyday.ts";
-import { withConsole } from "./members.ts";
+import { withConsole } from "./served.ts";
 import { check, sees, type Trial } from "./trial.ts";
 
 const HOSTS = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];

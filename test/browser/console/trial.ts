@@ -1,14 +1,15 @@
 /** What all checks of the console share: the browser, the members that they start, and a list of what was wrong. */
 
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdtempSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import type { AxeResults, RunOptions } from "axe-core";
 import { type Browser, type BrowserContext, chromium, type Page } from "playwright-core";
-import type { MemberProcess } from "../../processes/member.ts";
+import { Cluster } from "../../interop/cluster/cluster.ts";
+import { TemporaryHost } from "../../interop/cluster/host.ts";
+import type { Member, MemberPlan } from "../../interop/cluster/member.ts";
+import { builtExecutable } from "../../runner/mod.ts";
 import { findBrowser } from "../find_browser.ts";
-import { type MemberPlan, startMembers } from "./members.ts";
 
 const WAIT_MS = 30_000;
 const AXE = readFileSync(new URL("../../../node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
@@ -20,30 +21,30 @@ export class Trial {
   readonly browser: Browser;
   readonly failures: string[] = [];
   passedCount = 0;
-  readonly #directory = mkdtempSync(join(tmpdir(), "keelson-console-"));
-  readonly #members: MemberProcess[] = [];
+  readonly #host: TemporaryHost;
   /** What is being tried. */
   #current = "";
 
-  private constructor(browser: Browser) {
+  private constructor(browser: Browser, host: TemporaryHost) {
+    this.#host = host;
     this.browser = browser;
   }
 
   /** `names`: what a browser is to believe about names of hosts, as `--host-resolver-rules` has it. */
   static async start(names: string): Promise<Trial> {
+    const host = await TemporaryHost.create([builtExecutable()]);
     const args = ["--no-sandbox", `--host-resolver-rules=${names}`];
-    return new Trial(await chromium.launch({ executablePath: findBrowser(), args }));
+    return new Trial(await chromium.launch({ executablePath: findBrowser(), args }), host);
   }
 
   /** Gone with the trial. */
   newDirectory(): string {
-    return mkdtempSync(join(this.#directory, "more-"));
+    return mkdtempSync(join(this.#host.directory, "more-"));
   }
 
-  async startMembers(plans: readonly MemberPlan[]): Promise<MemberProcess[]> {
-    const members = await startMembers(this.#directory, plans);
-    this.#members.push(...members);
-    return members;
+  /** Starts one cluster of all of them, and waits until each serves. */
+  async startMembers(plans: readonly MemberPlan[]): Promise<Member[]> {
+    return (await Cluster.start(this.#host, plans, { flags: ["--log-level", "error"] })).members;
   }
 
   /** Each has cookies and a theme of its own. */
@@ -106,13 +107,13 @@ export class Trial {
   /** Closes all pages and stops all members, which would take CPU time from the next story. */
   async clear(): Promise<void> {
     for (const context of this.browser.contexts()) await context.close();
-    await Promise.all(this.#members.splice(0).map((member) => member.stop("SIGKILL")));
+    await this.#host.stopServers();
   }
 
   async end(): Promise<void> {
     await this.clear();
     await this.browser.close();
-    rmSync(this.#directory, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 });
+    await this.#host.close();
   }
 }
 

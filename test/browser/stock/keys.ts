@@ -10,8 +10,7 @@ const AT_ONCE = { timeoutMs: 10_000, pollMs: 20 };
 /** Keys over plain HTTP, with `fetch` and `EventSource`. */
 export async function keys(site: Site): Promise<void> {
   // So that only the rule of /kv keeps a rebound name out, as for a browser on another machine.
-  const member = await site.member("keys", { flags: ["--host-whitelist", "*"] });
-  await member.start();
+  const [member] = (await site.cluster({ name: "keys", flags: ["--host-whitelist", "*"] })).members;
   const ways = {
     "directly": member.url,
     "through nginx": await site.proxy(PLAIN_NGINX, [member]),

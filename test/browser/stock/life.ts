@@ -1,9 +1,7 @@
 import { ok, strictEqual } from "node:assert";
 import { join } from "node:path";
-import { freePorts } from "../../harness/free_ports.ts";
 import { until } from "../../harness/until.ts";
 import { plainHaproxy } from "../../interop/reverse_proxies.ts";
-import { initialCluster, ProcessCluster } from "../../processes/cluster.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import type { MemberProcess } from "../../processes/member.ts";
 import { builtExecutable } from "../../runner/mod.ts";
@@ -13,11 +11,8 @@ const WAITING = { timeoutMs: 40_000, pollMs: 100 };
 
 /** One EventSource on one member, and one that a balancer moves between members, live through a cluster's troubles. */
 export async function life(site: Site): Promise<void> {
-  const peers = (await freePorts(3)).map((port, i) => ({ name: `life${i}`, peerUrl: `http://127.0.0.1:${port}` }));
-  const flags = ["--initial-cluster", initialCluster(peers)];
-  const members = await Promise.all(peers.map(({ name, peerUrl }) => site.member(name, { peerUrl, flags })));
-  const cluster = new ProcessCluster(members), [first, second, third] = members;
-  await cluster.start();
+  const cluster = await site.cluster({ name: "life0" }, { name: "life1" }, { name: "life2" });
+  const { members } = cluster, [first, second, third] = members;
   const urls = [first.url, await site.proxy(plainHaproxy("tcp"), members)].map((url) => `${url}/kv?prefix=app/&watch`);
   const keelson = (...args: string[]) => executeOrThrow(builtExecutable(), args);
 
@@ -52,9 +47,9 @@ export async function life(site: Site): Promise<void> {
   await check("gets the state", [true, true]);
 
   for (const [i, member] of members.entries()) {
-    await member.stop();
+    await member.stop("SIGTERM");
     await change(members[(i + 1) % 3]);
-    await member.start();
+    await cluster.restart(member);
   }
   await check("resumes through a rolling restart", [false, false]);
 
@@ -65,16 +60,16 @@ export async function life(site: Site): Promise<void> {
       (await named.call("followed", urls[0])).events.join().startsWith("interrupted,interrupted");
     await until(wasRefused, "the end of a stream, and then a refused one", WAITING);
   });
-  await Promise.all([second.start(), third.start()]);
+  await Promise.all([cluster.restart(second), cluster.restart(third)]);
   await change(second);
   await check("resumes after a lost leader", [false, false]);
 
   downUrls = urls;
   // The first member has applied the compaction by the time it serves a linearizable read.
-  await first.stop();
+  await first.stop("SIGTERM");
   await change(second);
   await keelson("compaction", (await cluster.status(second)).header.revision!, "--endpoints", second.endpoint);
-  await first.start();
+  await cluster.restart(first);
   await check("gets the state again after a compaction", [true, undefined]);
 
   const snapshot = join(site.directory, "snapshot.db"), saved = { ...state };
@@ -85,7 +80,8 @@ export async function life(site: Site): Promise<void> {
   for (const member of members) {
     member.wipe();
     await keelson(
-      ...["snapshot", "restore", snapshot, "--name", member.name, "--data-dir", member.dataDirectory, ...flags],
+      ...["snapshot", "restore", snapshot, "--name", member.name, "--data-dir", member.dataDirectory],
+      ...["--initial-cluster", cluster.initialCluster],
       ...["--initial-advertise-peer-urls", member.peerUrl, "--bump-revision", "1000", "--mark-compacted"],
     );
   }

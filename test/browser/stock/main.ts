@@ -7,6 +7,8 @@
 
 import process from "node:process";
 import { parseArgs } from "node:util";
+import { TemporaryHost } from "../../interop/cluster/host.ts";
+import { builtExecutable } from "../../runner/mod.ts";
 import { CHROMIUM, FIREFOX } from "../browsers.ts";
 import { keys } from "./keys.ts";
 import { life } from "./life.ts";
@@ -14,13 +16,10 @@ import { rpc } from "./rpc.ts";
 import { Site } from "./site.ts";
 
 const { only } = parseArgs({ options: { only: { type: "string" } } }).values;
-const site = new Site([CHROMIUM, FIREFOX]);
+const site = new Site(await TemporaryHost.create([builtExecutable()]), [CHROMIUM, FIREFOX]);
 // The browsers have process groups of their own, and would outlive this process.
 for (const signal of ["SIGINT", "SIGTERM"]) {
-  process.once(signal, () => {
-    site.end();
-    process.exit(1);
-  });
+  process.once(signal, () => site.end().finally(() => process.exit(1)));
 }
 try {
   // A browser that is starting would take the CPU from the members.
@@ -29,7 +28,7 @@ try {
   const stories = [rpc, keys, life].filter(({ name }) => only?.split(",").includes(name) ?? true);
   await Promise.all(stories.map((story) => story(site)));
 } finally {
-  site.end();
+  await site.end();
 }
 console.log(site.failureCount === 0 ? "the checks of stock clients passed" : `${site.failureCount} checks failed`);
 process.exit(site.failureCount === 0 ? 0 : 1);

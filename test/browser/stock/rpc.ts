@@ -15,9 +15,8 @@ export const TRACING = {
 
 /** The RPC libraries that pages have, against a member with authentication. */
 export async function rpc(site: Site): Promise<void> {
-  const member = await site.member("rpc", { flags: ["--bcrypt-cost", "4"] }), { url } = member;
+  const [{ url }] = (await site.cluster({ name: "rpc", flags: ["--bcrypt-cost", "4"] })).members;
   const root = { name: "root", password: "root" };
-  await member.start();
   const call = (path: string, request: object) => gateway<{ token: string }>(url, path, request, undefined, 60_000);
   await call("auth/user/add", root);
   await call("auth/user/grant", { user: "root", role: "root" });

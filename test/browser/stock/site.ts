@@ -1,13 +1,13 @@
 /** What the stories share: pages of three origins in each browser, the servers that they start, and their results. */
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
-import { freePorts } from "../../harness/free_ports.ts";
+import { Cluster } from "../../interop/cluster/cluster.ts";
+import type { TemporaryHost } from "../../interop/cluster/host.ts";
+import type { MemberPlan } from "../../interop/cluster/member.ts";
 import type { PlainProxy } from "../../interop/reverse_proxies.ts";
-import { type MemberOptions, MemberProcess } from "../../processes/member.ts";
+import type { MemberProcess } from "../../processes/member.ts";
 import { Process } from "../../processes/process.ts";
-import { builtExecutable } from "../../runner/mod.ts";
 import { type Browser, scriptOf } from "../browsers.ts";
 import { Tab } from "./tab.ts";
 
@@ -20,12 +20,15 @@ export interface Visitor {
 }
 
 export class Site {
-  readonly directory = mkdtempSync(join(tmpdir(), "keelson-stock-"));
+  readonly directory: string;
   readonly visitors: Visitor[];
   failureCount = 0;
   readonly #cleanups: (() => void)[] = [];
+  readonly #host: TemporaryHost;
 
-  constructor(browsers: readonly Browser[]) {
+  constructor(host: TemporaryHost, browsers: readonly Browser[]) {
+    this.#host = host;
+    this.directory = host.directory;
     const script = scriptOf("test/browser/stock/page.ts");
     this.visitors = browsers.map(({ name, open }) => {
       const [named, foreign, rebound] = [new Tab(script), new Tab(script), new Tab(script, "rebound.localhost")];
@@ -45,37 +48,23 @@ export class Site {
     }));
   }
 
-  /** A member that is not started yet. */
-  async member(name: string, { flags = [], peerUrl }: Partial<MemberOptions> = {}): Promise<MemberProcess> {
-    const [port] = await freePorts(1), origins = this.visitors.map(({ named }) => named.origin).join();
-    return this.#adopt(
-      new MemberProcess({
-        command: [builtExecutable()],
-        name,
-        dataDirectory: join(this.directory, name),
-        port,
-        peerUrl,
-        flags: ["--http-keys", "--cors", origins, ...flags],
-      }),
-    );
+  /** Starts a cluster that serves the visitors' pages. */
+  cluster(...plans: MemberPlan[]): Promise<Cluster> {
+    const origins = this.visitors.map(({ named }) => named.origin).join();
+    return Cluster.start(this.#host, plans, { flags: ["--http-keys", "--cors", origins] });
   }
 
   /** Returns its URL. */
   async proxy({ program, configure }: PlainProxy, members: readonly MemberProcess[]): Promise<string> {
-    const [port] = await freePorts(1), directory = mkdtempSync(join(this.directory, "proxy-"));
+    const port = this.#host.takePort(), directory = mkdtempSync(join(this.directory, "proxy-"));
     await program.provide();
     const command = [program.path, ...configure(directory, port, members.map(({ endpoint }) => endpoint))];
-    await this.#adopt(new Process(join(directory, "log"))).launch(command).listensAt(port);
+    await this.#host.adopt(new Process(join(directory, "log"))).launch(command).listensAt(port);
     return `http://127.0.0.1:${port}`;
   }
 
-  end(): void {
+  end(): Promise<void> {
     for (const cleanup of this.#cleanups.reverse()) cleanup();
-    rmSync(this.directory, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 });
-  }
-
-  #adopt<Started extends Process>(process: Started): Started {
-    this.#cleanups.push(() => process.signal("SIGKILL"));
-    return process;
+    return this.#host.close();
   }
 }

@@ -3,11 +3,10 @@ import { basename, join } from "node:path";
 import { fromBinary } from "@bufbuild/protobuf";
 import { KeyValueSchema } from "../../../src/gen/mvccpb/kv_pb.ts";
 import { until } from "../../harness/until.ts";
-import { initialCluster, ProcessCluster } from "../../processes/cluster.ts";
 import { execute, executeOrThrow, type Execution } from "../../processes/execute.ts";
-import { MemberProcess } from "../../processes/member.ts";
+import { Cluster } from "../cluster/cluster.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { etcdCommand, Server, type ServerKind } from "../process.ts";
+import { Server, type ServerKind } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 const OPERATIONS = 1000;
@@ -242,14 +241,12 @@ async function keysOf({ endpoint }: Server): Promise<string> {
 
 /** Three members of etcd's on directories that we restored: they agree with one another. */
 async function compareClusters(context: Context, file: string): Promise<void> {
-  const peers = ["a", "b", "c"].map((name) => ({ name, peerUrl: `http://127.0.0.1:${context.takePort()}` }));
-  const flags = ["--initial-cluster", initialCluster(peers), "--initial-cluster-token", "restored"];
-  const cluster = context.adopt(new ProcessCluster());
-  for (const { name, peerUrl } of peers) {
-    const dataDirectory = join(context.directory, `cluster-${name}`), port = context.takePort();
+  const cluster = new Cluster(context, { token: "restored" });
+  for (const name of ["a", "b", "c"]) cluster.place({ kind: "etcd", name });
+  const flags = ["--initial-cluster", cluster.initialCluster, "--initial-cluster-token", "restored"];
+  for (const { name, peerUrl, dataDirectory } of cluster.members) {
     const identity = ["--name", name, "--initial-advertise-peer-urls", peerUrl, ...flags];
     await oursOrThrow(context, ["snapshot", "restore", file, "--data-dir", dataDirectory, ...identity]);
-    cluster.members.push(new MemberProcess({ command: [etcdCommand()], name, peerUrl, dataDirectory, port, flags }));
   }
   await cluster.start();
   const etcdctl = (...args: string[]) =>

@@ -1,11 +1,11 @@
-/** A cluster of several programs on loopback, and what an operator does to one. */
+/** The fixture for real members on loopback: a cluster of any mix of programs, and what an operator does to one. */
 import { until, type Waiting } from "../../harness/until.ts";
 import { initialCluster, ProcessCluster } from "../../processes/cluster.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import { gateway } from "../../processes/gateway.ts";
-import type { Context } from "../context.ts";
 import { programPath } from "../tools.ts";
-import { type Kind, Member } from "./member.ts";
+import type { Host } from "./host.ts";
+import { type Kind, Member, type MemberPlan } from "./member.ts";
 
 const WAIT_MS = 90_000;
 /** For a cluster that is changing: its members may fail requests meanwhile. */
@@ -35,28 +35,36 @@ export interface ClusterOptions {
 }
 
 export class Cluster extends ProcessCluster<Member> {
-  readonly #context: Context;
+  readonly #host: Host;
   readonly #token: string;
   readonly #flags: readonly string[];
   readonly #hasUnixSockets: boolean;
   readonly #securityDirectory: string | undefined;
 
-  constructor(context: Context, options: ClusterOptions = {}) {
+  constructor(host: Host, options: ClusterOptions = {}) {
     super();
-    this.#context = context;
-    this.#token = options.token ?? `interop-${context.settings.port}`;
+    this.#host = host;
+    this.#token = options.token ?? `interop-${host.settings.port}`;
     this.#flags = options.flags ?? [];
     this.#hasUnixSockets = options.hasUnixSockets ?? false;
     this.#securityDirectory = options.securityDirectory;
   }
 
-  /** Starts a new cluster, a member of each of these kinds, and waits until all of them serve. */
-  static async start(context: Context, kinds: readonly Kind[], options: ClusterOptions = {}): Promise<Cluster> {
-    const cluster = new Cluster(context, options);
-    for (const kind of kinds) cluster.place(kind);
-    for (const member of cluster.members) cluster.launch(member, "new");
-    for (const member of cluster.members) await member.ready();
+  /** Starts a new cluster, with a member for each plan or kind, and waits until all of them serve. */
+  static async start(
+    host: Host,
+    plans: readonly (Kind | MemberPlan)[],
+    options: ClusterOptions = {},
+  ): Promise<Cluster> {
+    const cluster = new Cluster(host, options);
+    for (const plan of plans) cluster.place(plan);
+    await cluster.start();
     return cluster;
+  }
+
+  override async start(): Promise<void> {
+    for (const member of this.members) this.launch(member, "new");
+    for (const member of this.members) await member.ready();
   }
 
   /** What the clients written in Go have to know of its TLS. */
@@ -69,15 +77,18 @@ export class Cluster extends ProcessCluster<Member> {
   }
 
   /** Makes room for another member, which is not started. */
-  place(kind: Kind): Member {
-    const member = this.#context.adopt(
+  place(plan: Kind | MemberPlan): Member {
+    const { kind = "subject", name, ...own }: MemberPlan = typeof plan === "string" ? { kind: plan } : plan;
+    const { subject } = this.#host.settings;
+    const member = this.#host.adopt(
       new Member({
-        name: `m${this.#context.takePort()}`,
-        directory: this.#context.directory,
-        clientPort: this.#context.takePort(),
-        peerPort: this.#context.takePort(),
-        ...(this.#securityDirectory !== undefined && { securePort: this.#context.takePort() }),
-        subject: this.#context.settings.subject,
+        ...own,
+        name: name ?? `m${this.#host.takePort()}`,
+        directory: this.#host.directory,
+        clientPort: this.#host.takePort(),
+        peerPort: this.#host.takePort(),
+        ...(this.#securityDirectory !== undefined && { securePort: this.#host.takePort() }),
+        subject: typeof subject === "string" ? subject.split(/\s+/) : subject,
         hasUnixSocket: this.#hasUnixSockets,
       }, kind),
     );

@@ -12,7 +12,19 @@ export type Kind = "etcd" | "etcd-3.6" | "keelson-0.6" | "subject";
 const STOP_TIMEOUT_MS = 20_000;
 const READY_TIMEOUT_MS = 90_000;
 
-export interface Place {
+/** What one member has that the others of its cluster need not have. */
+export interface MemberPlan {
+  /** Default: the server under test. */
+  readonly kind?: Kind;
+  /** Default: one that no other member of its host has. */
+  readonly name?: string;
+  /** For each of its launches. */
+  readonly flags?: readonly string[];
+  /** It serves these too, but does not advertise them. */
+  readonly moreClientUrls?: readonly string[];
+}
+
+export interface Place extends Omit<MemberPlan, "kind"> {
   readonly name: string;
   readonly directory: string;
   readonly clientPort: number;
@@ -20,7 +32,7 @@ export interface Place {
   /** Where clients are served over TLS; members then speak it with one another too. Default: cleartext only. */
   readonly securePort?: number;
   /** The command of the server under test. */
-  readonly subject: string;
+  readonly subject: readonly string[];
   /** Other members reach it by a socket in `directory`, where its process then runs. */
   readonly hasUnixSocket?: boolean;
 }
@@ -30,11 +42,12 @@ export class Member extends MemberProcess {
   readonly #place: Place;
 
   constructor(place: Place, kind: Kind) {
-    const { name, directory, clientPort, peerPort, securePort, hasUnixSocket } = place;
-    const clientUrls = `http://127.0.0.1:${clientPort},https://127.0.0.1:${securePort}`;
+    const { name, directory, clientPort, peerPort, securePort, hasUnixSocket, moreClientUrls = [], flags = [] } = place;
+    const urls = [`http://127.0.0.1:${clientPort}`];
+    if (securePort !== undefined) urls.push(`https://127.0.0.1:${securePort}`);
     const peerScheme = securePort === undefined ? "http" : "https";
     super({
-      command: place.subject.split(/\s+/),
+      command: place.subject,
       name,
       dataDirectory: join(directory, name),
       port: clientPort,
@@ -44,7 +57,8 @@ export class Member extends MemberProcess {
       readyTimeoutMs: READY_TIMEOUT_MS,
       flags: [
         ...["--logger", "zap"],
-        ...securePort === undefined ? [] : ["--listen-client-urls", clientUrls, "--advertise-client-urls", clientUrls],
+        ...["--listen-client-urls", [...urls, ...moreClientUrls].join(), "--advertise-client-urls", urls.join()],
+        ...flags,
       ],
     });
     this.kind = kind;
