@@ -9,7 +9,7 @@ import type { Applier } from "../state/apply/mod.ts";
 import { JOB_STEP_BUDGET } from "../base/limits.ts";
 import type { CompactionJob } from "../state/mvcc/mod.ts";
 import { assembleCluster, type ClusterSubsystem, PeerClient } from "./cluster/mod.ts";
-import { assembleCore, type Core, NO_PROCESS_STATISTICS, type OpenedState } from "./core/mod.ts";
+import { assembleCore, type Core, NO_PROCESS_STATISTICS, type OpenedState, OWN_SOURCE } from "./core/mod.ts";
 import { assembleDatabase, type DatabaseSubsystem } from "./database/mod.ts";
 import { assembleFacade, type FacadeSubsystem } from "./facade/mod.ts";
 import { assembleIntegrity, type IntegritySubsystem } from "./integrity/mod.ts";
@@ -64,6 +64,7 @@ export function assemble(
     isLeader: () => leadership.isLeading,
     propose: (operation, body, settle) => requests.propose(operation, body, settle),
     linearizableRead: (read, call) => requests.linearizableRead(read, call),
+    identifyAgain: (...proposal) => facade.identifyAgain(...proposal),
   });
   const { replica } = core;
 
@@ -174,7 +175,7 @@ export function assemble(
       peers.isActiveSince(id, Infinity) && integrity.firstContact.admits(id) && !integrity.forkGuard.isForked(id),
     ask: (to, request) => peerClient.tokens(to, request),
     proposeAsRoot: (operation, body, settle) =>
-      requests.propose(operation, body, settle, undefined, keyspace.auth.ownRequester),
+      requests.propose(operation, body, settle, { ...OWN_SOURCE, requester: keyspace.auth.ownRequester }),
   });
 
   const serving: FacadeSubsystem = assembleFacade(core, {

@@ -153,7 +153,7 @@ class MemoryTransport implements Transport {
   }
 
   honorsFences(id: bigint): boolean {
-    return !this.#network.withoutFences.has(id);
+    return this.#peers.has(id) && !this.#network.withoutFences.has(id);
   }
 
   async *#pieces(to: bigint, view: SnapshotView): AsyncGenerator<Uint8Array> {

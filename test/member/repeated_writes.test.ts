@@ -5,7 +5,9 @@ import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import { type Message, MessageType } from "../../src/cluster/raft/mod.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV, PutRequestSchema } from "../../src/gen/etcdserverpb/kv_pb.ts";
+import { Namespaces } from "../../src/gen/keelson/v1/namespace_pb.ts";
 import { Lock } from "../../src/gen/v3lockpb/lock_pb.ts";
+import { INBOX_SIZE_MAX } from "../../src/member/core/mod.ts";
 import { PROPOSALS_SIZE_MAX } from "../../src/member/loop/requests.ts";
 import { ANONYMOUS, type Caller } from "../../src/member/mod.ts";
 import { RaftOperation } from "../../src/transport/wire/mod.ts";
@@ -103,6 +105,13 @@ describe("after a failover", () => {
     deliver(late);
     await cluster.clock.advance(500);
     expect([late.length, await results(call), history()]).toEqual([1, ["done"], ["a"]]);
+  });
+
+  test("writes continue when the leader is removed from the cluster", async () => {
+    await cluster.healthy();
+    const { id } = leader.running;
+    await cluster.clockUntilSettled((settle) => follower.running.removeMember(id, settle));
+    expect([await results(write("a")), history()]).toEqual([["done"], ["a"]]);
   });
 
   test("a write whose caller has gone is not repeated, nor the first step of its Lock call", async () => {
@@ -226,6 +235,7 @@ describe("after a change of users or roles", () => {
     for (let i = 0; result === undefined; i++) await root.call(Auth.method.roleAdd, { name: `role ${i}` });
     expect([result, history()]).toEqual(["done", ["a"]]);
     expect(cluster.clock.nowMs - beganMs).toBeLessThan(1000);
+    expect(follower.running.statistics.repeatedProposalCount).toBeLessThan(12);
   });
 
   test("a user who has lost the permission is refused", async () => {
@@ -233,14 +243,50 @@ describe("after a change of users or roles", () => {
     expect([new Set(errors), history()]).toEqual([new Set(["7 etcdserver: permission denied"]), []]);
   });
 
-  test("a JWT is not identified again", async () => {
+  test("a JWT is refused, since it is bound to its auth revision", async () => {
     const release = intercept(({ type }) => type === PROPOSAL);
-    const claims = follower.running.keyspace.auth.requesterOf("ann");
-    const outcome = propose({ proof: "jwt", credential: claims, identify: () => claims }, { key: utf8("a") });
+    const { auth } = follower.running.keyspace, claims = auth.requesterOf("ann");
+    const identify = () => claims.authRevision < auth.revision ? "auth_old_revision" : claims;
+    const outcome = propose({ proof: "jwt", credential: claims, identify }, { key: utf8("a") });
     await root.call(Auth.method.roleAdd, { name: "new" });
     deliver(release());
     expect(await cluster.wait(outcome)).toMatchObject({ error: "auth_old_revision" });
     expect(follower.running.statistics.repeatedProposalCount).toBe(0);
+  });
+
+  test("a write that was not counted by its namespace is not repeated with a permission granted since", async () => {
+    await root.call(Namespaces.method.create, { name: utf8("all"), prefix: utf8("a") });
+    await root.call(Auth.method.userRevokeRole, { name: "ann", role: "ann" });
+    await untilEqual(cluster);
+    const [a] = await writeDuring(() => root.call(Auth.method.userGrantRole, { user: "ann", role: "ann" }));
+    expect([a, history().includes("a")]).toEqual(["3 etcdserver: revision of auth store is old", false]);
+  });
+
+  test.each([
+    ["role", () => root.call(Auth.method.userRevokeRole, { name: "ann", role: "root" })],
+    ["password", () => root.call(Auth.method.userChangePassword, { name: "ann", password: "new" })],
+  ])("a former leader does not repeat the calls of an administrator whose %s is gone", async (_, revoke) => {
+    await root.call(Auth.method.userGrantRole, { user: "ann", role: "root" });
+    const stale = Object.assign(new ClusterClient(cluster, leader), { token: client.token });
+    await stale.call(KV.method.put, { key: utf8("a") });
+    cluster.isolate(leader);
+    const calls = [stale.begin(KV.method.compact, { revision: 2n }), stale.begin(Auth.method.roleAdd, { name: "own" })];
+    const successor = await cluster.untilLeader((machine) => machine !== leader);
+    root = Object.assign(new ClusterClient(cluster, successor), { token: root.token });
+    // The former leader gets the first entry of the new term well before the revocation.
+    for (let i = 0; i < 3; i++) await root.call(Auth.method.roleAdd, { name: `${i}`.repeat(QUOTA) });
+    await revoke();
+    let dueMs = 0;
+    cluster.network.filter = (message) => {
+      if (message.to !== leader.running.id || message.entries.length === 0 || message.type !== APPEND) return true;
+      dueMs = Math.max(dueMs, cluster.clock.nowMs) + 50;
+      return !cluster.clock.after(dueMs - cluster.clock.nowMs, () => deliver([message]));
+    };
+    cluster.network.heal();
+    expect(await results(...calls)).not.toContain("done");
+    await untilEqual(cluster);
+    const { store, auth } = successor.running.keyspace;
+    expect([store.compactRevision > 0, auth.roleNames().includes("own")]).toEqual([false, false]);
   });
 
   test("a token of the old password is refused", async () => {
@@ -255,12 +301,13 @@ test("a process that was paused for longer than the request timeout completes it
   expect([await results(call), history()]).toEqual([["done"], ["a"]]);
 });
 
-test("the bytes that a follower keeps of forwarded writes are limited", async () => {
-  intercept(({ type }) => type === PROPOSAL || type === APPEND);
+test("the bytes that a follower keeps and forwards are limited", async () => {
+  const release = intercept(({ type }) => type === PROPOSAL);
   const body = new Uint8Array(2 ** 20), errors: unknown[] = [];
   for (let size = 0; size <= PROPOSALS_SIZE_MAX; size += body.length) {
     follower.running.facade.propose(ANONYMOUS, RaftOperation.PUT, body, (_, error) => errors.push(error));
     await cluster.clock.advance(1);
   }
   expect(errors).toEqual(["too_many_requests"]);
+  expect(release()).toHaveLength(INBOX_SIZE_MAX / 4 / body.length);
 });

@@ -13,8 +13,9 @@ import { Inbox } from "./inbox.ts";
 import type { TimeAccount } from "../../transport/admission/mod.ts";
 import type { Job } from "../../base/steps.ts";
 import { type MemberOptions, requestTimeoutMs } from "./options.ts";
-import { PendingProposals, type Settle } from "./pending_proposals.ts";
 import { PendingReads, type Read } from "./pending_reads.ts";
+import { PendingProposals, type PendingProposalsParts } from "./proposals/pending_proposals.ts";
+import type { Settle } from "./proposals/proposal.ts";
 import { Replica } from "./replica.ts";
 import { RequestIds } from "./request_ids.ts";
 import type { Statistics } from "./statistics.ts";
@@ -31,8 +32,8 @@ export interface OpenedState {
   readonly statistics: Statistics;
 }
 
-/** Calls into the loop, which is assembled last. No constructor may call them. */
-export interface LoopUpcalls {
+/** Calls into the loop and the facade, which are assembled last. No constructor may call them. */
+export interface LoopUpcalls extends Pick<PendingProposalsParts, "identifyAgain"> {
   /** Requests a turn of the loop. */
   readonly wake: () => void;
   /** Runs a job in the background, one step at a time. */
@@ -80,7 +81,7 @@ export function assembleCore(opened: OpenedState, upcalls: LoopUpcalls): Core {
     timeoutMs: requestTimeoutMs(options),
     replica,
     ids,
-    proposals: new PendingProposals({ ids, keyspace, statistics, options, nowMs }),
+    proposals: new PendingProposals({ ...upcalls, ids, keyspace, statistics, options, nowMs }),
     reads: new PendingReads({
       log,
       statistics,

@@ -1,7 +1,5 @@
 import type { Steps } from "../../base/steps.ts";
-import { mayPropose } from "../../state/apply/mod.ts";
 import { type AuthError, type AuthStore, type KeySpan, NO_USER, type Requester } from "../../state/auth/mod.ts";
-import type { Keyspace } from "../../state/keyspace/mod.ts";
 import type { Call } from "../../transport/rpc/call/mod.ts";
 
 /**
@@ -34,21 +32,6 @@ export function isRestricted(auth: AuthStore, caller: Caller): boolean {
 /** The caller has a trusted certificate that names no user. It may still ask for the cluster's members and health. */
 export function isNameless({ proof, refusal }: Caller): boolean {
   return proof === "certificate" && refusal !== undefined;
-}
-
-/** The user on whose behalf the caller's operation is proposed. */
-export function requesterFor(
-  keyspace: Keyspace,
-  caller: Caller,
-  operation: number,
-  body: Uint8Array,
-): Requester | AuthError {
-  return caller.proof === "oidc" ? chooseUser(keyspace, caller, operation, body) : caller.identify();
-}
-
-/** Only an OIDC caller can be several users. In `requesterFor`, this closure would be allocated for every write. */
-function chooseUser(keyspace: Keyspace, caller: Caller, operation: number, body: Uint8Array): Requester | AuthError {
-  return caller.identify((user) => mayPropose(keyspace, operation, body, user));
 }
 
 /** Every user that the caller may act as. For showing and charging; a request needs one user. */

@@ -7,9 +7,9 @@
  * Installing a snapshot cancels everything that copies the state (`Replica`). Otherwise the snapshot would wait for a
  * checkpoint, the checkpoint for the end of an entry, and that entry for the snapshot.
  *
- * Read: options, capacity_model, replica, request_ids, pending_proposals (member_error, access_change_pause), pending_reads, applied_waits, inbox,
- * jobs (shared_work), turn_clock, timeline, replayed_state (passed_over, conf_state), statistics (measured_disk, database_sizes,
- * process_statistics), progress_log; assemble.
+ * Read: options, capacity_model, replica, request_ids, member_error, proposals/ (proposal, pending_proposals, attempts,
+ * access_change_pause), pending_reads, applied_waits, inbox, jobs (shared_work), turn_clock, timeline, replayed_state (passed_over,
+ * conf_state), statistics (measured_disk, database_sizes, process_statistics), progress_log; assemble.
  */
 
 export type { LeaseTime } from "./lease_time.ts";
@@ -27,14 +27,13 @@ export {
   type Proof,
   repeatWhileOutdated,
   ReplaceableCaller,
-  requesterFor,
   usersOf,
   type WaitingCall,
 } from "./caller.ts";
 export * from "./capacity_model.ts";
 export { confStateOf } from "./conf_state.ts";
 export { type DatabaseSizes, databaseSizes, sizeFields } from "./database_sizes.ts";
-export { Inbox } from "./inbox.ts";
+export { Inbox, INBOX_SIZE_MAX } from "./inbox.ts";
 export { Jobs } from "./jobs.ts";
 export { measuredDisk } from "./measured_disk.ts";
 export type {
@@ -48,7 +47,8 @@ export type {
 } from "./options.ts";
 export { logPassedOver } from "./passed_over.ts";
 export { MEMBER_ERROR_TEXTS, type MemberError } from "./member_error.ts";
-export { PendingProposals, type Settle } from "./pending_proposals.ts";
+export { type Outlet, PendingProposals } from "./proposals/pending_proposals.ts";
+export { KEY_WRITES, OWN_SOURCE, type Settle, type Source } from "./proposals/proposal.ts";
 export { PendingReads, type Read } from "./pending_reads.ts";
 export {
   type AutopilotEvent,

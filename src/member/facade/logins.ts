@@ -10,7 +10,15 @@ import type { Entropy } from "../../io/entropy.ts";
 import { PASSWORD_SIZE_MAX } from "../../io/passwords.ts";
 import { VerifyOnlyError } from "../../io/tokens.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import { type AccessOptions, type Core, isPatient, type MemberError, type Patience, type Settle } from "../core/mod.ts";
+import {
+  type AccessOptions,
+  type Core,
+  isPatient,
+  type MemberError,
+  OWN_SOURCE,
+  type Patience,
+  type Settle,
+} from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 import { type SimpleTokens, stampLogin } from "../tokens/mod.ts";
 import type { CallerError } from "./callers.ts";
@@ -156,7 +164,7 @@ export class Logins {
     const body = simpleToken === "" ? request : stampLogin(request, { wallMs: clock.wallMs(), ttlMs: tokens.ttlMs });
     return new Promise((resolve) => {
       const settle: Settle = (outcome, error) => resolve(outcome ?? error!);
-      requests.propose(RaftOperation.AUTHENTICATE, body, settle, undefined, undefined, call);
+      requests.propose(RaftOperation.AUTHENTICATE, body, settle, { ...OWN_SOURCE, call });
     });
   }
 

@@ -1,5 +1,5 @@
-import { type ApplyError, estimateApplyMs, failed, type Outcome } from "../../state/apply/mod.ts";
-import type { AuthError } from "../../state/auth/mod.ts";
+import { type ApplyError, estimateApplyMs, failed, mayPropose, type Outcome } from "../../state/apply/mod.ts";
+import type { AuthError, Requester } from "../../state/auth/mod.ts";
 import { type Reservation, Scheduler, type TimeAccount } from "../../transport/admission/mod.ts";
 import type { WireWriter } from "../../base/varint.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -17,8 +17,8 @@ import {
   type Begin,
   type Caller,
   type MemberOptions,
+  NO_DEADLINE,
   type Patience,
-  requesterFor,
   type Settle,
   SharedWork,
   type WaitingCall,
@@ -188,15 +188,38 @@ export class StateFacade {
     body: Uint8Array,
     settle: Settle,
     reservation?: Reservation,
-    call?: Patience,
+    call: Patience = NO_DEADLINE,
   ): void {
     // A public port must not let anyone fill the WAL.
     if (caller.refusal !== undefined) return settle(failed(caller.refusal), undefined);
-    const requester = requesterFor(this.#keyspace, caller, operation, body);
+    const requester = this.#identify(caller, operation, body);
     if (typeof requester === "string") return settle(failed(requester), undefined);
-    // A JWT is bound to its auth revision, so identifying its caller again cannot help.
-    const renewable = caller.proof === "jwt" ? undefined : caller;
-    this.#parts.requests.propose(operation, body, settle, reservation, requester, call, renewable);
+    this.#parts.requests.propose(operation, body, settle, { requester, caller, call, reservation });
+  }
+
+  /**
+   * The requester for a new attempt at a write, after users or roles have changed since it was `admitted`. The write does not pass
+   * admission again, so it is refused if that could now decide otherwise: if its caller may have lost a permission, or has gained
+   * one while there are namespaces, whose limits do not count a write that lacks permission.
+   */
+  identifyAgain(caller: Caller, operation: number, body: Uint8Array, admitted: Requester): Requester | AuthError {
+    const requester = this.#identify(caller, operation, body), { auth } = this.#keyspace;
+    if (typeof requester === "string" || !auth.isEnabled) return requester;
+    const hasNamespaces = this.namespaces.directory.namespaces.length > 0;
+    const isConcerned = (name: string): boolean =>
+      (hasNamespaces ? auth.changeRevisionOf(name) : auth.lossRevisionOf(name)) > admitted.authRevision;
+    const names = caller.usernames ?? [admitted.username];
+    if (!names.some(isConcerned) && auth.user(admitted.username) !== undefined) return requester;
+    return mayPropose(this.#keyspace, operation, body, requester) ? "auth_old_revision" : "permission_denied";
+  }
+
+  #identify(caller: Caller, operation: number, body: Uint8Array): Requester | AuthError {
+    return caller.proof === "oidc" ? this.#chooseUser(caller, operation, body) : caller.identify();
+  }
+
+  /** Only an OIDC caller can be several users. In `#identify`, this closure would be allocated for every write. */
+  #chooseUser(caller: Caller, operation: number, body: Uint8Array): Requester | AuthError {
+    return caller.identify((user) => mayPropose(this.#keyspace, operation, body, user));
   }
 
   /** Compacts the history; `isPhysical`: settles only when the deletions have been executed. */

@@ -65,10 +65,10 @@ export class Leadership {
     return replica.appliedIndex >= Math.max(fromIndex, this.#aloneFromIndex);
   }
 
-  /** There is a leader, here or elsewhere, that takes proposals. */
+  /** There is a leader, here or elsewhere, that takes proposals. A removed one cannot be reached any more. */
   get takesProposals(): boolean {
-    const { leader, transferee } = this.#parts.raft;
-    return leader !== NO_MEMBER && transferee === NO_MEMBER;
+    const { raft: { leader, transferee }, replica } = this.#parts;
+    return leader !== NO_MEMBER && transferee === NO_MEMBER && !replica.membership.isRemoved(leader);
   }
 
   /**

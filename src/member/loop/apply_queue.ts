@@ -143,13 +143,13 @@ export class ApplyQueue {
     }
     if (this.#parts.replica.isBroken) return this.#advance(entry);
     const request = readEntry(entry.data);
-    const waiter = proposals.waiterFor(request.member, request.sequence);
+    const source = proposals.sourceOf(request.member, request.sequence);
     const startMs = clock.monotonicMs();
     const result = applier.apply(request.operation, request.body, {
       index: entry.index,
       nowMs: startMs,
-      isWaitedFor: waiter !== undefined,
-      reservation: waiter?.reservation,
+      isWaitedFor: source !== undefined,
+      reservation: source?.reservation,
       isReplay: entry.index <= replayEndIndex,
       requester: request,
     });

@@ -3,9 +3,15 @@ import type { Copies } from "../database/mod.ts";
 import { LeaderlessQueue } from "./leaderless_queue.ts";
 import type { Leadership } from "../leadership/mod.ts";
 import type { LogWriter } from "./log_writer.ts";
-import type { PendingProposals } from "../core/mod.ts";
+import { INBOX_SIZE_MAX, type Outlet, type PendingProposals } from "../core/mod.ts";
 import type { Capacity } from "../space/mod.ts";
 import type { Reconfiguration } from "../cluster/mod.ts";
+
+/**
+ * Bytes of a follower's proposals that may be on their way. After an election it would otherwise send all that have waited at once,
+ * and its stream or the leader's inbox would drop some. Four followers share that inbox.
+ */
+const FORWARD_WINDOW_SIZE = INBOX_SIZE_MAX / 4;
 
 export interface ProposerParts {
   readonly raft: Raft;
@@ -65,16 +71,15 @@ export class Proposer {
     this.#proposeAsLeader();
     if (!leadership.takesProposals || !log.hasBegun) return;
     if (raft.role !== "leader" || !capacity.isLimited) this.#forwarded.release(nowMs, this.#proposeForwarded);
-    if (!copies.throttleWrites(nowMs) && proposals.hasQueued) {
-      const isFenced = raft.role === "leader" || this.#parts.honorsFences(raft.leader);
-      proposals.drain(
-        nowMs,
-        raft.term,
-        isFenced,
-        (data) => raft.propose(data, EntryType.NORMAL, isFenced ? raft.term : 0),
-      );
-    }
+    if (!copies.throttleWrites(nowMs) && proposals.hasQueued) proposals.drain(nowMs, this.#outlet());
     reconfiguration.propose();
+  }
+
+  #outlet(): Outlet {
+    const { raft, honorsFences } = this.#parts, { term } = raft, isLeader = raft.role === "leader";
+    const isFenced = isLeader || honorsFences(raft.leader);
+    const propose = (data: Uint8Array): boolean => raft.propose(data, EntryType.NORMAL, isFenced ? term : 0);
+    return { term, isFenced, windowSize: isLeader ? Infinity : FORWARD_WINDOW_SIZE, propose };
   }
 
   /** A term has one leader. So a member that was sent a fenced proposal, and has a leader in that term, is that leader. */

@@ -1,14 +1,13 @@
 import { REVISION_MAX } from "../../base/limits.ts";
-import type { Requester } from "../../state/auth/mod.ts";
-import type { Reservation } from "../../transport/admission/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import { NO_MEMBER, type Raft } from "../../cluster/raft/mod.ts";
-import { encodeRaftRequest, encodeRequester, RaftOperation } from "../../transport/wire/mod.ts";
+import { encodeRaftRequest, encodeRequester } from "../../transport/wire/mod.ts";
 import type { Leadership } from "../leadership/mod.ts";
 import type { Capacity } from "../space/mod.ts";
 import {
-  type Caller,
   isPatient,
+  KEY_WRITES,
+  OWN_SOURCE,
   type Patience,
   type PendingProposals,
   type PendingReads,
@@ -16,14 +15,13 @@ import {
   type Replica,
   type RequestIds,
   type Settle,
+  type Source,
 } from "../core/mod.ts";
 
 /** Committed entries that wait to be applied; with more, new proposals are rejected with "too many requests" (as etcd). */
 const UNAPPLIED_ENTRIES_MAX = 5000;
 /** Bytes of proposals that a member keeps outside its log; beyond it new ones are rejected with "too many requests". */
 export const PROPOSALS_SIZE_MAX = 256 * 1024 * 1024;
-
-const KEY_WRITES: readonly number[] = [RaftOperation.PUT, RaftOperation.DELETE_RANGE, RaftOperation.TXN];
 
 export interface RequestsParts {
   readonly clock: Clock;
@@ -58,16 +56,8 @@ export class Requests {
   }
 
   /** See StateFacade.propose. */
-  readonly propose = (
-    operation: number,
-    body: Uint8Array,
-    settle: Settle,
-    reservation?: Reservation,
-    requester?: Requester,
-    call?: Patience,
-    caller?: Caller,
-  ): void => {
-    const { clock, raft, replica, proposals, capacity, wake } = this.#parts;
+  readonly propose = (operation: number, body: Uint8Array, settle: Settle, source: Source = OWN_SOURCE): void => {
+    const { raft, replica, proposals, capacity, wake } = this.#parts;
     if (replica.keyspace.store.revision >= REVISION_MAX && KEY_WRITES.includes(operation)) {
       return settle(undefined, "revisions_exhausted");
     }
@@ -78,7 +68,7 @@ export class Requests {
     // The backlog that a pause has left is no sign of overload.
     const isBehind = raft.commitIndex - replica.appliedIndex > UNAPPLIED_ENTRIES_MAX && this.#graceEndMs === undefined;
     if (isBehind || keptSize > PROPOSALS_SIZE_MAX) return settle(undefined, "too_many_requests");
-    proposals.add(operation, body, clock.monotonicMs(), settle, reservation, requester, call, caller);
+    proposals.add(operation, body, settle, source, raft.leader === NO_MEMBER ? 0 : raft.term);
     wake();
   };
 

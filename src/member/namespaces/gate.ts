@@ -79,7 +79,7 @@ const SHARE_WARNING_MS = 60_000;
  *
  * A request that its caller has no permission for passes untouched, and is denied where it always is. So a caller can
  * neither observe nor use up another tenant's limits. A write cannot slip through a permission that this member has
- * yet to apply: its entry carries the old auth revision, and fails.
+ * yet to apply: its entry carries the old auth revision, and `StateFacade.identifyAgain` refuses to repeat it.
  */
 export class NamespaceGate {
   readonly permissions: Permissions;

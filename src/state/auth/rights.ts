@@ -21,6 +21,8 @@ export class RightsIndex {
   readonly #byRole = new WeakMap<Role, UserRanges>();
   /** The revision of each user's last loss, where that is later than `#allRevision`. */
   readonly #lossRevisions = new Map<string, number>();
+  /** The same for each user's last gain or loss. */
+  readonly #changeRevisions = new Map<string, number>();
   #allRevision = 0;
   #changes: Map<string, AccessChange> | "all" = new Map();
 
@@ -50,11 +52,14 @@ export class RightsIndex {
     for (const role of after?.roles ?? []) {
       this.#holders.set(role, (this.#holders.get(role) ?? new Set<string>()).add(after!.name));
     }
-    if (after === undefined) this.#lossRevisions.delete(before!.name);
+    if (after !== undefined) return;
+    this.#lossRevisions.delete(before!.name);
+    this.#changeRevisions.delete(before!.name);
   }
 
   change(username: string, change: AccessChange, revision: number): void {
     this.#byUser.delete(username);
+    this.#changeRevisions.set(username, revision);
     if (change === "loss") this.#lossRevisions.set(username, revision);
     if (this.#changes !== "all" && this.#changes.get(username) !== "loss") this.#changes.set(username, change);
   }
@@ -62,11 +67,16 @@ export class RightsIndex {
   changeAll(revision: number): void {
     this.#allRevision = revision;
     this.#lossRevisions.clear();
+    this.#changeRevisions.clear();
     this.#changes = "all";
   }
 
   lossRevisionOf(username: string): number {
     return this.#lossRevisions.get(username) ?? this.#allRevision;
+  }
+
+  changeRevisionOf(username: string): number {
+    return this.#changeRevisions.get(username) ?? this.#allRevision;
   }
 
   takeChanges(): AccessChanges {

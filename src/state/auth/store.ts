@@ -298,6 +298,11 @@ export class AuthStore {
     return this.#users.has(username) ? this.#rights.lossRevisionOf(username) : -1;
   }
 
+  /** The same for a gain or a loss. */
+  changeRevisionOf(username: string): number {
+    return this.#users.has(username) ? this.#rights.changeRevisionOf(username) : -1;
+  }
+
   /** Whose access has changed since the last call. */
   takeChanges(): AccessChanges {
     return this.#rights.takeChanges();

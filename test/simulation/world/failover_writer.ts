@@ -22,8 +22,9 @@ export interface Write {
   /** No other write has this key. */
   readonly key: string;
   readonly process: Process;
-  /** The password that its token was issued for. */
+  /** The password that its token was issued for, and when that was requested. */
   readonly password: string;
+  readonly loginMs: number;
   readonly beganMs: number;
   /** When its caller left, if it did. */
   canceledMs?: number;
@@ -40,7 +41,7 @@ export class FailoverWriter {
   readonly #world: World;
   readonly #machine: Machine;
   readonly #random: Random;
-  #login: { readonly password: string; readonly shown: Shown } | undefined;
+  #login: { readonly password: string; readonly loginMs: number; readonly shown: Shown } | undefined;
 
   constructor(world: World, machine: Machine, random: Random) {
     this.#world = world;
@@ -65,11 +66,13 @@ export class FailoverWriter {
   }
 
   #logIn(process: Process): void {
-    const { user: name, password } = this;
+    const { user: name, password } = this, loginMs = this.#world.scheduler.nowMs;
     const bytes = toBinary(AuthenticateRequestSchema, create(AuthenticateRequestSchema, { name, password }));
     const options = { path: "/etcdserverpb.Auth/Authenticate", bytes, timeoutMs: LOGIN_MS };
     startCall(this.#world, process, options, (answer) => {
-      if (answer) this.#login = { password, shown: withToken(fromBinary(AuthenticateResponseSchema, answer).token) };
+      if (answer) {
+        this.#login = { password, loginMs, shown: withToken(fromBinary(AuthenticateResponseSchema, answer).token) };
+      }
       this.start();
     });
   }
@@ -77,7 +80,7 @@ export class FailoverWriter {
   /** Calls arrive without a delay, so that they keep their order as on one connection. */
   #write(process: Process): void {
     const { scheduler, story } = this.#world, login = this.#login!, key = `${this.user}/${this.writes.length}`;
-    const write: Write = { key, process, password: login.password, beganMs: scheduler.nowMs };
+    const write: Write = { key, process, password: login.password, loginMs: login.loginMs, beganMs: scheduler.nowMs };
     this.writes.push(write);
     const put = create(PutRequestSchema, { key: utf8(key) });
     const txn = create(TxnRequestSchema, { success: [{ request: { case: "requestPut", value: put } }] });

@@ -173,7 +173,10 @@ class Failovers {
     const isDuring = (ms: number) => ms >= beganMs && ms <= endMs;
     if (write.canceledMs !== undefined) return "its caller left";
     if (error === INVALID_TOKEN) {
-      return this.#replacedRevisions.has(write.password) ? "its password changed" : undefined;
+      if (this.#replacedRevisions.has(write.password)) return "its password changed";
+      // A snapshot does not tell which tokens the skipped entries have revoked.
+      const hasSkipped = process.installedMs.some((ms) => ms >= write.loginMs && ms <= endMs);
+      return hasSkipped ? "its member installed a snapshot" : undefined;
     }
     if (process.stoppedMs <= endMs) return "its member stopped";
     if (process.installedMs.some(isDuring)) return "its member installed a snapshot";

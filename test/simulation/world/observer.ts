@@ -11,7 +11,7 @@ import { Lessor } from "../../../src/state/lease/mod.ts";
 import { latin1 } from "../../../src/base/bytes.ts";
 import { updateCrc32c } from "../../../src/base/crc32c.ts";
 import { LeaseRevokeRequestSchema } from "../../../src/gen/etcdserverpb/lease_pb.ts";
-import { PendingProposals } from "../../../src/member/core/pending_proposals.ts";
+import { PendingProposals } from "../../../src/member/core/proposals/pending_proposals.ts";
 import { SnapshotInstall } from "../../../src/member/database/snapshot_install.ts";
 import { Replica } from "../../../src/member/core/replica.ts";
 import { hashState } from "../../../src/member/integrity/state_hash.ts";

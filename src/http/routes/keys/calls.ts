@@ -18,7 +18,7 @@ import {
 import { awaitResponse, ConversionRoom, gatherResponse } from "../../call/mod.ts";
 import type { HttpRequest, Lifetime } from "../../exchange/mod.ts";
 
-/** A call is refused if any user or role changes while it runs. gRPC's clients repeat it; plain HTTP's would take it for a 401. */
+/** A write can be refused if its user's permissions change while it runs. gRPC's clients repeat it; plain HTTP's would take it for a 401. */
 const ATTEMPTS_MAX = 5;
 
 /** What all requests share. */
@@ -51,8 +51,13 @@ export class Calls {
     if (headers.get("hasleader") === "true") this.metadata.set("hasleader", "true");
   }
 
-  get isAbandoned(): boolean {
+  get isClosed(): boolean {
     return this.#request.isOver;
+  }
+
+  /** See `Call.origin`. A call that cleans up after the client has left has none, so that it is repeated after a failover. */
+  get origin(): Call["origin"] {
+    return this.isClosed ? undefined : this;
   }
 
   /** The call is canceled if the client leaves. Rejects with an RpcError. */

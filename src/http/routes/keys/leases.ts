@@ -32,7 +32,7 @@ export async function withLease(
     else if (!isRefusal(reason)) void revoke();
     throw reason;
   });
-  if (calls.isAbandoned) {
+  if (calls.isClosed) {
     await revoke();
     throw CANCELED;
   }

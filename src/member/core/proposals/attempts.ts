@@ -1,0 +1,68 @@
+/** Numbers the proposals that Raft is given, and knows which of them may be repeated and which newer ones must wait for. */
+import { isOutdated, isWithRaft, type Proposal } from "./proposal.ts";
+
+/** What decides the fate of an attempt. */
+interface Circumstances {
+  readonly term: number;
+  readonly isFenced: boolean;
+  readonly authRevision: number;
+}
+
+export class Attempts {
+  #count = 0;
+  /** The highest attempt that was applied. */
+  #applied = 0;
+  /** Attempts up to this one may be among entries that this member has skipped. Repeating one could apply it twice. */
+  #skipped = 0;
+  /** The last attempt before the connection to the leader last broke. */
+  #interrupted = 0;
+  /** Attempts up to this one were lost with a connection, and a later one was applied. Repeating one would reverse their order. */
+  #overtaken = 0;
+  /** The attempts that newer writes wait for, and the circumstances in which they were selected. */
+  #awaited: Proposal[] = [];
+  #selectedIn: Circumstances = { term: 0, isFenced: true, authRevision: 0 };
+
+  next(): number {
+    return ++this.#count;
+  }
+
+  onApplied(attempt: number): void {
+    if (attempt > this.#applied) this.#applied = attempt;
+    if (attempt > this.#interrupted) this.#overtaken = this.#interrupted;
+  }
+
+  /** Committed entries will not be seen on this member. */
+  onSkipped(): void {
+    this.#skipped = this.#count;
+  }
+
+  /** Messages to the leader may have been lost. */
+  onConnectionLost(): void {
+    this.#interrupted = this.#count;
+  }
+
+  /** Whether to repeat a proposal that was not seen before an entry of a later term was applied. */
+  mayRepeat({ stage, attempt }: Proposal): boolean {
+    return stage === "fenced" && attempt > this.#skipped && attempt > this.#overtaken;
+  }
+
+  /** Whether Raft has a proposal that may have to be repeated, which a newer one must not overtake. */
+  mustWait(term: number, isFenced: boolean, authRevision: number, proposals: { values(): Proposal[] }): boolean {
+    const last = this.#selectedIn;
+    if (term !== last.term || isFenced !== last.isFenced || authRevision !== last.authRevision) {
+      this.#selectedIn = { term, isFenced, authRevision };
+      this.#awaited = proposals.values().filter((proposal) => this.#isAwaited(proposal));
+    }
+    while (this.#awaited.length > 0 && !this.#isAwaited(this.#awaited.at(-1)!)) this.#awaited.pop();
+    return this.#awaited.length > 0;
+  }
+
+  #isAwaited(proposal: Proposal): boolean {
+    const { term, isFenced, authRevision } = this.#selectedIn;
+    // A leader that has stopped honoring fences has restarted as another program, so its term is over too.
+    const mayBeLost = proposal.stage === "fenced" && (proposal.term < term || !isFenced);
+    const isOnItsWay = isWithRaft(proposal) && proposal.term === term &&
+      proposal.attempt > Math.max(this.#interrupted, this.#applied);
+    return mayBeLost || (isOnItsWay && isOutdated(proposal, authRevision));
+  }
+}

@@ -1,0 +1,332 @@
+/**
+ * The writes of this member's callers, from their arrival until their outcome is known.
+ *
+ * A write is proposed again only if its earlier attempt is known to have had no effect:
+ *
+ * 1. **It was lost with its leader.** A fenced proposal can be appended only in the term in which it was made, and the terms in a
+ *    log never decrease. So once this member has applied an entry of a later term without having seen the proposal, the proposal
+ *    will never be applied. That conclusion fails if this member has skipped entries, or if the proposal had no fence because the
+ *    leader was etcd or an earlier release. The outcome is then reported as unknown.
+ * 2. **Users or roles changed on its way.** Every member refuses an entry whose auth revision is old. The caller is then
+ *    identified again, and the write becomes a new request.
+ *
+ * Writes leave the queue in the order of their arrival, so one that has to wait holds back those behind it.
+ */
+import { IdMap } from "../../../base/id_map.ts";
+import { failed, type Outcome } from "../../../state/apply/mod.ts";
+import type { AuthError, Requester } from "../../../state/auth/mod.ts";
+import type { Keyspace } from "../../../state/keyspace/mod.ts";
+import { decodeRaftRequest, encodeRaftRequest, encodeRequester, RaftOperation } from "../../../transport/wire/mod.ts";
+import { type Caller, isAbandoned, isPatient } from "../caller.ts";
+import type { MemberError } from "../member_error.ts";
+import type { MemberOptions } from "../options.ts";
+import type { Read } from "../pending_reads.ts";
+import type { RequestIds } from "../request_ids.ts";
+import type { Statistics } from "../statistics.ts";
+import { AccessChangePause } from "./access_change_pause.ts";
+import { Attempts } from "./attempts.ts";
+import {
+  hasUser,
+  isOutdated,
+  isWithRaft,
+  KEY_WRITES,
+  type Proposal,
+  type Settle,
+  type Source,
+  type Stage,
+} from "./proposal.ts";
+
+/** The entries of the log that are not applied yet. */
+interface Backlog {
+  readonly appliedIndex: number;
+  readonly lastIndex: number;
+}
+
+/** The way to the current leader, which may be this member. */
+export interface Outlet {
+  readonly term: number;
+  /** A proposal can be appended only in that term. */
+  readonly isFenced: boolean;
+  /** Further proposals wait while so many bytes of fenced ones are on their way. */
+  readonly windowSize: number;
+  /** Returns false if Raft does not take the entry now. */
+  propose(data: Uint8Array): boolean;
+}
+
+export interface PendingProposalsParts {
+  readonly ids: RequestIds;
+  readonly keyspace: Keyspace;
+  readonly statistics: Statistics;
+  readonly options: Pick<MemberOptions, "requestSizeMax" | "tickMs">;
+  readonly nowMs: () => number;
+  readonly wake: () => void;
+  readonly linearizableRead: (read: Read) => void;
+  /** See StateFacade.identifyAgain. */
+  readonly identifyAgain: (
+    caller: Caller,
+    operation: number,
+    body: Uint8Array,
+    admitted: Requester,
+  ) => Requester | AuthError;
+}
+
+export class PendingProposals {
+  /** Bytes of the proposals that are not settled yet, and of those among them that are queued. */
+  pendingSize = 0;
+  queuedSize = 0;
+  #fencedSize = 0;
+  readonly #parts: PendingProposalsParts;
+  readonly #pending = new IdMap<Proposal>();
+  readonly #attempts = new Attempts();
+  readonly #pause: AccessChangePause;
+  /** No pending request is timed from before this time. */
+  #oldestMs = -Infinity;
+  #queue: Proposal[] = [];
+  #isQueueSorted = true;
+  #appliedTerm = 0;
+  #isReading = false;
+  #isStopped = false;
+
+  constructor(parts: PendingProposalsParts) {
+    this.#parts = parts;
+    this.#pause = new AccessChangePause(parts.options.tickMs);
+  }
+
+  /** Proposals accepted and not yet settled. */
+  get pendingCount(): number {
+    return this.#pending.size;
+  }
+
+  get hasQueued(): boolean {
+    return this.#queue.length > 0;
+  }
+
+  /** Encodes and queues an operation. `body` is copied. `checkedTerm` is the term of this member's leader, or 0 without one. */
+  add(operation: number, body: Uint8Array, settle: Settle, source: Source, checkedTerm: number): void {
+    if (this.#isStopped) return settle(undefined, "stopped");
+    const { ids, options, nowMs } = this.#parts, id = ids.next(), sinceMs = nowMs();
+    const data = encodeRaftRequest(operation, body, id, encodeRequester(source.requester));
+    if (data.length > options.requestSizeMax) return settle(undefined, "request_too_large");
+    const proposal: Proposal = {
+      id: id.sequence,
+      order: id.sequence,
+      operation,
+      settle,
+      source,
+      sinceMs,
+      timedFromMs: sinceMs,
+      data,
+      authRevision: source.requester.authRevision,
+      checkedTerm,
+      refusalCount: 0,
+      stage: "queued",
+      term: 0,
+      attempt: 0,
+      lastIndex: 0,
+    };
+    this.#pending.add(proposal);
+    this.pendingSize += data.length;
+    this.#enqueue(proposal);
+  }
+
+  /** Gives Raft the queued proposals, up to the first that has to wait. */
+  drain(nowMs: number, outlet: Outlet): void {
+    const { term, isFenced } = outlet, { revision } = this.#parts.keyspace.auth;
+    if (this.#attempts.mustWait(term, isFenced, revision, this.#pending)) return;
+    let isHeld = false;
+    for (const proposal of this.#takeQueue()) {
+      if (proposal.stage !== "queued") continue;
+      isHeld ||= this.#fencedSize >= outlet.windowSize || this.#pause.holds(proposal, nowMs) ||
+        this.#awaitsCurrentUsers(proposal, term) || !this.#propose(proposal, outlet);
+      if (isHeld) this.#enqueue(proposal);
+    }
+  }
+
+  /** Returns undefined if no caller here waits for the outcome of this request. */
+  sourceOf(member: number, sequence: number): Source | undefined {
+    return this.#find(member, sequence)?.source;
+  }
+
+  /** A request has been applied. `settle` follows, perhaps only after a failover. */
+  onApplied(member: number, sequence: number): void {
+    const proposal = this.#find(member, sequence);
+    if (proposal === undefined) return;
+    this.#setStage(proposal, "applied");
+    this.#attempts.onApplied(proposal.attempt);
+  }
+
+  /** Tells the caller the outcome of an entry that was applied at `nowMs`. */
+  settle(member: number, sequence: number, outcome: Outcome, nowMs: number): void {
+    const proposal = this.#find(member, sequence), isRefused = outcome.error === "auth_old_revision";
+    if (isRefused) this.#pause.onRefused(nowMs, proposal !== undefined);
+    if (proposal === undefined) return;
+    if (isRefused && isOutdated(proposal, this.#parts.keyspace.auth.revision)) {
+      proposal.refusalCount++;
+      return this.#repeat(proposal);
+    }
+    this.#parts.statistics.requestSeconds.observe(proposal.operation, true, nowMs - proposal.sinceMs);
+    this.#end(proposal, outcome, undefined);
+  }
+
+  /** The state holds an entry of this term, and so all entries of earlier terms that will ever be committed. */
+  onTermApplied(term: number): void {
+    if (term <= this.#appliedTerm) return;
+    this.#appliedTerm = term;
+    for (const proposal of this.#pending.values()) {
+      if (!isWithRaft(proposal) || proposal.term >= term) continue;
+      if (this.#attempts.mayRepeat(proposal)) this.#repeat(proposal);
+      // A second login does no harm, so its caller tries again.
+      else if (proposal.operation === RaftOperation.AUTHENTICATE) this.#end(proposal, undefined, "leader_changed");
+      else if (proposal.stage === "fenced") {
+        this.#parts.statistics.failedProposalCount++;
+        this.#end(proposal, undefined, "timeout_leader_failure");
+      }
+    }
+  }
+
+  /** See Attempts.onSkipped. */
+  onSkipped(): void {
+    this.#attempts.onSkipped();
+  }
+
+  /** See Attempts.onConnectionLost. */
+  onConnectionLost(): void {
+    this.#attempts.onConnectionLost();
+  }
+
+  /**
+   * Gives up on proposals older than `timeoutMs`, except patient ones that may be in the `backlog` of the log. `error`
+   * says why one that a leader was given, and that came at `sinceMs`, got no response. It may still be applied later: the
+   * client cannot know.
+   */
+  expire(
+    nowMs: number,
+    timeoutMs: number,
+    error: (sinceMs: number) => MemberError,
+    backlog?: Backlog,
+  ): void {
+    if (nowMs - this.#oldestMs < timeoutMs) return;
+    this.#oldestMs = nowMs;
+    const { statistics } = this.#parts;
+    for (const proposal of this.#pending.values()) {
+      const { operation, sinceMs, timedFromMs } = proposal;
+      if (nowMs - timedFromMs < timeoutMs) {
+        this.#oldestMs = Math.min(this.#oldestMs, timedFromMs);
+        continue;
+      }
+      proposal.lastIndex = Math.min(proposal.lastIndex || Infinity, backlog?.lastIndex ?? 0);
+      if (isPatient(proposal.source.call) && proposal.lastIndex > (backlog?.appliedIndex ?? 0)) {
+        this.#oldestMs = Math.min(this.#oldestMs, timedFromMs);
+        continue;
+      }
+      statistics.failedProposalCount++;
+      statistics.requestSeconds.observe(operation, false, nowMs - sinceMs);
+      this.#end(proposal, undefined, proposal.stage === "queued" ? "not_taken" : error(sinceMs));
+    }
+    // Proposals that have failed must not take the space of new ones.
+    for (const proposal of this.#takeQueue()) if (proposal.stage === "queued") this.#enqueue(proposal);
+  }
+
+  /** Fails everything pending and refuses what comes. */
+  stop(): void {
+    this.#isStopped = true;
+    for (const proposal of this.#pending.values()) this.#end(proposal, undefined, "stopped");
+  }
+
+  /**
+   * While this member had no leader, or an earlier one, the cluster may have revoked the caller's credential or role. Applying
+   * would notice that only for an operation on keys. So any other waits for a linearizable read, which this begins.
+   */
+  #awaitsCurrentUsers(proposal: Proposal, term: number): boolean {
+    if (proposal.checkedTerm === term || !hasUser(proposal) || KEY_WRITES.includes(proposal.operation)) return false;
+    // A leader serves no reads before an entry of its term is committed.
+    if (this.#isReading || this.#appliedTerm !== term) return true;
+    const proposals = this.#pending.values();
+    this.#isReading = true;
+    this.#parts.linearizableRead((error) => {
+      this.#isReading = false;
+      if (error !== undefined) return;
+      for (const checked of proposals) checked.checkedTerm = term;
+      this.#parts.wake();
+    });
+    return true;
+  }
+
+  /** Returns false if the proposal has to stay in the queue. */
+  #propose(proposal: Proposal, outlet: Outlet): boolean {
+    const { keyspace, statistics } = this.#parts, isRepeat = proposal.attempt > 0;
+    if (isRepeat && isAbandoned(proposal.source.call)) {
+      this.#end(proposal, undefined, "not_taken");
+      return true;
+    }
+    const refusal = isOutdated(proposal, keyspace.auth.revision) ? this.#renew(proposal) : undefined;
+    if (refusal !== undefined) {
+      this.#end(proposal, failed(refusal), undefined);
+      return true;
+    }
+    if (!outlet.propose(proposal.data)) return false;
+    if (isRepeat) statistics.repeatedProposalCount++;
+    this.#setStage(proposal, outlet.isFenced ? "fenced" : "unfenced");
+    proposal.term = outlet.term;
+    proposal.attempt = this.#attempts.next();
+    return true;
+  }
+
+  /** Makes a queued proposal a new request with the current auth revision. Returns why its caller is refused, if it is. */
+  #renew(proposal: Proposal): AuthError | undefined {
+    const { ids, identifyAgain } = this.#parts, { operation, source } = proposal;
+    const { body } = decodeRaftRequest(proposal.data);
+    const requester = identifyAgain(source.caller!, operation, body, source.requester);
+    if (typeof requester === "string") return requester;
+    const id = ids.next(), data = encodeRaftRequest(operation, body, id, encodeRequester(requester));
+    this.pendingSize += data.length - proposal.data.length;
+    this.#pending.delete(proposal.id);
+    proposal.id = id.sequence;
+    proposal.data = data;
+    proposal.authRevision = requester.authRevision;
+    this.#pending.add(proposal);
+    return undefined;
+  }
+
+  #repeat(proposal: Proposal): void {
+    this.#setStage(proposal, "queued");
+    proposal.lastIndex = 0;
+    if (isPatient(proposal.source.call)) proposal.timedFromMs = this.#parts.nowMs();
+    this.#isQueueSorted = false;
+    this.#enqueue(proposal);
+  }
+
+  #enqueue(proposal: Proposal): void {
+    this.#queue.push(proposal);
+    this.queuedSize += proposal.data.length;
+  }
+
+  /** Empties the queue, and returns it in the order of arrival. */
+  #takeQueue(): Proposal[] {
+    const queue = this.#queue;
+    if (!this.#isQueueSorted) queue.sort((a, b) => a.order - b.order);
+    this.#queue = [];
+    this.#isQueueSorted = true;
+    this.queuedSize = 0;
+    return queue;
+  }
+
+  /** Requests of other members may have the same sequence. */
+  #find(member: number, sequence: number): Proposal | undefined {
+    return member === this.#parts.ids.member ? this.#pending.get(sequence) : undefined;
+  }
+
+  #setStage(proposal: Proposal, stage: Stage): void {
+    if (proposal.stage === "fenced") this.#fencedSize -= proposal.data.length;
+    if (stage === "fenced") this.#fencedSize += proposal.data.length;
+    proposal.stage = stage;
+  }
+
+  #end(proposal: Proposal, outcome: Outcome | undefined, error: MemberError | undefined): void {
+    if (proposal.stage === "settled") return;
+    this.#setStage(proposal, "settled");
+    this.#pending.delete(proposal.id);
+    this.pendingSize -= proposal.data.length;
+    proposal.settle(outcome, error);
+  }
+}

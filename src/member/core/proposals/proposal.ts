@@ -1,0 +1,75 @@
+/** What a member keeps of a write until its outcome is known. */
+import type { Outcome } from "../../../state/apply/mod.ts";
+import { NO_USER, type Requester } from "../../../state/auth/mod.ts";
+import type { Reservation } from "../../../transport/admission/mod.ts";
+import { RaftOperation } from "../../../transport/wire/mod.ts";
+import { type Caller, NO_DEADLINE, type Patience } from "../caller.ts";
+import type { MemberError } from "../member_error.ts";
+
+/** The operations on keys. Only their entries are always refused if their auth revision is old. */
+export const KEY_WRITES: readonly number[] = [RaftOperation.PUT, RaftOperation.DELETE_RANGE, RaftOperation.TXN];
+
+/** Called exactly once: with an outcome, or with the reason why there is none. */
+export type Settle = (outcome: Outcome | undefined, error: MemberError | undefined) => void;
+
+/** For whom a write is proposed. */
+export interface Source {
+  /** The user that its entry names. */
+  readonly requester: Requester;
+  /** Identified again after a change of users or roles. Undefined for a write of the member itself. */
+  readonly caller: Caller | undefined;
+  /** The write is not repeated once this call has ended. */
+  readonly call: Patience;
+  /** As `ApplyContext.reservation`. It stays the caller's. */
+  readonly reservation: Reservation | undefined;
+}
+
+/** The source of the member's own writes. */
+export const OWN_SOURCE: Source = { requester: NO_USER, caller: undefined, call: NO_DEADLINE, reservation: undefined };
+
+/**
+ * - "queued": Raft does not have it, and no earlier attempt can take effect.
+ * - "fenced", "unfenced": Raft has it. Only an unfenced proposal can be appended in a later term than its own.
+ * - "applied": its entry has been applied. Its caller may still have to wait for an alarm.
+ */
+export type Stage = "queued" | "fenced" | "unfenced" | "applied" | "settled";
+
+export interface Proposal {
+  /** The sequence of its request ID. */
+  id: number;
+  /** Its first `id`, which gives the order of arrival. */
+  readonly order: number;
+  readonly operation: number;
+  readonly settle: Settle;
+  readonly source: Source;
+  readonly sinceMs: number;
+  /** The request timeout counts from here. It begins again when the write of a call with a deadline is repeated. */
+  timedFromMs: number;
+  /** The entry, and the auth revision in it. */
+  data: Uint8Array;
+  authRevision: number;
+  /** The term whose leader this member followed when it last checked the caller; 0 if it had no leader. */
+  checkedTerm: number;
+  /** How many of its entries were refused for their auth revision. */
+  refusalCount: number;
+  stage: Stage;
+  /** The term of its last attempt, and the number that `Attempts` gave that attempt. Both are 0 before the first. */
+  term: number;
+  attempt: number;
+  /** Where the log ended at the request timeout; 0 before that. If its entry is not applied with that index, it was lost. */
+  lastIndex: number;
+}
+
+export function isWithRaft({ stage }: Proposal): boolean {
+  return stage === "fenced" || stage === "unfenced";
+}
+
+/** Whether the proposal is made for a user. */
+export function hasUser({ source, authRevision }: Proposal): boolean {
+  return authRevision !== 0 && source.caller !== undefined;
+}
+
+/** Whether users or roles have changed since its caller was identified. */
+export function isOutdated(proposal: Proposal, authRevision: number): boolean {
+  return proposal.authRevision < authRevision && hasUser(proposal);
+}
