@@ -13,7 +13,7 @@ import { ANONYMOUS, type Caller } from "../../src/member/mod.ts";
 import { RaftOperation } from "../../src/transport/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
-import { enableAccess } from "../harness/users.ts";
+import { enableAccess, permissionOf } from "../harness/users.ts";
 import { put, untilEqual } from "./cluster_support.ts";
 
 const { APPEND, PROPOSAL, TIMEOUT_NOW } = MessageType;
@@ -238,6 +238,44 @@ describe("after a change of users or roles", () => {
     expect(follower.running.statistics.repeatedProposalCount).toBeLessThan(12);
   });
 
+  test("granting a permission again fails no write of its holder", async () => {
+    const grant = () => root.call(Auth.method.roleGrantPermission, { name: "ann", perm: permissionOf("rw a-z") });
+    expect(await writeDuring(grant)).toEqual(["done", "done", "done"]);
+  });
+
+  test("a write that loses against every change gets a definite error before it times out", async () => {
+    const delayed: Message[] = [];
+    cluster.network.filter = (message) => message.type !== PROPOSAL || !delayed.push(message);
+    let result: string | undefined;
+    void write("a").result.then((text) => result = text);
+    for (let i = 0; result === undefined; i++) {
+      await cluster.clock.advance(300);
+      await root.call(Auth.method.roleAdd, { name: `role ${i}` });
+      deliver(delayed.splice(0));
+    }
+    expect([result, history()]).toEqual(["3 etcdserver: revision of auth store is old", []]);
+  });
+
+  test("a proposal that the leader has dropped holds back newer writes only for an election timeout", async () => {
+    const release = intercept(({ type }) => type === PROPOSAL);
+    write("a");
+    await root.call(Auth.method.roleAdd, { name: "new" });
+    await untilEqual(cluster);
+    release();
+    expect(await cluster.wait(write("b").result, 1300)).toBe("done");
+  });
+
+  test("a follower that lags lets no revoked token change users or roles", async () => {
+    client.token = root.token;
+    const release = intercept(({ to, type }) => to === follower.running.id && type === APPEND);
+    await root.call(Auth.method.userChangePassword, { name: "root", password: "new" });
+    const call = client.begin(Auth.method.roleAdd, { name: "late" });
+    await cluster.clock.advance(50);
+    release();
+    expect(await results(call)).toEqual(["16 etcdserver: invalid auth token"]);
+    expect(leader.running.keyspace.auth.roleNames()).not.toContain("late");
+  });
+
   test("a user who has lost the permission is refused", async () => {
     const errors = await writeDuring(() => root.call(Auth.method.userRevokeRole, { name: "ann", role: "ann" }));
     expect([new Set(errors), history()]).toEqual([new Set(["7 etcdserver: permission denied"]), []]);
@@ -299,6 +337,14 @@ test("a process that was paused for longer than the request timeout completes it
   const call = write("a");
   await cluster.clock.pass(10_000);
   expect([await results(call), history()]).toEqual([["done"], ["a"]]);
+});
+
+test("large writes that a broken connection has lost hold back no others", async () => {
+  cluster.network.cut(follower.running.id, leader.running.id);
+  for (let i = 0; i < 16; i++) void propose(ANONYMOUS, { key: utf8("large"), value: new Uint8Array(2 ** 20) });
+  await cluster.clock.advance(20);
+  cluster.network.heal();
+  expect(await cluster.wait(propose(ANONYMOUS, { key: utf8("a") }), 500)).toMatchObject({ error: undefined });
 });
 
 test("the bytes that a follower keeps and forwards are limited", async () => {

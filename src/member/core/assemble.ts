@@ -70,6 +70,7 @@ export function assembleCore(opened: OpenedState, upcalls: LoopUpcalls): Core {
   const applied = { index: raft.appliedIndex, term: raft.log.term(raft.appliedIndex) };
   const replica = new Replica({ keyspace, membership, applied });
   const ids = new RequestIds(memberId, clock.wallMs());
+  const timeoutMs = requestTimeoutMs(options);
   const appliedWaits = new AppliedWaits();
   return {
     ...opened,
@@ -78,10 +79,10 @@ export function assembleCore(opened: OpenedState, upcalls: LoopUpcalls): Core {
     tasks: new TaskGroup(clock),
     log,
     nowMs,
-    timeoutMs: requestTimeoutMs(options),
+    timeoutMs,
     replica,
     ids,
-    proposals: new PendingProposals({ ...upcalls, ids, keyspace, statistics, options, nowMs }),
+    proposals: new PendingProposals({ ...upcalls, ids, keyspace, statistics, options, timeoutMs, nowMs }),
     reads: new PendingReads({
       log,
       statistics,

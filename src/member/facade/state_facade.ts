@@ -119,7 +119,8 @@ export class StateFacade {
       requests: parts.requests,
       keyspace: this.#keyspace,
       hasRetention: parts.options.compactionRetention !== undefined,
-      propose: (caller, txn, settle) => this.maintenance.propose(caller, RaftOperation.TXN, txn, settle),
+      propose: ({ caller, call }, txn, settle) =>
+        this.maintenance.propose(caller, RaftOperation.TXN, txn, settle, undefined, call),
     });
     this.planCheck = new PlanCheck({
       ...parts,
@@ -204,7 +205,8 @@ export class StateFacade {
    */
   identifyAgain(caller: Caller, operation: number, body: Uint8Array, admitted: Requester): Requester | AuthError {
     const requester = this.#identify(caller, operation, body), { auth } = this.#keyspace;
-    if (typeof requester === "string" || !auth.isEnabled) return requester;
+    // A caller that names a user without a credential is the member itself, which passes no admission.
+    if (typeof requester === "string" || !auth.isEnabled || caller.proof === "none") return requester;
     const hasNamespaces = this.namespaces.directory.namespaces.length > 0;
     const isConcerned = (name: string): boolean =>
       (hasNamespaces ? auth.changeRevisionOf(name) : auth.lossRevisionOf(name)) > admitted.authRevision;

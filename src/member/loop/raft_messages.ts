@@ -34,7 +34,7 @@ export class RaftMessages {
     for (const { id, hasArrived } of inbox.takeSnapshotReports()) raft.reportSnapshot(id, hasArrived);
     for (const id of inbox.takeUnreachable()) {
       raft.reportUnreachable(id);
-      if (id === raft.leader) proposals.onConnectionLost();
+      if (id === raft.leader) proposals.onInterrupted();
     }
     for (const id of inbox.takeGone()) raft.reportGone(id);
     for (let count = 1;; count++) {

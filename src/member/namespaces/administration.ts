@@ -40,7 +40,7 @@ export interface NamespaceAdministrationParts {
   /** This member compacts by age or by revisions. */
   readonly hasRetention: boolean;
   /** Proposes a transaction, also under NOSPACE. */
-  readonly propose: (caller: Caller, txn: Uint8Array, settle: Settle) => void;
+  readonly propose: (changer: Changer, txn: Uint8Array, settle: Settle) => void;
 }
 
 export type NamespaceProblem = "invalid" | "exists" | "not_found" | "conflict" | "contended";
@@ -194,7 +194,7 @@ export class NamespaceAdministration {
     const done = this.#last.then(async () => {
       for (let attempt = 0; attempt < ATTEMPTS_MAX && !changer.call.isClosed; attempt++) {
         await this.catchUp();
-        if (await this.#tryChange(changer.caller, decide)) return;
+        if (await this.#tryChange(changer, decide)) return;
       }
       throw new NamespaceError("contended", "namespaces are being changed by other clients; retry");
     });
@@ -206,7 +206,7 @@ export class NamespaceAdministration {
    * One ordinary transaction, on condition that no definition was written since the state that `decide` saw, and that
    * its own was not deleted. So two members cannot create namespaces that overlap.
    */
-  #tryChange(caller: Caller, decide: (directory: Directory) => Operation): Promise<boolean> {
+  #tryChange(changer: Changer, decide: (directory: Directory) => Operation): Promise<boolean> {
     const { directory } = this.#parts.gate;
     const operation = decide(directory);
     const { key } = operation.request!.value as { readonly key: Uint8Array };
@@ -223,7 +223,7 @@ export class NamespaceAdministration {
     ];
     const body = toBinary(TxnRequestSchema, create(TxnRequestSchema, { compare, success: [operation] }));
     return new Promise((resolve, reject) => {
-      this.#parts.propose(caller, body, (outcome, error) => {
+      this.#parts.propose(changer, body, (outcome, error) => {
         if (outcome === undefined) reject(new NamespaceError({ member: error! }));
         else if (outcome.error !== undefined) reject(new NamespaceError({ apply: outcome.error }));
         else resolve(outcome.endRow > outcome.firstRow);

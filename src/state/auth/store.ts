@@ -5,7 +5,14 @@ import { WireError } from "../../base/varint.ts";
 import { type AuthError, AuthRecordError } from "./errors.ts";
 import { type KeyRanges, type KeySpan, type UserRanges, userRanges } from "./key_ranges.ts";
 import { decodeHash } from "./password.ts";
-import { isValidRange, type Permission, ROOT_PERMISSION, withoutPermission, withPermission } from "./permission.ts";
+import {
+  isValidRange,
+  type Permission,
+  PermissionType,
+  ROOT_PERMISSION,
+  withoutPermission,
+  withPermission,
+} from "./permission.ts";
 import { decodeRole, decodeUser, encodeRole, encodeUser, type Role, type User, type UserOptions } from "./record.ts";
 import { type AccessChange, type AccessChanges, type Rights, RightsIndex } from "./rights.ts";
 
@@ -223,7 +230,9 @@ export class AuthStore {
     const permissions = withPermission(role.permissions, permission);
     this.#putRole({ name, permissions });
     // A permission that replaces one for the same range may be narrower.
-    this.#changed(this.#rights.holdersOf(name), permissions.length > role.permissions.length ? "gain" : "loss");
+    const mayNarrow = permissions.length === role.permissions.length && permission.type !== PermissionType.READWRITE &&
+      role.permissions.some((old) => old.type !== permission.type && compareBytes(old.key, permission.key) === 0);
+    this.#changed(this.#rights.holdersOf(name), mayNarrow ? "loss" : "gain");
     return undefined;
   }
 

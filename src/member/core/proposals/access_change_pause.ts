@@ -5,22 +5,21 @@
  * script that provisions users would win that race every time. All members apply the same refused entries, so they all pause
  * their changes at about the same time, without a message between them.
  */
-import { changesAccess } from "../../../state/apply/mod.ts";
-import { RaftOperation } from "../../../transport/wire/mod.ts";
-import type { Proposal } from "./proposal.ts";
+import { type Proposal, raisesAuthRevision } from "./proposal.ts";
 
 /** Heartbeat intervals from a refused entry to the pause. A short series of changes ends before it, and is not delayed. */
 const DELAY_TICKS = 5;
 /** An attempt that is in flight has to fail, and the next one has to reach the leader. A heartbeat interval covers a round trip. */
 const PAUSE_TICKS = 2;
 /** A write that was refused more often than this waits before each further attempt, for a part of a heartbeat interval. */
-const PROMPT_REPEATS_MAX = 2;
+export const PROMPT_REPEATS_MAX = 2;
 const BACKOFF_TICKS = 1 / 4;
 
 export class AccessChangePause {
   readonly #tickMs: number;
   #startMs = -Infinity;
   #endMs = -Infinity;
+  #refusedMs = -Infinity;
   #backoffEndMs = -Infinity;
 
   constructor(tickMs: number) {
@@ -30,6 +29,7 @@ export class AccessChangePause {
   /** An entry was refused for its old auth revision. `isOwn`: a caller on this member waits for it. */
   onRefused(nowMs: number, isOwn: boolean): void {
     if (isOwn) this.#backoffEndMs = nowMs + BACKOFF_TICKS * this.#tickMs;
+    this.#refusedMs = nowMs;
     if (nowMs < this.#endMs) return;
     this.#startMs = nowMs + DELAY_TICKS * this.#tickMs;
     this.#endMs = this.#startMs + PAUSE_TICKS * this.#tickMs;
@@ -38,7 +38,8 @@ export class AccessChangePause {
   /** Whether the proposal has to stay in the queue for now. */
   holds({ operation, refusalCount }: Proposal, nowMs: number): boolean {
     if (refusalCount > PROMPT_REPEATS_MAX) return nowMs < this.#backoffEndMs;
-    const isPaused = nowMs >= this.#startMs && nowMs < this.#endMs;
-    return isPaused && changesAccess(operation) && operation !== RaftOperation.AUTHENTICATE;
+    // Without a refusal shortly before the pause, the series has ended by itself.
+    const isNeeded = this.#refusedMs >= this.#startMs - PAUSE_TICKS * this.#tickMs;
+    return isNeeded && nowMs >= this.#startMs && nowMs < this.#endMs && raisesAuthRevision(operation);
   }
 }

@@ -14,16 +14,26 @@ export class Attempts {
   #applied = 0;
   /** Attempts up to this one may be among entries that this member has skipped. Repeating one could apply it twice. */
   #skipped = 0;
-  /** The last attempt before the connection to the leader last broke. */
+  /** Attempts up to this one may have been lost on their way, so newer writes do not wait for them. */
   #interrupted = 0;
-  /** Attempts up to this one were lost with a connection, and a later one was applied. Repeating one would reverse their order. */
+  /** Attempts up to this one were lost on their way, and a later one was applied. Repeating one would reverse their order. */
   #overtaken = 0;
   /** The attempts that newer writes wait for, and the circumstances in which they were selected. */
   #awaited: Proposal[] = [];
   #selectedIn: Circumstances = { term: 0, isFenced: true, authRevision: 0 };
 
-  next(): number {
-    return ++this.#count;
+  /** Bytes of the fenced attempts that are on their way. */
+  windowSize = 0;
+
+  /** Raft has taken a proposal, whose stage says whether it is fenced. */
+  begin(proposal: Proposal): void {
+    proposal.attempt = ++this.#count;
+    if (proposal.stage === "fenced") this.windowSize += proposal.data.length;
+  }
+
+  /** A proposal is about to leave its stage. */
+  end({ stage, attempt, data }: Proposal): void {
+    if (stage === "fenced" && attempt > this.#interrupted) this.windowSize -= data.length;
   }
 
   onApplied(attempt: number): void {
@@ -37,8 +47,9 @@ export class Attempts {
   }
 
   /** Messages to the leader may have been lost. */
-  onConnectionLost(): void {
+  onInterrupted(): void {
     this.#interrupted = this.#count;
+    this.windowSize = 0;
   }
 
   /** Whether to repeat a proposal that was not seen before an entry of a later term was applied. */

@@ -23,7 +23,7 @@ import type { MemberOptions } from "../options.ts";
 import type { Read } from "../pending_reads.ts";
 import type { RequestIds } from "../request_ids.ts";
 import type { Statistics } from "../statistics.ts";
-import { AccessChangePause } from "./access_change_pause.ts";
+import { AccessChangePause, PROMPT_REPEATS_MAX } from "./access_change_pause.ts";
 import { Attempts } from "./attempts.ts";
 import {
   hasUser,
@@ -31,6 +31,7 @@ import {
   isWithRaft,
   KEY_WRITES,
   type Proposal,
+  raisesAuthRevision,
   type Settle,
   type Source,
   type Stage,
@@ -57,7 +58,9 @@ export interface PendingProposalsParts {
   readonly ids: RequestIds;
   readonly keyspace: Keyspace;
   readonly statistics: Statistics;
-  readonly options: Pick<MemberOptions, "requestSizeMax" | "tickMs">;
+  readonly options: Pick<MemberOptions, "requestSizeMax" | "tickMs" | "electionTicks">;
+  /** The request timeout. */
+  readonly timeoutMs: number;
   readonly nowMs: () => number;
   readonly wake: () => void;
   readonly linearizableRead: (read: Read) => void;
@@ -74,7 +77,6 @@ export class PendingProposals {
   /** Bytes of the proposals that are not settled yet, and of those among them that are queued. */
   pendingSize = 0;
   queuedSize = 0;
-  #fencedSize = 0;
   readonly #parts: PendingProposalsParts;
   readonly #pending = new IdMap<Proposal>();
   readonly #attempts = new Attempts();
@@ -84,6 +86,8 @@ export class PendingProposals {
   #queue: Proposal[] = [];
   #isQueueSorted = true;
   #appliedTerm = 0;
+  /** Since when the queue has waited for earlier attempts, none of which was applied; Infinity if it does not wait. */
+  #blockedSinceMs = Infinity;
   #isReading = false;
   #isStopped = false;
 
@@ -117,7 +121,8 @@ export class PendingProposals {
       timedFromMs: sinceMs,
       data,
       authRevision: source.requester.authRevision,
-      checkedTerm,
+      // A member that has a leader may still lag. That is rare, so only changes of users and roles always pay for a read.
+      checkedTerm: raisesAuthRevision(operation) ? 0 : checkedTerm,
       refusalCount: 0,
       stage: "queued",
       term: 0,
@@ -132,11 +137,12 @@ export class PendingProposals {
   /** Gives Raft the queued proposals, up to the first that has to wait. */
   drain(nowMs: number, outlet: Outlet): void {
     const { term, isFenced } = outlet, { revision } = this.#parts.keyspace.auth;
-    if (this.#attempts.mustWait(term, isFenced, revision, this.#pending)) return;
+    const isBlocked = this.#attempts.mustWait(term, isFenced, revision, this.#pending);
+    if (isBlocked || this.#attempts.windowSize >= outlet.windowSize) return this.#limitWait(nowMs);
     let isHeld = false;
     for (const proposal of this.#takeQueue()) {
       if (proposal.stage !== "queued") continue;
-      isHeld ||= this.#fencedSize >= outlet.windowSize || this.#pause.holds(proposal, nowMs) ||
+      isHeld ||= this.#attempts.windowSize >= outlet.windowSize || this.#pause.holds(proposal, nowMs) ||
         this.#awaitsCurrentUsers(proposal, term) || !this.#propose(proposal, outlet);
       if (isHeld) this.#enqueue(proposal);
     }
@@ -153,6 +159,7 @@ export class PendingProposals {
     if (proposal === undefined) return;
     this.#setStage(proposal, "applied");
     this.#attempts.onApplied(proposal.attempt);
+    this.#blockedSinceMs = Infinity;
   }
 
   /** Tells the caller the outcome of an entry that was applied at `nowMs`. */
@@ -160,11 +167,13 @@ export class PendingProposals {
     const proposal = this.#find(member, sequence), isRefused = outcome.error === "auth_old_revision";
     if (isRefused) this.#pause.onRefused(nowMs, proposal !== undefined);
     if (proposal === undefined) return;
-    if (isRefused && isOutdated(proposal, this.#parts.keyspace.auth.revision)) {
-      proposal.refusalCount++;
-      return this.#repeat(proposal);
+    const { keyspace, statistics, timeoutMs } = this.#parts;
+    if (isRefused && isOutdated(proposal, keyspace.auth.revision)) {
+      // A write that keeps losing against changes gets this definite error, before a timeout would leave its outcome unknown.
+      const isStarved = ++proposal.refusalCount > PROMPT_REPEATS_MAX && nowMs - proposal.sinceMs > timeoutMs / 2;
+      if (!isStarved) return this.#repeat(proposal);
     }
-    this.#parts.statistics.requestSeconds.observe(proposal.operation, true, nowMs - proposal.sinceMs);
+    statistics.requestSeconds.observe(proposal.operation, true, nowMs - proposal.sinceMs);
     this.#end(proposal, outcome, undefined);
   }
 
@@ -189,9 +198,9 @@ export class PendingProposals {
     this.#attempts.onSkipped();
   }
 
-  /** See Attempts.onConnectionLost. */
-  onConnectionLost(): void {
-    this.#attempts.onConnectionLost();
+  /** See Attempts.onInterrupted. */
+  onInterrupted(): void {
+    this.#attempts.onInterrupted();
   }
 
   /**
@@ -242,14 +251,33 @@ export class PendingProposals {
     // A leader serves no reads before an entry of its term is committed.
     if (this.#isReading || this.#appliedTerm !== term) return true;
     const proposals = this.#pending.values();
+    this.#read(() => proposals.forEach((checked) => checked.checkedTerm = term));
+    return true;
+  }
+
+  /**
+   * A leader can drop a proposal without a report. If it confirms a read an election timeout later, and the attempts have still not
+   * been applied, the queue stops waiting for them.
+   */
+  #limitWait(nowMs: number): void {
+    const { tickMs, electionTicks } = this.#parts.options,
+      sinceMs = this.#blockedSinceMs = Math.min(this.#blockedSinceMs, nowMs);
+    if (this.#isReading || nowMs - sinceMs < electionTicks * tickMs) return;
+    this.#read(() => {
+      if (this.#blockedSinceMs === sinceMs) this.#attempts.onInterrupted();
+      this.#blockedSinceMs = Infinity;
+    });
+  }
+
+  /** Makes one linearizable read at a time. After a failure, the next turn tries again. */
+  #read(onSuccess: () => void): void {
     this.#isReading = true;
     this.#parts.linearizableRead((error) => {
       this.#isReading = false;
       if (error !== undefined) return;
-      for (const checked of proposals) checked.checkedTerm = term;
+      onSuccess();
       this.#parts.wake();
     });
-    return true;
   }
 
   /** Returns false if the proposal has to stay in the queue. */
@@ -268,7 +296,8 @@ export class PendingProposals {
     if (isRepeat) statistics.repeatedProposalCount++;
     this.#setStage(proposal, outlet.isFenced ? "fenced" : "unfenced");
     proposal.term = outlet.term;
-    proposal.attempt = this.#attempts.next();
+    this.#attempts.begin(proposal);
+    this.#blockedSinceMs = Infinity;
     return true;
   }
 
@@ -317,8 +346,7 @@ export class PendingProposals {
   }
 
   #setStage(proposal: Proposal, stage: Stage): void {
-    if (proposal.stage === "fenced") this.#fencedSize -= proposal.data.length;
-    if (stage === "fenced") this.#fencedSize += proposal.data.length;
+    this.#attempts.end(proposal);
     proposal.stage = stage;
   }
 

@@ -9,6 +9,24 @@ import type { MemberError } from "../member_error.ts";
 /** The operations on keys. Only their entries are always refused if their auth revision is old. */
 export const KEY_WRITES: readonly number[] = [RaftOperation.PUT, RaftOperation.DELETE_RANGE, RaftOperation.TXN];
 
+const AUTH_CHANGES: ReadonlySet<number> = new Set([
+  RaftOperation.AUTH_DISABLE,
+  RaftOperation.AUTH_USER_ADD,
+  RaftOperation.AUTH_USER_DELETE,
+  RaftOperation.AUTH_USER_CHANGE_PASSWORD,
+  RaftOperation.AUTH_USER_GRANT_ROLE,
+  RaftOperation.AUTH_USER_REVOKE_ROLE,
+  RaftOperation.AUTH_ROLE_ADD,
+  RaftOperation.AUTH_ROLE_GRANT_PERMISSION,
+  RaftOperation.AUTH_ROLE_REVOKE_PERMISSION,
+  RaftOperation.AUTH_ROLE_DELETE,
+]);
+
+/** False for logins and for reads of users and roles, which are entries too. */
+export function raisesAuthRevision(operation: number): boolean {
+  return AUTH_CHANGES.has(operation);
+}
+
 /** Called exactly once: with an outcome, or with the reason why there is none. */
 export type Settle = (outcome: Outcome | undefined, error: MemberError | undefined) => void;
 
