@@ -4,7 +4,7 @@
  * It knows nothing of clients or of what entries mean.
  *
  * The commit index is written with the next append, or after an idle tick. A membership change is applied only once its commit
- * index is durable. A follower acknowledges the same log index at most once per tick (`RaftMessages`).
+ * index is durable. A follower acknowledges the same log index at most once per tick, and heartbeats once per turn (`RaftMessages`).
  *
  * A lagging follower gets entries from the leader's WAL, read in the background (`WalCatchUp`). The leader remembers their terms
  * (`LogSpans`); index and term identify a committed entry, so overwritten ones are skipped. Segments are retained while they are

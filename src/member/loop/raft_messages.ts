@@ -68,10 +68,12 @@ export class RaftMessages {
    * A candidate asks for votes only once its term and its own vote are durable. The others alone may make it the leader. After
    * a crash it would otherwise campaign for the same term again, and write other entries in it.
    */
-  send(messages: readonly Message[]): void {
+  send(ready: readonly Message[]): void {
     const { raft, log, send } = this.#parts;
-    if (messages.length === 0) return;
-    if (raft.role === "leader" || !messages.some(isVote)) return send(messages);
+    if (ready.length === 0) return;
+    if (raft.role === "leader") return send(ready);
+    const messages = withOneHeartbeatResponse(ready);
+    if (!messages.some(isVote)) return send(messages);
     for (const message of messages) if (isVote(message)) log.sendWhenDurable(message);
     send(messages.filter((message) => !isVote(message)));
   }
@@ -102,6 +104,20 @@ export class RaftMessages {
     const toOthers = messages.filter(({ to }) => to !== raft.id);
     if (toOthers.length > 0) send(toOthers);
   }
+}
+
+/**
+ * A member that returns from a pause finds many heartbeats, and the leader would send the same large append for each response.
+ * The last response also confirms the reads that earlier heartbeats were sent for.
+ */
+function withOneHeartbeatResponse(messages: readonly Message[]): readonly Message[] {
+  if (messages.length === 1) return messages;
+  const last = messages.findLast(isHeartbeatResponse);
+  return last ? messages.filter((message) => message === last || !isHeartbeatResponse(message)) : messages;
+}
+
+function isHeartbeatResponse({ type }: Message): boolean {
+  return type === MessageType.HEARTBEAT_RESPONSE;
 }
 
 function isVote({ type }: Message): boolean {

@@ -28,3 +28,12 @@ test("rejections and votes are always sent", () => {
   const vote = { type: MessageType.VOTE_RESPONSE };
   expect(sentOf({}, { reject: true }, { reject: true }, vote, vote)).toEqual([0, 1, 2, 3, 4]);
 });
+
+test("of the heartbeat responses of one turn, only the last is sent", () => {
+  const { HEARTBEAT_RESPONSE, PROPOSAL } = MessageType, sent: Message[] = [];
+  const parts = { raft: { role: "follower" }, send: (messages: Message[]) => sent.push(...messages) };
+  const ready = [HEARTBEAT_RESPONSE, PROPOSAL, HEARTBEAT_RESPONSE, HEARTBEAT_RESPONSE]
+    .map((type, i) => ({ ...newMessage(type, 1n), context: Uint8Array.of(i) }));
+  new RaftMessages(parts as unknown as RaftMessagesParts).send(ready);
+  expect(sent).toEqual([ready[1], ready[3]]);
+});
