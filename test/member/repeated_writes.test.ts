@@ -276,6 +276,25 @@ describe("after a change of users or roles", () => {
     expect(leader.running.keyspace.auth.roleNames()).not.toContain("late");
   });
 
+  test("an administrator's overlapping changes of its own role succeed in order, and delay no put", async () => {
+    await root.call(Auth.method.userGrantRole, { user: "root", role: "ann" });
+    await untilEqual(cluster);
+    const admin = Object.assign(new ClusterClient(cluster, follower), { token: root.token }),
+      perm = permissionOf("r z");
+    const release = intercept(({ type }) => type === MessageType.READ_INDEX);
+    const changes = [
+      admin.begin(Auth.method.roleAdd, { name: "new" }),
+      admin.begin(Auth.method.roleGet, { role: "new" }),
+      admin.begin(Auth.method.roleDelete, { role: "new" }),
+    ];
+    expect(await cluster.wait(write("a").result, 50)).toBe("done");
+    const reads = release();
+    await root.call(Auth.method.roleGrantPermission, { name: "ann", perm });
+    await root.call(Auth.method.roleRevokePermission, { role: "ann", key: perm.key });
+    deliver(reads);
+    expect(await results(...changes)).toEqual(["done", "done", "done"]);
+  });
+
   test("a user who has lost the permission is refused", async () => {
     const errors = await writeDuring(() => root.call(Auth.method.userRevokeRole, { name: "ann", role: "ann" }));
     expect([new Set(errors), history()]).toEqual([new Set(["7 etcdserver: permission denied"]), []]);

@@ -1,4 +1,11 @@
-import { type ApplyError, estimateApplyMs, failed, mayPropose, type Outcome } from "../../state/apply/mod.ts";
+import {
+  type ApplyError,
+  changesAccess,
+  estimateApplyMs,
+  failed,
+  mayPropose,
+  type Outcome,
+} from "../../state/apply/mod.ts";
 import type { AuthError, Requester } from "../../state/auth/mod.ts";
 import { type Reservation, Scheduler, type TimeAccount } from "../../transport/admission/mod.ts";
 import type { WireWriter } from "../../base/varint.ts";
@@ -21,6 +28,7 @@ import {
   type Patience,
   type Settle,
   SharedWork,
+  usersOf,
   type WaitingCall,
 } from "../core/mod.ts";
 import type { HashSettle, KvHashSettle } from "../integrity/mod.ts";
@@ -205,13 +213,13 @@ export class StateFacade {
    */
   identifyAgain(caller: Caller, operation: number, body: Uint8Array, admitted: Requester): Requester | AuthError {
     const requester = this.#identify(caller, operation, body), { auth } = this.#keyspace;
-    // A caller that names a user without a credential is the member itself, which passes no admission.
-    if (typeof requester === "string" || !auth.isEnabled || caller.proof === "none") return requester;
+    // An operation on users and roles passes no admission. Its permission is checked when it is applied.
+    if (typeof requester === "string" || !auth.isEnabled || changesAccess(operation)) return requester;
     const hasNamespaces = this.namespaces.directory.namespaces.length > 0;
-    const isConcerned = (name: string): boolean =>
-      (hasNamespaces ? auth.changeRevisionOf(name) : auth.lossRevisionOf(name)) > admitted.authRevision;
-    const names = caller.usernames ?? [admitted.username];
-    if (!names.some(isConcerned) && auth.user(admitted.username) !== undefined) return requester;
+    const isConcerned = ({ username }: Requester): boolean =>
+      (hasNamespaces ? auth.changeRevisionOf(username) : auth.lossRevisionOf(username)) > admitted.authRevision;
+    const users = [admitted, ...usersOf(caller) as Requester[]];
+    if (!users.some(isConcerned) && auth.user(admitted.username) !== undefined) return requester;
     return mayPropose(this.#keyspace, operation, body, requester) ? "auth_old_revision" : "permission_denied";
   }
 

@@ -10,7 +10,8 @@
  * 2. **Users or roles changed on its way.** Every member refuses an entry whose auth revision is old. The caller is then
  *    identified again, and the write becomes a new request.
  *
- * Writes leave the queue in the order of their arrival, so one that has to wait holds back those behind it.
+ * Writes leave the queue in the order of their arrival, so one that has to wait holds back those behind it. The administration of
+ * users and roles waits often, and holds back only its own kind: a write of keys right behind a change would be refused anyway.
  */
 import { IdMap } from "../../../base/id_map.ts";
 import { failed, type Outcome } from "../../../state/apply/mod.ts";
@@ -26,6 +27,7 @@ import type { Statistics } from "../statistics.ts";
 import { AccessChangePause, PROMPT_REPEATS_MAX } from "./access_change_pause.ts";
 import { Attempts } from "./attempts.ts";
 import {
+  administersUsers,
   hasUser,
   isOutdated,
   isWithRaft,
@@ -134,17 +136,23 @@ export class PendingProposals {
     this.#enqueue(proposal);
   }
 
-  /** Gives Raft the queued proposals, up to the first that has to wait. */
+  /** Gives Raft the queued proposals that need not wait. */
   drain(nowMs: number, outlet: Outlet): void {
     const { term, isFenced } = outlet, { revision } = this.#parts.keyspace.auth;
     const isBlocked = this.#attempts.mustWait(term, isFenced, revision, this.#pending);
     if (isBlocked || this.#attempts.windowSize >= outlet.windowSize) return this.#limitWait(nowMs);
-    let isHeld = false;
+    let areAllHeld = false, isAdministrationHeld = false;
     for (const proposal of this.#takeQueue()) {
       if (proposal.stage !== "queued") continue;
-      isHeld ||= this.#attempts.windowSize >= outlet.windowSize || this.#pause.holds(proposal, nowMs) ||
-        this.#awaitsCurrentUsers(proposal, term) || !this.#propose(proposal, outlet);
-      if (isHeld) this.#enqueue(proposal);
+      const isAdministration = administersUsers(proposal);
+      areAllHeld ||= this.#attempts.windowSize >= outlet.windowSize;
+      const isHeld: boolean = areAllHeld || (isAdministration && isAdministrationHeld) ||
+        this.#pause.holds(proposal, nowMs) || this.#awaitsCurrentUsers(proposal, term) ||
+        !this.#propose(proposal, outlet);
+      if (!isHeld) continue;
+      this.#enqueue(proposal);
+      if (isAdministration) isAdministrationHeld = true;
+      else areAllHeld = true;
     }
   }
 

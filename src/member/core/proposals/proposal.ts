@@ -1,5 +1,5 @@
 /** What a member keeps of a write until its outcome is known. */
-import type { Outcome } from "../../../state/apply/mod.ts";
+import { changesAccess, type Outcome } from "../../../state/apply/mod.ts";
 import { NO_USER, type Requester } from "../../../state/auth/mod.ts";
 import type { Reservation } from "../../../transport/admission/mod.ts";
 import { RaftOperation } from "../../../transport/wire/mod.ts";
@@ -85,6 +85,11 @@ export function isWithRaft({ stage }: Proposal): boolean {
 /** Whether the proposal is made for a user. */
 export function hasUser({ source, authRevision }: Proposal): boolean {
   return authRevision !== 0 && source.caller !== undefined;
+}
+
+/** Whether a user reads or changes users and roles with it. */
+export function administersUsers(proposal: Proposal): boolean {
+  return changesAccess(proposal.operation) && hasUser(proposal);
 }
 
 /** Whether users or roles have changed since its caller was identified. */
