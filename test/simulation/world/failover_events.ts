@@ -100,7 +100,10 @@ export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> =
     scene.excuse(follower, "it was cut off", 1000);
     scene.wait(700);
     move(scene, leader, third);
-    for (let i = 0; i < 40; i++) addRole(scene, third);
+    for (let i = 0; i < 40; i++) {
+      addRole(scene, third);
+      scene.excuse(follower, "it was cut off", 0);
+    }
     for (const process of processes) process.unheardBy = undefined;
   },
   "roles added"(scene) {

@@ -107,4 +107,5 @@ export class FailoverWriter {
   }
 }
 
+export const TOO_MANY_REQUESTS = "etcdserver: too many requests";
 export const INVALID_TOKEN = "etcdserver: invalid auth token";

@@ -13,7 +13,7 @@ import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { NO_ROW, RecordView } from "../../../src/state/mvcc/mod.ts";
 import type { SeedOptions } from "../seed_result.ts";
 import { administer, type Excuse, FAILOVER_EVENTS } from "./failover_events.ts";
-import { FailoverWriter, INVALID_TOKEN, type Write } from "./failover_writer.ts";
+import { FailoverWriter, INVALID_TOKEN, TOO_MANY_REQUESTS, type Write } from "./failover_writer.ts";
 import type { Process } from "./machine.ts";
 import { Random } from "./random.ts";
 import type { Setup } from "./setup.ts";
@@ -85,6 +85,8 @@ class Failovers {
     if (!scheduler.runUntilDone(haveEnded, scheduler.nowMs + DEADLINE_MS, LOOK_MS)) {
       world.violation("a call never ends");
     }
+    // A follower may have applied a write before its leader.
+    scheduler.runUntil(scheduler.nowMs + RECOVERY_MS);
     if (this.#awaitLeader()) { for (const writer of this.#writers) this.#judge(writer); }
   }
 
@@ -156,6 +158,7 @@ class Failovers {
       }
       store.readRecord(row, record);
       const revision = record.modRevision;
+      if (end?.error === TOO_MANY_REQUESTS || end?.error === INVALID_TOKEN) fail("was refused, and is applied");
       if (record.version !== 1) fail(`was applied ${record.version} times`);
       if (revision > (this.#replacedRevisions.get(write.password) ?? Infinity)) {
         fail("was applied with a revoked token");
@@ -174,10 +177,14 @@ class Failovers {
     if (write.canceledMs !== undefined) return "its caller left";
     if (error === INVALID_TOKEN) {
       if (this.#replacedRevisions.has(write.password)) return "its password changed";
+      // A crash can lose the last tokens.
+      if (process.startedMs > write.loginMs) return "its member restarted after the login";
       // A snapshot does not tell which tokens the skipped entries have revoked.
       const hasSkipped = process.installedMs.some((ms) => ms >= write.loginMs && ms <= endMs);
       return hasSkipped ? "its member installed a snapshot" : undefined;
     }
+    // The limits on a backlog are so small here that a member which catches up reaches them. `#judge` checks the refusal.
+    if (error === TOO_MANY_REQUESTS) return "its member had a backlog";
     if (process.stoppedMs <= endMs) return "its member stopped";
     if (process.installedMs.some(isDuring)) return "its member installed a snapshot";
     const hasLeaderChanged = this.#world.leaders.some(({ sinceMs }) => isDuring(sinceMs));
@@ -201,6 +208,8 @@ class Failovers {
 
   /** Order holds for acknowledged writes, unless an older program passes them on or they are posted without a stream. */
   #isOrdered({ process, beganMs, end }: Write): boolean {
-    return end !== undefined && end.error === undefined && !this.#meetsOlderProgram(process, beganMs, end.ms);
+    if (end === undefined || end.error !== undefined) return false;
+    const wasPosted = process.postedMs.some((ms) => ms >= beganMs && ms <= end.ms);
+    return !wasPosted && !this.#meetsOlderProgram(process, beganMs, end.ms);
   }
 }

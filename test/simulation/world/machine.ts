@@ -86,11 +86,14 @@ export class Process {
   methods: ReadonlyMap<string, Method> = new Map();
   front: SimulatedFront | undefined;
   readonly #share = new Budget(MEMORY_BUDGET).share("clients");
+  startedMs = 0;
   /** It was told to stop. */
   isStopping = false;
   /** When it was told so, and when it replaced its state by a snapshot. */
   stoppedMs = Infinity;
   readonly installedMs: number[] = [];
+  /** When it posted proposals, for lack of a stream. Posts may overtake each other. */
+  readonly postedMs: number[] = [];
   /** See older_program.ts. */
   isOlder = false;
   /** A disk operation was made to fail: the member may end itself. */
@@ -195,6 +198,7 @@ export class Machine {
     });
     const process: Process = new Process(this, time, world.network.host(this.name, time), new MemberObserver(world));
     this.process = process;
+    process.startedMs = world.scheduler.nowMs;
     process.isOlder = world.setup.hasOlderPrograms && this.#programs.chance(0.4);
     world.coverage.count("starts");
     if (process.isOlder) world.coverage.count("starts of older programs");

@@ -19,6 +19,7 @@ import type { Member } from "../../../src/member/mod.ts";
 import { type CompactionJob, RecordView, type Store } from "../../../src/state/mvcc/mod.ts";
 import { Loads } from "../../../src/state/mvcc/values/loads.ts";
 import { PeerTransport, type SnapshotView } from "../../../src/cluster/peer/mod.ts";
+import { Pipeline } from "../../../src/cluster/peer/pipeline.ts";
 import { type Entry, EntryType, type Message, MessageType, Raft } from "../../../src/cluster/raft/mod.ts";
 import { WatchHub } from "../../../src/state/watch/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
@@ -342,6 +343,11 @@ function wrapDoors(): void {
     }
     process?.observer.onSendSnapshot(message);
     return sendSnapshot.call(this, message, view);
+  };
+  const { send: post } = Pipeline.prototype;
+  Pipeline.prototype.send = function (this: Pipeline, message) {
+    if (message.type === MessageType.PROPOSAL) current?.entered?.postedMs.push(current.scheduler.nowMs);
+    return post.call(this, message);
   };
   const { publish } = WatchHub.prototype;
   WatchHub.prototype.publish = function (this: WatchHub, firstRow: number, endRow: number) {
