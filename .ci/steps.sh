@@ -97,10 +97,16 @@ finish() {
     return 0
   fi
   failed+=("$1")
-  { tail -n $FAILURE_LINES "$log"; echo; grep -aE '^(FAIL|\(fail\))' "$log"; } | cut -c 1-1000 | indent
+  { tail -n $FAILURE_LINES "$log"; echo; failures "$log"; } | cut -c 1-1000 | indent
   [ $status -eq 124 ] && status="$status, timed out"
   echo "FAIL $1 ($seconds s, status $status)"
   return 1
+}
+
+# Bun prints a test's error above its "(fail)" line, which may be far from the end of the log.
+failures() {
+  grep -a -m 3 -B 25 '^(fail)' "$1" | grep -av '^(pass)'
+  grep -aE '^(FAIL|\(fail\))' "$1"
 }
 
 step() {

@@ -47,13 +47,14 @@ async function isAskedToClose(request: () => Promise<boolean>, ms: number): Prom
 async function closes(port: number, [method, path, type = "text/plain", body]: Probe, ms: number): Promise<boolean> {
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   const headers = { "content-type": type, hasleader: hasleader(path), "grpc-metadata-hasleader": "true" };
+  let count = 0;
   return await isAskedToClose(async () => {
-    const [response] = await once(
-      request({ host: "127.0.0.1", port, method, path, headers, agent }).end(body),
-      "response",
-    );
+    const sent = request({ host: "127.0.0.1", port, method, path, headers, agent }).end(body);
+    // The member closes an idle connection at once. The next request then gets a reset, or needs a new connection.
+    const [response] = await once(sent, "response").catch((error) => sent.reusedSocket ? [] : Promise.reject(error));
+    if (response === undefined) return true;
     await once(response.resume(), "end");
-    return response.headers.connection === "close";
+    return response.headers.connection === "close" || (count++ > 0 && !sent.reusedSocket);
   }, ms).finally(() => agent.destroy());
 }
 
@@ -68,7 +69,9 @@ async function sendsGoaway(
   const headers = { "content-type": type, hasleader: hasleader(path), "grpc-metadata-hasleader": "true" };
   return await isAskedToClose(async () => {
     if (hasGoaway) return true;
-    await once(session.request({ ":method": method, ":path": path, ...headers }).end(body).resume(), "end");
+    // A request that crosses the GOAWAY is refused.
+    await once(session.request({ ":method": method, ":path": path, ...headers }).end(body).resume(), "end")
+      .catch((error) => hasGoaway || Promise.reject(error));
     return hasGoaway;
   }, ms).finally(() => session.destroy());
 }
