@@ -7,7 +7,8 @@
  *
  * - A watcher of a future revision skips the events before it.
  * - A watcher of a past revision gives that feed up for a catch-up feed on another stream. Once that is synced, it joins a shared
- *   feed of its range, which is created if there is none.
+ *   feed of its range, which is created if there is none. The member may refuse that for good, for example because the token
+ *   has expired since. The watcher then stays on its catch-up feed, and that stream's progress responses serve it.
  *
  * Members limit watchers, so only a few have two feeds at a time. For the same reason, shared feeds resume in place after a lost
  * connection.
@@ -93,6 +94,8 @@ export class WatchGroup {
   /** Catch-up feeds that are synced and await a `target`, and those that have one. */
   readonly #synced = new Set<Feed>();
   readonly #joining = new Set<Feed>();
+  /** Catch-up feeds whose `target` the member has refused or ended. They may never join a shared feed. */
+  readonly #stranded = new Set<Feed>();
   #nextId = 1;
   /** Events that were not asked for once more, since a feed had several watchers. */
   sharedEventCount = 0;
@@ -108,7 +111,7 @@ export class WatchGroup {
       failed: (feed, error) => this.#fail(feed, error),
       progressed: (message) => {
         this.#advance(this.#shared, message);
-        for (const listener of this.#waiting) if (listener.progressed(message)) this.#waiting.delete(listener);
+        this.#notifyWaiting(message);
       },
       needsProgress: () => this.#waiting.size > 0,
     });
@@ -149,12 +152,14 @@ export class WatchGroup {
   /** Whether the watcher has been sent all its events up to `revision` and none after it, and may resume from there. */
   hasSent(watcher: ProxyWatcher, revision: number): boolean {
     const feed = this.#feedOf.get(watcher);
-    return feed?.stream === this.#shared && feed.isCreated && feed.next > revision && watcher.next <= revision + 1;
+    return feed !== undefined && feed.isCreated && feed.next === revision + 1 && watcher.next <= revision + 1;
   }
 
   awaitProgress(listener: ProgressListener): void {
     this.#waiting.add(listener);
+    // The streams are asked together, since a listener needs all its feeds at the same revision.
     this.#shared.seekProgress();
+    for (const { stream } of this.#stranded) stream.seekProgress();
   }
 
   forget(listener: ProgressListener): void {
@@ -195,6 +200,7 @@ export class WatchGroup {
     feed.stream.remove(feed);
     this.#synced.delete(feed);
     this.#joining.delete(feed);
+    this.#stranded.delete(feed);
     if (feed.target?.catchUps.delete(feed)) this.#dropIfUnused(feed.target);
   }
 
@@ -203,6 +209,7 @@ export class WatchGroup {
     for (const catchUp of feed.catchUps) {
       catchUp.target = undefined;
       this.#joining.delete(catchUp);
+      this.#stranded.add(catchUp);
     }
     feed.catchUps.clear();
     const watchers = this.#takeWatchers(feed);
@@ -278,6 +285,7 @@ export class WatchGroup {
       progressed: (message) => {
         if (!stream.member?.hasReliableProgress) return stream.member?.askVersion();
         this.#advance(stream, message);
+        this.#notifyWaiting(message);
         for (const feed of stream.feeds.values()) if (feed.isCreated && !feed.target) this.#synced.add(feed);
         this.#createTargets();
       },
@@ -346,6 +354,10 @@ export class WatchGroup {
     const feeds = [...stream.feeds.values()].filter(({ isCreated }) => isCreated);
     for (const feed of feeds) feed.next = Math.max(feed.next, revision + 1);
     for (const feed of feeds) this.#join(feed);
+  }
+
+  #notifyWaiting(message: WatchMessage): void {
+    for (const listener of this.#waiting) if (listener.progressed(message)) this.#waiting.delete(listener);
   }
 
   /** Makes one feed of two that watch the same, if the other one has not sent more than this one. */

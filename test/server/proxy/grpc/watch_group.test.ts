@@ -236,6 +236,43 @@ test("a watcher that is catching up continues while the shared stream ends or re
   expect(catchUp.listener).toBeUndefined();
 });
 
+test.each(["alone", "beside a shared feed"])(
+  "a watcher whose shared feed is refused gets progress from its catch-up feed, %s",
+  async (setting) => {
+    const { member, clock, group } = start(), revisions: number[] = [];
+    const watchers = [...setting === "alone" ? [] : [new RecordingWatcher(0, "other")], new RecordingWatcher(3)];
+    for (const watcher of watchers) group.add(watcher);
+    for (const id of member.openIds) member.create(id, 10);
+    const catchUp = member.streams[1];
+    catchUp.create(catchUp.openIds[0], 10);
+    // The user has lost the permission since then. etcd keeps the watchers that exist, and refuses new ones.
+    const respond = (revision: number) => {
+      if (member.listener) member.say({ watch_id: -1n }, revision);
+      catchUp.say({ watch_id: -1n }, revision);
+      const shared = member.listener ? member : member.streams.at(-1)!;
+      shared.say({ watch_id: -1n, created: true, canceled: true, cancel_reason: "permission denied" }, revision);
+    };
+    await clock.advance(60_000);
+    respond(10);
+
+    const requestCount = catchUp.progressRequestCount;
+    group.awaitProgress({
+      progressed: ({ revision }) =>
+        watchers.every((watcher) => group.hasSent(watcher, revision)) && revisions.push(revision) > 0,
+    });
+    expect(catchUp.progressRequestCount).toBe(requestCount + 1);
+    respond(12);
+    expect(revisions).toEqual([12]);
+  },
+);
+
+test("a watcher on a catch-up feed gets progress only at that feed's own revision", () => {
+  const { member, group, past, catchUp } = startWithCatchUp();
+  member.put(1n, [11, 12, 13]);
+  catchUp.put(3n, [11, 12]);
+  expect([11, 12, 13].map((revision) => group.hasSent(past, revision))).toEqual([false, true, false]);
+});
+
 test("of a crowd that resumes, only a few watchers at a time hold two of the member's", () => {
   const { member, group } = start(), crowd = Array.from({ length: 70 }, (_, i) => new RecordingWatcher(3, `k${i}`));
   group.add(new RecordingWatcher());
