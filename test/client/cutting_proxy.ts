@@ -1,5 +1,6 @@
 import { connect, createServer, type Server, type Socket } from "node:net";
 import type { AddressInfo } from "node:net";
+import { freePorts } from "../harness/free_ports.ts";
 
 /** Passes connections on to a port of loopback, and cuts or freezes all of them when told to. */
 export class CuttingProxy {
@@ -8,6 +9,8 @@ export class CuttingProxy {
   /** While frozen: what waits to be passed on. */
   #held: (() => void)[] | undefined;
   onFreeze: () => void = () => {};
+  /** Called with what a client sends, before it is passed on. */
+  onRequest: (bytes: Buffer) => void = () => {};
   /** For new connections. */
   targetPort: number;
   acceptedCount = 0;
@@ -18,6 +21,7 @@ export class CuttingProxy {
     this.#server = createServer((client) => {
       this.acceptedCount++;
       client.on("close", () => this.closedCount++);
+      client.on("data", (bytes: Buffer) => this.onRequest(bytes));
       const server = connect(this.targetPort, "127.0.0.1");
       for (const [from, to] of [[client, server], [server, client]]) {
         this.#sockets.add(from);
@@ -32,8 +36,10 @@ export class CuttingProxy {
     });
   }
 
-  static async start(targetPort: number, port = 0): Promise<CuttingProxy> {
+  /** Tests close a proxy and start another on its port. The kernel could give an ephemeral port to another socket in between. */
+  static async start(targetPort: number, port?: number): Promise<CuttingProxy> {
     const proxy = new CuttingProxy(targetPort);
+    port ??= (await freePorts(1))[0];
     await new Promise<void>((resolve) => proxy.#server.listen(port, "127.0.0.1", resolve));
     return proxy;
   }
@@ -54,16 +60,6 @@ export class CuttingProxy {
   freeze(): void {
     this.#held ??= [];
     this.onFreeze();
-  }
-
-  get isHolding(): boolean {
-    return Boolean(this.#held?.length);
-  }
-
-  /** Returns a function that passes on what has been held so far, without what follows it, such as a cancellation. */
-  takeHeld(): () => void {
-    const held = this.#held!.splice(0);
-    return () => held.forEach((pass) => pass());
   }
 
   thaw(): void {

@@ -96,6 +96,16 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
     proxy.close();
   });
 
+  test(`${name}, the error of a member that dies gives no advice about TLS`, async () => {
+    const proxy = await CuttingProxy.start(old.port), { url } = proxy;
+    await using etcd = open(url);
+    await etcd.get("a");
+    proxy.onRequest = (bytes) => bytes.includes("last words") && proxy.close();
+    const { message } = await etcd.put(`${name}/dying`, "last words").catch((error) => error);
+    expect(message).toStartWith(`request to ${url} failed: `);
+    expect(message).not.toMatch(/TLS|https/);
+  });
+
   test(`${name}, locks share one listener on their lease, since Node.js 20 warns of many`, async () => {
     await using etcd = open(old.url);
     const lease = await etcd.lease(600), added = spyOn(lease.lost, "addEventListener");
