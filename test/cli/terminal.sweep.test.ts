@@ -19,7 +19,8 @@ async function linesOf(command: readonly string[], ...flags: string[]): Promise<
   const { promise, resolve } = Promise.withResolvers<string>();
   let text = "";
   // The shell outlives the member: what a process writes last before a terminal closes may be lost.
-  const shell = Bun.spawn(["sh", "-c", 'trap : INT; "$@"; echo ended; cat', "sh", ...member], {
+  // Without `noflsh`, Ctrl-C discards the output that is still in the terminal's queue, which may be a part of a line.
+  const shell = Bun.spawn(["sh", "-c", 'stty noflsh; trap : INT; "$@"; echo ended; cat', "sh", ...member], {
     terminal: {
       cols: 200,
       rows: 50,

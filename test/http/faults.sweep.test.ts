@@ -1,22 +1,21 @@
 /** On every protocol, a failed assertion ends the process, and any other exception is logged with its stack. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { within } from "../harness/until.ts";
+import { until } from "../harness/until.ts";
 import { ask, askHttp2 } from "./support.ts";
 
 const child = spawn(process.execPath, [join(import.meta.dirname, "faulty_server.ts")], {
   stdio: ["pipe", "pipe", "inherit"],
 });
 afterAll(() => void child.kill("SIGKILL"));
-const lines: string[] = [], output = createInterface(child.stdout).on("line", (line) => lines.push(line));
+const lines: string[] = [];
+createInterface(child.stdout).on("line", (line) => lines.push(line));
 
 /** Returns the first line that has `text`, or waits for it. */
 async function lineWith(text: string): Promise<Record<string, unknown>> {
-  while (!lines.some((line) => line.includes(text))) await within(10_000, once(output, "line"));
-  return JSON.parse(lines.find((line) => line.includes(text))!);
+  return JSON.parse(await until(() => lines.find((line) => line.includes(text)), `a line with ${text}`));
 }
 
 async function openPort(settings: string): Promise<string> {

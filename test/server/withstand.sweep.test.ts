@@ -1,5 +1,6 @@
 /** Commands as real processes whose terminals and pipes go away. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { until } from "../harness/until.ts";
 import { startServer, type TestServer } from "../http/support.ts";
 import { runTool } from "../cli/tool.ts";
 import { builtExecutable } from "../runner/executable.ts";
@@ -17,7 +18,7 @@ async function keelson(...args: string[]): Promise<string> {
   return (await runTool(args, { program: "keelson", environment })).out;
 }
 
-/** Runs `shown` on a terminal until its output matches, does `then` with the terminal, and returns exit code and output. */
+/** Runs a command on a terminal, calls `then` once its output matches, and returns its exit code. */
 async function onTerminal(args: string[], expected: RegExp, then: (terminal: Bun.Terminal) => void) {
   let text = "", isOver = false;
   const child = Bun.spawn([KEELSON, ...args], {
@@ -33,7 +34,19 @@ async function onTerminal(args: string[], expected: RegExp, then: (terminal: Bun
       },
     },
   });
-  return { code: await child.exited, text };
+  return await child.exited;
+}
+
+/** All that a command shows on a terminal. The shell outlives it, since output may be lost or late when a terminal closes. */
+async function shownBy(...args: string[]): Promise<string> {
+  const END = "ended\r\n";
+  let text = "";
+  await using _shell = Bun.spawn(["sh", "-c", '"$@"; echo ended; exec cat', "sh", KEELSON, ...args], {
+    env: { PATH: process.env.PATH, ...environment },
+    terminal: { cols: 80, rows: 24, data: (_, data) => void (text += new TextDecoder().decode(data)) },
+  });
+  await until(() => text.endsWith(END), () => `the end of the command, after: ${text}`);
+  return text.slice(0, -END.length);
 }
 
 test("a watch ends when nobody reads it any more", async () => {
@@ -75,13 +88,12 @@ test("a lock is free as soon as its terminal is closed, or Ctrl-C is pressed", a
 
 test("on a terminal values do nothing to it, and a transaction survives a typing error", async () => {
   await keelson("put", "evil", "\x1b]0;owned\x07{}");
-  const { text } = await onTerminal(["get", "evil"], /owned/, () => {});
-  expect(text).toContain("evil\r\n\\x1b]0;owned\\x07{}\r\n");
+  expect(await shownBy("get", "evil")).toContain("evil\r\n\\x1b]0;owned\\x07{}\r\n");
   await keelson("put", "two\nlines", "x");
-  expect((await onTerminal(["get", "two", "--prefix"], /lines/, () => {})).text).toBe("two\\x0alines\r\nx\r\n");
+  expect(await shownBy("get", "two", "--prefix")).toBe("two\\x0alines\r\nx\r\n");
   let step = 0;
   const typed = ["nonsense\r", "\r", "put typed right\r", "\r", "\r"];
-  const { code } = await onTerminal(["txn"], /compares:/, (terminal) => {
+  const code = await onTerminal(["txn"], /compares:/, (terminal) => {
     const next = () => {
       terminal.write(typed[step++]);
       if (step < typed.length) setTimeout(next, 50);

@@ -24,10 +24,10 @@ async function onTerminal(keys: string): Promise<{ shown: string; code: number }
     const write = (text) => process.stdout.write(text);
     const first = await askSecret("First: ", write), second = await askSecret("Second: ", write);
     console.log("<" + first + "|" + second + ">");
-    // What a process writes last before a terminal closes may be lost.
-    setTimeout(() => process.exit(0), 200);
+    // What a process writes last before a terminal closes may be lost, so the test ends it after reading that.
+    setTimeout(() => {}, 120_000);
   `;
-  const child = Bun.spawn([process.execPath, "-e", script], {
+  const child: Bun.Subprocess = Bun.spawn([process.execPath, "-e", script], {
     terminal: {
       cols: 80,
       rows: 24,
@@ -35,6 +35,7 @@ async function onTerminal(keys: string): Promise<{ shown: string; code: number }
         const isAsked = shown.includes("First: ");
         shown += new TextDecoder().decode(data);
         if (!isAsked && shown.includes("First: ")) terminal.write(keys);
+        if (shown.endsWith(">\r\n")) child.kill();
       },
     },
   });

@@ -1,5 +1,5 @@
 /** Members to play with, as real processes. */
-import { expect, test } from "bun:test";
+import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,13 +13,22 @@ import { builtExecutable } from "../../runner/executable.ts";
 
 const KEELSON = builtExecutable();
 
+/** The commands' TMPDIR. Other test files run `dev` at the same time, so the machine's own shows their directories too. */
+const TMPDIR = mkdtempSync(join(tmpdir(), "keelson-playground-"));
+afterAll(() => rmSync(TMPDIR, { recursive: true, force: true }));
+
 function leftovers(): string[] {
-  return readdirSync(tmpdir()).filter((name) => /^keelson-(dev|demo)-/.test(name));
+  return readdirSync(TMPDIR).filter((name) => name.startsWith("keelson-dev-"));
 }
 
 /** Starts a command and resolves when its output matches. */
 async function start(args: string[], expected: RegExp, launcher: string[] = []) {
-  const child = Bun.spawn([...launcher, KEELSON, ...args], { stdin: "pipe", stdout: "pipe", stderr: "inherit" });
+  const child = Bun.spawn([...launcher, KEELSON, ...args], {
+    env: { ...process.env, TMPDIR },
+    stdin: "pipe",
+    stdout: "pipe",
+    stderr: "inherit",
+  });
   const decoder = new TextDecoder();
   const reader = child.stdout.getReader();
   let text = "";
@@ -35,7 +44,6 @@ async function start(args: string[], expected: RegExp, launcher: string[] = []) 
 }
 
 test("dev serves data to play with, and leaves nothing", async () => {
-  const before = leftovers();
   const [port] = await freePorts(1);
   const child = await start(["dev", "--port", String(port)], / put --endpoints/);
   const { out } = await runTool(["get", "greeting", "--endpoints", `127.0.0.1:${port}`], { program: "keelson" });
@@ -47,20 +55,20 @@ test("dev serves data to play with, and leaves nothing", async () => {
   expect(metrics).toContain("\netcd_disk_wal_fsync_duration_seconds_count 0\n");
   expect(metrics).toMatch(/^etcd_disk_wal_write_duration_seconds_count [1-9]/m);
   await client.close();
+  expect(leftovers()).toHaveLength(1);
   child.kill("SIGINT");
   expect(await child.exited).toBe(0);
-  expect(leftovers()).toEqual(before);
+  expect(leftovers()).toEqual([]);
 });
 
 test("a member of dev does not outlive the process that started it", async () => {
-  const before = leftovers();
   const [port] = await freePorts(1);
   const child = await start(["dev", "--port", String(port), "--empty"], /Serving/);
   child.kill("SIGKILL");
   await child.exited;
   const args = ["endpoint", "health", "--endpoints", `127.0.0.1:${port}`, "--command-timeout", "1s"];
   await until(async () => (await runTool(args, { program: "keelson" })).error.includes("deadline exceeded"));
-  await until(() => leftovers().every((name) => before.includes(name)));
+  await until(() => leftovers().length === 0);
 });
 
 testWith([LINUX, ROOT_USER], "dev takes large puts with the 64 MiB of /dev/shm that a container has", async () => {

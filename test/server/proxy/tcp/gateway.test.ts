@@ -3,6 +3,7 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 import type { AddressInfo } from "node:net";
 import { systemClock, systemNetwork } from "../../../../src/io/system/mod.ts";
 import { TcpGateway, type TcpGatewayOptions } from "../../../../src/server/proxy/tcp/mod.ts";
+import { freePorts } from "../../../harness/free_ports.ts";
 import { RecordingLog } from "../../../harness/recording_log.ts";
 
 const cleanups: (() => void)[] = [];
@@ -69,8 +70,7 @@ test("connections go to the members in turn, past those that do not answer", asy
 });
 
 test("a member that did not answer is tried again after the delay", async () => {
-  const port = await startMember(() => {});
-  cleanups.pop()!();
+  const [port] = await freePorts(1);
   const { port: gatewayPort, log } = await startGateway([port], { retryDelayMs: 30 });
   expect(String(await exchange(gatewayPort, ""))).toBe("");
   await startMember((socket) => void socket.end("back"), port);
