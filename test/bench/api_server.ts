@@ -1,9 +1,9 @@
 /** Drives test/interop/apiserver, which sends what kube-apiserver sends, and measures the servers meanwhile. */
 import { statfsSync } from "node:fs";
 import { totalmem } from "node:os";
-import type { Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
 import { type ExecuteOptions, executeOrThrow } from "../processes/execute.ts";
+import type { MemberProcess } from "../processes/member.ts";
 import { cpuMicroseconds, memory, printProgress } from "./measure.ts";
 
 /** A Kubernetes cluster. Each node renews a lease object of 500 B every 10 s, and an event has 2 KB. */
@@ -21,7 +21,7 @@ export interface Profile {
 
 /** Where the load goes, and the servers that are measured. */
 export interface Store {
-  readonly servers: readonly Server[];
+  readonly servers: readonly MemberProcess[];
   /** --endpoints, and the flags for mTLS. */
   readonly flags: readonly string[];
 }
@@ -146,7 +146,7 @@ export async function run(store: Store, profile: Profile, options: RunOptions): 
 }
 
 /** Throws unless these members have the same HashKV. */
-export async function compareHashes(members: readonly Server[]): Promise<void> {
+export async function compareHashes(members: readonly MemberProcess[]): Promise<void> {
   const endpoints = members.map(({ endpoint }) => endpoint).join(",");
   await executeOrThrow(programPath("apiserver"), ["hash", "--endpoints", endpoints], {
     timeoutMs: OVERHEAD_SECONDS_MAX * 1000,
@@ -195,7 +195,7 @@ export async function withMemory<T>(
 }
 
 /** 0 while a row has the server stopped. */
-function anonymousMegabytes(server: Server): number {
+function anonymousMegabytes(server: MemberProcess): number {
   try {
     return memory(server.pid).anonymousMegabytes || 0;
   } catch {

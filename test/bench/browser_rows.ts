@@ -13,7 +13,7 @@ import { delay } from "../harness/until.ts";
 import { Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
 import { execute, executeOrThrow } from "../processes/execute.ts";
-import { writeCertificates } from "./certificates.ts";
+import { writeCertificates } from "../interop/cluster/certificates.ts";
 import { atMost, bound, cpu, type Group, latency, type Row, type Scale } from "./definitions.ts";
 import { cpuMicroseconds, type Figures, memory, perSecond } from "./measure.ts";
 

@@ -3,12 +3,14 @@ import { mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { CLIENT_DIRECTORY, NODE_ETCD3 } from "../interop/cases/node_client.ts";
 import { bundle, type Transport, TRANSPORTS } from "../interop/clients/bundle.ts";
+import type { Cluster } from "../interop/cluster/cluster.ts";
+import { TemporaryHost } from "../interop/cluster/host.ts";
 import { RELEASE_0_4 } from "../interop/cluster/releases.ts";
 import type { Server } from "../interop/process.ts";
 import { executeOrThrow } from "../processes/execute.ts";
 import { Process } from "../processes/process.ts";
 import { PROJECT_DIRECTORY } from "../runner/mod.ts";
-import { Cluster } from "./cluster.ts";
+import { placeCluster } from "./cluster.ts";
 import { bound, type ClusterGroup, type Group, type Row, type Scale, throughput } from "./definitions.ts";
 import { cpuMicroseconds, type Figures, perSecond } from "./measure.ts";
 
@@ -57,7 +59,7 @@ export const CLIENT_GROUPS: (Group | ClusterGroup)[] = [
 async function idle(cluster: Cluster, transport: Transport, { observers, idleSeconds }: Scale): Promise<Figures> {
   const directory = join(cluster.directory, "release"), firstPort = cluster.members[0].port + RELEASE_PORT_OFFSET;
   mkdirSync(directory);
-  const earlier = new Cluster({ kind: "subject", command: RELEASE_0_4.path, directory, firstPort });
+  const earlier = placeCluster(TemporaryHost.at(directory, [RELEASE_0_4.path], firstPort), {});
   const clusters = [cluster, earlier], checkouts = [PROJECT_DIRECTORY, join(RELEASE_0_4.path, "../..")];
   const programs = clusters.map(({ directory }) => new Process(join(directory, "observers.log")));
   try {

@@ -1,8 +1,10 @@
 /** The rows of three members on one machine: what replication costs, in cleartext and with mTLS. */
 import { delay } from "../harness/until.ts";
-import type { Server } from "../interop/process.ts";
+import { clientTlsFlags } from "../interop/cluster/certificates.ts";
+import type { Cluster } from "../interop/cluster/cluster.ts";
+import type { Member } from "../interop/cluster/member.ts";
 import { execute } from "../processes/execute.ts";
-import type { Cluster } from "./cluster.ts";
+import { agreedLeader } from "./cluster.ts";
 import {
   atLeast,
   atMost,
@@ -106,7 +108,7 @@ async function underLoad(
   wanted: (row: string) => boolean,
 ): Promise<Record<string, Figures>> {
   const figures: Record<string, Figures> = {};
-  const leader = await cluster.leader();
+  const leader = await agreedLeader(cluster);
   const followers = cluster.members.filter((member) => member !== leader);
   // The tool spreads its connections over the endpoints in turn: the leader, first in both clusters, has one more.
   const all: Target = { endpoint: [leader, ...followers].map((member) => member.endpoint).join(",") };
@@ -130,16 +132,16 @@ async function underLoad(
     figures["cluster-put-one"] = await measured(leader, scale.singleTotal, single);
   }
   if (wanted("cluster-idle")) figures["cluster-idle"] = await idle(cluster, scale);
-  if (await cluster.leader() !== leader) throw new Error("the leader changed while the cluster was measured");
+  if (await agreedLeader(cluster) !== leader) throw new Error("the leader changed while the cluster was measured");
   return figures;
 }
 
 async function underSecureLoad(cluster: Cluster, scale: Scale): Promise<Record<string, Figures>> {
-  const leader = await cluster.leader();
+  const leader = await agreedLeader(cluster);
   const all = [leader, ...cluster.members.filter((member) => member !== leader)];
-  const measured = (members: Server[], count: number, args: string[]) => {
-    const endpoint = members.map((member) => cluster.secureEndpoint(member)).join(",");
-    const flags = [...cluster.clientTlsFlags, ...args, "--total", String(count)];
+  const measured = (members: Member[], count: number, args: string[]) => {
+    const endpoint = members.map((member) => member.secureUrl).join(",");
+    const flags = [...clientTlsFlags(cluster.directory), ...args, "--total", String(count)];
     return withCpu(cluster.members, count, () => benchmark({ endpoint }, flags));
   };
   return {
@@ -151,7 +153,7 @@ async function underSecureLoad(cluster: Cluster, scale: Scale): Promise<Record<s
 }
 
 /** Writes a key, since those of etcd's tool are random bytes, and returns the tool's arguments for reading it. */
-async function rangeOfOneKey(leader: Server): Promise<string[]> {
+async function rangeOfOneKey(leader: Member): Promise<string[]> {
   await load(leader, "put", [...ONE_CLIENT, "--total", "1", "--keys", "sequential", "--key-size", String(KEY_SIZE)]);
   return [...CLIENTS, "range", "0".repeat(KEY_SIZE), "--consistency", "l"];
 }

@@ -1,8 +1,8 @@
 /** What a row of the table is, how much of everything is measured, and the bars that several rows share. */
+import type { Cluster } from "../interop/cluster/cluster.ts";
 import type { Server } from "../interop/process.ts";
 import type { Program } from "../interop/tools.ts";
 import type { Requirement } from "../runner/mod.ts";
-import type { Cluster } from "./cluster.ts";
 import type { Figures } from "./measure.ts";
 
 /** How much of everything. */
@@ -194,9 +194,10 @@ export interface Group {
 /** Rows that share a cluster of three: as above. */
 export interface ClusterGroup {
   readonly rows: string[];
-  /** See ClusterOptions. */
+  /** Peers use mTLS, and so do clients at `secureUrl`. */
   readonly isSecure?: boolean;
   readonly memberFlags?: readonly string[];
+  /** A proxy delays each direction between peers by this time. */
   readonly peerDelayMs?: number;
   /** As in Group. */
   readonly isOursAlone?: true;

@@ -2,11 +2,12 @@
  * What clients that never retry see while the leader or the roles change. Eight writers at each member that survives put new keys,
  * one after the other. A row fails if a write is lost or applied twice.
  */
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
-import { blocksOf } from "../docs/page.ts";
 import { delay, until } from "../harness/until.ts";
+import type { Cluster } from "../interop/cluster/cluster.ts";
+import type { Member } from "../interop/cluster/member.ts";
 import { connect, grpc, jsonGateway } from "../interop/failover/callers.ts";
 import { describeFailures, Load, longestMs } from "../interop/failover/load.ts";
 import {
@@ -19,11 +20,8 @@ import {
   whileFrozen,
 } from "../interop/failover/operator.ts";
 import { put } from "../interop/failover/scripts.ts";
-import type { Server } from "../interop/process.ts";
-import { HAPROXY } from "../interop/reverse_proxies.ts";
-import { Process } from "../processes/process.ts";
-import { PROJECT_DIRECTORY } from "../runner/mod.ts";
-import type { Cluster } from "./cluster.ts";
+import { MANUAL_HAPROXY } from "../interop/reverse_proxies.ts";
+import { agreedLeader } from "./cluster.ts";
 import { bound, type ClusterGroup, type Row } from "./definitions.ts";
 import type { Figures } from "./measure.ts";
 
@@ -33,8 +31,6 @@ const PAUSE_MS = 5;
 const MARGIN_MS = 1000;
 const FREEZE_MS = 4000;
 const ROLE_COUNT = 10, ROLE_PAUSE_MS = 100;
-/** From the first port of the cluster to HAProxy's. */
-const BALANCER_PORT_OFFSET = 60;
 /** The server log gives the time of an election. */
 const LOG_FLAGS = ["--log-level", "info"];
 /** Clients show no certificate. etcd's gateway and HAProxy's checks could not use one. */
@@ -46,10 +42,10 @@ interface Event {
   /** It needs authentication, and causes no election. */
   readonly changesRoles?: true;
   /** Resolves to the Unix time at which a frozen leader continued. */
-  happen(cluster: Cluster, leader: Server): Promise<number | void>;
+  happen(cluster: Cluster, leader: Member): Promise<number | void>;
 }
 
-const stopWith = (signal: NodeJS.Signals) => async (cluster: Cluster, leader: Server) => {
+const stopWith = (signal: NodeJS.Signals) => async (cluster: Cluster, leader: Member) => {
   await leader.stop(signal);
   await successorOf(cluster, leader);
 };
@@ -100,7 +96,7 @@ export const FAILOVER_GROUPS: ClusterGroup[] = [eventGroup("failover", false), e
   rows: ["failover-haproxy"],
   isSecure: true,
   memberFlags: SERVER_TLS_FLAGS,
-  requirements: [HAPROXY.program],
+  requirements: [MANUAL_HAPROXY.program],
   rounds: ({ rounds }) => rounds,
   runOnCluster: async (cluster) => ({ "failover-haproxy": await behindHaproxy(cluster) }),
 }];
@@ -127,15 +123,15 @@ function eventGroup(prefix: string, isSecure: boolean): ClusterGroup {
 /** A member of etcd forgets its tokens when it restarts, so each event needs a new login. */
 async function authenticate(cluster: Cluster): Promise<void> {
   if (cluster.token === undefined) await enableAuth(cluster.members[0]);
-  cluster.logIn(ROOT.name, ROOT.password);
+  cluster.login = `${ROOT.name}:${ROOT.password}`;
   cluster.token = await logIn(cluster.members[0], ROOT);
 }
 
 async function measure(cluster: Cluster, event: Event, ca: string | undefined): Promise<Figures> {
-  const leader = await cluster.leader(), load = new Load();
+  const leader = await agreedLeader(cluster), load = new Load();
   const token = cluster.token && await logIn(leader, APPLICATION);
   for (const member of cluster.members.filter((member) => member !== leader || !event.stopsLeader)) {
-    const url = ca === undefined ? member.url : cluster.secureEndpoint(member);
+    const url = ca === undefined ? member.url : member.secureUrl;
     for (let i = 0; i < WRITERS_PER_MEMBER; i++) load.repeat(member.endpoint, grpc({ url, ca, token }), put, PAUSE_MS);
   }
   const [eventMs, continuedMs] = await load.during(async () => {
@@ -167,32 +163,22 @@ function electionAfter({ members }: Cluster, sinceMs: number): number {
 
 /** etcd does not serve Connect, so its writers use the JSON gateway. */
 async function behindHaproxy(cluster: Cluster): Promise<Figures> {
-  const { members, directory } = cluster, port = members[0].port + BALANCER_PORT_OFFSET;
-  const [recipe] = blocksOf(readFileSync(join(PROJECT_DIRECTORY, "docs/protocols.md"), "utf8"), "haproxy");
-  const section = recipe.replace("bind :2379", `bind 127.0.0.1:${port}`).replace("keelson-ca.crt", "ca.crt")
-    .replace(/db(\d):2379/g, (_, n) => new URL(cluster.secureEndpoint(members[n - 1])).host);
-  writeFileSync(join(directory, "haproxy.cfg"), `global\n  maxconn 400\n${section}\n`);
-  const haproxy = new Process(join(directory, "haproxy.log"));
+  const { members } = cluster, { endpoint, process: haproxy } = await cluster.startBalancer(MANUAL_HAPROXY);
   const isUp = (n: number) => !haproxy.logLines().findLast((line) => line.includes(`/db${n} is `))?.includes("is DOWN");
-  try {
-    await haproxy.launch([HAPROXY.program.path, "-db", "-f", "haproxy.cfg"], { directory }).listensAt(port);
-    const load = new Load(), protocol = members[0].kind === "etcd" ? jsonGateway : connect;
-    const caller = protocol({ url: `https://127.0.0.1:${port}`, ca: caOf(cluster) });
-    for (let i = 0; i < WRITERS_PER_MEMBER * members.length; i++) load.repeat("HAProxy", caller, put, PAUSE_MS);
-    await load.during(async () => {
+  const load = new Load(), protocol = members[0].kind === "etcd" ? jsonGateway : connect;
+  const caller = protocol({ url: `https://${endpoint}`, ca: caOf(cluster) });
+  for (let i = 0; i < WRITERS_PER_MEMBER * members.length; i++) load.repeat("HAProxy", caller, put, PAUSE_MS);
+  await load.during(async () => {
+    await delay(MARGIN_MS);
+    // The leader comes first, so that every run restarts one.
+    const leader = await agreedLeader(cluster);
+    for (const member of [leader, ...members.filter((member) => member !== leader)]) {
+      await member.restart("SIGTERM");
+      await until(() => isUp(members.indexOf(member) + 1), `HAProxy uses ${member} again`);
       await delay(MARGIN_MS);
-      // The leader comes first, so that every run restarts one.
-      const leader = await cluster.leader();
-      for (const member of [leader, ...members.filter((member) => member !== leader)]) {
-        await member.restart("SIGTERM");
-        await until(() => isUp(members.indexOf(member) + 1), `HAProxy uses ${member} again`);
-        await delay(MARGIN_MS);
-      }
-    });
-    return await judge(cluster, load);
-  } finally {
-    await haproxy.stop("SIGKILL");
-  }
+    }
+  });
+  return await judge(cluster, load);
 }
 
 async function judge({ members, token }: Cluster, load: Load): Promise<Figures> {

@@ -1,9 +1,10 @@
 /** Drives the Go program test/interop/fleet against a cluster with mTLS, and measures the members' CPU time around its steps. */
 import { delay } from "../harness/until.ts";
-import type { Server } from "../interop/process.ts";
+import type { Cluster } from "../interop/cluster/cluster.ts";
+import type { Member } from "../interop/cluster/member.ts";
 import { programPath } from "../interop/tools.ts";
 import { executeOrThrow } from "../processes/execute.ts";
-import type { Cluster } from "./cluster.ts";
+import { agreedLeader } from "./cluster.ts";
 import { cpuMicroseconds, type Figures, threadMicroseconds } from "./measure.ts";
 
 const FLEET_TIMEOUT_MS = 15 * 60_000;
@@ -14,11 +15,11 @@ export const FLEET_FLAGS = ["--bcrypt-cost", "4"];
 type OnStep = (step: string, figures: Figures) => string | void | Promise<string | void>;
 
 /** `first` is the member at which the first client begins. */
-export async function runFleet(cluster: Cluster, args: string[], onStep: OnStep, first?: Server): Promise<void> {
+export async function runFleet(cluster: Cluster, args: string[], onStep: OnStep, first?: Member): Promise<void> {
   const members = cluster.members.toSorted((a, b) => Number(b === first) - Number(a === first));
   const failure = new AbortController();
   const flags = [
-    ...["-endpoints", members.map((member) => cluster.secureEndpoint(member)).join(",")],
+    ...["-endpoints", members.map((member) => member.secureUrl).join(",")],
     ...["-http-endpoints", members.map(({ url }) => url).join(","), "-certificates", cluster.directory],
   ];
   await executeOrThrow(programPath("fleet"), [...flags, ...args], {
@@ -38,11 +39,11 @@ export async function runFleet(cluster: Cluster, args: string[], onStep: OnStep,
 
 export async function enableAuth(cluster: Cluster): Promise<void> {
   await runFleet(cluster, ["auth"], () => {});
-  cluster.logIn("root", "secret");
+  cluster.login = "root:secret";
 }
 
 /** By step: its figures, and the microseconds of CPU time for each of its `count` since the step "begin". */
-export async function measureSteps(cluster: Cluster, args: string[], first?: Server): Promise<Record<string, Figures>> {
+export async function measureSteps(cluster: Cluster, args: string[], first?: Member): Promise<Record<string, Figures>> {
   const steps: Record<string, Figures> = {};
   const cpu = () => cluster.members.reduce((sum, { pid }) => sum + threadMicroseconds(pid), 0);
   let before = 0;
@@ -61,14 +62,14 @@ export type Fault = "follower" | "leader" | "rolling";
  */
 export async function runServices(cluster: Cluster, count: number, ttl: number, faults: Fault[]): Promise<Figures> {
   const figures: Figures = { cpu: 0 };
-  const stop = (member: Server, signal: NodeJS.Signals) => {
+  const stop = (member: Member, signal: NodeJS.Signals) => {
     figures.cpu += cpuMicroseconds(member.pid) / 1e6;
     return member.stop(signal);
   };
   async function* life(): AsyncGenerator<"change", void> {
     yield "change";
     for (const fault of faults) {
-      const leader = await cluster.leader();
+      const leader = await agreedLeader(cluster);
       const victims = { leader: [leader], follower: cluster.members.filter((one) => one !== leader).slice(0, 1) };
       for (const member of fault === "rolling" ? cluster.members : victims[fault]) {
         const startMs = performance.now();

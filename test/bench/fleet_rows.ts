@@ -1,5 +1,6 @@
 /** The work of applications, on three members with mTLS and authentication. Each service has a connection of its own. */
-import type { Cluster } from "./cluster.ts";
+import type { Cluster } from "../interop/cluster/cluster.ts";
+import { agreedLeader } from "./cluster.ts";
 import {
   atMost,
   bound,
@@ -92,7 +93,7 @@ export const FLEET_GROUPS: ClusterGroup[] = [
     (cluster, { services }) => runServices(cluster, services, 15, ["follower", "leader", "rolling"]),
   ),
   group("fleet-leases", async (cluster, { leases }) => {
-    const leader = await cluster.leader(), follower = cluster.members.find((member) => member !== leader);
+    const leader = await agreedLeader(cluster), follower = cluster.members.find((member) => member !== leader);
     const { measured, end } = await measureSteps(cluster, ["-count", String(leases), "-ttl", "30", "leases"], follower);
     return { ...measured, ...end };
   }),

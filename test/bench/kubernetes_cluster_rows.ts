@@ -1,6 +1,8 @@
 /** The rows of three members with mTLS under Kubernetes' large profile, disturbed in one way at a time. */
 import { delay } from "../harness/until.ts";
-import type { Server } from "../interop/process.ts";
+import { clientTlsFlags } from "../interop/cluster/certificates.ts";
+import type { Cluster } from "../interop/cluster/cluster.ts";
+import type { Member } from "../interop/cluster/member.ts";
 import {
   compareHashes,
   fill,
@@ -11,7 +13,7 @@ import {
   scaled,
   type Store,
 } from "./api_server.ts";
-import type { Cluster } from "./cluster.ts";
+import { agreedLeader } from "./cluster.ts";
 import { atLeast, bound, type ClusterGroup, latency, type Row, type Scale } from "./definitions.ts";
 import { compact, etcdctl } from "./etcdctl.ts";
 import { figure, LARGE, PROFILE_FIGURES, QUOTA_FLAGS, runProfile } from "./kubernetes_rows.ts";
@@ -71,7 +73,7 @@ export const KUBERNETES_CLUSTER_GROUPS: ClusterGroup[] = [{
     const figures: Record<string, Figures> = {};
     for (const [row, measure] of Object.entries(MEASURES)) {
       if (!wanted(row)) continue;
-      await compact(await cluster.leader());
+      await compact(await agreedLeader(cluster));
       figures[row] = await measure({ cluster, profile, scale });
       printProgress("before the hashes", figures[row]);
       await compareHashes(cluster.members);
@@ -80,9 +82,9 @@ export const KUBERNETES_CLUSTER_GROUPS: ClusterGroup[] = [{
   },
 }];
 
-function storeOf(cluster: Cluster, servers: readonly Server[] = [...cluster.members]): Store {
-  const endpoints = servers.map((member) => cluster.secureEndpoint(member)).join(",");
-  return { servers, flags: ["--endpoints", endpoints, ...cluster.clientTlsFlags] };
+function storeOf(cluster: Cluster, servers: readonly Member[] = [...cluster.members]): Store {
+  const endpoints = servers.map((member) => member.secureUrl).join(",");
+  return { servers, flags: ["--endpoints", endpoints, ...clientTlsFlags(cluster.directory)] };
 }
 
 function writesOf({ writes }: RunResult): Figures {
@@ -106,7 +108,7 @@ async function highestRate({ cluster, profile, scale }: Bench): Promise<Figures>
     return run(storeOf(cluster), attempted, { seconds: scale.besideSeconds / 2 });
   };
   const attempt = async (rate: number) => {
-    await compact(await cluster.leader());
+    await compact(await agreedLeader(cluster));
     const { writes } = await runAt(rate);
     printProgress("attempt", { rate, p99: writes.p99! });
     if (writes.p99! < WRITE_P99_MS_MAX) met = rate;
@@ -128,7 +130,7 @@ async function highestRate({ cluster, profile, scale }: Bench): Promise<Figures>
 const AWAY_POD_RATE_SHARE = 0.325;
 
 async function stopFollower({ cluster, profile, scale }: Bench): Promise<Figures> {
-  const leader = await cluster.leader();
+  const leader = await agreedLeader(cluster);
   const follower = cluster.members.find((member) => member !== leader)!;
   const store = storeOf(cluster, cluster.members.filter((member) => member !== follower));
   let figures: Figures = {};
@@ -152,14 +154,16 @@ const WIRE_BYTES = "keelson_snapshot_sent_wire_bytes_total";
 
 async function addMember({ cluster, profile }: Bench): Promise<Figures> {
   await delay(CONNECTED_MS);
-  const leader = await cluster.leader();
+  const leader = await agreedLeader(cluster);
   // The rows before this one have left free pages, which a snapshot would include.
   await etcdctl(leader, ["defrag"]);
   const fileSize = await metricSum(leader, "etcd_mvcc_db_total_size_in_bytes");
   let figures: Figures = {};
   const during = async () => {
     const before = await metricSum(leader, WIRE_BYTES);
-    figures = await catchUp(await cluster.add(), leader);
+    const newcomer = cluster.place({ flags: ["--initial-cluster-state", "existing"] });
+    await etcdctl(leader, ["member", "add", newcomer.name, "--peer-urls", newcomer.peerUrl]);
+    figures = await catchUp(newcomer, leader);
     // A small store may be sent as its WAL.
     if (figures["snapshots"] === 0) return;
     // etcd sends its database file as it is.
@@ -177,7 +181,7 @@ async function addMember({ cluster, profile }: Bench): Promise<Figures> {
 const CATCH_UP_SECONDS_MAX = 180;
 
 /** Starts a member, and waits until it serves what the leader had a moment before. */
-async function catchUp(member: Server, leader: Server): Promise<Figures> {
+async function catchUp(member: Member, leader: Member): Promise<Figures> {
   const before = await snapshotsSent(leader);
   const startMs = Date.now();
   const [{ readyUnixMs }] = await Promise.all([
@@ -187,14 +191,14 @@ async function catchUp(member: Server, leader: Server): Promise<Figures> {
   return { time: (readyUnixMs! - startMs) / 1000, snapshots: await snapshotsSent(leader) - before };
 }
 
-function snapshotsSent(leader: Server): Promise<number> {
+function snapshotsSent(leader: Member): Promise<number> {
   return metricSum(leader, "etcd_network_snapshot_send_(?:success|failures)");
 }
 
 const METRICS_TIMEOUT_MS = 60_000;
 
 /** Over all labels of the metrics whose names match a regular expression. */
-async function metricSum(server: Server, name: string): Promise<number> {
+async function metricSum(server: Member, name: string): Promise<number> {
   const response = await fetch(`${server.url}/metrics`, { signal: AbortSignal.timeout(METRICS_TIMEOUT_MS) });
   const samples = (await response.text()).matchAll(new RegExp(`^${name}(?:\\{[^}]*\\})? (\\S+)$`, "gm"));
   return [...samples].reduce((sum, found) => sum + Number(found[1]), 0);

@@ -1,6 +1,6 @@
 /** The rows of one member under what kube-apiserver sends. Every run also checks that no watcher misses an event. */
 import { delay } from "../harness/until.ts";
-import type { Server } from "../interop/process.ts";
+import type { MemberProcess } from "../processes/member.ts";
 import { age, fill, type Profile, requireSpace, run, scaled, type Store, withMemory } from "./api_server.ts";
 import {
   atLeast,
@@ -244,7 +244,7 @@ async function inClosedLoop(
   store: Store,
   profile: Profile,
   compactionSeconds: number,
-  measure: (server: Server) => Promise<Figures>,
+  measure: (server: MemberProcess) => Promise<Figures>,
 ): Promise<Figures> {
   let figures: Figures = {};
   const during = async () => {
@@ -264,11 +264,11 @@ async function quietRate(store: Store, { besideSeconds }: Scale): Promise<{ quie
 }
 
 /** Updates per second: each is one revision. */
-function rateDuring(server: Server, work: () => Promise<void>): Promise<number> {
+function rateDuring(server: MemberProcess, work: () => Promise<void>): Promise<number> {
   return perSecond(async () => (await endpointStatus(server)).header.revision, work);
 }
 
-async function compactAndRewrite(server: Server): Promise<void> {
+async function compactAndRewrite(server: MemberProcess): Promise<void> {
   await compact(server);
   await etcdctl(server, ["defrag"]);
 }
@@ -277,7 +277,7 @@ async function compactAndRewrite(server: Server): Promise<void> {
  * etcd keeps its last entries in memory and replays them at a start. Those of `fill` are a hundred times as large as an API
  * server's, and would count against it. So the load replaces them first, and a restart releases their memory.
  */
-async function restartAfterFill(server: Server, { kubernetesShare }: Scale): Promise<number> {
+async function restartAfterFill(server: MemberProcess, { kubernetesShare }: Scale): Promise<number> {
   const revision = async () => (await endpointStatus(server)).header.revision;
   const wanted = await revision() + ETCD_KEPT_ENTRIES * kubernetesShare;
   while (await revision() < wanted) await delay(500);
@@ -285,7 +285,7 @@ async function restartAfterFill(server: Server, { kubernetesShare }: Scale): Pro
 }
 
 /** Call it under load: a member that has rested has no WAL to replay. */
-async function restartSeconds(server: Server): Promise<number> {
+async function restartSeconds(server: MemberProcess): Promise<number> {
   await server.stop("SIGKILL");
   const startMs = performance.now();
   await server.start();

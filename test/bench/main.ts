@@ -21,12 +21,13 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileS
 import { cpus, release, totalmem } from "node:os";
 import { join } from "node:path";
 import { readOptions } from "../harness/options.ts";
+import { TemporaryHost } from "../interop/cluster/host.ts";
 import { etcdCommand, Server, type ServerKind } from "../interop/process.ts";
 import { ETCD_TOOLS, goProgram } from "../interop/tools.ts";
 import { type Assignment, CACHE_ROOT, COMMON_OPTIONS, runSuite } from "../runner/mod.ts";
 import { type Figures, printProgress } from "./measure.ts";
 import { MEMORY_CGROUP, MemoryCgroup } from "./memory_cgroup.ts";
-import { Cluster } from "./cluster.ts";
+import { placeCluster } from "./cluster.ts";
 import { type ClusterGroup, FULL, type Group, type Scale, SMOKE } from "./definitions.ts";
 import { GROUPS, ROWS } from "./rows.ts";
 import { type Measured, printTable } from "./table.ts";
@@ -169,25 +170,19 @@ async function runAfresh(
   const command = kind === "etcd" ? flags.reference ?? etcdCommand() : subject;
   using cgroup = "memoryLimit" in group ? new MemoryCgroup(group.memoryLimit!) : undefined;
   const options = { kind, command: cgroup?.wrap(command, directory) ?? command, directory };
-  const servers = "runOnCluster" in group
-    ? new Cluster({
-      ...options,
-      firstPort: port,
-      isSecure: group.isSecure,
-      memberFlags: group.memberFlags,
-      peerDelayMs: group.peerDelayMs,
-    })
-    : new Server({
-      ...options,
-      clientPort: port,
-      peerPort: port + 1,
-      readyTimeoutMs: READY_TIMEOUT_MS,
-      environment: group.environment?.(scale) ?? {},
-      flags: await group.flags?.(directory, port) ?? [],
-    });
+  const words = options.command.split(/\s+/), host = TemporaryHost.at(directory, words, port);
+  const cluster = "runOnCluster" in group ? placeCluster(host, { kind, command: words }, group) : undefined;
+  const servers = cluster ?? new Server({
+    ...options,
+    clientPort: port,
+    peerPort: port + 1,
+    readyTimeoutMs: READY_TIMEOUT_MS,
+    environment: "environment" in group ? group.environment?.(scale) : {},
+    flags: "flags" in group ? await group.flags?.(directory, port) : [],
+  });
   try {
     await servers.start();
-    if ("runOnCluster" in group) return await group.runOnCluster(servers as Cluster, scale, wanted);
+    if ("runOnCluster" in group) return await group.runOnCluster(cluster!, scale, wanted);
     return await group.run(servers as Server, scale, wanted, flags.reference);
   } catch (error) {
     console.error(servers.logTail());
@@ -195,6 +190,6 @@ async function runAfresh(
     throw error;
   } finally {
     await servers.stop("SIGKILL");
-    rmSync(directory, { recursive: true, force: true });
+    await host.close();
   }
 }

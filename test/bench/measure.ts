@@ -2,6 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { delay } from "../harness/until.ts";
+import type { Member } from "../interop/cluster/member.ts";
 import type { Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
 import { execute, executeOrThrow } from "../processes/execute.ts";
@@ -74,7 +75,7 @@ export async function settledMemory(server: Server): Promise<Figures> {
  * of our main threads.
  */
 export async function withCpu(
-  servers: Server | readonly Server[],
+  servers: Server | readonly (Server | Member)[],
   count: number,
   load: () => Promise<Figures>,
 ): Promise<Figures> {

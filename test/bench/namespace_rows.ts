@@ -6,7 +6,7 @@ import { type Client, connect } from "../../src/client/mod.ts";
 import { until } from "../harness/until.ts";
 import { SETTLING } from "../interop/cluster/cluster.ts";
 import type { Server } from "../interop/process.ts";
-import { serverTlsFlags, writeCertificates } from "./certificates.ts";
+import { serverTlsFlags, writeCertificates } from "../interop/cluster/certificates.ts";
 import { bound, type FigureDefinition, type Group, latency, type Row, type Scale, throughput } from "./definitions.ts";
 import { type Figures, load, withCpu } from "./measure.ts";
 

@@ -12,7 +12,7 @@ import { dirname, join } from "node:path";
 import { Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
 import { executeOrThrow } from "../processes/execute.ts";
-import { writeCertificates } from "./certificates.ts";
+import { writeCertificates } from "../interop/cluster/certificates.ts";
 import { atMost, cpu, type Group, latency, type Row, type Scale } from "./definitions.ts";
 import { cpuMicroseconds, type Figures } from "./measure.ts";
 

@@ -6,10 +6,12 @@
  * the row protocols-secure, both servers use HTTP/2.
  */
 import { join } from "node:path";
+import type { Cluster } from "../interop/cluster/cluster.ts";
+import type { Member } from "../interop/cluster/member.ts";
 import type { Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
 import { executeOrThrow } from "../processes/execute.ts";
-import type { Cluster } from "./cluster.ts";
+import { agreedLeader } from "./cluster.ts";
 import {
   atLeast,
   atMost,
@@ -132,19 +134,19 @@ async function onSecureCluster(cluster: Cluster, { protocolSeconds: seconds }: S
     "user grant-role page page",
     "auth enable",
   ];
-  for (const command of commands) await cluster.etcdctl(command.split(" "));
-  cluster.logIn(ROOT.name, ROOT.password);
-  const leader = await cluster.leader(), isEtcd = leader.kind === "etcd";
+  for (const command of commands) await cluster.etcdctl(...command.split(" "));
+  cluster.login = `${ROOT.name}:${ROOT.password}`;
+  const leader = await agreedLeader(cluster), isEtcd = leader.kind === "etcd";
   // The leader is first in both clusters, so that it has the same number of connections.
   const members = [leader, ...cluster.members.filter((member) => member !== leader)];
   const flags = ["-cacert", join(cluster.directory, "ca.crt"), "-user", USER];
   const load = { call: "get", protocol: isEtcd ? "gateway" : "connect", http: "2", flags };
-  const urls = members.map((member) => cluster.secureEndpoint(member));
+  const urls = members.map((member) => member.secureUrl);
   return await measure(members, urls, load, isEtcd ? WARM_UPS.usual : WARM_UPS.newMember, seconds);
 }
 
 async function measure(
-  servers: readonly Server[],
+  servers: readonly (Server | Member)[],
   urls: readonly string[],
   { call, protocol, http, flags = [] }: Load,
   warmUp: number,

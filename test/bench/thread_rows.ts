@@ -3,7 +3,8 @@
  * All clients call the leader of three members, with mTLS and authentication.
  */
 import { frontCountFor } from "../../src/server/front_count.ts";
-import type { Cluster } from "./cluster.ts";
+import type { Cluster } from "../interop/cluster/cluster.ts";
+import { agreedLeader } from "./cluster.ts";
 import { type ClusterGroup, cpu, mainThread, type Row, type Scale, throughput } from "./definitions.ts";
 import { enableAuth, FLEET_FLAGS, runFleet } from "./fleet.ts";
 import { type Figures, mainThreadMicroseconds, memory, threadMicroseconds } from "./measure.ts";
@@ -55,7 +56,7 @@ function group(frontCount: number): ClusterGroup {
 
 async function measure(cluster: Cluster, scale: Scale, frontCount: number): Promise<Record<string, Figures>> {
   await enableAuth(cluster);
-  const leader = await cluster.leader(), { pid } = leader;
+  const leader = await agreedLeader(cluster), { pid } = leader;
   const read = (): Figures => ({
     cpu: threadMicroseconds(pid),
     // Go moves its work among threads, so none of etcd's is a limit.
@@ -77,7 +78,7 @@ async function measure(cluster: Cluster, scale: Scale, frontCount: number): Prom
       rss: memory(pid).rssMegabytes,
     };
   }, leader);
-  if (await cluster.leader() !== leader) throw new Error("the leader changed during the measurement");
+  if (await agreedLeader(cluster) !== leader) throw new Error("the leader changed during the measurement");
   return rows;
 }
 

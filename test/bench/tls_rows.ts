@@ -1,6 +1,6 @@
 /** The row of a member that speaks TLS with clients who show certificates. */
 import { join } from "node:path";
-import { clientTlsFlags, serverTlsFlags, writeCertificates } from "./certificates.ts";
+import { clientTlsFlags, serverTlsFlags, writeCertificates } from "../interop/cluster/certificates.ts";
 import { atLeast, cpu, type Group, latency, type Row, throughput } from "./definitions.ts";
 import { benchmark, load, withCpu } from "./measure.ts";
 

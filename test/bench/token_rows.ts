@@ -5,10 +5,11 @@
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { Code } from "../../src/transport/rpc/call/mod.ts";
-import type { Server } from "../interop/process.ts";
+import type { Cluster } from "../interop/cluster/cluster.ts";
+import type { Member } from "../interop/cluster/member.ts";
 import { bytes, Client, encode, pathOf } from "../processes/client.ts";
 import { executeOrThrow } from "../processes/execute.ts";
-import type { Cluster } from "./cluster.ts";
+import { agreedLeader } from "./cluster.ts";
 import { type ClusterGroup, cpu, type FigureDefinition, type Row, type Scale } from "./definitions.ts";
 import { cpuMicroseconds, type Figures } from "./measure.ts";
 
@@ -41,9 +42,11 @@ export const TOKEN_GROUPS: ClusterGroup[] = [{
 
 /** At the full scale, `idleSeconds` is the interval at which members publish the use of each token. */
 async function runOnCluster(cluster: Cluster, { tokens: count, idleSeconds }: Scale): Promise<Record<string, Figures>> {
-  const { members } = cluster, leader = await cluster.leader(), follower = members.findIndex((one) => one !== leader);
-  await cluster.etcdctl(["user", "add", `${LOGIN.name}:${LOGIN.password}`]);
-  await cluster.etcdctl(["auth", "enable"]);
+  const { members } = cluster,
+    leader = await agreedLeader(cluster),
+    follower = members.findIndex((one) => one !== leader);
+  await cluster.etcdctl("user", "add", `${LOGIN.name}:${LOGIN.password}`);
+  await cluster.etcdctl("auth", "enable");
   const clients = await Promise.all(members.map(({ port }) => Client.open(port))), tokens: string[] = [];
   await forEach(count, async (i) => tokens[i] = (await clients[i % 3].call(Auth.method.authenticate, LOGIN)).token);
 
@@ -85,7 +88,7 @@ async function forEach(count: number, call: (i: number) => Promise<unknown>): Pr
 }
 
 /** `load` resolves to the number of its calls. The CPU time is that of `measured`. */
-async function measure(cluster: Cluster, measured: readonly Server[], load: () => Promise<number>): Promise<Figures> {
+async function measure(cluster: Cluster, measured: readonly Member[], load: () => Promise<number>): Promise<Figures> {
   const microseconds = () => measured.reduce((sum, { pid }) => sum + cpuMicroseconds(pid), 0);
   const before = await peerBytes(cluster), cpuBefore = microseconds(), startMs = performance.now();
   const callCount = await load();
@@ -97,7 +100,7 @@ async function measure(cluster: Cluster, measured: readonly Server[], load: () =
 
 /** The kernel's count for each open connection to a peer port, in both directions. */
 async function peerBytes({ members }: Cluster): Promise<Map<string, number>> {
-  const filter = members.map(({ port }) => `sport = :${port + 1}`).join(" or ");
+  const filter = members.map(({ peerUrl }) => `sport = :${new URL(peerUrl).port}`).join(" or ");
   const { stdout } = await executeOrThrow("ss", ["-tinHO", "state", "established", filter]);
   return new Map(
     stdout.trim().split("\n").map((line) => [

@@ -23,7 +23,7 @@ export interface Case extends CaseDescription {
 /** What a test has started, to be stopped after it. */
 export interface Running {
   stop(signal: "SIGTERM" | "SIGKILL"): Promise<unknown>;
-  logTail(): string;
+  logTail(lineCount?: number): string;
 }
 
 export class Context {
@@ -106,6 +106,10 @@ function removeTree(directory: string): void {
     }
   }
   rmSync(directory, { recursive: true, force: true });
+}
+
+export function expectMatch(what: string, text: string, pattern: RegExp): void {
+  if (!pattern.test(text)) throw new Error(`${what}: expected ${pattern}, got:\n${text}`);
 }
 
 /** Throws unless the two texts are equal, showing the first line that differs. */

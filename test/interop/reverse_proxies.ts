@@ -2,9 +2,10 @@
  * Reverse proxies in front of one member. Each passes /v3/ on over HTTP/1.1, and gRPC over HTTP/2. Only the settings that
  * any deployment with watches and large values needs differ from the defaults.
  */
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fromConda, fromDebian, type InstalledProgram } from "../runner/mod.ts";
+import { blocksOf } from "../docs/page.ts";
+import { fromConda, fromDebian, type InstalledProgram, PROJECT_DIRECTORY } from "../runner/mod.ts";
 
 /** Ports on the loopback address: the member's, and the proxy's for clients of each version of HTTP. */
 export interface Ports {
@@ -87,17 +88,34 @@ export const TRAEFIK: ReverseProxy = {
   },
 };
 
-/** A proxy with nothing but its defaults, for keys over plain HTTP. */
+/** A proxy with one port, for `Cluster.startBalancer`. */
 export interface PlainProxy {
   readonly program: InstalledProgram;
   /** As `ReverseProxy.configure`. `members` are host:port. */
   configure(directory: string, port: number, members: readonly string[]): string[];
 }
 
+/** It has nothing but its defaults, for keys over plain HTTP. */
 export const PLAIN_NGINX: PlainProxy = {
   program: NGINX.program,
   configure: (directory, port, [member]) =>
     nginxArguments(directory, `server { listen 127.0.0.1:${port}; location / { proxy_pass http://${member}; } }`),
+};
+
+/** The first block of this language in a page of the manual, with the host:port of three members for db1, db2 and db3. */
+export function recipeOf(page: string, language: string, members: readonly string[]): string {
+  const [block] = blocksOf(readFileSync(join(PROJECT_DIRECTORY, "docs", page), "utf8"), language);
+  return block.replace(/db(\d):2379/g, (_, number) => members[number - 1]);
+}
+
+/** It passes TLS through, and its checks trust the file ca.crt of its working directory. */
+export const MANUAL_HAPROXY: PlainProxy = {
+  program: HAPROXY.program,
+  configure(directory, port, members) {
+    const section = recipeOf("protocols.md", "haproxy", members).replace("bind :2379", `bind 127.0.0.1:${port}`)
+      .replace("keelson-ca.crt", "ca.crt");
+    return ["-db", "-f", written(directory, "haproxy.cfg", `global\n  maxconn 400\n${section}\n`)];
+  },
 };
 
 /** The timeouts are those of Debian's haproxy.cfg. */

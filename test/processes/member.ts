@@ -1,5 +1,5 @@
 /** A member as a process, Keelson's or etcd's: its address, data directory and flags outlast each launch. */
-import { rmSync } from "node:fs";
+import { closeSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { within } from "../harness/until.ts";
 import { bytes, Client } from "./client.ts";
@@ -32,8 +32,6 @@ export interface MemberOptions extends LaunchOptions {
 export class MemberProcess extends Process {
   readonly name: string;
   readonly port: number;
-  readonly url: string;
-  readonly peerUrl: string;
   readonly dataDirectory: string;
   readonly #options: MemberOptions;
 
@@ -41,8 +39,6 @@ export class MemberProcess extends Process {
     super(options.logPath ?? `${options.dataDirectory}.log`);
     this.name = options.name ?? "default";
     this.port = options.port;
-    this.url = `http://127.0.0.1:${this.port}`;
-    this.peerUrl = options.peerUrl ?? "http://127.0.0.1:0";
     this.dataDirectory = options.dataDirectory;
     this.#options = options;
   }
@@ -52,11 +48,19 @@ export class MemberProcess extends Process {
     return `127.0.0.1:${this.port}`;
   }
 
+  get url(): string {
+    return `http://${this.endpoint}`;
+  }
+
+  get peerUrl(): string {
+    return this.#options.peerUrl ?? "http://127.0.0.1:0";
+  }
+
   /** Launches it without waiting. These flags come last, and apply to this launch only. */
   spawn(...flags: string[]): void {
     const { name, peerUrl } = this.#options;
     this.launch([
-      ...this.program(),
+      ...this.#options.command,
       ...name === undefined ? [] : ["--name", name],
       ...["--data-dir", this.dataDirectory, "--listen-client-urls", this.url, "--advertise-client-urls", this.url],
       ...["--listen-peer-urls", this.peerUrl],
@@ -112,8 +116,32 @@ export class MemberProcess extends Process {
     return this.lastLog().split("\n").slice(0, -1).map((line) => JSON.parse(line));
   }
 
-  protected program(): readonly string[] {
-    return this.#options.command;
+  /** The samples of /metrics. Throws if the request fails. */
+  async metrics(): Promise<Record<string, number>> {
+    const response = await fetch(`${this.url}/metrics`);
+    const samples: Record<string, number> = {};
+    for (const line of (await response.text()).split("\n")) {
+      const space = line.lastIndexOf(" ");
+      if (space > 0 && !line.startsWith("#")) samples[line.slice(0, space)] = Number(line.slice(space + 1));
+    }
+    return samples;
+  }
+
+  /** Resident bytes of the process, now and at most. */
+  memory(): { now: number; peak: number } {
+    const status = readFileSync(`/proc/${this.pid}/status`, "utf8");
+    const sizeOf = (name: string) => Number(new RegExp(`^${name}:\\s+(\\d+) kB`, "m").exec(status)?.[1]) * 1024;
+    return { now: sizeOf("VmRSS"), peak: sizeOf("VmHWM") };
+  }
+
+  /** The most resident memory from now on. */
+  resetMemoryPeak(): void {
+    const file = openSync(`/proc/${this.pid}/clear_refs`, "w");
+    try {
+      writeSync(file, "5");
+    } finally {
+      closeSync(file);
+    }
   }
 
   #servesRead(): Promise<boolean> {

@@ -1,8 +1,10 @@
 /** What a case is given: fresh directories, free ports, a seed, servers that are ended after it. */
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import type { Running } from "../interop/context.ts";
+import { MemberProcess } from "../processes/member.ts";
 import { type CaseDescription, PROJECT_DIRECTORY } from "../runner/mod.ts";
-import { Server } from "./server.ts";
+import type { Server } from "./server.ts";
 
 export interface Settings {
   readonly subject: readonly string[];
@@ -40,7 +42,7 @@ export class Context {
   readonly settings: Settings;
   readonly directory: string;
   readonly random: Random;
-  readonly #servers: Server[] = [];
+  readonly #servers: Running[] = [];
   #cleanups: (() => void | Promise<void>)[] = [];
   #nextPort: number;
 
@@ -60,13 +62,18 @@ export class Context {
   /** A server with a data directory of its own, not started yet. */
   server(settings: ServerSettings = {}): Server {
     const name = settings.name ?? `server-${this.#servers.length + 1}`;
-    const server = new Server({
+    const server = new MemberProcess({
       command: [...(settings.wrapper ?? []), ...(settings.command ?? this.settings.subject)],
       dataDirectory: settings.dataDirectory ?? join(this.directory, name),
       logPath: join(this.directory, `${name}.log`),
       port: settings.port ?? this.takePort(),
       flags: settings.flags,
     });
+    return this.adopt(server);
+  }
+
+  /** A server that is killed after the case, and whose log may be shown if it fails. */
+  adopt<Started extends Running>(server: Started): Started {
     this.#servers.push(server);
     return server;
   }

@@ -1,38 +1,10 @@
-/** The server under test, with what the cases measure of it. */
-import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
+/** The server under test, and ways to run it. */
 import { join } from "node:path";
-import { MemberProcess } from "../processes/member.ts";
+import type { MemberProcess } from "../processes/member.ts";
 import { PROJECT_DIRECTORY } from "../runner/mod.ts";
 
-export class Server extends MemberProcess {
-  /** The samples of /metrics. Throws if the request fails. */
-  async metrics(): Promise<Record<string, number>> {
-    const response = await fetch(`${this.url}/metrics`);
-    const samples: Record<string, number> = {};
-    for (const line of (await response.text()).split("\n")) {
-      const space = line.lastIndexOf(" ");
-      if (space > 0 && !line.startsWith("#")) samples[line.slice(0, space)] = Number(line.slice(space + 1));
-    }
-    return samples;
-  }
-
-  /** Resident bytes of the process, now and at most. */
-  memory(): { now: number; peak: number } {
-    const status = readFileSync(`/proc/${this.pid}/status`, "utf8");
-    const sizeOf = (name: string) => Number(new RegExp(`^${name}:\\s+(\\d+) kB`, "m").exec(status)?.[1]) * 1024;
-    return { now: sizeOf("VmRSS"), peak: sizeOf("VmHWM") };
-  }
-
-  /** The most resident memory from now on. */
-  resetMemoryPeak(): void {
-    const file = openSync(`/proc/${this.pid}/clear_refs`, "w");
-    try {
-      writeSync(file, "5");
-    } finally {
-      closeSync(file);
-    }
-  }
-}
+/** A single member, or a member of a cluster. */
+export type Server = MemberProcess;
 
 /** A wrapper for a server that may have so many file descriptors. */
 export function withDescriptors(count: number): string[] {

@@ -1,9 +1,8 @@
 import { afterAll, expect, test } from "bun:test";
 import { runTool } from "../cli/tool.ts";
 import { until } from "../harness/until.ts";
-import { Cluster, HASTY } from "../interop/cluster/cluster.ts";
+import { Cluster, HASTY, initialCluster } from "../interop/cluster/cluster.ts";
 import { TemporaryHost } from "../interop/cluster/host.ts";
-import { initialCluster } from "../processes/cluster.ts";
 
 const TIMEOUT_MS = 240_000;
 

@@ -1,18 +1,17 @@
 /** HAProxy and nginx with the manual's configurations. Only addresses and paths differ. */
 
 import { once } from "node:events";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { CHART_READINESS } from "../../harness/chart_probe.ts";
-import { blocksOf } from "../../docs/page.ts";
-import { HAPROXY, NGINX, nginxArguments } from "../../interop/reverse_proxies.ts";
+import type { Host } from "../../interop/cluster/host.ts";
+import type { Member } from "../../interop/cluster/member.ts";
+import { HAPROXY, NGINX, nginxArguments, recipeOf } from "../../interop/reverse_proxies.ts";
 import { Process } from "../../processes/process.ts";
-import type { Pod } from "../../robustness/pods/pod.ts";
-import { filesFromDebian, PROJECT_DIRECTORY } from "../../runner/mod.ts";
+import { filesFromDebian } from "../../runner/mod.ts";
 import type { Kind } from "./agent.ts";
-import { APP_URL } from "./cluster.ts";
-import { isPage } from "./fleet.ts";
+import { APP_URL, isPage } from "./fleet.ts";
 
 /** "chart" is HAProxy in the role of a Kubernetes Service: it checks as the chart's readiness probe does, and has no backups. */
 const CHECKING = ["HAProxy", "chart"] as const;
@@ -23,7 +22,6 @@ export type Balancer = typeof BALANCERS[number];
 export const PORT_COUNT = 100;
 const FIRST_PORTS: Record<Balancer, number> = { HAProxy: 3000, chart: 4000, nginx: 5000 };
 
-const read = (path: string): string => readFileSync(join(PROJECT_DIRECTORY, path), "utf8");
 const portsOf = (name: Balancer): string => `127.0.0.1:${FIRST_PORTS[name]}-${FIRST_PORTS[name] + PORT_COUNT - 1}`;
 
 export function streamModule(): string {
@@ -44,22 +42,21 @@ interface NginxChanges {
 }
 
 export class Balancers {
-  readonly #directory: string;
-  readonly #members: readonly Pod[];
+  readonly nginx: Process;
   readonly #haproxy: Process;
-  readonly #nginx: Process;
-  readonly #changes: NginxChanges | undefined;
+  readonly #directory: string;
+  readonly #endpoints: readonly string[];
 
-  constructor(directory: string, members: readonly Pod[], changes?: NginxChanges) {
-    this.#changes = changes;
-    this.#directory = directory;
-    this.#members = members;
-    this.#haproxy = new Process(join(directory, "haproxy.log"));
-    this.#nginx = new Process(join(directory, "nginx.log"));
+  constructor(host: Host, endpoints: readonly string[]) {
+    this.#directory = host.directory;
+    this.#endpoints = endpoints;
+    this.#haproxy = host.adopt(new Process(join(host.directory, "haproxy.log")));
+    this.nginx = host.adopt(new Process(join(host.directory, "nginx.log")));
   }
 
-  async start(): Promise<void> {
-    const directory = this.#directory, recipe = this.#recipe("docs/protocols.md", "haproxy");
+  /** Starts all of them at fixed ports, so it needs a network namespace of its own. */
+  async start(changes?: NginxChanges): Promise<void> {
+    const directory = this.#directory, recipe = recipeOf("protocols.md", "haproxy", this.#endpoints);
     const sections = Object.entries({ HAProxy: recipe, chart: withChartProbe(recipe) }).map(([name, text]) =>
       text.replace("listen keelson", `listen ${name}`).replace("bind :2379", `bind ${portsOf(name as Balancer)}`)
     );
@@ -69,25 +66,32 @@ export class Balancers {
     );
     this.#haproxy.launch([HAPROXY.program.path, "-db", "-f", "haproxy.cfg"], { directory });
 
-    const stream = this.#recipe("docs/protocols.md", "nginx").replace("listen 2379", `listen ${portsOf("nginx")}`);
-    const http = this.#recipe("docs/browsers.md", "nginx").replace("/var/www/app", "www")
-      .replace("default 1;", (line) => line + (this.#changes?.routes ?? ""))
-      .replace(
-        /^upstream [^}]*}/,
-        (block) => this.#changes?.upstream.replace("2379", `${FIRST_PORTS.HAProxy}`) ?? block,
-      );
-    const types = "types { text/html html; text/javascript js; }";
-    const args = nginxArguments(directory, types + http, `load_module ${streamModule()}; ${stream}`);
-    await this.#nginx.launch([NGINX.program.path, ...args]).listensAt(FIRST_PORTS.nginx);
+    const stream = recipeOf("protocols.md", "nginx", this.#endpoints).replace(
+      "listen 2379",
+      `listen ${portsOf("nginx")}`,
+    );
+    await this.startNginx(443, changes, `load_module ${streamModule()}; ${stream}`);
+    await this.nginx.listensAt(FIRST_PORTS.nginx);
     await this.#haproxy.listensAt(FIRST_PORTS.chart);
   }
 
+  /** Starts only nginx, which serves the folder "www" and the keys from one origin. */
+  async startNginx(port: number, changes?: NginxChanges, main = ""): Promise<void> {
+    const http = recipeOf("browsers.md", "nginx", this.#endpoints).replace("/var/www/app", "www")
+      .replaceAll("example.com", "localhost").replace("listen 443", `listen 127.0.0.1:${port}`)
+      .replace("default 1;", (line) => line + (changes?.routes ?? ""))
+      .replace(/^upstream [^}]*}/, (block) => changes?.upstream.replace("2379", `${FIRST_PORTS.HAProxy}`) ?? block);
+    const args = nginxArguments(this.#directory, `types { text/html html; text/javascript js; }\n${http}`, main);
+    await NGINX.program.provide();
+    await this.nginx.launch([NGINX.program.path, ...args]).listensAt(port);
+  }
+
   async stop(): Promise<void> {
-    await Promise.all([this.#haproxy.stop("SIGKILL"), this.#nginx.stop("SIGKILL")]);
+    await Promise.all([this.#haproxy.stop("SIGKILL"), this.nginx.stop("SIGKILL")]);
   }
 
   /** HAProxy sends no new connection to a member of weight 0. */
-  async setWeight(members: readonly Pod[], weight: number): Promise<void> {
+  async setWeight(members: readonly Member[], weight: number): Promise<void> {
     const commands = CHECKING.flatMap((balancer) =>
       members.map(({ name }) => `set weight ${balancer}/${name} ${weight}`)
     );
@@ -97,13 +101,9 @@ export class Balancers {
   }
 
   /** nginx makes no checks, so its times count from the fault. */
-  hasNoticed(balancer: Balancer, { name }: Pod): boolean {
+  hasNoticed(balancer: Balancer, { name }: Member): boolean {
     const last = this.#haproxy.logLines().findLast((line) => line.includes(`${balancer}/${name} is `));
     return balancer === "nginx" || last?.includes(" is DOWN") === true;
-  }
-
-  #recipe(page: string, language: string): string {
-    return blocksOf(read(page), language)[0].replace(/db(\d)(?=:2379)/g, (_, n) => this.#members[n - 1].address);
   }
 }
 

@@ -8,7 +8,8 @@ import { Process } from "../../processes/process.ts";
 import type { PodContext } from "../../robustness/pods/pod_network.ts";
 import { CHROMIUM, scriptOf } from "../browsers.ts";
 import type { Kind, Order, Report } from "./agent.ts";
-import { APP_URL } from "./cluster.ts";
+
+export const APP_URL = "https://app.localhost";
 
 export const isPage = (kind: Kind): boolean => kind === "observe" || kind === "EventSource";
 

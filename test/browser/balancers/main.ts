@@ -9,8 +9,7 @@
 
 import { readOptions } from "../../harness/options.ts";
 import type { PodContext } from "../../robustness/pods/pod_network.ts";
-import { Balancers } from "./balancers.ts";
-import { Cluster, FAULTS, gaugeOf } from "./cluster.ts";
+import { Deployment, FAULTS, gaugeOf } from "./deployment.ts";
 import { Fleet } from "./fleet.ts";
 import { runIsolated } from "./isolated.ts";
 import { KINDS, Round } from "./round.ts";
@@ -26,10 +25,7 @@ const printRow = (...cells: string[]): void => console.log(`| ${cells.join(" | "
 const seconds = (ms: number): string => ms === Infinity ? "waits" : (ms / 1000).toFixed(1);
 
 async function run(context: PodContext): Promise<void> {
-  const { directory } = context;
-  const cluster = new Cluster(context), balancers = new Balancers(directory, cluster.members), fleet = new Fleet();
-  context.onEnd(() => balancers.stop());
-  await cluster.start();
+  const deployment = await Deployment.startInPods(context), { cluster, balancers } = deployment, fleet = new Fleet();
   await balancers.start();
   await fleet.start(context);
   console.log("Seconds until the balancer notices, and from then until the last client of each kind is current:\n");
@@ -38,11 +34,7 @@ async function run(context: PodContext): Promise<void> {
   const problems: string[] = [];
   for (const { fault, role, name } of rounds) {
     const leading = await Promise.all(cluster.members.map((member) => gaugeOf(member, "etcd_server_is_leader")));
-    const round = new Round(
-      { cluster, balancers, fleet },
-      cluster.members[leading.indexOf(Number(role === "leader"))],
-      name,
-    );
+    const round = new Round(deployment, fleet, cluster.members[leading.indexOf(Number(role === "leader"))], name);
     for (const { balancer, noticedMs, currentMs } of await round.run(fault)) {
       printRow(`${role} ${fault}`, balancer, balancer === "nginx" ? "" : seconds(noticedMs), ...currentMs.map(seconds));
     }

@@ -2,10 +2,10 @@
 
 import type { Client } from "../../../src/client/mod.ts";
 import { delay, until } from "../../harness/until.ts";
-import type { Pod } from "../../robustness/pods/pod.ts";
+import type { Member } from "../../interop/cluster/member.ts";
 import type { Kind, Order } from "./agent.ts";
-import { type Balancer, BALANCERS, type Balancers, PORT_COUNT, urlOf } from "./balancers.ts";
-import { type Cluster, type Fault, gaugeOf } from "./cluster.ts";
+import { type Balancer, BALANCERS, PORT_COUNT, urlOf } from "./balancers.ts";
+import { type Deployment, type Fault, gaugeOf } from "./deployment.ts";
 import { type Fleet, isPage } from "./fleet.ts";
 
 export const KINDS: readonly Kind[] = ["gRPC", "Connect", "observe", "EventSource"];
@@ -13,12 +13,6 @@ export const KINDS: readonly Kind[] = ["gRPC", "Connect", "observe", "EventSourc
 const FAULT_MS = 15_000;
 const WRITE_INTERVAL_MS = 200;
 const WATCHERS = "etcd_debugging_mvcc_watcher_total";
-
-export interface Site {
-  readonly cluster: Cluster;
-  readonly balancers: Balancers;
-  readonly fleet: Fleet;
-}
 
 export interface Row {
   readonly balancer: Balancer;
@@ -30,27 +24,29 @@ export interface Row {
 
 export class Round {
   readonly problems: string[] = [];
-  readonly #site: Site;
-  readonly #victim: Pod;
+  readonly #deployment: Deployment;
+  readonly #fleet: Fleet;
+  readonly #victim: Member;
   readonly #name: string;
   readonly #prefix: string;
   readonly #root: Client;
   readonly #clients: (Order & { readonly balancer: Balancer })[] = [];
 
-  constructor(site: Site, victim: Pod, name: string) {
-    this.#site = site;
+  constructor(deployment: Deployment, fleet: Fleet, victim: Member, name: string) {
+    this.#deployment = deployment;
+    this.#fleet = fleet;
     this.#victim = victim;
     this.#name = name;
     this.#prefix = `config/${name}/`;
-    this.#root = site.cluster.rootAt(site.cluster.members.find((member) => member !== victim)!);
+    this.#root = deployment.rootAt(deployment.cluster.members.find((member) => member !== victim)!);
   }
 
   async run(fault: Fault): Promise<Row[]> {
-    const { cluster, balancers, fleet } = this.#site;
+    const { balancers } = this.#deployment, fleet = this.#fleet;
     await this.#placeClients();
     const held = await this.#heldKeys();
 
-    await cluster.inflict(fault, this.#victim);
+    await this.#deployment.inflict(fault, this.#victim);
     const faultMs = Date.now();
     const [, ...noticedMs] = await Promise.all([
       this.#write(),
@@ -66,7 +62,7 @@ export class Round {
     }));
     for (const key of held.difference(await this.#heldKeys())) this.problems.push(`${key} has expired`);
 
-    await cluster.heal();
+    await this.#deployment.heal();
     await this.#checkCurrent(this.#clients);
     await Promise.all([this.#root.close(), ...this.#clients.map((client) => fleet.remove(client))]);
     for (const { id } of this.#clients) {
@@ -77,7 +73,8 @@ export class Round {
 
   /** Afterwards a client of each kind watches at the victim through each balancer. Those at other members stay too. */
   async #placeClients(): Promise<void> {
-    const { cluster, balancers } = this.#site, others = cluster.members.filter((member) => member !== this.#victim);
+    const { cluster, balancers } = this.#deployment,
+      others = cluster.members.filter((member) => member !== this.#victim);
     let count = await this.#watchersAtVictim();
     await balancers.setWeight(others, 0);
     for (const balancer of BALANCERS) {
@@ -95,7 +92,7 @@ export class Round {
             prefix: this.#prefix,
           };
           this.#clients.push(client);
-          await this.#site.fleet.add(client);
+          await this.#fleet.add(client);
           count = await this.#watchersAtVictim();
         }
       }
@@ -105,7 +102,7 @@ export class Round {
 
   /** Waits until the members have exactly the watchers of this round. A registration and a lock have one too. */
   #watchersAtVictim(): Promise<number> {
-    const { members } = this.#site.cluster;
+    const { members } = this.#deployment.cluster;
     const expected = this.#clients.reduce((sum, { kind }) => sum + (isPage(kind) ? 1 : 3), 0);
     const look = async () => {
       const counts = await Promise.all(members.map((member) => gaugeOf(member, WATCHERS)));
@@ -129,7 +126,7 @@ export class Round {
   }
 
   async #checkCurrent(clients: readonly Order[]): Promise<void> {
-    const entries = await this.#root.list(this.#prefix), { reports } = this.#site.fleet;
+    const entries = await this.#root.list(this.#prefix), { reports } = this.#fleet;
     const behind = () =>
       clients.map(({ id }) => id).filter((id) => entries.some(({ key }) => !reports[id].arrivals[key]));
     await until(() => behind().length === 0, () => `every key reaches ${behind().join(", ")}`, { timeoutMs: FAULT_MS })
@@ -138,7 +135,7 @@ export class Round {
 
   #currentMs(balancer: Balancer, kind: Kind): number {
     const clients = this.#clients.filter((client) => client.balancer === balancer && client.kind === kind);
-    return Math.max(...clients.map(({ id }) => Math.min(...Object.values(this.#site.fleet.reports[id].arrivals))));
+    return Math.max(...clients.map(({ id }) => Math.min(...Object.values(this.#fleet.reports[id].arrivals))));
   }
 }
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import process from "node:process";
 import type { AxeResults, RunOptions } from "axe-core";
 import { type Browser, type BrowserContext, chromium, type Page } from "playwright-core";
-import { Cluster } from "../../interop/cluster/cluster.ts";
+import { Cluster, type ClusterOptions } from "../../interop/cluster/cluster.ts";
 import { TemporaryHost } from "../../interop/cluster/host.ts";
 import type { Member, MemberPlan } from "../../interop/cluster/member.ts";
 import { builtExecutable } from "../../runner/mod.ts";
@@ -44,7 +44,11 @@ export class Trial {
 
   /** Starts one cluster of all of them, and waits until each serves. */
   async startMembers(plans: readonly MemberPlan[]): Promise<Member[]> {
-    return (await Cluster.start(this.#host, plans, { flags: ["--log-level", "error"] })).members;
+    return (await this.startCluster(plans, { flags: ["--log-level", "error"] })).members;
+  }
+
+  startCluster(plans: readonly MemberPlan[], options: ClusterOptions): Promise<Cluster> {
+    return Cluster.start(this.#host, plans, options);
   }
 
   /** Each has cookies and a theme of its own. */

@@ -6,8 +6,9 @@
 import assert from "node:assert/strict";
 import { Auth, KV, Lease } from "../../../src/client/messages/mod.ts";
 import { until } from "../../harness/until.ts";
+import { Deployment } from "../balancers/deployment.ts";
 import { runIsolated } from "../balancers/isolated.ts";
-import { LIBRARIES } from "./build.ts";
+import { LIBRARIES, NGINX_CHANGES } from "./build.ts";
 import { PASSWORD, Site } from "./site.ts";
 
 /** A page notices silence after 35 s, and its browser then needs a ping to give up the connection. */
@@ -56,7 +57,7 @@ const STEPS: Record<string, (site: Site) => Promise<void>> = {
   },
 
   async "edits succeed while other users are added"(site) {
-    await using root = site.cluster.rootAt(site.cluster.members[0]);
+    await using root = site.deployment.rootAt(site.members[0]);
     let isDone = false;
     const addUsers = async () => {
       for (let i = 0; !isDone; i++) {
@@ -72,39 +73,39 @@ const STEPS: Record<string, (site: Site) => Promise<void>> = {
   "maps and leases survive a partition": (site) => failEachMember(site, "partitioned"),
 
   async "a map that has missed compacted changes is replaced"(site) {
-    await site.balancers.stop();
+    await site.deployment.balancers.stop();
     for (const tab of site.tabs) await tab.shows("may be out of date");
     await site.change();
     await site.change();
-    await using root = site.cluster.rootAt(site.cluster.members[0]);
+    await using root = site.deployment.rootAt(site.members[0]);
     await root.call(KV.compact, { revision: BigInt((await site.list("app/")).revision) });
-    await site.balancers.start();
+    await site.deployment.balancers.start(NGINX_CHANGES);
     await site.expectCurrent();
     for (const { page } of site.tabs) await page.getByRole("alert").waitFor({ state: "detached" });
   },
 
   async "a page registers again when its lease is gone"(site) {
-    await using root = site.cluster.rootAt(site.cluster.members[0]);
+    await using root = site.deployment.rootAt(site.members[0]);
     for (const ID of await leasesOfTabs(site)) await root.call(Lease.revoke, { ID });
     await leasesOfTabs(site);
     await site.expectCurrent();
   },
 
   async "maps leave a member that hangs"(site) {
-    const { cluster, balancers } = site, [victim, ...others] = cluster.members;
+    const { deployment } = site, { balancers } = deployment, [victim, ...others] = site.members;
     // Noticing a hang takes long, so all of HAProxy's clients are first moved to one member.
     await balancers.setWeight(others, 0);
     for (const member of others) {
       await member.stop();
-      await cluster.heal();
+      await deployment.heal();
     }
     await site.change();
     await site.expectCurrent();
     await balancers.setWeight(others, 1);
-    await cluster.inflict("frozen", victim);
+    await deployment.inflict("frozen", victim);
     await site.change(others[0]);
     await site.expectCurrent(others[0], HANG_TIMEOUT_MS);
-    await cluster.heal();
+    await deployment.heal();
   },
 
   async "the first login lasts until the password changes"(site) {
@@ -113,7 +114,7 @@ const STEPS: Record<string, (site: Site) => Promise<void>> = {
       await tab.shows("app/title=");
       assert.equal(tab.callCount("Authenticate"), 2, "one wrong password, and one login");
     }
-    await using root = site.cluster.rootAt(site.cluster.members[0]);
+    await using root = site.deployment.rootAt(site.members[0]);
     await root.call(Auth.userChangePassword, { name: "ann", password: "new" });
     for (const program of site.programs) {
       await until(() => !program.isRunning, `${program} ends`);
@@ -129,17 +130,17 @@ const STEPS: Record<string, (site: Site) => Promise<void>> = {
 
 /** Each member has its turn, so the fault reaches the leader and every client. The maps must recover while it lasts. */
 async function failEachMember(site: Site, fault: "stopped" | "killed" | "partitioned"): Promise<void> {
-  const { cluster, balancers } = site, leases = await leasesOfTabs(site);
-  for (const victim of cluster.members) {
-    const survivor = cluster.members.find((member) => member !== victim)!;
-    await (fault === "stopped" ? victim.stop() : cluster.inflict(fault, victim));
+  const { deployment } = site, { balancers } = deployment, leases = await leasesOfTabs(site);
+  for (const victim of site.members) {
+    const survivor = site.members.find((member) => member !== victim)!;
+    await (fault === "stopped" ? victim.stop() : deployment.inflict(fault, victim));
     await site.change(survivor);
     await site.expectCurrent(survivor);
     if (fault === "partitioned") {
       await until(() => balancers.hasNoticed("HAProxy", victim), `HAProxy avoids ${victim}`);
       await editInEachTab(site);
     }
-    await cluster.heal();
+    await deployment.heal();
     await until(() => !balancers.hasNoticed("HAProxy", victim), `HAProxy uses ${victim} again`);
   }
   assert.deepEqual(await leasesOfTabs(site), leases);
@@ -167,8 +168,8 @@ function leasesOfTabs(site: Site): Promise<bigint[]> {
 }
 
 await runIsolated(LIBRARIES, async (context) => {
-  const site = new Site(context);
-  await site.start();
+  const site = new Site(await Deployment.startInPods(context));
+  await site.start(context);
   for (const [name, step] of Object.entries(STEPS)) {
     const startMs = performance.now();
     await step(site);

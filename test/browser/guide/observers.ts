@@ -2,7 +2,7 @@
 
 import type { Browser, Page } from "playwright-core";
 import { Process } from "../../processes/process.ts";
-import { APP_URL } from "../balancers/cluster.ts";
+import { APP_URL } from "../balancers/fleet.ts";
 
 /** Values are trimmed, since the test pads some to make them large. */
 export type Keys = Record<string, string>;

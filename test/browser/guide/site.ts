@@ -1,4 +1,4 @@
-/** Three members with a secret, the manual's balancers, and the guides' programs behind them. */
+/** The guides' programs behind the manual's balancers, and the changes that they must show. */
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -6,10 +6,10 @@ import { isDeepStrictEqual } from "node:util";
 import { chromium } from "playwright-core";
 import type { EntryList } from "../../../src/client/mod.ts";
 import { until } from "../../harness/until.ts";
-import type { Pod } from "../../robustness/pods/pod.ts";
+import type { Member } from "../../interop/cluster/member.ts";
 import type { PodContext } from "../../robustness/pods/pod_network.ts";
-import { Balancers, urlOf } from "../balancers/balancers.ts";
-import { Cluster } from "../balancers/cluster.ts";
+import { urlOf } from "../balancers/balancers.ts";
+import type { Deployment } from "../balancers/deployment.ts";
 import { findBrowser } from "../find_browser.ts";
 import { buildPages, buildPrograms, NGINX_CHANGES, USER_COMMANDS, type Variant } from "./build.ts";
 import { type Observer, Program, Tab } from "./observers.ts";
@@ -26,28 +26,23 @@ const VARIANTS: readonly Variant[] = [
 const PARTS = [1, 2, 3, 4].map((number) => `app/part/${number}`), PADDING = " ".repeat(150_000);
 
 export class Site {
-  readonly cluster: Cluster;
-  readonly balancers: Balancers;
+  readonly deployment: Deployment;
+  readonly members: readonly Member[];
   readonly tabs: Tab[] = [];
   readonly programs: Program[] = [];
-  readonly #context: PodContext;
   #changeCount = 0;
 
-  constructor(context: PodContext) {
-    this.#context = context;
-    this.cluster = new Cluster(context);
-    this.balancers = new Balancers(context.directory, this.cluster.members, NGINX_CHANGES);
+  constructor(deployment: Deployment) {
+    this.deployment = deployment;
+    this.members = deployment.cluster.members;
   }
 
-  async start(): Promise<void> {
-    const { directory, onEnd } = this.#context;
+  async start({ directory, onEnd }: PodContext): Promise<void> {
     await buildPages(directory, VARIANTS);
     const commands = await buildPrograms(directory, `localhost:${new URL(HAPROXY_URL).port}`);
-    await this.cluster.start();
     for (const line of USER_COMMANDS) await this.asRoot(line);
     await this.change();
-    onEnd(() => this.balancers.stop());
-    await this.balancers.start();
+    await this.deployment.balancers.start(NGINX_CHANGES);
     for (const [name, command] of Object.entries(commands)) {
       const program = new Program(join(directory, `${name}.log`));
       this.programs.push(program.launch(command, { directory, environment: { PASSWORD, no_proxy: "localhost" } }));
@@ -59,18 +54,18 @@ export class Site {
   }
 
   asRoot(line: string): Promise<string> {
-    return this.cluster.keelson(`${line} --secret-file secret`);
+    return this.deployment.cluster.asRoot(...line.split(" "));
   }
 
-  async list(prefix: string, member: Pod = this.cluster.members[0]): Promise<EntryList> {
-    await using root = this.cluster.rootAt(member);
+  async list(prefix: string, member: Member = this.members[0]): Promise<EntryList> {
+    await using root = this.deployment.rootAt(member);
     return await root.list(prefix);
   }
 
   /** Creates, updates and deletes keys in one transaction. No later change hides that this one was missed. */
-  async change(member: Pod = this.cluster.members[0]): Promise<void> {
+  async change(member: Member = this.members[0]): Promise<void> {
     const count = ++this.#changeCount;
-    await using root = this.cluster.rootAt(member);
+    await using root = this.deployment.rootAt(member);
     // A write that is forwarded to a failed leader is lost, so wait until a linearizable read shows a working one.
     await until(() => root.list(PARTS[0]), `${member} has a leader`, { retriesErrors: true });
     await root.txn().do((t) => {
@@ -80,7 +75,7 @@ export class Site {
   }
 
   /** Waits until every map equals the store, and checks that none has ever shown a part of a change. */
-  async expectCurrent(member: Pod = this.cluster.members[0], timeoutMs = 30_000): Promise<void> {
+  async expectCurrent(member: Member = this.members[0], timeoutMs = 30_000): Promise<void> {
     const observers: Observer[] = [...this.tabs, ...this.programs];
     let stale = observers;
     const isCurrent = async (): Promise<boolean> => {

@@ -5,23 +5,38 @@
  */
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert";
-import { readFileSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { blocksOf } from "../../docs/page.ts";
-import { freePorts } from "../../harness/free_ports.ts";
 import { until } from "../../harness/until.ts";
+import { TemporaryHost } from "../../interop/cluster/host.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
-import { PROJECT_DIRECTORY } from "../../runner/cache.ts";
+import { builtExecutable, PROJECT_DIRECTORY } from "../../runner/mod.ts";
+import { Deployment } from "../balancers/deployment.ts";
 import { CERTUTIL, CHROMIUM, FIREFOX, scriptOf } from "../browsers.ts";
-import { Deployment } from "./deployment.ts";
 
 const BROWSERS = [CHROMIUM, FIREFOX];
 const WAITING = { timeoutMs: 60_000, pollMs: 100 };
+/** Browsers resolve db.localhost to the first two, so it is a name with several members behind it. */
+const CLIENT_HOSTS = ["127.0.0.1", "[::1]", "127.0.0.3"];
 
-const deployment = new Deployment(await freePorts(3));
-const { appUrl, otherAppUrl, dbUrl, caFile } = deployment;
-const cleanups = [() => deployment.end()];
+const host = await TemporaryHost.create([builtExecutable()]);
+const [clientPort, peerPort, nginxPort] = [host.takePort(), host.takePort(), host.takePort()];
+const appUrl = `https://app.localhost:${nginxPort}`, dbUrl = `https://db.localhost:${clientPort}`;
+/** The direct page has an origin of its own, so that --cors cannot be what admits the page behind nginx. */
+const otherAppUrl = appUrl.replace("app.", "other.");
+const plans = CLIENT_HOSTS.map((name, i) => {
+  const endpoint = `${name}:${clientPort}`, url = `https://${endpoint}`;
+  const flags = ["--listen-client-urls", url, "--advertise-client-urls", url];
+  return { endpoint, peerAddress: `127.0.0.${i + 1}:${peerPort}`, flags };
+});
+const deployment = new Deployment(host, plans, otherAppUrl), { cluster, balancers, caFile } = deployment;
+const cleanups = [() => {
+  // A process that is exiting cannot wait, but the signals are sent at once.
+  void host.stopServers();
+  rmSync(host.directory, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 });
+}];
 // The browsers have process groups of their own, and would outlive this process.
 process.once("exit", () => cleanups.reverse().forEach((cleanup) => cleanup()));
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
@@ -68,8 +83,8 @@ function htmlOf(name: string): string {
 async function checkChange(when: string): Promise<void> {
   const key = `config/${written.length}`;
   written.push(key);
-  await deployment.keelson("put", key, "value", "--secret-file", "secret");
-  const describe = () => `all pages log ${key}: ${JSON.stringify([...logged])}\n${deployment.nginx.logTail()}`;
+  await cluster.asRoot("put", key, "value");
+  const describe = () => `all pages log ${key}: ${JSON.stringify([...logged])}\n${balancers.nginx.logTail()}`;
   await until(() => logged.values().every((keys) => keys.includes(key)), describe, WAITING);
   for (const [page, keys] of logged) deepStrictEqual([page, keys], [page, written]);
   console.log(`ok     every page is up to date ${when}`);
@@ -112,7 +127,7 @@ async function checkWhatNginxPasses(): Promise<void> {
 }
 
 async function checkHungMember(): Promise<void> {
-  const [member] = deployment.members;
+  const [member] = cluster.members;
   member.signal("SIGSTOP");
   let slowCount = 0;
   // If it was the leader, the others refuse until they have elected one.
@@ -133,7 +148,7 @@ async function checkHungMember(): Promise<void> {
 }
 
 async function checkOutage(): Promise<void> {
-  const [last, ...others] = deployment.members;
+  const [last, ...others] = cluster.members;
   for (const member of others) await member.stop();
   await until(
     async () => {
@@ -155,26 +170,29 @@ async function checkOutage(): Promise<void> {
     await Bun.sleep(1000);
   }
   ok(bodies.size > 1, "the delays differ");
-  await Promise.all(deployment.members.map((_, index) => deployment.startMember(index)));
+  await Promise.all(cluster.members.map((member) => member.start()));
   // Without nginx, a browser may have given up.
   for (const { name } of BROWSERS) logged.delete(`/${name}/direct`);
   await checkChange("behind nginx after an outage of all members");
 }
 
 await CERTUTIL.provide();
-await deployment.start(
-  Object.fromEntries(pages.flatMap(({ name, script }) => [[`${name}.html`, htmlOf(name)], [`${name}.js`, script]])),
-);
+for (const { name, script } of pages) {
+  await Bun.write(cluster.path("www", `${name}.html`), htmlOf(name));
+  await Bun.write(cluster.path("www", `${name}.js`), script);
+}
+await deployment.start();
+await balancers.startNginx(nginxPort);
 for (const { name, open } of BROWSERS) {
-  cleanups.push(open(join(deployment.directory, name), collector.url + name, caFile));
+  cleanups.push(open(cluster.path(name), collector.url + name, caFile));
 }
 await checkChange("at the start");
 await checkWhatNginxPasses();
 await checkHungMember();
-for (const [index, member] of deployment.members.entries()) {
+for (const member of cluster.members) {
   await member.stop();
   await checkChange(`while ${member} is down`);
-  await deployment.startMember(index);
+  await member.start();
 }
 await checkChange("after the rolling restart");
 await checkOutage();

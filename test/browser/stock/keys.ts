@@ -10,11 +10,11 @@ const AT_ONCE = { timeoutMs: 10_000, pollMs: 20 };
 /** Keys over plain HTTP, with `fetch` and `EventSource`. */
 export async function keys(site: Site): Promise<void> {
   // So that only the rule of /kv keeps a rebound name out, as for a browser on another machine.
-  const [member] = (await site.cluster({ name: "keys", flags: ["--host-whitelist", "*"] })).members;
+  const cluster = await site.cluster({ name: "keys", flags: ["--host-whitelist", "*"] }), [member] = cluster.members;
   const ways = {
     "directly": member.url,
-    "through nginx": await site.proxy(PLAIN_NGINX, [member]),
-    "through HAProxy": await site.proxy(plainHaproxy("http"), [member]),
+    "through nginx": `http://${(await cluster.startBalancer(PLAIN_NGINX)).endpoint}`,
+    "through HAProxy": `http://${(await cluster.startBalancer(plainHaproxy("http"))).endpoint}`,
   };
   for (const [way, base] of Object.entries(ways)) {
     await site.check(`fetch and EventSource, ${way}`, async ({ name, named }) => {

@@ -13,7 +13,8 @@ const WAITING = { timeoutMs: 40_000, pollMs: 100 };
 export async function life(site: Site): Promise<void> {
   const cluster = await site.cluster({ name: "life0" }, { name: "life1" }, { name: "life2" });
   const { members } = cluster, [first, second, third] = members;
-  const urls = [first.url, await site.proxy(plainHaproxy("tcp"), members)].map((url) => `${url}/kv?prefix=app/&watch`);
+  const { endpoint } = await cluster.startBalancer(plainHaproxy("tcp"));
+  const urls = [first.url, `http://${endpoint}`].map((url) => `${url}/kv?prefix=app/&watch`);
   const keelson = (...args: string[]) => executeOrThrow(builtExecutable(), args);
 
   let state: Record<string, string> = {}, count = 0;

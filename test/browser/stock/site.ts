@@ -1,13 +1,9 @@
 /** What the stories share: pages of three origins in each browser, the servers that they start, and their results. */
 
-import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
 import { Cluster } from "../../interop/cluster/cluster.ts";
 import type { TemporaryHost } from "../../interop/cluster/host.ts";
 import type { MemberPlan } from "../../interop/cluster/member.ts";
-import type { PlainProxy } from "../../interop/reverse_proxies.ts";
-import type { MemberProcess } from "../../processes/member.ts";
-import { Process } from "../../processes/process.ts";
 import { type Browser, scriptOf } from "../browsers.ts";
 import { Tab } from "./tab.ts";
 
@@ -52,15 +48,6 @@ export class Site {
   cluster(...plans: MemberPlan[]): Promise<Cluster> {
     const origins = this.visitors.map(({ named }) => named.origin).join();
     return Cluster.start(this.#host, plans, { flags: ["--http-keys", "--cors", origins] });
-  }
-
-  /** Returns its URL. */
-  async proxy({ program, configure }: PlainProxy, members: readonly MemberProcess[]): Promise<string> {
-    const port = this.#host.takePort(), directory = mkdtempSync(join(this.directory, "proxy-"));
-    await program.provide();
-    const command = [program.path, ...configure(directory, port, members.map(({ endpoint }) => endpoint))];
-    await this.#host.adopt(new Process(join(directory, "log"))).launch(command).listensAt(port);
-    return `http://127.0.0.1:${port}`;
   }
 
   end(): Promise<void> {

@@ -33,15 +33,12 @@ export const alertsCommon: Case = {
   nightly: "needs Prometheus",
   needs: [PROMETHEUS, STRACE, ROOT_USER, goProgram("load")],
   async run(context) {
-    const cluster = new Cluster(context, { flags: [...STEADY, HASTY, ...SHORT_LOG] });
-    const [leader, slow, hung] = [cluster.place("subject"), cluster.place("subject"), cluster.place("subject")];
     // As in etcd, the client port of a new member serves nothing until the member has caught up. The metrics port does.
     const targets = Array.from({ length: 4 }, () => `127.0.0.1:${context.takePort()}`);
+    const plans = targets.map((target) => ({ flags: [`--listen-metrics-urls=http://${target}`] }));
+    const cluster = await Cluster.start(context, plans.slice(0, 3), { flags: [...STEADY, HASTY, ...SHORT_LOG] });
+    const [leader, slow, hung] = cluster.members;
     const targetOf = (member: Member): string => targets[cluster.members.indexOf(member)];
-    const launch = (member: Member, state: "new" | "existing"): void =>
-      cluster.launch(member, state, [`--listen-metrics-urls=http://${targetOf(member)}`]);
-    for (const member of cluster.members) launch(member, "new");
-    for (const member of cluster.members) await member.ready();
     await cluster.moveLeader(leader);
     const put = (total: number, clients: number) =>
       executeOrThrow(programPath("load"), [
@@ -82,9 +79,9 @@ export const alertsCommon: Case = {
     deepStrictEqual(await fired(), expected.toSorted());
 
     // Installing a snapshot renames its database into place.
-    const newcomer = cluster.place("subject");
+    const newcomer = cluster.place(plans[3]);
     await cluster.ask("cluster/member/add", { peerURLs: [newcomer.peerUrl], isLearner: true });
-    launch(newcomer, "existing");
+    cluster.launch(newcomer, "existing");
     tracer = await delayCalls(context, newcomer, "/^rename", `${2 * PENDING_MS}ms`);
     await fires(`Snapshot ${targetOf(newcomer)}`);
     await tracer.stop();

@@ -4,9 +4,8 @@ import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { delay, until } from "../../harness/until.ts";
 import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
-import { SETTLING } from "../cluster/cluster.ts";
+import { Cluster, SETTLING, THREE } from "../cluster/cluster.ts";
 import { Traffic } from "../cluster/traffic.ts";
-import { Trio } from "../cluster/trio.ts";
 import type { Case } from "../context.ts";
 import { PROMETHEUS, startPrometheus } from "../prometheus.ts";
 import { goProgram } from "../tools.ts";
@@ -19,7 +18,6 @@ const PHASE_MS = 16 * 60_000;
 const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000 };
 /** Small enough for the load to reach the quota's compaction. */
 const QUOTA = "2MB";
-const ALL = [0, 1, 2];
 
 /** Also divides the entries by which a member may lag, since fewer are written between two scrapes. */
 function rulesAt(speedup: number): string {
@@ -37,21 +35,17 @@ export const alertsQuiet: Case = {
   async run(context) {
     const speedup = context.settings.isLong ? 1 : SPEEDUP;
     const path = (name: string): string => join(context.directory, name);
-    const trio = new Trio(context), secret = `--secret-file=${path("secret")}`;
-    writeFileSync(path("secret"), (await trio.keelson("secret", "new")).stdout, { mode: 0o600 });
-    await trio.keelson("cert", "issue", "root", secret, `--out=${context.directory}`);
-    for (const kind of ["crt", "key"]) renameSync(path(`root.${kind}`), path(`client.${kind}`));
+    const targets = THREE.map(() => `127.0.0.1:${context.takePort()}`);
+    const plans = THREE.map((plan, n) => ({ ...plan, flags: [`--listen-metrics-urls=http://${targets[n]}`] }));
+    const quota = ["--quota-auto-compaction", `--quota-backend-bytes=${context.settings.isLong ? "64MB" : QUOTA}`];
+    const flags = [`--backup-to=file://${path("store")}`, ...quota];
     mkdirSync(path("store"));
-    const targets = ALL.map(() => `127.0.0.1:${context.takePort()}`);
-    const start = (n: number): void =>
-      trio.startPiloted(n, [
-        ...[secret, `--listen-metrics-urls=http://${targets[n]}`, `--backup-to=file://${path("store")}`],
-        ...["--quota-auto-compaction", `--quota-backend-bytes=${context.settings.isLong ? "64MB" : QUOTA}`],
-      ]);
+    const cluster = await Cluster.start(context, plans, { bootstrap: "self-managed", tls: "secret", flags });
+    await cluster.keelson("cert", "issue", "root", "--secret-file", cluster.secretFile, "--out", context.directory);
+    for (const kind of ["crt", "key"]) renameSync(path(`root.${kind}`), path(`client.${kind}`));
     const ready = (n: number) =>
       until(async () => (await fetch(`http://${targets[n]}/readyz`)).ok, `m${n} is ready`, SETTLING);
-    ALL.forEach(start);
-    await Promise.all(ALL.map(ready));
+    await Promise.all([...targets.keys()].map(ready));
 
     // Prometheus spreads the scrapes of a job's targets over the interval.
     const interval = `${SCRAPE_INTERVAL_MS / speedup}ms`;
@@ -60,16 +54,12 @@ export const alertsQuiet: Case = {
       global: { scrape_interval: interval, scrape_timeout: interval, evaluation_interval: interval },
       rule_files: ["rules.yml"],
       scrape_configs: [{ job_name: "keelson", static_configs: [{ targets }] }],
-    }, ALL.length);
+    }, targets.length);
 
-    const endpoints = ALL.map((n) => `https://${trio.endpoint(n)}`);
-    const traffic = await Traffic.start(context, { endpoints, clientEnvironment: { TRAFFIC_TLS: context.directory } }, [
-      "--pause=20ms",
-    ]);
+    const traffic = await Traffic.start(context, cluster, ["--pause=20ms"]);
     await delay(PHASE_MS / speedup);
-    for (const n of ALL.toReversed()) {
-      await trio.stop(n, "SIGTERM");
-      start(n);
+    for (const [n, member] of [...cluster.members.entries()].toReversed()) {
+      await member.restart();
       await ready(n);
     }
     await delay(PHASE_MS / speedup);

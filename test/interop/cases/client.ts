@@ -4,8 +4,8 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { CuttingProxy } from "../../client/cutting_proxy.ts";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
-import { expectMatch, SecretCluster } from "../cluster/secret_cluster.ts";
-import type { Case, Context } from "../context.ts";
+import { Cluster } from "../cluster/cluster.ts";
+import { type Case, type Context, expectMatch } from "../context.ts";
 import type { ServerKind } from "../process.ts";
 import { INTEROP_DIRECTORY, PROJECT_DIRECTORY } from "../tools.ts";
 
@@ -46,12 +46,12 @@ async function runAll(context: Context, runtime: readonly string[]): Promise<str
 
 /** The error about an unknown CA advises this variable for both modules. */
 async function checkExtraCa(context: Context): Promise<void> {
-  const cluster = new SecretCluster(context), [seat] = cluster.seats;
-  await cluster.setSecrets(await cluster.keelson("secret", "new"));
-  await cluster.found([seat], "https", ["--secret-file", cluster.secretFile]);
+  const cluster = await Cluster.start(context, ["subject"], { tls: "secret" });
   await cluster.issue("root", "certs");
   const program = `for (const module of ["keelson", "keelson/grpc"]) {
-    await (await import(module)).connect("https://${seat.client}").get("a").catch(({ message }) => console.log(message));
+    await (await import(module)).connect("${
+    cluster.members[0].url
+  }").get("a").catch(({ message }) => console.log(message));
   }`;
   const options = { directory: context.directory, environment: { NODE_EXTRA_CA_CERTS: "certs/ca.crt" } };
   const { stdout } = await executeOrThrow("node", ["--input-type=module", "-e", program], options);

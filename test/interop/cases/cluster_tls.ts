@@ -1,7 +1,8 @@
-import { mkdirSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Authority, type Identity } from "../../harness/certificates.ts";
 import { delay, until } from "../../harness/until.ts";
+import { serverTlsFlags, writeIdentity } from "../cluster/certificates.ts";
 import { Cluster, SETTLING } from "../cluster/cluster.ts";
 import type { Member } from "../cluster/member.ts";
 import { Traffic } from "../cluster/traffic.ts";
@@ -35,48 +36,10 @@ export const clusterTls: Case = {
   run: rotate,
 };
 
-/** The files of a cluster, by name. */
-class Files {
-  readonly directory: string;
-
-  constructor(context: Context, name: string) {
-    this.directory = join(context.directory, name);
-    mkdirSync(this.directory);
-  }
-
-  path(name: string): string {
-    return join(this.directory, name);
-  }
-
-  write(name: string, { certificate, key }: Identity): void {
-    writeFileSync(this.path(`${name}.crt`), certificate);
-    writeFileSync(this.path(`${name}.key`), key);
-  }
-
-  /** All that a member is told, with one certificate for everything it does. */
-  flags(name: string, ...more: string[]): string[] {
-    const own = (
-      prefix: string,
-    ) => [`${prefix}cert-file`, this.path(`${name}.crt`), `${prefix}key-file`, this.path(`${name}.key`)];
-    return [
-      ...own("--"),
-      ...own("--peer-"),
-      ...["--trusted-ca-file", this.path("ca.crt"), "--client-cert-auth"],
-      ...["--peer-trusted-ca-file", this.path("ca.crt"), "--peer-client-cert-auth"],
-      ...more,
-    ];
-  }
-}
-
 async function mixed(context: Context): Promise<string> {
-  const files = new Files(context, "mixed");
-  const authority = await Authority.create("authority");
-  writeFileSync(files.path("ca.crt"), authority.certificate);
-  files.write("member", await authority.issue("member", LOOPBACK));
-  files.write("client", await authority.issue("client"));
   const cluster = await Cluster.start(context, ["etcd", "subject", "subject"], {
-    flags: files.flags("member", "--peer-cert-allowed-cn", "member", ...SHORT_LOG, ...CHECKS),
-    securityDirectory: files.directory,
+    tls: "mutual",
+    flags: ["--peer-cert-allowed-cn", "server", ...SHORT_LOG, ...CHECKS],
   });
   const traffic = await Traffic.start(context, cluster);
   for (const member of cluster.members.slice(0, 2)) {
@@ -111,43 +74,40 @@ async function expectNoAlarm(cluster: Cluster): Promise<void> {
 
 /** As an operator does it: first everybody trusts both authorities, then all certificates are renewed, then the old one goes. */
 async function rotate(context: Context): Promise<string> {
-  const files = new Files(context, "rotation");
+  const names = ["a", "b", "c"], { directory } = context, revoked = join(directory, "revoked");
+  // Each member has one certificate for everything that it does.
+  const plans = names.map((name) => ({
+    name,
+    flags: [...serverTlsFlags(directory, "", name), ...serverTlsFlags(directory, "peer-", name)],
+  }));
+  const flags = ["--client-crl-file", revoked, "--peer-crl-file", revoked];
   const [old, young] = [await Authority.create("old"), await Authority.create("young")];
   const trust = (...authorities: Authority[]) =>
-    writeFileSync(files.path("ca.crt"), authorities.map(({ certificate }) => certificate).join(""));
-  const names = ["a", "b", "c"];
+    writeFileSync(join(directory, "ca.crt"), authorities.map(({ certificate }) => certificate).join(""));
   const retired = new Map<string, Identity>();
   for (const name of [...names, "client"]) {
     const identity = await old.issue(name, LOOPBACK);
     retired.set(name, identity);
-    files.write(name, identity);
+    writeIdentity(directory, name, identity);
   }
   trust(old);
-  writeFileSync(files.path("revoked"), await old.revoke());
-  const cluster = new Cluster(context, { securityDirectory: files.directory });
-  for (const _ of names) cluster.place("subject");
-  const revocations = ["--client-crl-file", files.path("revoked"), "--peer-crl-file", files.path("revoked")];
-  for (const [i, member] of cluster.members.entries()) {
-    cluster.launch(member, "new", files.flags(names[i]!, ...revocations));
-  }
-  for (const member of cluster.members) await member.ready();
+  writeFileSync(revoked, await old.revoke());
+  const cluster = await Cluster.start(context, plans, { tls: "by flags", flags });
 
   const traffic = await Traffic.start(context, cluster, ["--newcomers", "2"]);
   await delay(STEP_MS);
   trust(old, young);
   await delay(STEP_MS);
   for (const name of ["client", ...names]) {
-    files.write(name, await young.issue(name, LOOPBACK));
+    writeIdentity(directory, name, await young.issue(name, LOOPBACK));
     await delay(STEP_MS);
   }
-  writeFileSync(files.path("revoked"), await old.revoke(...retired.values()));
+  writeFileSync(revoked, await old.revoke(...retired.values()));
   await delay(STEP_MS);
   trust(young);
   await delay(STEP_MS);
   // Members, too, have to find one another again.
-  await cluster.members[0]!.stop("SIGTERM");
-  cluster.launch(cluster.members[0]!, "new", files.flags(names[0]!, ...revocations));
-  await cluster.members[0]!.ready();
+  await cluster.members[0].restart();
   const verdict = await traffic.judge();
   await cluster.compare();
   await cluster.stop();

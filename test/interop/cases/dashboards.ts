@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { delay } from "../../harness/until.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { gateway } from "../../processes/gateway.ts";
+import { SELF_MANAGED, voters } from "../cluster/self_managed.ts";
 import { Traffic } from "../cluster/traffic.ts";
-import { Trio } from "../cluster/trio.ts";
 import type { Case } from "../context.ts";
 import { evaluateMixin, MIXIN_NEEDS, PROMETHEUS, startPrometheus } from "../prometheus.ts";
 import { PROJECT_DIRECTORY } from "../tools.ts";
@@ -39,21 +39,18 @@ export const dashboards: Case = {
     const store = join(context.directory, "store");
     mkdirSync(store, { recursive: true });
     const flags = ["--metrics=extensive", "--snapshot-count=50", "--auto-tls", `--backup-to=file://${store}`];
-    const cluster = new Cluster(context, { flags });
-    for (let i = 0; i < 3; i++) cluster.place("subject");
-    const urls = cluster.members.map(() => `https://127.0.0.1:${context.takePort()}`);
-    const launch = (i: number) => cluster.launch(cluster.members[i]!, "new", [`--listen-metrics-urls=${urls[i]}`]);
-    for (const i of urls.keys()) launch(i);
-    for (const member of cluster.members) await member.ready();
+    const urls = [0, 1, 2].map(() => `https://127.0.0.1:${context.takePort()}`);
+    const plans = urls.map((url) => ({ flags: [`--listen-metrics-urls=${url}`] }));
+    const cluster = await Cluster.start(context, plans, { flags });
     // The metrics of namespaces have no series without one.
     const definition = { key: btoa("__keelson/namespaces/idle"), value: btoa('{"prefix":"/idle/","keys":10}') };
     await gateway(cluster.members[0]!.url, "kv/put", definition);
     // The metrics of the autopilot exist only with --cluster-peers.
-    const piloted = new Trio(context), address = piloted.address(0);
-    piloted.start(0, ["--cluster-peers", address, "--cluster-address", address, "--cluster-size=1"]);
-    await piloted.voters("m0");
+    const piloted = new Cluster(context, [{ name: "m0" }], SELF_MANAGED), [alone] = piloted.members;
+    alone.spawn("--cluster-address", alone.peerAddress, "--cluster-size=1");
+    await voters(piloted, "m0");
     const traffic = await Traffic.start(context, cluster);
-    const targets = [...urls, `http://${piloted.endpoint(0)}`].map((url) => new URL(url));
+    const targets = [...urls, alone.url].map((url) => new URL(url));
     const { ask } = await startPrometheus(context, {
       global: { scrape_interval: "500ms" },
       scrape_configs: [{
@@ -70,8 +67,7 @@ export const dashboards: Case = {
     await last!.stop("SIGKILL");
     // The database is written at checkpoints only, which are rare under so little load.
     for (const member of [first!, second!]) await gateway(member.url, "maintenance/defragment", {});
-    launch(2);
-    await last!.ready();
+    await last!.start();
     await delay(SCRAPED_MS);
     const end = new Date();
     const deployed = (name: string) => Bun.YAML.parse(readFileSync(join(PROJECT_DIRECTORY, "deploy", name), "utf8"));

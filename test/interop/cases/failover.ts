@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { serverTlsFlags, writeCertificates } from "../../bench/certificates.ts";
+import { serverTlsFlags, writeCertificates } from "../cluster/certificates.ts";
 import { delay, until } from "../../harness/until.ts";
 import { bytes } from "../../processes/client.ts";
 import { Process } from "../../processes/process.ts";
@@ -151,14 +151,14 @@ class Site {
     const cluster = await Cluster.start(context, ["subject", "subject", "subject"], {
       // At the default cost, the logins of this load would need several cores.
       flags: [...tlsFlags, ...serverTlsFlags(directory, "peer-"), "--http-keys", "--bcrypt-cost", "4"],
-      securityDirectory: directory,
+      tls: "by flags",
     });
-    const proxyUrls = cluster.members.map(({ name, endpoint }) => {
+    const proxyUrls = cluster.members.map(({ name, secureUrl }) => {
       const address = `127.0.0.1:${context.takePort()}`;
       context.adopt(new Process(file(`${name}-proxy.log`))).launch([
         ...settings.subject.split(/\s+/),
         ...["grpc-proxy", "start", "--listen-addr", address, ...tlsFlags],
-        ...["--endpoints", `https://${endpoint}`, "--cacert", file("ca.crt")],
+        ...["--endpoints", secureUrl, "--cacert", file("ca.crt")],
       ]);
       return `https://${address}`;
     });
@@ -182,7 +182,7 @@ class Site {
     const load = new Load(), leader = await this.cluster.leader(), root = this.cluster.token;
     const followers = members.filter((member) => member !== leader);
     for (const [i, member] of members.entries()) {
-      const { name } = member, url = `https://${member.endpoint}`, target = { url, ca, token: tokens[i] };
+      const { name, secureUrl: url } = member, target = { url, ca, token: tokens[i] };
       const callersWith = (token: string | undefined) => [
         ...[grpc, connect, grpcWeb, jsonGateway].map((protocol) => protocol({ url, ca, token })),
         grpc({ url: this.#proxyUrls[i], ca, token }, "proxy"),

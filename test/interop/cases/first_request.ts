@@ -26,8 +26,7 @@ export const firstRequest: Case = {
     writeFileSync(join(context.directory, "users.yaml"), USERS);
     writeFileSync(join(context.directory, "password"), "secret\n");
     const flags = ["--auth-users-file", join(context.directory, "users.yaml")];
-    const cluster = new Cluster(context);
-    const members = [1, 2, 3].map(() => cluster.place("subject"));
+    const cluster = new Cluster(context, ["subject", "subject", "subject"]), { members } = cluster;
     const served: string[] = [];
     let refusalCount = 0, isOver = false;
     const attempts = members.flatMap((member) =>

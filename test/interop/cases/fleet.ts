@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { Cluster } from "../../bench/cluster.ts";
 import { enableAuth, FLEET_FLAGS, runServices } from "../../bench/fleet.ts";
+import { Cluster, THREE } from "../cluster/cluster.ts";
 import type { Case } from "../context.ts";
 import { goProgram } from "../tools.ts";
 
@@ -9,11 +9,7 @@ export const fleet: Case = {
   about: "300 services of Go's client keep their leases and watches when the leader dies, with mTLS and passwords",
   needs: [goProgram("fleet")],
   async run(context) {
-    const { directory, settings: { subject: command, port: firstPort } } = context;
-    const cluster = context.adopt(
-      new Cluster({ kind: "subject", command, directory, firstPort, isSecure: true, memberFlags: FLEET_FLAGS }),
-    );
-    await cluster.start();
+    const cluster = await Cluster.start(context, THREE, { tls: "mutual", flags: [...FLEET_FLAGS, "--log-level=warn"] });
     await enableAuth(cluster);
     const { lost, gaps, ended, leader } = await runServices(cluster, 300, 10, ["leader"]);
     assert.deepEqual({ lost, gaps, ended }, { lost: 0, gaps: 0, ended: 0 });

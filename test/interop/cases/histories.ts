@@ -4,50 +4,59 @@
  */
 
 import assert from "node:assert/strict";
-import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
+import { Cluster, named, THREE } from "../cluster/cluster.ts";
+import type { Member } from "../cluster/member.ts";
 import { RELEASE_0_3 } from "../cluster/releases.ts";
-import { Trio } from "../cluster/trio.ts";
+import {
+  copy,
+  hasKey,
+  launchEtcd,
+  launchManaged,
+  put,
+  SELF_MANAGED,
+  sets,
+  voters,
+  waitsFor,
+} from "../cluster/self_managed.ts";
 import type { Case } from "../context.ts";
 import { programPath } from "../tools.ts";
 
-const ALL = [0, 1, 2];
+const RELEASED = "keelson-0.3";
 const NIGHTLY = "restarts members many times";
 const SINGLE = ["--cluster-size", "1"];
 /** Each look starts a process, which takes CPU time from the members. */
 const BY_COMMAND = { pollMs: 500 };
 
-async function succeeds(trio: Trio, ...words: string[]): Promise<string> {
-  const { code, stdout, stderr } = await trio.keelson(...words);
-  assert.equal(code, 0, stderr);
-  return stdout;
-}
+const spawn = (member: Member): void => member.spawn();
+const imageOf = (member: Member): string => `${member.dataDirectory}-image`;
 
 /** m0 and m1 go back in time, and serve "other". Then m2 returns with "paid". */
-async function fork(trio: Trio, start: (n: number) => void): Promise<void> {
-  const stopAll = () => Promise.all(ALL.map((n) => trio.stop(n, "SIGKILL")));
-  ALL.forEach(start);
-  for (const n of ALL) await trio.put("old", n);
-  await stopAll();
-  for (const n of [0, 1]) trio.copy(trio.directory(n), `${trio.directory(n)}-image`);
-  ALL.forEach(start);
-  await trio.put("paid", 2);
-  await trio.stop(2, "SIGTERM");
-  await stopAll();
-  for (const n of [0, 1]) trio.copy(`${trio.directory(n)}-image`, trio.directory(n));
-  [0, 1].forEach(start);
-  for (let count = 0; count < 3; count++) await trio.put("other");
-  start(2);
+async function fork(cluster: Cluster): Promise<void> {
+  const { members } = cluster, [m0, m1, m2] = members;
+  members.forEach(spawn);
+  for (const member of members) await put(member, "old");
+  await cluster.stop("SIGKILL");
+  for (const member of [m0, m1]) copy(member.dataDirectory, imageOf(member));
+  members.forEach(spawn);
+  await put(m2, "paid");
+  await m2.stop("SIGTERM");
+  await cluster.stop("SIGKILL");
+  for (const member of [m0, m1]) copy(imageOf(member), member.dataDirectory);
+  [m0, m1].forEach(spawn);
+  for (let count = 0; count < 3; count++) await put(m0, "other");
+  m2.spawn();
 }
 
 /** Waits until `status` of both releases fails, and these members have these codes. The first endpoint is the oldest program. */
-async function shows(trio: Trio, codes: Record<number, string>, text: RegExp): Promise<void> {
-  const endpoints = ["--endpoints", [2, 1, 0].map((n) => trio.endpoint(n)).join()];
+async function shows(cluster: Cluster, codes: Record<number, string>, text: RegExp): Promise<void> {
+  const endpoints = ["--endpoints", cluster.endpoints.toReversed().join()];
   await until(
     async () => {
-      const { code, stdout } = await trio.keelson("status", "-w", "json", ...endpoints);
+      const { code, stdout } = await cluster.attempt("status", "-w", "json", ...endpoints);
       const { members = [] } = JSON.parse(stdout || "{}");
       return code === 1 &&
         Object.entries(codes).every(([n, wanted]) =>
@@ -62,34 +71,31 @@ async function shows(trio: Trio, codes: Record<number, string>, text: RegExp): P
   assert.match(stdout, text);
 }
 
-async function sets(trio: Trio, gauge: string): Promise<void> {
-  await until(async () => (await trio.page(0, "/metrics")).includes(`\n${gauge} 1\n`), `m0 sets ${gauge}`);
-}
-
 export const historiesMixed: Case = {
   name: "histories_mixed",
   about: "`status` of this release and of 0.3.0 show etcd's alarm, and a fork until its member is removed",
   nightly: NIGHTLY,
   needs: [RELEASE_0_3],
   async run(context) {
-    const released = [RELEASE_0_3.path];
-    const trio = new Trio(context);
-    const status = () => trio.keelson("status", "--endpoints", ALL.map((n) => trio.endpoint(n)).join());
-    const programs = [context.settings.subject.split(/\s+/), released, [programPath("server")]];
-    for (const n of ALL) trio.startStatic(n, [...programs[n], "--quota-backend-bytes", "200000"]);
-    await trio.put();
-    await until(async () => (await trio.etcdctl(0, "put", "big", "x".repeat(100_000))).code !== 0, "the quota is full");
-    await shows(trio, { 0: "ALARM_NOSPACE", 1: "ALARM_NOSPACE", 2: "ALARM_NOSPACE" }, /alarm NOSPACE/);
+    const cluster = new Cluster(context, THREE), [m0, m1, m2] = cluster.members;
+    const status = () => cluster.attempt("status", "--endpoints", cluster.endpoints.join());
+    m1.kind = RELEASED;
+    m2.kind = "etcd";
+    for (const member of cluster.members) member.spawn("--quota-backend-bytes", "200000");
+    await put(m0);
+    await until(async () => (await m0.etcdctl("put", "big", "x".repeat(100_000))).code !== 0, "the quota is full");
+    await shows(cluster, { 0: "ALARM_NOSPACE", 1: "ALARM_NOSPACE", 2: "ALARM_NOSPACE" }, /alarm NOSPACE/);
 
-    for (const n of ALL) await trio.stop(n, "SIGKILL");
-    for (const n of ALL) rmSync(trio.directory(n), { recursive: true });
-    await fork(trio, (n) => trio.startStatic(n, n === 1 ? released : undefined));
-    await shows(trio, { 0: "FORKED", 1: "FORKED", 2: "FORKED" }, /logs of members have forked/);
-    await sets(trio, "keelson_forked_peers");
+    await cluster.stop("SIGKILL");
+    for (const member of cluster.members) member.wipe();
+    m2.kind = "subject";
+    await fork(cluster);
+    await shows(cluster, { 0: "FORKED", 1: "FORKED", 2: "FORKED" }, /logs of members have forked/);
+    await sets(m0, "keelson_forked_peers");
     assert.match((await status()).stdout, /forked from that of m2 at http.*\n.*member remove.*recover.*--archive/);
-    const { m2 } = await trio.voters("m0,m1,m2");
-    await trio.stop(2, "SIGKILL");
-    await until(async () => (await trio.etcdctl(0, "member", "remove", m2)).code === 0, "m2 is removed");
+    const ids = await voters(cluster, "m0,m1,m2");
+    await m2.stop("SIGKILL");
+    await until(async () => (await m0.etcdctl("member", "remove", ids.m2)).code === 0, "m2 is removed");
     await until(async () => (await status()).code === 0, "the fork ends with the member", BY_COMMAND);
   },
 };
@@ -100,20 +106,20 @@ export const historiesHeld: Case = {
   nightly: NIGHTLY,
   needs: [RELEASE_0_3],
   async run(context) {
-    const released = [RELEASE_0_3.path];
-    const trio = new Trio(context);
-    await fork(trio, (n) => trio.startPiloted(n, [], n === 0 ? undefined : released));
-    await shows(trio, { 0: "PEER_HELD", 2: "EARLIER_CONFLICT" }, /m2 at .* is held/);
-    await sets(trio, "keelson_autopilot_conflict");
+    const cluster = new Cluster(context, THREE, SELF_MANAGED), [m0, m1, m2] = cluster.members;
+    m1.kind = m2.kind = RELEASED;
+    await fork(cluster);
+    await shows(cluster, { 0: "PEER_HELD", 2: "EARLIER_CONFLICT" }, /m2 at .* is held/);
+    await sets(m0, "keelson_autopilot_conflict");
     // Only a hold that was read from the file is lifted at the start. This release then imposes it again.
-    await trio.stop(2, "SIGKILL");
-    await succeeds(trio, "resolve", "--data-dir", trio.directory(2), "--keep");
-    trio.startPiloted(2);
-    await trio.process(2).logs("an operator has lifted the hold");
-    await shows(trio, { 0: "PEER_HELD", 1: "EARLIER_CONFLICT", 2: "HELD_FORKED" }, /m2 at .* is held/);
-    for (const n of ALL) await trio.stop(n, "SIGKILL");
-    trio.startPiloted(2, [], released);
-    await trio.waitsFor(2, /conflict: m2 at .* is held at revision .* --discard/);
+    await m2.stop("SIGKILL");
+    await cluster.keelson("resolve", "--data-dir", m2.dataDirectory, "--keep");
+    launchManaged(m2, "subject");
+    await m2.logs("an operator has lifted the hold");
+    await shows(cluster, { 0: "PEER_HELD", 1: "EARLIER_CONFLICT", 2: "HELD_FORKED" }, /m2 at .* is held/);
+    await cluster.stop("SIGKILL");
+    launchManaged(m2, RELEASED);
+    await waitsFor(m2, /conflict: m2 at .* is held at revision .* --discard/);
   },
 };
 
@@ -122,28 +128,28 @@ export const historiesKept: Case = {
   about: "after a founder from before the growth has served alone, `resolve --keep` makes the held members serve",
   nightly: NIGHTLY,
   async run(context) {
-    const trio = new Trio(context);
     const [sizeFile, founder] = ["size", "founder"].map((name) => join(context.directory, name));
-    const start = (n: number) => trio.startPiloted(n, ["--cluster-size-file", sizeFile]);
+    const cluster = new Cluster(context, THREE, { ...SELF_MANAGED, flags: ["--cluster-size-file", sizeFile] });
+    const [m0, m1, m2] = cluster.members;
     writeFileSync(sizeFile, "1");
-    ALL.forEach(start);
-    await trio.put("old");
-    await trio.stop(0, "SIGTERM");
-    trio.copy(trio.directory(0), founder);
-    start(0);
+    cluster.members.forEach(spawn);
+    await put(m0, "old");
+    await m0.stop("SIGTERM");
+    copy(m0.dataDirectory, founder);
+    m0.spawn();
     writeFileSync(sizeFile, "3");
-    await trio.voters("m0,m1,m2");
-    for (const n of [1, 2]) await trio.put("new", n);
+    await voters(cluster, "m0,m1,m2");
+    for (const member of [m1, m2]) await put(member, "new");
 
-    for (const n of ALL) await trio.stop(n, "SIGKILL");
-    trio.copy(founder, trio.directory(0));
-    start(0);
-    await trio.put("alone");
-    [1, 2].forEach(start);
-    for (const n of [1, 2]) await trio.waitsFor(n, /has forked from the cluster that serves/);
-    await trio.stop(0, "SIGTERM");
-    for (const n of [1, 2]) await succeeds(trio, "resolve", "--data-dir", trio.directory(n), "--keep");
-    await trio.hasKey(1, "new");
+    await cluster.stop("SIGKILL");
+    copy(founder, m0.dataDirectory);
+    m0.spawn();
+    await put(m0, "alone");
+    [m1, m2].forEach(spawn);
+    for (const member of [m1, m2]) await waitsFor(member, /has forked from the cluster that serves/);
+    await m0.stop("SIGTERM");
+    for (const member of [m1, m2]) await cluster.keelson("resolve", "--data-dir", member.dataDirectory, "--keep");
+    await hasKey(m1, "new");
   },
 };
 
@@ -152,30 +158,28 @@ export const historiesEtcdutl: Case = {
   about: "a restore by etcdutl serves, although the backup holds an earlier restore with the same IDs and more entries",
   nightly: NIGHTLY,
   async run(context) {
-    const trio = new Trio(context);
     const [store, snapshot] = ["store", "snapshot.db"].map((name) => join(context.directory, name));
-    const [from, url] = [`file://${store}`, `http://${trio.address(0)}`];
-    const start = () =>
-      trio.start(0, ["--cluster-peers", trio.address(0), ...SINGLE, "--backup-to", from, "--backup-interval", "200ms"]);
+    const flags = [...SINGLE, "--backup-to", `file://${store}`, "--backup-interval", "200ms"];
+    const cluster = new Cluster(context, named("m0"), { ...SELF_MANAGED, flags }), [m0] = cluster.members;
     const restore = [
-      ...["snapshot", "restore", snapshot, "--data-dir", trio.directory(0), "--name", "m0"],
-      ...["--initial-cluster", `m0=${url}`, "--initial-advertise-peer-urls", url],
+      ...["snapshot", "restore", snapshot, "--data-dir", m0.dataDirectory, "--name", "m0"],
+      ...["--initial-cluster", cluster.initialCluster, "--initial-advertise-peer-urls", m0.peerUrl],
     ];
     const restoreWith = async (tool: () => Promise<unknown>) => {
-      await trio.stop(0, "SIGTERM");
-      rmSync(trio.directory(0), { recursive: true });
+      await m0.stop("SIGTERM");
+      m0.wipe();
       await tool();
-      start();
-      await trio.hasKey(0, "saved");
+      m0.spawn();
+      await hasKey(m0, "saved");
     };
     mkdirSync(store);
-    start();
-    await trio.put("saved");
+    m0.spawn();
+    await put(m0, "saved");
     for (let count = 1; count <= 2; count++) {
-      await succeeds(trio, "snapshot", "save", snapshot, "--endpoints", trio.endpoint(0));
-      await restoreWith(() => succeeds(trio, ...restore));
+      await cluster.keelson("snapshot", "save", snapshot, "--endpoints", m0.endpoint);
+      await restoreWith(() => cluster.keelson(...restore));
     }
-    await trio.put("later");
+    await put(m0, "later");
     await restoreWith(() => executeOrThrow(programPath("etcdutl"), restore));
   },
 };
@@ -185,41 +189,37 @@ export const historiesTakenOver: Case = {
   about: "--restore-if-empty restores the cluster that was made from a snapshot of one that etcd had founded",
   nightly: NIGHTLY,
   async run(context) {
-    const trio = new Trio(context),
-      [backup, file] = ["backup", "snapshot.db"].map((name) => join(context.directory, name));
-    const peer = `http://${trio.address(0)}`, client = `http://${trio.endpoint(0)}`;
-    const identity = ["--initial-cluster", `m0=${peer}`, "--initial-advertise-peer-urls", peer];
+    const cluster = new Cluster(context, named("m0"), SELF_MANAGED), [m0] = cluster.members;
+    const [backup, file] = ["backup", "snapshot.db"].map((name) => join(context.directory, name));
+    const identity = ["--initial-cluster", cluster.initialCluster, "--initial-advertise-peer-urls", m0.peerUrl];
+    const flags = [...SINGLE, "--restore-if-empty", "--backup-to", `file://${backup}`, "--backup-interval", "1s"];
     const serves = async (value: string) => {
-      trio.start(0, [
-        ...["--cluster-peers", trio.address(0), ...SINGLE, "--restore-if-empty"],
-        ...["--backup-to", `file://${backup}`, "--backup-interval", "1s"],
-      ]);
-      await trio.hasKey(0, value);
+      launchManaged(m0, "subject", ...flags);
+      await hasKey(m0, value);
       await until(
-        async () => /^keelson_backup_restorable_timestamp_seconds [1-9]/m.test(await trio.page(0, "/metrics")),
+        async () => /^keelson_backup_restorable_timestamp_seconds [1-9]/m.test(await m0.page("/metrics")),
         "a backup",
         BY_COMMAND,
       );
     };
     const wipe = async () => {
-      await trio.stop(0, "SIGTERM");
-      rmSync(trio.directory(0), { recursive: true });
+      await m0.stop("SIGTERM");
+      m0.wipe();
     };
     mkdirSync(backup);
-    const urls = ["--listen-peer-urls", peer, "--listen-client-urls", client, "--advertise-client-urls", client];
-    trio.start(0, [...identity, ...urls], [programPath("server")]);
-    await trio.put("old");
-    await trio.stop(0, "SIGTERM");
+    launchEtcd(m0);
+    await put(m0, "old");
+    await m0.stop("SIGTERM");
     await serves("old");
-    await succeeds(trio, "snapshot", "save", file, "--endpoints", trio.endpoint(0));
+    await cluster.keelson("snapshot", "save", file, "--endpoints", m0.endpoint);
     await wipe();
-    const target = ["--name", "m0", "--data-dir", trio.directory(0), "--initial-cluster-token", "second"];
-    await succeeds(trio, "snapshot", "restore", file, ...identity, ...target);
+    const target = ["--name", "m0", "--data-dir", m0.dataDirectory, "--initial-cluster-token", "second"];
+    await cluster.keelson("snapshot", "restore", file, ...identity, ...target);
     await serves("old");
-    await trio.put("new");
+    await put(m0, "new");
     await wipe();
     const { timelines } = JSON.parse(
-      await succeeds(trio, "backup", "list", "--for-parent", "--from", `file://${backup}`),
+      await cluster.keelson("backup", "list", "--for-parent", "--from", `file://${backup}`),
     );
     assert.deepEqual(timelines.map(({ memberIds }: { memberIds: string[] }) => memberIds.length), [1, 1]);
     await serves("new");
@@ -231,42 +231,40 @@ export const historiesLateNetwork: Case = {
   about: "reverted disks elect no leader if their peers and the backup become reachable only after their start",
   nightly: NIGHTLY,
   async run(context) {
-    const trio = new Trio(context);
     const store = join(context.directory, "store"), from = `file://${store}`;
-    const start = (n: number) => trio.startPiloted(n, ["--backup-to", from, "--backup-interval", "200ms"]);
-    const stopAll = () => Promise.all(ALL.map((n) => trio.stop(n, "SIGTERM")));
+    const flags = ["--backup-to", from, "--backup-interval", "200ms"];
+    const cluster = new Cluster(context, THREE, { ...SELF_MANAGED, flags }), [m0, m1, m2] = cluster.members;
     mkdirSync(store);
-    ALL.forEach(start);
-    const old = await trio.put("old");
-    for (const n of ALL) await trio.hasKey(n, "old");
-    await stopAll();
-    for (const n of ALL) trio.copy(trio.directory(n), `${trio.directory(n)}-image`);
-    ALL.forEach(start);
-    const paid = await trio.put("paid");
+    cluster.members.forEach(spawn);
+    const old = await put(m0, "old");
+    for (const member of cluster.members) await hasKey(member, "old");
+    await cluster.stop("SIGTERM");
+    for (const member of cluster.members) copy(member.dataDirectory, imageOf(member));
+    cluster.members.forEach(spawn);
+    const paid = await put(m0, "paid");
     await until(
-      async () => (await trio.keelson("backup", "list", "--from", from)).stdout.includes(`to ${paid} `),
+      async () => (await cluster.attempt("backup", "list", "--from", from)).stdout.includes(`to ${paid} `),
       "the backup has the write",
       BY_COMMAND,
     );
-    await stopAll();
+    await cluster.stop("SIGTERM");
 
     // Each member starts while the backup cannot be read and no peer responds.
     const marker = join(store, "archive.json");
     renameSync(marker, `${store}-marker`);
     writeFileSync(marker, JSON.stringify({ format: 99 }));
-    for (const n of [0, 1]) {
-      trio.copy(`${trio.directory(n)}-image`, trio.directory(n));
-      rmSync(`${trio.directory(n)}.log`);
-      start(n);
-      await trio.process(n).logs("starting initial election tick advance");
-      trio.process(n).signal("SIGSTOP");
+    for (const member of [m0, m1]) {
+      copy(imageOf(member), member.dataDirectory);
+      member.spawn();
+      await member.logs("starting initial election tick advance");
+      member.signal("SIGSTOP");
     }
     renameSync(`${store}-marker`, marker);
-    for (const n of [0, 1]) trio.process(n).signal("SIGCONT");
+    for (const member of [m0, m1]) member.signal("SIGCONT");
     const reason = new RegExp(`elect no leader at revision ${old}.*the backup has, up to revision ${paid}`);
-    for (const n of [0, 1]) await trio.waitsFor(n, reason);
-    start(2);
-    await trio.hasKey(0, "paid");
+    for (const member of [m0, m1]) await waitsFor(member, reason);
+    m2.spawn();
+    await hasKey(m0, "paid");
   },
 };
 
@@ -275,19 +273,19 @@ export const historiesWalVolume: Case = {
   about: "a member of a cluster heals when its WAL volume fails to mount, and again when that returns",
   nightly: NIGHTLY,
   async run(context) {
-    const trio = new Trio(context);
     const volume = join(context.directory, "volume");
-    const start = (n: number) => trio.startPiloted(n, n === 2 ? ["--wal-dir", join(volume, "wal")] : []);
-    ALL.forEach(start);
-    await trio.put();
+    const plans = [...named("m0", "m1"), { name: "m2", flags: ["--wal-dir", join(volume, "wal")] }];
+    const cluster = new Cluster(context, plans, SELF_MANAGED), [m0, , m2] = cluster.members;
+    cluster.members.forEach(spawn);
+    await put(m0);
     const unmount = () => renameSync(volume, `${volume}-unmounted`);
-    for (const change of [unmount, () => trio.copy(`${volume}-unmounted`, volume)]) {
-      const before = await trio.voters("m0,m1,m2");
-      await trio.stop(2, "SIGTERM");
+    for (const change of [unmount, () => copy(`${volume}-unmounted`, volume)]) {
+      const before = await voters(cluster, "m0,m1,m2");
+      await m2.stop("SIGTERM");
       change();
-      start(2);
-      await trio.voters("m0,m1,m2", before.m2);
-      await trio.hasKey(2);
+      m2.spawn();
+      await voters(cluster, "m0,m1,m2", before.m2);
+      await hasKey(m2);
     }
   },
 };
@@ -297,29 +295,38 @@ export const historiesSingle: Case = {
   about: "a single member waits for its WAL volume; --restore-from makes a copy that has one too, and its own backup",
   nightly: NIGHTLY,
   async run(context) {
-    const trio = new Trio(context);
     const pathOf = (name: string, n: number) => join(context.directory, `${name}${n}`);
     const storeOf = (n: number) => `file://${pathOf("store", n)}`;
-    const start = (n: number, ...flags: string[]) =>
-      trio.start(n, [
-        ...["--cluster-peers", trio.address(n), ...SINGLE, "--wal-dir", join(pathOf("volume", n), "wal")],
-        ...["--backup-to", storeOf(n), "--backup-interval", "200ms", ...flags],
-      ]);
-    const list = async (n: number) => (await trio.keelson("backup", "list", "--from", storeOf(n))).stdout;
+    const [cluster, copied] = [0, 1].map((n) =>
+      new Cluster(context, named(`m${n}`), {
+        ...SELF_MANAGED,
+        flags: [
+          ...SINGLE,
+          "--wal-dir",
+          join(pathOf("volume", n), "wal"),
+          "--backup-to",
+          storeOf(n),
+          "--backup-interval",
+          "200ms",
+        ],
+      })
+    );
+    const [m0] = cluster.members, [m1] = copied.members;
+    const list = async (n: number) => (await cluster.attempt("backup", "list", "--from", storeOf(n))).stdout;
     for (const n of [0, 1]) mkdirSync(pathOf("store", n));
-    start(0);
-    const production = await trio.put("production");
+    m0.spawn();
+    const production = await put(m0, "production");
     await until(async () => (await list(0)).includes(`to ${production} `), "production has a backup", BY_COMMAND);
-    await trio.stop(0, "SIGTERM");
+    await m0.stop("SIGTERM");
     renameSync(pathOf("volume", 0), pathOf("unmounted", 0));
-    start(0);
-    await trio.waitsFor(0, /the WAL is missing/);
+    m0.spawn();
+    await waitsFor(m0, /the WAL is missing/);
     renameSync(pathOf("unmounted", 0), pathOf("volume", 0));
-    await trio.hasKey(0, "production");
+    await hasKey(m0, "production");
 
-    start(1, "--restore-from", storeOf(0));
-    await trio.hasKey(1, "production");
-    const staging = await trio.put("staging", 1);
+    m1.spawn("--restore-from", storeOf(0));
+    await hasKey(m1, "production");
+    const staging = await put(m1, "staging");
     assert.ok(staging > production + 1_000_000, "the restore has raised the revision");
     await until(async () => (await list(1)).includes(`to ${staging} `), "the copy has its own backup", BY_COMMAND);
     assert.equal((await list(0)).match(/^cluster/gm)!.length, 1);

@@ -1,8 +1,6 @@
 import assert from "node:assert/strict";
-import { join } from "node:path";
-import { serverTlsFlags, writeCertificates } from "../../bench/certificates.ts";
 import { delay, until } from "../../harness/until.ts";
-import { Cluster } from "../cluster/cluster.ts";
+import { Cluster, THREE } from "../cluster/cluster.ts";
 import type { Case } from "../context.ts";
 import { successorOf } from "../failover/operator.ts";
 import { ApiServer } from "../kubernetes/api_server.ts";
@@ -22,15 +20,10 @@ export const kubernetesFailover: Case = {
   needs: [API_SERVER],
   isTimed: true,
   async run(context) {
-    const { directory } = context, file = (name: string) => join(directory, name);
-    await writeCertificates(directory);
-    const cluster = await Cluster.start(context, ["subject", "subject", "subject"], {
-      flags: [...serverTlsFlags(directory), ...serverTlsFlags(directory, "peer-")],
-      securityDirectory: directory,
-    });
+    const cluster = await Cluster.start(context, THREE, { tls: "mutual" }), file = (name: string) => cluster.path(name);
     const [local, remote] = cluster.members;
     const files = { authority: file("ca.crt"), certificate: file("server.crt"), key: file("server.key") };
-    const api = await ApiServer.start(context, `https://${local.endpoint}`, files, []);
+    const api = await ApiServer.start(context, local.secureUrl, files, []);
     await until(
       async () => (await api.call("GET", "/api/v1/namespaces/default")).code === 200,
       "the default namespace",

@@ -1,9 +1,9 @@
 import { request } from "node:http";
 import { until } from "../../harness/until.ts";
 import { execute } from "../../processes/execute.ts";
-import { SETTLING, STEADY } from "../cluster/cluster.ts";
+import { Cluster, SETTLING, STEADY } from "../cluster/cluster.ts";
+import type { Kind, Member, MemberPlan } from "../cluster/member.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { etcdCommand, Server, type ServerKind } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 const SLOWLY = { ...SETTLING, pollMs: 400 };
@@ -15,70 +15,55 @@ export const members: Case = {
     "members added, promoted, updated and removed, the leadership moved, and what members ask each other, as by etcd",
   nightly: "waits for many elections and timeouts",
   async run(context) {
-    const ports = Array.from({ length: 8 }, () => context.takePort());
-    const expected = await tellOf(context, "etcd", ports);
-    const actual = await tellOf(context, "subject", ports);
+    const address = () => `127.0.0.1:${context.takePort()}`;
+    const plans = ["m1", "m2", "m3", "m4"].map((name) => ({ name, endpoint: address(), peerAddress: address() }));
+    const expected = await tellOf(context, "etcd", plans);
+    const actual = await tellOf(context, "subject", plans);
     expectEqual("a story of members", expected.join("\n"), actual.join("\n"));
     return `${expected.length} lines`;
   },
 };
 
-interface Machine {
-  readonly name: string;
-  readonly server: Server;
-  readonly peerUrl: string;
-}
-
-async function tellOf(context: Context, kind: ServerKind, ports: readonly number[]): Promise<string[]> {
-  const machine = (i: number, flags: string[]): Machine => {
-    const [clientPort, peerPort] = [ports[2 * i], ports[2 * i + 1]];
-    const command = kind === "etcd" ? etcdCommand() : context.settings.subject;
-    const name = `m${i + 1}`;
-    const options = { kind, command, directory: context.directory, clientPort, peerPort };
-    const server = context.adopt(new Server({ ...options, flags: ["--name", name, ...STEADY, ...flags] }));
-    return { name, server, peerUrl: `http://127.0.0.1:${peerPort}` };
-  };
-  const initial = [0, 1, 2].map((i) => `m${i + 1}=http://127.0.0.1:${ports[2 * i + 1]}`).join(",");
-  const machines = [0, 1, 2].map((i) => machine(i, ["--initial-cluster", initial]));
-  await Promise.all(machines.map(({ server }) => server.start()));
-  const story = new Story(machines);
+async function tellOf(context: Context, kind: Kind, plans: readonly MemberPlan[]): Promise<string[]> {
+  const options = { defaults: { kind }, flags: [...STEADY, "--log-level=warn"], filePrefix: `${kind}-` };
+  const cluster = await Cluster.start(context, plans.slice(0, 3), options);
+  const story = new Story(cluster.members);
   await story.settle();
   await story.tell();
-  const joining = `${initial},m4=http://127.0.0.1:${ports[7]}`;
-  await story.tellOfLearner(machine(3, ["--initial-cluster", joining, "--initial-cluster-state", "existing"]));
-  await Promise.all(story.machines.map(({ server }) => server.stop("SIGKILL")));
+  await story.tellOfLearner(cluster.place({ ...plans[3], flags: ["--initial-cluster-state", "existing"] }));
+  await cluster.stop();
   return story.lines;
 }
 
 class Story {
-  readonly machines: Machine[];
+  readonly members: Member[];
   readonly lines: string[] = [];
   /** Members whose ids come from the time they were added at, by what they are called here. */
   readonly #ids = new Map<string, string>();
 
-  constructor(machines: Machine[]) {
-    this.machines = machines;
+  constructor(members: Member[]) {
+    this.members = members;
   }
 
   /** The first leads, from now on. */
   async settle(): Promise<void> {
-    const [first] = this.machines;
-    for (const { server } of this.machines) {
+    const [first] = this.members;
+    for (const member of this.members) {
       // A member refuses changes until its peers have been connected for 5 s. Afterwards it finds this URL in use.
-      const add = () => etcdctl(server, ["member", "add", "twin", "--peer-urls", first.peerUrl]);
+      const add = () => etcdctl(member, ["member", "add", "twin", "--peer-urls", first.peerUrl]);
       await until(async () => (await add()).stderr.includes("Peer URLs already exists"), "a healthy cluster", SLOWLY);
     }
-    await Promise.all(this.machines.map(untilVersioned));
+    await Promise.all(this.members.map(untilVersioned));
     const { ID, leader } = await this.#status(first);
     const id = BigInt(ID).toString(16);
     this.#ids.set("leader", id);
     if (ID === leader) return;
-    await etcdctl((await this.#machineOf(leader)).server, ["move-leader", id]);
-    await this.#untilLed(this.machines, (id) => id === ID);
+    await etcdctl(await this.#memberOf(leader), ["move-leader", id]);
+    await this.#untilLed(this.members, (id) => id === ID);
   }
 
   async tell(): Promise<void> {
-    const [leader, follower] = this.machines;
+    const [leader, follower] = this.members;
     const peerUrls = ["--peer-urls", "http://127.0.0.1:9"];
     for (const format of ["simple", "json", "table", "fields"]) {
       await this.#do(leader, ["member", "list", "-w", format]);
@@ -111,51 +96,50 @@ class Story {
     for (const name of ["leader", "unheard", "another"]) await this.#do(leader, ["member", "remove", name]);
     for (const [key, value] of [["a", "1"], ["b", "2"], ["a", "3"]]) await this.#do(leader, ["put", key, value]);
     await this.#do(leader, ["compaction", "3", "--physical"]);
-    for (const machine of [leader, follower]) await this.#askPeer(machine);
+    for (const member of [leader, follower]) await this.#askPeer(member);
   }
 
   /** A learner that starts, catches up, and gets a vote; then the leader goes for good. */
-  async tellOfLearner(machine: Machine): Promise<void> {
-    const [leader, follower, third] = this.machines;
-    await this.#do(follower, ["member", "add", machine.name, "--learner", "--peer-urls", machine.peerUrl]);
-    await this.#know(follower, "learner", machine.peerUrl);
-    this.machines.push(machine);
+  async tellOfLearner(member: Member): Promise<void> {
+    const [leader, follower, third] = this.members;
+    await this.#do(follower, ["member", "add", member.name, "--learner", "--peer-urls", member.peerUrl]);
+    await this.#know(follower, "learner", member.peerUrl);
     // It answers no linearizable read, so it is not waited for until it votes.
-    const started = machine.server.start();
+    const started = member.start();
     started.catch(() => {});
-    await untilVersioned(machine);
+    await untilVersioned(member);
     await until(
       async () => {
-        return (await etcdctl(machine.server, ["get", "a", "--consistency=s"])).stdout !== "";
+        return (await etcdctl(member, ["get", "a", "--consistency=s"])).stdout !== "";
       },
       "the learner has caught up",
       SETTLING,
     );
-    await this.#do(machine, ["get", "a", "--consistency=s"]);
-    await this.#do(machine, ["get", "a"]);
-    await this.#do(machine, ["put", "a", "9"]);
-    await this.#do(machine, ["member", "list"]);
-    await this.#do(machine, ["endpoint", "hashkv"]);
-    await this.#do(machine, ["lease", "keep-alive", "--once", "77"]);
+    await this.#do(member, ["get", "a", "--consistency=s"]);
+    await this.#do(member, ["get", "a"]);
+    await this.#do(member, ["put", "a", "9"]);
+    await this.#do(member, ["member", "list"]);
+    await this.#do(member, ["endpoint", "hashkv"]);
+    await this.#do(member, ["lease", "keep-alive", "--once", "77"]);
     await this.#do(leader, ["move-leader", "learner"]);
-    await this.#askPeer(machine);
+    await this.#askPeer(member);
     await this.#do(third, ["member", "promote", "learner"]);
     await this.#do(third, ["member", "promote", "learner"]);
     await started;
-    await this.#do(machine, ["put", "a", "10"]);
-    await this.#do(machine, ["member", "list", "-w", "table"]);
+    await this.#do(member, ["put", "a", "10"]);
+    await this.#do(member, ["member", "list", "-w", "table"]);
     const { ID } = await this.#status(leader);
     // etcd may exit before it responds, so only the effect is compared.
-    await etcdctl(leader.server, ["member", "remove", this.#lookUp("leader").id]);
-    await this.#untilLed([follower, machine], (id) => id !== ID && id !== "0");
-    await this.#do(machine, ["put", "a", "11"]);
+    await etcdctl(leader, ["member", "remove", this.#lookUp("leader").id]);
+    await this.#untilLed([follower, member], (id) => id !== ID && id !== "0");
+    await this.#do(member, ["put", "a", "11"]);
     await this.#do(follower, ["member", "list"]);
     await this.#do(follower, ["member", "promote", "leader"]);
     await this.#do(follower, ["member", "remove", "leader"]);
   }
 
   /** What members ask each other. */
-  async #askPeer({ peerUrl, name }: Machine): Promise<void> {
+  async #askPeer({ peerUrl, name }: Member): Promise<void> {
     const { id } = this.#lookUp("leader");
     for (
       const [method, path, body] of [
@@ -179,16 +163,16 @@ class Story {
   }
 
   /** Runs etcdctl, in whose words members may be called by what they are here. */
-  async #do({ server, name }: Machine, words: string[]): Promise<void> {
-    const told = `${name}: ${words.join(" ")}`;
-    const { code, stdout, stderr } = await etcdctl(server, words.map((word) => this.#lookUp(word).id));
+  async #do(member: Member, words: string[]): Promise<void> {
+    const told = `${member.name}: ${words.join(" ")}`;
+    const { code, stdout, stderr } = await etcdctl(member, words.map((word) => this.#lookUp(word).id));
     // The client's own log lines have addresses of the moment.
     const errors = stderr.split("\n").filter((line) => !line.startsWith("{")).join("\n");
     this.#note(`${told} (${code})\n${stdout}${errors}`.replaceAll(/took = [\d.]+m?s/g, "took"));
   }
 
-  async #know(machine: Machine, as: string, peerUrl: string): Promise<void> {
-    const { stdout } = await etcdctl(machine.server, ["member", "list"]);
+  async #know(member: Member, as: string, peerUrl: string): Promise<void> {
+    const { stdout } = await etcdctl(member, ["member", "list"]);
     const line = stdout.split("\n").find((line) => line.includes(peerUrl));
     if (line === undefined) throw new Error(`nobody has the address ${peerUrl}:\n${stdout}`);
     this.#ids.set(as, line.split(",", 1)[0]);
@@ -206,26 +190,26 @@ class Story {
     this.lines.push(...withoutChance(noted).split("\n"));
   }
 
-  async #untilLed(machines: readonly Machine[], isWanted: (leaderId: string) => boolean): Promise<void> {
-    for (const machine of machines) {
-      await until(async () => isWanted((await this.#status(machine)).leader), `${machine.name} has its leader`, SLOWLY);
+  async #untilLed(members: readonly Member[], isWanted: (leaderId: string) => boolean): Promise<void> {
+    for (const member of members) {
+      await until(async () => isWanted((await this.#status(member)).leader), `${member.name} has its leader`, SLOWLY);
     }
   }
 
-  async #machineOf(id: string): Promise<Machine> {
-    for (const machine of this.machines) if ((await this.#status(machine)).ID === id) return machine;
+  async #memberOf(id: string): Promise<Member> {
+    for (const member of this.members) if ((await this.#status(member)).ID === id) return member;
     throw new Error(`no member has the id ${id}`);
   }
 
-  async #status({ server }: Machine): Promise<{ readonly ID: string; readonly leader: string }> {
-    const { stdout } = await etcdctl(server, ["endpoint", "status", "-w", "fields"]);
+  async #status(member: Member): Promise<{ readonly ID: string; readonly leader: string }> {
+    const { stdout } = await etcdctl(member, ["endpoint", "status", "-w", "fields"]);
     const field = (name: string): string => new RegExp(`"${name}" : (\\d+)`).exec(stdout)![1];
     return { ID: field("MemberID"), leader: field("Leader") };
   }
 }
 
 /** etcd takes seconds to settle the version of its storage. */
-async function untilVersioned({ peerUrl, name }: Machine): Promise<void> {
+async function untilVersioned({ peerUrl, name }: Member): Promise<void> {
   const hasVersion = async () =>
     /etcdcluster\W+3\.7\.0\W+storage\W+3\.7\.0/.test(await ask(peerUrl, "GET", "/version", ""));
   await until(hasVersion, `${name} has its versions`, SLOWLY);
@@ -257,7 +241,7 @@ function withoutNewId(member: string): string {
   return member.includes(`"name"`) ? member : member.replace(/"ID":\d+/, `"ID":<new>`);
 }
 
-function etcdctl({ endpoint }: Server, words: string[]) {
+function etcdctl({ endpoint }: Member, words: string[]) {
   return execute(programPath("etcdctl"), ["--endpoints", endpoint, ...words], { timeoutMs: 20_000 });
 }
 

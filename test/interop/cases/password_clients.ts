@@ -2,8 +2,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
 import { Process } from "../../processes/process.ts";
-import { expectMatch, SecretCluster } from "../cluster/secret_cluster.ts";
-import type { Case } from "../context.ts";
+import { Cluster, THREE } from "../cluster/cluster.ts";
+import { type Case, expectMatch } from "../context.ts";
 import { javaProgram } from "../java.ts";
 import { CLIENT_DIRECTORY, NODE_ETCD3 } from "./node_client.ts";
 
@@ -21,15 +21,12 @@ export const passwordClients: Case[] = Object.entries(COMMANDS).map(([client, co
   needs: [client === "jetcd" ? JETCD : NODE_ETCD3],
   isTimed: true,
   async run(context) {
-    const cluster = new SecretCluster(context), flags = ["--secret-file", cluster.secretFile];
-    await cluster.setSecrets(await cluster.keelson("secret", "new"));
-    await cluster.found(cluster.seats, "https", flags);
-    await cluster.asRoot("role", "add", "app");
-    await cluster.asRoot("role", "grant-permission", "app", "--prefix", "read", "app/");
-    await cluster.asRoot("user", "add", "app:word");
-    await cluster.asRoot("user", "grant-role", "app", "app");
-    const ca = cluster.path("ca.crt"), urls = cluster.seats.map((seat) => `https://${seat.client}`).join();
-    writeFileSync(ca, await cluster.keelson("cert", "ca", ...flags));
+    const cluster = await Cluster.start(context, THREE, {
+      tls: "secret",
+      users: { "app:word": ["--prefix read app/"] },
+    });
+    const ca = cluster.path("ca.crt"), urls = cluster.members.map(({ url }) => url).join();
+    writeFileSync(ca, await cluster.keelson("cert", "ca", "--secret-file", cluster.secretFile));
 
     const holder = context.adopt(new Process(cluster.path(`${client}.log`)));
     holder.launch([...command, urls, ca, "app", "word", "app/", `${TTL_SECONDS}`]);
@@ -45,10 +42,9 @@ export const passwordClients: Case[] = Object.entries(COMMANDS).map(([client, co
       await cluster.asRoot("put", key, "");
       keys.push(key);
     };
-    for (const seat of cluster.seats) {
-      await cluster.launch(seat, ["https"], flags);
-      await cluster.ready(seat);
-      await put(`app/after-${seat.name}`);
+    for (const member of cluster.members) {
+      await member.restart();
+      await put(`app/after-${member.name}`);
     }
     const renewalCount = printed("renewed").length + RENEWAL_COUNT;
     await holder.reaches(() => printed("renewed").length >= renewalCount, "renews its lease", { timeoutMs: 60_000 });

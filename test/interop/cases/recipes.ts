@@ -7,7 +7,7 @@ import { executeOrThrow } from "../../processes/execute.ts";
 import { Process } from "../../processes/process.ts";
 import { ProxiedNetwork } from "../../robustness/cluster/proxied_network.ts";
 import { Random } from "../../robustness/context.ts";
-import { SecretCluster } from "../cluster/secret_cluster.ts";
+import { Cluster } from "../cluster/cluster.ts";
 import type { Case } from "../context.ts";
 import { PYTHON_CLIENTS } from "../python.ts";
 import { INTEROP_DIRECTORY, PROJECT_DIRECTORY } from "../tools.ts";
@@ -68,24 +68,20 @@ export const recipes: Case = {
         onEnd: (close) => void context.adopt({ stop: async () => await close(), logTail: () => "" }),
       },
       3,
-      (member) => cluster.pidOf(cluster.seats[member]),
+      (member) => cluster.members[member].runningPid,
     );
-    const cluster: SecretCluster = new SecretCluster(context, network), flags = ["--secret-file", cluster.secretFile];
-    const commands = await buildPrograms(cluster), [first, second] = cluster.seats;
-    await cluster.setSecrets(await cluster.keelson("secret", "new"));
-    await cluster.found(cluster.seats, "https", flags);
-    await cluster.asRoot("user", "add", "app:app");
-    await cluster.asRoot("role", "add", "app");
-    await cluster.asRoot("role", "grant-permission", "app", "readwrite", "a", "s");
-    await cluster.asRoot("user", "grant-role", "app", "app");
+    const cluster: Cluster = new Cluster(context, network.plans, {
+      tls: "secret",
+      users: { "app:app": ["readwrite a s"] },
+    });
+    const commands = await buildPrograms(cluster), [first, second] = cluster.members;
+    const flags = ["--secret-file", cluster.secretFile];
+    await cluster.start();
     await cluster.issue("app", "certs");
 
     const launch = (command: string[], name: string) =>
-      context.adopt(new Process(cluster.path(`${name}.log`))).launch([
-        ...command,
-        name,
-        ...cluster.endpoints.split(","),
-      ], { directory: context.directory });
+      context.adopt(new Process(cluster.path(`${name}.log`)))
+        .launch([...command, name, ...cluster.endpoints], { directory: context.directory });
     const groups = Object.entries(commands).map(([language, command]) =>
       [1, 2, 3].map((number) => launch(command, `${language}-${number}`))
     );
@@ -94,7 +90,7 @@ export const recipes: Case = {
       group.flatMap((program) => program.logLines()).filter((one) => one === line).length;
     /** Every program sees the new value beside all registrations, and each language has one leader. */
     const check = async (phase: string, registeredCount = programs.length): Promise<void> => {
-      const put = () => cluster.keelson("put", "app/phase", phase, "--endpoints", second.client, ...flags);
+      const put = () => cluster.keelson("put", "app/phase", phase, "--endpoints", second.endpoint, ...flags);
       // A put is lost if it was forwarded to a leader that has just failed.
       await until(put, "a put", { retriesErrors: ["hang", "partition"].includes(phase) });
       await Promise.all(programs.map((program) => program.logs(`${phase} ${registeredCount + 1}\n`, FAILOVER)));
@@ -105,9 +101,9 @@ export const recipes: Case = {
 
     for (const program of programs) await program.logs("fenced\nreplaced true\nreplaced false\n");
     await check("start");
-    cluster.signal(first, "SIGSTOP");
+    first.signal("SIGSTOP");
     await check("hang");
-    cluster.signal(first, "SIGCONT");
+    first.signal("SIGCONT");
     // Python's programs, which would not notice, have left that member. Go's may have too, so one more starts.
     await network.isolate(0);
     await check("partition");
@@ -115,13 +111,13 @@ export const recipes: Case = {
     await late.logs(`partition ${programs.length + 2}\n`, FAILOVER);
     await late.stop("SIGKILL");
     await network.heal();
-    await cluster.roll(["https"], flags);
+    for (const member of cluster.members) await member.restart();
     await cluster.asRoot("del", "app/go-late");
     await check("restart");
     const yieldCounts = groups.map((group) => countOf(group, "yields"));
     for (const id of (await cluster.asRoot("lease", "list")).match(/^[0-9a-f]{16}$/gm)!) {
       // It may have expired meanwhile.
-      await cluster.attempt("lease", "revoke", id, "--endpoints", second.client, ...flags);
+      await cluster.attempt("lease", "revoke", id, "--endpoints", second.endpoint, ...flags);
     }
     await until(() => groups.every((group, i) => countOf(group, "yields") > yieldCounts[i]), "the leaders yield");
     await check("revocation");
@@ -136,7 +132,7 @@ export const recipes: Case = {
 };
 
 /** The command of each language's program. */
-async function buildPrograms(cluster: SecretCluster): Promise<Record<string, string[]>> {
+async function buildPrograms(cluster: Cluster): Promise<Record<string, string[]>> {
   const page = readFileSync(join(PROJECT_DIRECTORY, "docs/applications.md"), "utf8");
   const [go, python, built] = ["main.go", "main.py", "main"].map((name) => cluster.path(name));
   writeFileSync(

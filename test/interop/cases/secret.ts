@@ -2,22 +2,23 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { until } from "../../harness/until.ts";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
 import { Process } from "../../processes/process.ts";
-import { SETTLING } from "../cluster/cluster.ts";
-import { expectMatch, SecretCluster } from "../cluster/secret_cluster.ts";
-import type { Case, Context } from "../context.ts";
+import { Cluster, HASTY, named, SETTLING } from "../cluster/cluster.ts";
+import { etcdctlWith, startTraffic } from "../cluster/secret_clients.ts";
+import { type Case, type Context, expectMatch } from "../context.ts";
 
 export const secret: Case = {
   name: "secret",
   about: "a cluster from one secret, judged by etcdctl, Go's client, openssl and curl, and its rotation under load",
   async run(context) {
-    const cluster = new SecretCluster(context);
-    const [m1, m2, m3] = cluster.seats;
-    const flags = ["--secret-file", cluster.secretFile, "--strict-reconfig-check=false", "--bcrypt-cost=4"];
+    const cluster = new Cluster(context, named("m1", "m2"), { tls: "secret", flags: [HASTY, "--bcrypt-cost=4"] });
     const first = await cluster.keelson("secret", "new");
     await cluster.setSecrets(first);
-    await cluster.found([m1, m2], "https", [...flags, "--tls-san", "etcd.example"]);
-    await cluster.launch(m3, ["https"], [...flags, "--join", `${m1.client},${m2.client}`, "--front-threads=2"]);
-    await cluster.ready(m3);
+    for (const founder of cluster.members) founder.spawn("--tls-san", "etcd.example");
+    for (const founder of cluster.members) await founder.ready();
+    const founders = cluster.endpoints.join(), m3 = cluster.place({ name: "m3" });
+    m3.bootstrap = "by flags";
+    m3.spawn("--join", founders, "--front-threads=2");
+    await m3.ready();
     await until(async () => !(await cluster.asRoot("member", "list")).includes("true"), "m3 is a voter", SETTLING);
 
     await cluster.asRoot("user", "add", "client:word");
@@ -25,23 +26,31 @@ export const secret: Case = {
     await cluster.issue("client", "client");
     await checkClients(cluster);
     await checkConsole(context, cluster);
-    return await rotate(cluster, first);
+    return await rotate(context, cluster, first);
   },
 };
 
-async function checkClients(cluster: SecretCluster): Promise<void> {
+async function checkClients(cluster: Cluster): Promise<void> {
   const [ca, certificate, key] = ["ca.crt", "client.crt", "client.key"].map((name) => cluster.path("client", name));
-  const [m1, , m3] = cluster.seats;
+  const [m1, , m3] = cluster.members;
   await executeOrThrow("openssl", ["verify", "-x509_strict", "-purpose", "sslclient", "-CAfile", ca, certificate]);
   await executeOrThrow("openssl", [
-    ...["s_client", "-connect", m1.client, "-CAfile", ca, "-verify_hostname", "etcd.example", "-verify_return_error"],
+    ...["s_client", "-connect", m1.endpoint, "-CAfile", ca, "-verify_hostname", "etcd.example", "-verify_return_error"],
   ], { input: "" });
 
-  expectMatch("a certificate", (await cluster.etcdctl("client", "client", "put", "a", "1")).stdout, /^OK/);
-  expectMatch("a password", (await cluster.etcdctl("client", undefined, "--user=client:word", "get", "a")).stdout, /1/);
-  expectMatch("only the CA", (await cluster.etcdctl("client", undefined, "get", "a")).stderr, /user name is empty/);
+  expectMatch("a certificate", (await etcdctlWith(cluster, "client", "client", "put", "a", "1")).stdout, /^OK/);
+  expectMatch(
+    "a password",
+    (await etcdctlWith(cluster, "client", undefined, "--user=client:word", "get", "a")).stdout,
+    /1/,
+  );
+  expectMatch(
+    "only the CA",
+    (await etcdctlWith(cluster, "client", undefined, "get", "a")).stderr,
+    /user name is empty/,
+  );
   await cluster.issue("stranger", "stranger");
-  expectMatch("no user", (await cluster.etcdctl("stranger", "stranger", "get", "a")).stderr, /permission denied/);
+  expectMatch("no user", (await etcdctlWith(cluster, "stranger", "stranger", "get", "a")).stderr, /permission denied/);
 
   const curl = async (...args: string[]) => {
     const { stdout, stderr } = await execute("curl", ["-sS", "--noproxy", "*", "--cacert", ca, ...args]);
@@ -49,27 +58,33 @@ async function checkClients(cluster: SecretCluster): Promise<void> {
   };
   const own = ["--cert", certificate, "--key", key];
   const json = ["-H", "content-type: application/json", "-d", '{"key":"YQ=="}'];
-  for (const { client } of [m1, m3]) {
-    const login = await curl(`https://${client}/v3/auth/authenticate`, "-d", '{"name":"client","password":"word"}');
+  for (const { url } of [m1, m3]) {
+    const login = await curl(`${url}/v3/auth/authenticate`, "-d", '{"name":"client","password":"word"}');
     const token = ["-H", `authorization: ${JSON.parse(login).token}`];
-    expectMatch("the gateway", await curl(`https://${client}/v3/kv/range`, ...token, ...json), /"MQ=="/);
-    expectMatch("Connect", await curl(`https://${client}/etcdserverpb.KV/Range`, ...token, ...json), /"MQ=="/);
-    expectMatch("Connect alone", await curl(`https://${client}/etcdserverpb.KV/Range`, ...json), /user name is empty/);
+    expectMatch("the gateway", await curl(`${url}/v3/kv/range`, ...token, ...json), /"MQ=="/);
+    expectMatch("Connect", await curl(`${url}/etcdserverpb.KV/Range`, ...token, ...json), /"MQ=="/);
+    expectMatch("Connect alone", await curl(`${url}/etcdserverpb.KV/Range`, ...json), /user name is empty/);
   }
 
   for (const shown of [own, []]) {
-    expectMatch("the peer port", await curl("--insecure", ...shown, `https://${m1.peer}/members`), /^curl: /);
+    expectMatch("the peer port", await curl("--insecure", ...shown, `https://${m1.peerAddress}/members`), /^curl: /);
   }
   await until(
-    () => /peer endpoint.*unknown authority.*different secret/.test(cluster.log(m1)),
+    () => /peer endpoint.*unknown authority.*different secret/.test(m1.lastLog()),
     "the refusal is logged",
     SETTLING,
   );
   expectMatch("status", await cluster.asRoot("status"), /Healthy/);
 }
 
-async function checkConsole(context: Context, cluster: SecretCluster): Promise<void> {
-  const command = cluster.command("console", "--endpoints", cluster.endpoints, "--secret-file", cluster.secretFile);
+async function checkConsole(context: Context, cluster: Cluster): Promise<void> {
+  const command = [
+    ...cluster.program,
+    "console",
+    `--endpoints=${cluster.endpoints}`,
+    "--secret-file",
+    cluster.secretFile,
+  ];
   const served = context.adopt(new Process(cluster.path("console.log")).launch(command));
   const link = () => /(http:\S+)\/console\/#link=(\S+)\n/.exec(readFileSync(cluster.path("console.log"), "utf8"));
   await until(() => link() !== null, "the console prints its link", SETTLING);
@@ -86,11 +101,13 @@ async function checkConsole(context: Context, cluster: SecretCluster): Promise<v
 }
 
 /** The steps of docs/tls.md, while clients also connect for every request. */
-async function rotate(cluster: SecretCluster, first: string): Promise<string> {
+async function rotate(context: Context, cluster: Cluster, first: string): Promise<string> {
   const refusals = () =>
-    cluster.seats.flatMap((seat) => cluster.log(seat).match(/^.*(?:unknown .*authority|bad certificate).*$/gm) ?? []);
+    cluster.members.flatMap((member) =>
+      member.lastLog().match(/^.*(?:unknown .*authority|bad certificate).*$/gm) ?? []
+    );
   const earlier = new Set(refusals());
-  const traffic = await cluster.traffic("client", "--newcomers", "1");
+  const traffic = await startTraffic(context, cluster, "client", "--newcomers", "1");
   const second = await cluster.keelson("secret", "new");
   let changeCount = 0;
   const change = async (...secrets: string[]) => {
@@ -100,7 +117,7 @@ async function rotate(cluster: SecretCluster, first: string): Promise<string> {
     const isLoaded = (log: string, reportCount: number) =>
       log.split("loaded the changed secret file").length > changeCount * reportCount;
     await until(
-      () => cluster.seats.every((seat, i) => isLoaded(cluster.log(seat), i < 2 ? 2 : 4)),
+      () => cluster.members.every((member, i) => isLoaded(member.lastLog(), i < 2 ? 2 : 4)),
       "all have loaded it",
       SETTLING,
     );
@@ -116,26 +133,18 @@ async function rotate(cluster: SecretCluster, first: string): Promise<string> {
 
   const oldFile = cluster.path("old-secret");
   writeFileSync(oldFile, first, { mode: 0o600 });
-  const [m1, , m3] = cluster.seats;
-  const refused = await cluster.attempt(
-    "get",
-    "a",
-    "--endpoints",
-    m1.client,
-    "--secret-file",
-    oldFile,
-    "--command-timeout=300ms",
-  );
+  const [m1, , m3] = cluster.members;
+  const flags = ["--endpoints", m1.endpoint, "--secret-file", oldFile, "--command-timeout=300ms"];
+  const refused = await cluster.attempt("get", "a", ...flags);
   expectMatch("the old secret", refused.stderr, /^Error: /);
-  for (const { client } of [m1, m3]) {
+  for (const { url } of [m1, m3]) {
     const { stderr } = await execute("curl", [
-      ...["-sS", "--noproxy", "*", "--cacert", cluster.path("old", "ca.crt"), `https://${client}/version`],
+      ...["-sS", "--noproxy", "*", "--cacert", cluster.path("old", "ca.crt"), `${url}/version`],
       ...["--cert", cluster.path("old", "client.crt"), "--key", cluster.path("old", "client.key")],
     ]);
     expectMatch("the old certificate", stderr, /^curl: \((?:35|55|56|16)\)/);
   }
   // Its peers have not restarted since they had only the first secret.
-  await cluster.launch(m1, ["https"], ["--secret-file", cluster.secretFile]);
-  await cluster.ready(m1);
+  await m1.restart();
   return verdict;
 }

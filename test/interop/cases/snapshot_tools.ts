@@ -4,7 +4,7 @@ import { fromBinary } from "@bufbuild/protobuf";
 import { KeyValueSchema } from "../../../src/gen/mvccpb/kv_pb.ts";
 import { until } from "../../harness/until.ts";
 import { execute, executeOrThrow, type Execution } from "../../processes/execute.ts";
-import { Cluster } from "../cluster/cluster.ts";
+import { Cluster, named } from "../cluster/cluster.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
 import { Server, type ServerKind } from "../process.ts";
 import { programPath } from "../tools.ts";
@@ -241,8 +241,7 @@ async function keysOf({ endpoint }: Server): Promise<string> {
 
 /** Three members of etcd's on directories that we restored: they agree with one another. */
 async function compareClusters(context: Context, file: string): Promise<void> {
-  const cluster = new Cluster(context, { token: "restored" });
-  for (const name of ["a", "b", "c"]) cluster.place({ kind: "etcd", name });
+  const cluster = new Cluster(context, named("a", "b", "c"), { defaults: { kind: "etcd" }, token: "restored" });
   const flags = ["--initial-cluster", cluster.initialCluster, "--initial-cluster-token", "restored"];
   for (const { name, peerUrl, dataDirectory } of cluster.members) {
     const identity = ["--name", name, "--initial-advertise-peer-urls", peerUrl, ...flags];

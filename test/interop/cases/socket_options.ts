@@ -1,6 +1,6 @@
 import { deepStrictEqual, ok } from "node:assert/strict";
 import { join } from "node:path";
-import { clientTlsFlags, serverTlsFlags, writeCertificates } from "../../bench/certificates.ts";
+import { clientTlsFlags } from "../cluster/certificates.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import { Process } from "../../processes/process.ts";
 import { ROOT_USER } from "../../runner/mod.ts";
@@ -45,14 +45,12 @@ export const socketOptions: Case = {
   async run(context) {
     // One more difference: Go listens with Multipath TCP where the kernel has it. Such a socket hides most of its options.
     process.env.GODEBUG = "multipathtcp=0";
-    const { directory } = context;
-    await writeCertificates(directory);
-    const secure = {
-      securityDirectory: directory,
-      flags: [...serverTlsFlags(directory), ...serverTlsFlags(directory, "peer-")],
-    };
     for (const isTls of [false, true]) {
-      const { members: [etcd, subject] } = await Cluster.start(context, ["etcd", "subject"], isTls ? secure : {});
+      const { members: [etcd, subject] } = await Cluster.start(
+        context,
+        ["etcd", "subject"],
+        isTls ? { tls: "mutual" } : {},
+      );
       await executeOrThrow(programPath("etcdctl"), ["--endpoints", etcd.url, "put", "key", "value"]);
       const [expected, actual] = await Promise.all([
         survey(context, etcd, subject, isTls),
@@ -94,7 +92,11 @@ async function survey(
   };
   // The gateway passes TLS through. The gRPC proxy calls the member's cleartext port.
   for (
-    const [name, endpoint, clientFlags] of [["gateway", member.endpoint, tls], ["grpc-proxy", member.url, []]] as const
+    const [name, endpoint, clientFlags] of [["gateway", member.secureEndpoint, tls], [
+      "grpc-proxy",
+      member.url,
+      [],
+    ]] as const
   ) {
     const address = `127.0.0.1:${context.takePort()}`;
     const advertised = name === "grpc-proxy" ? [`--advertise-client-url=${address}`] : [];
@@ -105,7 +107,7 @@ async function survey(
     await launch(`${name}-watch`, watch).logs("PUT");
     note(name, proxy, address, endpoint);
   }
-  note("client", member, member.endpoint);
+  note("client", member, member.secureEndpoint);
   note("peer", member, member.peerUrl, peer.peerUrl);
   return roles;
 }

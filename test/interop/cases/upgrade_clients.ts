@@ -4,9 +4,8 @@ import { checkoutOf } from "../../compatibility/clients/releases.ts";
 import { delay, until } from "../../harness/until.ts";
 import { Process } from "../../processes/process.ts";
 import { bundle, type Transport, TRANSPORTS } from "../clients/bundle.ts";
-import { SETTLING } from "../cluster/cluster.ts";
+import { Cluster, SETTLING, THREE } from "../cluster/cluster.ts";
 import { RELEASE_0_6 } from "../cluster/releases.ts";
-import { SecretCluster } from "../cluster/secret_cluster.ts";
 import type { Case, Context } from "../context.ts";
 import { CLIENT_DIRECTORY } from "./node_client.ts";
 
@@ -22,16 +21,15 @@ export const upgradeClients: Case = {
   isTimed: true,
   needs: [RELEASE_0_6],
   async run(context) {
-    const cluster = new SecretCluster(context);
+    const cluster = new Cluster(context, THREE, {
+      defaults: { kind: "keelson-0.6" },
+      tls: "secret",
+      flags: ["--bcrypt-cost=4"],
+      users: { [LOGIN]: ["readwrite app/ --prefix"] },
+    });
     const subject = cluster.program, released = [RELEASE_0_6.path];
-    const flags = ["--secret-file", cluster.secretFile, "--bcrypt-cost=4"];
     cluster.program = released;
-    await cluster.setSecrets(await cluster.keelson("secret", "new"));
-    await cluster.found(cluster.seats, "https", flags);
-    await cluster.asRoot("role", "add", "app");
-    await cluster.asRoot("role", "grant-permission", "app", "readwrite", "app/", "--prefix");
-    await cluster.asRoot("user", "add", LOGIN);
-    await cluster.asRoot("user", "grant-role", "app", "app");
+    await cluster.start();
     await cluster.issue("app", "certificates");
     assert.match(await cluster.asRoot("auth", "status"), /Status: true/);
 
@@ -39,10 +37,10 @@ export const upgradeClients: Case = {
     await expectProgress(cluster, services, "before the upgrade");
     for (const [step, program] of Object.entries({ upgrade: subject, downgrade: released })) {
       cluster.program = program;
-      for (const seat of cluster.seats) {
-        await cluster.launch(seat, ["https"], flags);
-        await cluster.ready(seat);
-        await expectProgress(cluster, services, `after the ${step} of ${seat.name}`);
+      for (const member of cluster.members) {
+        member.kind = step === "upgrade" ? "subject" : "keelson-0.6";
+        await member.restart();
+        await expectProgress(cluster, services, `after the ${step} of ${member.name}`);
       }
       await delay(BEYOND_TTL_MS);
       await expectProgress(cluster, services, `a TTL after the ${step}`);
@@ -55,16 +53,16 @@ export const upgradeClients: Case = {
   },
 };
 
-async function startService(context: Context, cluster: SecretCluster, transport: Transport): Promise<Process> {
+async function startService(context: Context, cluster: Cluster, transport: Transport): Promise<Process> {
   const module = await bundle(checkoutOf("0.6.0"), transport, context.directory);
-  const urls = cluster.seats.map(({ client }) => `https://${client}`);
+  const urls = cluster.members.map(({ url }) => url);
   const command = ["node", join(CLIENT_DIRECTORY, "service.mjs"), module, transport, LOGIN, ...urls];
   const environment = { NODE_EXTRA_CA_CERTS: cluster.path("certificates", "ca.crt") };
   return context.adopt(new Process(cluster.path(`${transport}.log`)).launch(command, { environment }));
 }
 
 /** Waits until all members are healthy, and each service has then written, observed and watched new revisions. */
-async function expectProgress(cluster: SecretCluster, services: readonly Process[], phase: string): Promise<void> {
+async function expectProgress(cluster: Cluster, services: readonly Process[], phase: string): Promise<void> {
   await until(() => cluster.asRoot("endpoint", "health"), `health ${phase}`, SETTLING);
   const goal = JSON.parse(await cluster.asRoot("get", "app/", "-w", "json")).header.revision + PHASE_REVISION_COUNT;
   for (const service of services) {

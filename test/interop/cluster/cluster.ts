@@ -1,12 +1,20 @@
-/** The fixture for real members on loopback: a cluster of any mix of programs, and what an operator does to one. */
+/** The fixture for real members: a cluster of any mix of programs, and what an operator does to one. */
+import { existsSync, mkdirSync, mkdtempSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { until, type Waiting } from "../../harness/until.ts";
-import { initialCluster, ProcessCluster } from "../../processes/cluster.ts";
-import { executeOrThrow } from "../../processes/execute.ts";
+import { execute, executeOrThrow, type Execution } from "../../processes/execute.ts";
 import { gateway } from "../../processes/gateway.ts";
+import { Process } from "../../processes/process.ts";
+import type { PlainProxy } from "../reverse_proxies.ts";
 import { programPath } from "../tools.ts";
+import { serverTlsFlags, writeCertificates } from "./certificates.ts";
 import type { Host } from "./host.ts";
-import { type Kind, Member, type MemberPlan } from "./member.ts";
+import { type Bootstrap, type Kind, Member, type MemberPlan } from "./member.ts";
 
+const LEADER_TIMEOUT_MS = 30_000;
+const LEADER_POLL_MS = 20;
+/** A member that is paused or cut off must not delay the search for the leader. */
+const PROBE_TIMEOUT_MS = 1000;
 const WAIT_MS = 90_000;
 /** For a cluster that is changing: its members may fail requests meanwhile. */
 export const SETTLING: Waiting = { timeoutMs: WAIT_MS, pollMs: 50, retriesErrors: true };
@@ -15,6 +23,23 @@ export const SETTLING: Waiting = { timeoutMs: WAIT_MS, pollMs: 50, retriesErrors
 export const STEADY: readonly string[] = ["--election-timeout", "3000"];
 /** Without the check that refuses changes of the membership for 5 s after a member was away. */
 export const HASTY = "--strict-reconfig-check=false";
+/** For commands on a busy machine. */
+export const PATIENT: readonly string[] = ["--command-timeout=30s", "--dial-timeout=30s"];
+/** The plans of three members of the server under test. */
+export const THREE: readonly MemberPlan[] = named("m0", "m1", "m2");
+
+export interface Status {
+  readonly header: { readonly cluster_id: string; readonly member_id: string; readonly revision?: string };
+  readonly leader?: string;
+  readonly raftIndex?: string;
+  readonly raftAppliedIndex?: string;
+  readonly raftTerm?: string;
+  readonly isLearner?: boolean;
+  readonly version?: string;
+  readonly storageVersion?: string;
+  readonly dbSize?: string;
+  readonly errors?: string[];
+}
 
 export interface MemberInfo {
   readonly ID: string;
@@ -25,85 +50,143 @@ export interface MemberInfo {
 }
 
 export interface ClusterOptions {
-  /** Of every member. */
+  /** The flags of every member. */
   readonly flags?: readonly string[];
-  readonly token?: string;
+  /** What applies to a member unless its own plan differs. */
+  readonly defaults?: MemberPlan;
+  /** Default: "static". */
+  readonly bootstrap?: Bootstrap;
+  /**
+   * - "secret": both ports speak only TLS, from a new secret, and authentication is enabled.
+   * - "mutual": peers use mTLS, and so do clients at a second port. The certificates are those of `writeCertificates`.
+   * - "by flags": like "mutual", but the test writes the certificates and passes their flags.
+   *
+   * Default: cleartext.
+   */
+  readonly tls?: "secret" | "mutual" | "by flags";
+  /** The arguments of `addUser`, such as `{ "app:word": ["read --prefix app/"] }`. It needs a secret. */
+  readonly users?: Readonly<Record<string, readonly string[]>>;
   /** The members reach each other by Unix sockets. */
   readonly hasUnixSockets?: boolean;
-  /** Where clients find ca.crt, client.crt and client.key. Members and clients then speak TLS, as the flags say. */
-  readonly securityDirectory?: string;
+  /** The value of `--initial-cluster-token`. */
+  readonly token?: string;
+  /** The members' files begin with this, so that clusters of one host can have members with equal names. */
+  readonly filePrefix?: string;
 }
 
-export class Cluster extends ProcessCluster<Member> {
+export class Cluster {
+  readonly members: Member[] = [];
+  readonly directory: string;
+  /** It lies in a folder that is replaced through a symbolic link, as Kubernetes replaces a mounted Secret. */
+  readonly secretFile: string;
+  /** The flags of every member from its next launch on. */
+  flags: readonly string[];
+  /** The program that runs an operator's commands. At first it is the server under test. */
+  program: readonly string[];
+  /** It is sent with this object's requests to the JSON gateway, once authentication is enabled. */
+  token: string | undefined;
+  /** The NAME:PASSWORD that `etcdctl` uses. */
+  login: string | undefined;
   readonly #host: Host;
-  readonly #token: string;
-  readonly #flags: readonly string[];
-  readonly #hasUnixSockets: boolean;
-  readonly #securityDirectory: string | undefined;
+  readonly #subject: readonly string[];
+  readonly #options: ClusterOptions;
 
-  constructor(host: Host, options: ClusterOptions = {}) {
-    super();
+  /** Places a member for each plan or kind. None is launched yet. */
+  constructor(host: Host, plans: readonly (Kind | MemberPlan)[] = [], options: ClusterOptions = {}) {
+    const { subject } = host.settings;
     this.#host = host;
-    this.#token = options.token ?? `interop-${host.settings.port}`;
-    this.#flags = options.flags ?? [];
-    this.#hasUnixSockets = options.hasUnixSockets ?? false;
-    this.#securityDirectory = options.securityDirectory;
+    this.#options = options;
+    this.#subject = this.program = typeof subject === "string" ? subject.split(/\s+/) : subject;
+    this.directory = host.directory;
+    this.secretFile = this.path("mounted", "secret");
+    this.flags = options.flags ?? [];
+    for (const plan of plans) this.place(plan);
   }
 
-  /** Starts a new cluster, with a member for each plan or kind, and waits until all of them serve. */
-  static async start(
-    host: Host,
-    plans: readonly (Kind | MemberPlan)[],
-    options: ClusterOptions = {},
-  ): Promise<Cluster> {
-    const cluster = new Cluster(host, options);
-    for (const plan of plans) cluster.place(plan);
+  /** Starts a new cluster, and waits until all of its members serve. */
+  static async start(host: Host, plans: readonly (Kind | MemberPlan)[], options?: ClusterOptions): Promise<Cluster> {
+    const cluster = new Cluster(host, plans, options);
     await cluster.start();
     return cluster;
   }
 
-  override async start(): Promise<void> {
-    for (const member of this.members) this.launch(member, "new");
-    for (const member of this.members) await member.ready();
+  async start(): Promise<void> {
+    const { tls, users = {} } = this.#options;
+    if (tls === "mutual") await writeCertificates(this.directory);
+    if (tls === "secret" && !existsSync(this.secretFile)) await this.createSecret();
+    await Promise.all(this.members.map((member) => member.start()));
+    for (const [login, permissions] of Object.entries(users)) await this.addUser(login, permissions);
   }
 
-  /** What the clients written in Go have to know of its TLS. */
+  async stop(signal: "SIGTERM" | "SIGKILL" = "SIGKILL"): Promise<void> {
+    await Promise.all(this.members.map((member) => member.stop(signal)));
+  }
+
+  /** Each is host:port, with TLS if the member has it. */
+  get endpoints(): string[] {
+    return this.members.map((member) => member.secureEndpoint);
+  }
+
+  /** What the clients written in Go have to know of its TLS: the directory of ca.crt, client.crt and client.key. */
   get clientEnvironment(): Record<string, string> {
-    return this.#securityDirectory === undefined ? {} : { TRAFFIC_TLS: this.#securityDirectory };
+    return this.#options.tls === undefined ? {} : { TRAFFIC_TLS: this.directory };
   }
 
   get initialCluster(): string {
     return initialCluster(this.members);
   }
 
-  /** Makes room for another member, which is not started. */
-  place(plan: Kind | MemberPlan): Member {
-    const { kind = "subject", name, ...own }: MemberPlan = typeof plan === "string" ? { kind: plan } : plan;
-    const { subject } = this.#host.settings;
-    const member = this.#host.adopt(
-      new Member({
-        ...own,
-        name: name ?? `m${this.#host.takePort()}`,
-        directory: this.#host.directory,
-        clientPort: this.#host.takePort(),
-        peerPort: this.#host.takePort(),
-        ...(this.#securityDirectory !== undefined && { securePort: this.#host.takePort() }),
-        subject: typeof subject === "string" ? subject.split(/\s+/) : subject,
-        hasUnixSocket: this.#hasUnixSockets,
-      }, kind),
-    );
-    this.members.push(member);
+  path(...names: string[]): string {
+    return join(this.directory, ...names);
+  }
+
+  logTail(): string {
+    return this.members.map((member) => member.logTail()).join("");
+  }
+
+  /** Gives another member its name, ports and directory, without starting it. */
+  place(given: Kind | MemberPlan): Member {
+    const plan = { ...this.#options.defaults, ...typeof given === "string" ? { kind: given } : given };
+    const { tls, bootstrap = "static", hasUnixSockets, filePrefix = "" } = this.#options;
+    const address = () => `127.0.0.1:${this.#host.takePort()}`;
+    const name = plan.name ?? `m${this.#host.takePort()}`;
+    // A self-managing member serves clients at the port below its peer port, so the client port is taken first.
+    const { endpoint = address(), peerAddress = address() } = plan;
+    const member: Member = new Member({
+      dataDirectory: this.path(filePrefix + name),
+      ...plan,
+      name,
+      endpoint,
+      peerAddress,
+      secureEndpoint: tls === "mutual" || tls === "by flags" ? address() : undefined,
+      logPath: this.path(`${filePrefix}${name}.log`),
+      socketDirectory: hasUnixSockets ? this.directory : undefined,
+      subject: this.#subject,
+      bootstrap,
+      scheme: tls === "secret" ? "https" : "http",
+      clusterFlags: () => [...this.#bootstrapFlags(member), ...this.#tlsFlags(), ...this.flags],
+    });
+    this.members.push(this.#host.adopt(member));
     return member;
   }
 
   launch(member: Member, state: "new" | "existing", flags: readonly string[] = []): void {
-    this.#spawn(member, this.initialCluster, state, flags);
+    member.spawn("--initial-cluster-state", state, ...flags);
   }
 
   /** Starts it, as whatever kind it now is, and waits until it serves. */
   async restart(member: Member, state: "new" | "existing" = "new"): Promise<void> {
     this.launch(member, state);
     await member.ready();
+  }
+
+  status(member: Member, timeoutMs?: number): Promise<Status> {
+    return gateway<Status>(member.url, "maintenance/status", {}, this.token, timeoutMs);
+  }
+
+  /** Waits until a member reports that it leads. If several do, returns the one with the highest term. */
+  leader(timeoutMs: number = LEADER_TIMEOUT_MS): Promise<Member> {
+    return until(() => this.#findLeader(), "a leader", { timeoutMs, pollMs: LEADER_POLL_MS });
   }
 
   /** Until the member, a learner perhaps, has a leader and has applied all that the leader has. */
@@ -163,7 +246,7 @@ export class Cluster extends ProcessCluster<Member> {
   /** Starts a member of the server under test that adds itself to the cluster, which gets to know it only then. */
   join(member: Member): void {
     const others = this.members.filter((other) => other !== member && other.isRunning);
-    this.#spawn(member, "", "new", ["--join", others.map(({ endpoint }) => endpoint).join(",")]);
+    member.spawn("--initial-cluster", "", "--join", others.map(({ secureEndpoint }) => secureEndpoint).join());
   }
 
   /** Takes the member out of the cluster for ever, and waits until its process has ended by itself. */
@@ -184,7 +267,7 @@ export class Cluster extends ProcessCluster<Member> {
 
   /** Throws unless all have the same hash at one revision and the same members. Returns what they agree upon. */
   async compare(members: readonly Member[] = this.members): Promise<string> {
-    const endpoints = members.map((member) => member.endpoint).join(",");
+    const endpoints = members.map((member) => member.secureEndpoint).join(",");
     const { stdout } = await executeOrThrow(programPath("traffic"), ["compare", "--endpoints", endpoints], {
       environment: this.clientEnvironment,
     }).catch(
@@ -195,8 +278,108 @@ export class Cluster extends ProcessCluster<Member> {
     return stdout.trim();
   }
 
-  #spawn(member: Member, members: string, state: "new" | "existing", flags: readonly string[]): void {
-    const identity = ["--initial-cluster", members, "--initial-cluster-state", state];
-    member.spawn(...identity, "--initial-cluster-token", this.#token, ...this.#flags, ...flags);
+  /** Runs a command of `program`, and returns its output. Throws if it fails. */
+  async keelson(...args: string[]): Promise<string> {
+    const [program, ...words] = this.program;
+    return (await executeOrThrow(program, [...words, ...args])).stdout;
   }
+
+  /** Like `keelson`, for a command that may fail. */
+  attempt(...args: string[]): Promise<Execution> {
+    const [program, ...words] = this.program;
+    return execute(program, [...words, ...args]);
+  }
+
+  /** Like `keelson`, at all members and with the secret. */
+  asRoot(...args: string[]): Promise<string> {
+    return this.keelson(...args, "--endpoints", this.endpoints.join(), "--secret-file", this.secretFile, ...PATIENT);
+  }
+
+  /** Runs etcdctl at the cleartext ports of all members, and returns its output. Throws if it fails. */
+  async etcdctl(...args: string[]): Promise<string> {
+    const endpoints = this.members.map(({ endpoint }) => endpoint).join();
+    const user = this.login === undefined ? [] : ["--user", this.login];
+    const flags = ["--endpoints", endpoints, "--command-timeout=30s", ...user];
+    return (await executeOrThrow(programPath("etcdctl"), [...flags, ...args])).stdout;
+  }
+
+  /** Adds the user of NAME:PASSWORD, with a role of that name. Each permission is the end of a `grant-permission`. */
+  async addUser(login: string, permissions: readonly string[]): Promise<void> {
+    const [name] = login.split(":");
+    await this.asRoot("role", "add", name);
+    for (const words of permissions) await this.asRoot("role", "grant-permission", name, ...words.split(" "));
+    await this.asRoot("user", "add", login);
+    await this.asRoot("user", "grant-role", name, name);
+  }
+
+  async createSecret(): Promise<void> {
+    await this.setSecrets(await this.keelson("secret", "new"));
+  }
+
+  setSecrets(...secrets: string[]): Promise<void> {
+    const write = (path: string) => writeFileSync(join(path, "secret"), secrets.join(""), { mode: 0o600 });
+    return this.replaceFolder("mounted", write);
+  }
+
+  /** Replaces `folder` with ca.crt, USER.crt and USER.key from the current secrets. */
+  issue(user: string, folder: string): Promise<void> {
+    const flags = ["--secret-file", this.secretFile, "--out"];
+    return this.replaceFolder(folder, (path) => this.keelson("cert", "issue", user, ...flags, path));
+  }
+
+  /** Makes `folder` a link to a new folder, once `fill` has filled that. */
+  async replaceFolder(folder: string, fill: (path: string) => unknown): Promise<void> {
+    const version = this.path(`${folder}.${crypto.randomUUID()}`);
+    mkdirSync(version);
+    await fill(version);
+    symlinkSync(version, `${version}.link`);
+    renameSync(`${version}.link`, this.path(folder));
+  }
+
+  /** Starts a load balancer in front of the members. The host ends it. */
+  async startBalancer(
+    { program, configure }: PlainProxy,
+  ): Promise<{ readonly endpoint: string; readonly process: Process }> {
+    const port = this.#host.takePort(), directory = mkdtempSync(this.path("balancer-"));
+    await program.provide();
+    const args = configure(directory, port, this.endpoints);
+    const process = this.#host.adopt(new Process(`${directory}.log`));
+    await process.launch([program.path, ...args], { directory: this.directory }).listensAt(port);
+    return { endpoint: `127.0.0.1:${port}`, process };
+  }
+
+  #bootstrapFlags({ bootstrap, peerAddress }: Member): string[] {
+    if (bootstrap === "by flags") return [];
+    if (bootstrap === "self-managed") {
+      const peers = this.members.map((member) => member.peerAddress);
+      return ["--cluster-peers", peers.join(), ...peers.length > 1 ? ["--cluster-address", peerAddress] : []];
+    }
+    const { token = `interop-${this.#host.settings.port}` } = this.#options;
+    return ["--initial-cluster", this.initialCluster, "--initial-cluster-token", token];
+  }
+
+  #tlsFlags(): string[] {
+    const { tls } = this.#options;
+    if (tls === "secret") return ["--secret-file", this.secretFile];
+    return tls === "mutual" ? [...serverTlsFlags(this.directory), ...serverTlsFlags(this.directory, "peer-")] : [];
+  }
+
+  async #findLeader(): Promise<Member | undefined> {
+    const running = this.members.filter((member) => member.isRunning);
+    const terms = await Promise.all(running.map(async (member) => {
+      const status = await this.status(member, PROBE_TIMEOUT_MS).catch(() => undefined);
+      return status !== undefined && status.leader === status.header.member_id ? Number(status.raftTerm) : 0;
+    }));
+    return running[terms.indexOf(Math.max(1, ...terms))];
+  }
+}
+
+/** The value of `--initial-cluster`. */
+export function initialCluster(members: readonly { readonly name: string; readonly peerUrl: string }[]): string {
+  return members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
+}
+
+/** The plans of members of the server under test with these names. */
+export function named(...names: string[]): MemberPlan[] {
+  return names.map((name) => ({ name }));
 }

@@ -8,24 +8,30 @@ import type { Context, Running } from "../context.ts";
 /** Each member takes two or three. */
 const PORT_COUNT = 48;
 
-/** The context of an interop case is a host. */
+/** The context of an interop or robustness case is a host. */
 export interface Host extends Pick<Context, "directory" | "takePort" | "adopt"> {
   /** The command under test, as a line or as its words, and the first port. */
   readonly settings: { readonly subject: string | readonly string[]; readonly port: number };
 }
 
-/** The host of a test that the runner does not start. */
+/** The host of a test that has no such context. */
 export class TemporaryHost implements Host {
-  readonly directory = mkdtempSync(join(tmpdir(), "keelson-cluster-"));
+  readonly directory: string;
   readonly settings: Host["settings"];
   readonly #ports: number[];
   readonly #running: Running[] = [];
 
   static async create(subject: readonly string[]): Promise<TemporaryHost> {
-    return new TemporaryHost(subject, await freePorts(PORT_COUNT));
+    return new TemporaryHost(mkdtempSync(join(tmpdir(), "keelson-cluster-")), subject, await freePorts(PORT_COUNT));
   }
 
-  private constructor(subject: readonly string[], ports: number[]) {
+  /** For a caller that owns an existing directory, and the ports from `firstPort` on. */
+  static at(directory: string, subject: readonly string[], firstPort: number): TemporaryHost {
+    return new TemporaryHost(directory, subject, Array.from({ length: PORT_COUNT }, (_, i) => firstPort + i));
+  }
+
+  private constructor(directory: string, subject: readonly string[], ports: number[]) {
+    this.directory = directory;
     this.settings = { subject, port: ports[0] };
     this.#ports = ports;
   }

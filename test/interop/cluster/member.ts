@@ -1,81 +1,131 @@
 /** One member's place in a cluster: its name, ports and directory. The program behind it can change between launches. */
-import { join } from "node:path";
+import { execute, type Execution } from "../../processes/execute.ts";
 import { MemberProcess } from "../../processes/member.ts";
 import type { End } from "../../processes/process.ts";
 import { etcdCommand } from "../process.ts";
 import { programPath } from "../tools.ts";
-import { RELEASE_0_6 } from "./releases.ts";
+import { RELEASES } from "./releases.ts";
 
-/** Which program a member is: etcd 3.7.5, the newest etcd 3.6, Keelson 0.6.0, or the server under test. */
-export type Kind = "etcd" | "etcd-3.6" | "keelson-0.6" | "subject";
+/** Which program a member is: etcd 3.7.5, the newest etcd 3.6, a release of Keelson, or the server under test. */
+export type Kind = "etcd" | "etcd-3.6" | keyof typeof RELEASES | "subject";
+
+/**
+ * How a member finds its peers: by `--initial-cluster`, by `--cluster-peers`, or by flags of the test, such as `--join`.
+ * A self-managed member gets no URLs, because it derives them from its address.
+ */
+export type Bootstrap = "static" | "self-managed" | "by flags";
+
+type Scheme = "http" | "https";
 
 const STOP_TIMEOUT_MS = 20_000;
 const READY_TIMEOUT_MS = 90_000;
+const PAGE_TIMEOUT_MS = 2000;
 
 /** What one member has that the others of its cluster need not have. */
 export interface MemberPlan {
   /** Default: the server under test. */
   readonly kind?: Kind;
+  /** It runs instead of the program of that kind. */
+  readonly command?: readonly string[];
+  /** It runs before the member's command, in the same process. */
+  readonly wrapper?: readonly string[];
   /** Default: one that no other member of its host has. */
   readonly name?: string;
-  /** For each of its launches. */
+  /** Default: one in the host's directory. */
+  readonly dataDirectory?: string;
+  /** For each of its launches. They override the flags of the cluster. */
   readonly flags?: readonly string[];
+  /** The host:port for clients, and for peers. Default: a new loopback port. */
+  readonly endpoint?: string;
+  readonly peerAddress?: string;
+  /** Where it listens for peers, if a proxy is at `peerAddress`. */
+  readonly listenPeerAddress?: string;
   /** It serves these too, but does not advertise them. */
   readonly moreClientUrls?: readonly string[];
+  readonly readyTimeoutMs?: number;
 }
 
-export interface Place extends Omit<MemberPlan, "kind"> {
+/** A plan, as its cluster has completed it. */
+interface Place extends MemberPlan {
   readonly name: string;
-  readonly directory: string;
-  readonly clientPort: number;
-  readonly peerPort: number;
-  /** Where clients are served over TLS; members then speak it with one another too. Default: cleartext only. */
-  readonly securePort?: number;
+  readonly dataDirectory: string;
+  readonly logPath: string;
+  readonly endpoint: string;
+  readonly peerAddress: string;
+  /** A second client port, with TLS. Peers then use TLS too. */
+  readonly secureEndpoint: string | undefined;
+  /** Peers reach it by a Unix socket in this directory, where its process then runs. */
+  readonly socketDirectory: string | undefined;
   /** The command of the server under test. */
   readonly subject: readonly string[];
-  /** Other members reach it by a socket in `directory`, where its process then runs. */
-  readonly hasUnixSocket?: boolean;
+  readonly bootstrap: Bootstrap;
+  readonly scheme: Scheme;
+  clusterFlags(): string[];
 }
 
+/** A change of `kind`, `bootstrap` or `schemes` takes effect at the next launch. */
 export class Member extends MemberProcess {
   kind: Kind;
+  bootstrap: Bootstrap;
+  /** It serves all of these on each of its two ports, and advertises the first to its peers. */
+  schemes: readonly Scheme[];
   readonly #place: Place;
 
-  constructor(place: Place, kind: Kind) {
-    const { name, directory, clientPort, peerPort, securePort, hasUnixSocket, moreClientUrls = [], flags = [] } = place;
-    const urls = [`http://127.0.0.1:${clientPort}`];
-    if (securePort !== undefined) urls.push(`https://127.0.0.1:${securePort}`);
-    const peerScheme = securePort === undefined ? "http" : "https";
-    super({
-      command: place.subject,
-      name,
-      dataDirectory: join(directory, name),
-      port: clientPort,
-      // etcd takes no other form: what looks like host and port is the name of a file where it runs.
-      peerUrl: hasUnixSocket ? `unix://${name}:1` : `${peerScheme}://127.0.0.1:${peerPort}`,
-      directory: hasUnixSocket ? directory : undefined,
-      readyTimeoutMs: READY_TIMEOUT_MS,
-      flags: [
-        ...["--logger", "zap"],
-        ...["--listen-client-urls", [...urls, ...moreClientUrls].join(), "--advertise-client-urls", urls.join()],
-        ...flags,
-      ],
-    });
-    this.kind = kind;
+  constructor(place: Place) {
+    const port = Number(place.endpoint.split(":").at(-1));
+    super({ readyTimeoutMs: READY_TIMEOUT_MS, ...place, command: place.subject, port });
+    this.kind = place.kind ?? "subject";
+    this.bootstrap = place.bootstrap;
+    this.schemes = [place.scheme];
     this.#place = place;
   }
 
-  /** For the clients of a test: the port with TLS, if there is one. */
   override get endpoint(): string {
-    return `127.0.0.1:${this.#place.securePort ?? this.port}`;
+    return this.#place.endpoint;
+  }
+
+  override get url(): string {
+    return `${this.schemes[0]}://${this.endpoint}`;
+  }
+
+  /** The second client port, which has TLS. Without one, this is `endpoint`. */
+  get secureEndpoint(): string {
+    return this.#place.secureEndpoint ?? this.endpoint;
+  }
+
+  get secureUrl(): string {
+    return `https://${this.secureEndpoint}`;
+  }
+
+  get peerAddress(): string {
+    return this.#place.peerAddress;
+  }
+
+  override get peerUrl(): string {
+    return this.#peerUrls(this.peerAddress)[0];
   }
 
   override toString(): string {
-    return `${this.name} (${this.kind}, ${this.endpoint})`;
+    return `${this.name} (${this.kind}, ${this.secureEndpoint})`;
+  }
+
+  override spawn(...flags: string[]): void {
+    const { wrapper = [], command = this.#program(), flags: own = [], clusterFlags, socketDirectory } = this.#place;
+    this.launch([
+      ...[...wrapper, ...command, "--name", this.name, "--data-dir", this.dataDirectory],
+      ...this.bootstrap === "self-managed" ? [] : this.#urlFlags(),
+      ...[...clusterFlags(), ...own, ...flags],
+    ], { directory: socketDirectory });
+  }
+
+  /** A member with TLS on its only client port is ready when its log says so, because a read would need credentials. */
+  override ready(): Promise<void> {
+    if (!this.schemes.includes("https")) return super.ready();
+    return this.logs("now serving peer/client/metrics", { timeoutMs: READY_TIMEOUT_MS });
   }
 
   /** Throws if it ignores SIGTERM. */
-  override async stop(signal: NodeJS.Signals): Promise<End> {
+  override async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<End> {
     if (!this.isRunning) return await this.end;
     const end = await super.stop(signal, STOP_TIMEOUT_MS);
     if (signal === "SIGTERM" && end.signal === "SIGKILL") {
@@ -84,9 +134,37 @@ export class Member extends MemberProcess {
     return end;
   }
 
-  protected override program(): readonly string[] {
-    if (this.kind === "subject") return super.program();
-    if (this.kind === "keelson-0.6") return [RELEASE_0_6.path];
-    return [this.kind === "etcd" ? etcdCommand() : programPath(this.kind)];
+  etcdctl(...words: string[]): Promise<Execution> {
+    return execute(programPath("etcdctl"), ["--endpoints", this.endpoint, ...words]);
+  }
+
+  /** The body of a GET request. It is empty if the member does not respond soon. */
+  page(path: string): Promise<string> {
+    return fetch(this.url + path, { signal: AbortSignal.timeout(PAGE_TIMEOUT_MS) })
+      .then((response) => response.text(), () => "");
+  }
+
+  #program(): readonly string[] {
+    if (this.kind === "subject") return this.#place.subject;
+    if (this.kind === "etcd") return [etcdCommand()];
+    return [this.kind === "etcd-3.6" ? programPath(this.kind) : RELEASES[this.kind].path];
+  }
+
+  #urlFlags(): string[] {
+    const { secureEndpoint, moreClientUrls = [], listenPeerAddress = this.peerAddress } = this.#place;
+    const urls = this.schemes.map((scheme) => `${scheme}://${this.endpoint}`);
+    if (secureEndpoint !== undefined) urls.push(this.secureUrl);
+    return [
+      ...["--listen-client-urls", [...urls, ...moreClientUrls].join(), "--advertise-client-urls", urls.join()],
+      ...["--listen-peer-urls", this.#peerUrls(listenPeerAddress).join()],
+      ...["--initial-advertise-peer-urls", this.peerUrl],
+    ];
+  }
+
+  #peerUrls(address: string): string[] {
+    // etcd takes no other form: what looks like host and port is the name of a file where it runs.
+    if (this.#place.socketDirectory !== undefined) return [`unix://${this.name}:1`];
+    const schemes = this.#place.secureEndpoint === undefined ? this.schemes : ["https"];
+    return schemes.map((scheme) => `${scheme}://${address}`);
   }
 }

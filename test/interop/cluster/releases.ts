@@ -10,6 +10,16 @@ export const RELEASE_0_4: InstalledProgram = releaseAt("25816405");
 export const RELEASE_0_5: InstalledProgram = releaseAt("efcd7e03");
 export const RELEASE_0_6: InstalledProgram = releaseAt("73b53e55");
 
+/** The releases by the kinds of their members. */
+export const RELEASES = {
+  "keelson-0.1": RELEASE_0_1,
+  "keelson-0.2": RELEASE_0_2,
+  "keelson-0.3": RELEASE_0_3,
+  "keelson-0.4": RELEASE_0_4,
+  "keelson-0.5": RELEASE_0_5,
+  "keelson-0.6": RELEASE_0_6,
+} as const;
+
 function releaseAt(commit: string): InstalledProgram {
   return {
     provide: () => void builtCheckoutOf(commit),

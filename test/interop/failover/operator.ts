@@ -3,10 +3,10 @@ import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { Permission_Type } from "../../../src/gen/authpb/auth_pb.ts";
 import { until } from "../../harness/until.ts";
 import { bytes } from "../../processes/client.ts";
-import type { ProcessCluster } from "../../processes/cluster.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import { gateway } from "../../processes/gateway.ts";
-import type { MemberProcess } from "../../processes/member.ts";
+import type { Cluster } from "../cluster/cluster.ts";
+import type { Member } from "../cluster/member.ts";
 import { programPath } from "../tools.ts";
 import { jsonGateway } from "./callers.ts";
 
@@ -14,7 +14,7 @@ export const ROOT = { name: "root", password: "secret" };
 /** It may read and write every key. */
 export const APPLICATION = { name: "application", password: "secret" };
 
-export async function enableAuth({ url }: MemberProcess): Promise<void> {
+export async function enableAuth({ url }: Member): Promise<void> {
   const { call } = jsonGateway({ url }), { name } = APPLICATION;
   const perm = { key: bytes("\0"), rangeEnd: bytes("\0"), permType: Permission_Type.READWRITE };
   await call(Auth.method.roleAdd, { name });
@@ -26,15 +26,12 @@ export async function enableAuth({ url }: MemberProcess): Promise<void> {
   await call(Auth.method.authEnable, {});
 }
 
-export async function logIn({ url }: MemberProcess, user: typeof ROOT): Promise<string> {
+export async function logIn({ url }: Member, user: typeof ROOT): Promise<string> {
   return (await jsonGateway({ url }).call(Auth.method.authenticate, user)).token;
 }
 
 /** Waits until another member than `former` leads. It does not ask `former`, which may be frozen. */
-export function successorOf<Member extends MemberProcess>(
-  cluster: ProcessCluster<Member>,
-  former: Member,
-): Promise<Member> {
+export function successorOf(cluster: Cluster, former: Member): Promise<Member> {
   const others = cluster.members.filter((member) => member !== former && member.isRunning);
   const find = async () => {
     const statuses = await Promise.all(others.map((member) => cluster.status(member)));
@@ -43,7 +40,7 @@ export function successorOf<Member extends MemberProcess>(
   return until(find, `a successor of ${former}`, { retriesErrors: true });
 }
 
-export async function whileFrozen<T>(member: MemberProcess, work: () => Promise<T>): Promise<T> {
+export async function whileFrozen<T>(member: Member, work: () => Promise<T>): Promise<T> {
   member.signal("SIGSTOP");
   try {
     return await work();
@@ -53,10 +50,7 @@ export async function whileFrozen<T>(member: MemberProcess, work: () => Promise<
 }
 
 /** Transfers the leadership to the next member of the list, and returns that member. */
-export async function moveOn<Member extends MemberProcess>(
-  cluster: ProcessCluster<Member>,
-  leader: Member,
-): Promise<Member> {
+export async function moveOn(cluster: Cluster, leader: Member): Promise<Member> {
   const { members, token } = cluster, next = members[(members.indexOf(leader) + 1) % members.length];
   const targetID = (await cluster.status(next)).header.member_id;
   await gateway(leader.url, "maintenance/transfer-leadership", { targetID }, token);
@@ -67,7 +61,7 @@ export async function moveOn<Member extends MemberProcess>(
  * Stops the member, and throws if its log has a request twice. This also finds a repeated write that has changed nothing, such
  * as a second delete. The member must never have installed a snapshot.
  */
-export async function expectNoRepeatedEntry(member: MemberProcess): Promise<void> {
+export async function expectNoRepeatedEntry(member: Member): Promise<void> {
   await member.stop("SIGKILL");
   await executeOrThrow(programPath("waldump"), ["-unique", member.dataDirectory]);
 }

@@ -1,9 +1,7 @@
 /** A frozen file system blocks every thread that writes to it, so this also shows that the main thread never does. */
-import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { until, within } from "../../harness/until.ts";
 import { onPath, ROOT_USER } from "../../runner/mod.ts";
-import { Cluster, CLUSTER_SIZE, statusOf, withClient } from "../cluster/cluster.ts";
-import { LocalNetwork } from "../cluster/local_network.ts";
+import { placeThree, works } from "../cluster/cluster.ts";
 import { compareHashes } from "../cluster/steady_load.ts";
 import { type Case, check } from "../context.ts";
 import { SmallDisk } from "../small_disk.ts";
@@ -20,22 +18,12 @@ export const clusterDisks: Case = {
   needs: [ROOT_USER, onPath("mkfs.ext4"), onPath("fsfreeze")],
   async run(context) {
     const disk = await SmallDisk.mount(context, "disk", DISK_SIZE, "mkfs.ext4");
-    const cluster = new Cluster(context, new LocalNetwork(context, CLUSTER_SIZE), {
-      placeOf: (member) =>
-        member === VICTIM ? { dataDirectory: `${disk.path}/data`, wrapper: disk.wrapper } : undefined,
+    const cluster = placeThree(context, {
+      plans: { [VICTIM]: { dataDirectory: `${disk.path}/data`, wrapper: disk.wrapper } },
     });
     await cluster.start();
     const victim = cluster.members[VICTIM]!;
-    await until(
-      async () => {
-        const leader = await cluster.leader(), targetID = (await statusOf(victim))?.header?.memberId;
-        if (leader === victim) return true;
-        await withClient(leader, (client) => client.call(Maintenance.method.moveLeader, { targetID }));
-        return false;
-      },
-      "the member on that disk leads",
-      { retriesErrors: true },
-    );
+    await cluster.moveLeader(victim);
 
     const watch = await fetch(`${victim.url}/keelson.v1.Watch/Watch`, {
       method: "POST",
@@ -44,15 +32,17 @@ export const clusterDisks: Case = {
     });
     const tookMs = await disk.frozen(async () => {
       const beganMs = performance.now();
-      await cluster.works(OTHERS);
+      await works(cluster, OTHERS);
       const tookMs = performance.now() - beganMs;
       await victim.logs("the disk is stalled");
-      await until(() => statusOf(victim), "the member on the frozen disk responds");
+      await until(() => cluster.status(victim, 1000), "the member on the frozen disk responds", {
+        retriesErrors: true,
+      });
       const end = await within(60_000, watch.text());
       check(end.includes("disk is stalled"), `a Connect watch ended with ${end}`);
       return tookMs;
     });
-    await cluster.works();
+    await works(cluster);
     await compareHashes(cluster.members);
     return `the others accepted puts after ${tookMs.toFixed(0)} ms`;
   },

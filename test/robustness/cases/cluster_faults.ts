@@ -4,7 +4,8 @@
  */
 import { goProgram } from "../../interop/tools.ts";
 import { type Case, type Context } from "../context.ts";
-import { Cluster, CLUSTER_SIZE } from "../cluster/cluster.ts";
+import type { Cluster } from "../../interop/cluster/cluster.ts";
+import { CLUSTER_SIZE, placeThree } from "../cluster/cluster.ts";
 import { FAULTS, Scene, shuffled } from "../cluster/faults.ts";
 import { History, type Verdict } from "../cluster/history.ts";
 import type { FaultyNetwork } from "../cluster/network.ts";
@@ -38,7 +39,7 @@ async function inRounds(context: Context): Promise<string> {
   };
   let longestMs = 0, longestDuring = "";
   for (let round = 1; round <= rounds; round++) {
-    cluster = new Cluster(context, network, { name: `round-${round}` });
+    cluster = placeThree(context, { plans: network.plans, token: `round-${round}`, filePrefix: `round-${round}-` });
     try {
       await cluster.start();
       const verdict = await judged(context, cluster, network);
@@ -58,7 +59,7 @@ async function inRounds(context: Context): Promise<string> {
     } catch (error) {
       throw new Error(`round ${round}, seed ${context.settings.seed}: ${(error as Error).message}`);
     }
-    await cluster.kill(...cluster.members.keys());
+    await cluster.stop();
   }
   return `${total.faults} faults; ${total.operations} operations, ${total.acknowledged} acknowledged, ` +
     `${total.inDoubt} in doubt of which ${total.adopted} took place, linearizable; ${total.reads} serializable reads, ` +

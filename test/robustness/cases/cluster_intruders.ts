@@ -5,9 +5,9 @@
 import { delay } from "../../harness/until.ts";
 import { bytes, text } from "../../processes/client.ts";
 import { type Case, check, type Context, megabytes, type Random } from "../context.ts";
-import { Cluster, CLUSTER_SIZE, withClient } from "../cluster/cluster.ts";
+import type { Cluster } from "../../interop/cluster/cluster.ts";
+import { CLUSTER_SIZE, leaderNumberOf, placeThree, withClient, works } from "../cluster/cluster.ts";
 import { bytesOf, chunk, flood, Intruder, learn, snapshotHead } from "../cluster/intruder.ts";
-import { LocalNetwork } from "../cluster/local_network.ts";
 import process from "node:process";
 import { writeMessage } from "../../../src/cluster/peer/codec/mod.ts";
 import { EntryType, MessageType, type Snapshot } from "../../../src/cluster/raft/mod.ts";
@@ -139,7 +139,7 @@ export const clusterIntruders: Case = {
     "garbage, lies, floods and messages from the future at the peer ports: the cluster goes on, memory stays bounded",
   nightly: "takes half a minute",
   async run(context) {
-    const cluster = new Cluster(context, new LocalNetwork(context, CLUSTER_SIZE));
+    const cluster = placeThree(context);
     await cluster.start();
     const proofs = new Proofs(cluster);
     await proofs.write();
@@ -169,7 +169,7 @@ async function attackOnce(
   run: Attack["run"],
   before: readonly number[],
 ): Promise<number> {
-  const leader = await cluster.untilLeader();
+  const leader = await leaderNumberOf(cluster);
   const target = isLeader ? leader : (leader + 1) % CLUSTER_SIZE;
   // In the name of another follower, or of the leader.
   const mask = isLeader ? (leader + 1) % CLUSTER_SIZE : leader;
@@ -179,7 +179,7 @@ async function attackOnce(
   } finally {
     intruder.leave();
   }
-  await cluster.works();
+  await works(cluster);
   for (const member of cluster.members) check(member.isRunning, `a member has ended: ${member.lastLogLine()}`);
   const growth = cluster.members[target]!.memory().peak - before[target]!;
   check(growth < MEMORY_GROWTH_MAX, `memory grew by ${megabytes(growth)}`);

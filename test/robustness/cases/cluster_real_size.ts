@@ -6,9 +6,8 @@ import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { delay } from "../../harness/until.ts";
 import { bytes, Client, prefixEnd } from "../../processes/client.ts";
-import { type Case, check, type Context } from "../context.ts";
-import { Cluster, CLUSTER_SIZE, probe } from "../cluster/cluster.ts";
-import { LocalNetwork } from "../cluster/local_network.ts";
+import { type Case, check } from "../context.ts";
+import { CLUSTER_SIZE, leaderNumberOf, placeThree, probe } from "../cluster/cluster.ts";
 import {
   compareHashes,
   load,
@@ -40,15 +39,14 @@ export const clusterRealSize: Case = {
   release: "takes two to three minutes",
   isTimed: true,
   async run(context) {
-    const network = new LocalNetwork(context, CLUSTER_SIZE);
-    const cluster = new Cluster(context, network, { flags: FLAGS });
+    const cluster = placeThree(context, { flags: FLAGS });
     const directories = cluster.members.map(({ dataDirectory }) => dataDirectory);
     // Also after a failure: the logs are what explains one.
     context.onEnd(() => directories.forEach((path) => rmSync(path, { recursive: true, force: true })));
     await cluster.start();
-    const loadMs = await timed(async () => await load(cluster.members[await cluster.untilLeader()]!, KEY_COUNT));
+    const loadMs = await timed(async () => await load(cluster.members[await leaderNumberOf(cluster)]!, KEY_COUNT));
 
-    const leaderNumber = await cluster.untilLeader();
+    const leaderNumber = await leaderNumberOf(cluster);
     const victimNumber = (leaderNumber + 1) % CLUSTER_SIZE;
     const [leader, victim] = [cluster.members[leaderNumber]!, cluster.members[victimNumber]!];
     const writer = new SteadyWriter(await Client.open(leader.port), KEY_COUNT);
@@ -59,14 +57,12 @@ export const clusterRealSize: Case = {
     const restarted = await comeBack("the restarted follower", victim, leader, writer);
 
     await victim.stop("SIGKILL");
-    rmSync(victim.dataDirectory, { recursive: true });
-    await replaceMember(leader, network.peerUrlOf(victimNumber));
-    const newcomer = newMember(context, network, victimNumber);
-    directories.push(newcomer.dataDirectory);
-    const joined = await comeBack("the new member", newcomer, leader, writer);
+    victim.wipe();
+    await replaceMember(leader, victim.peerUrl);
+    const joined = await comeBack("the new member", victim, leader, writer, ["--initial-cluster-state", "existing"]);
 
     const written = writer.stop();
-    await compareHashes([newcomer, ...cluster.members.filter((member) => member !== victim)]);
+    await compareHashes(cluster.members);
     const summary = `loaded in ${seconds(loadMs)}; ${restarted.summary}; ${joined.summary}; ${written}`;
     for (const { lineCount } of [restarted, joined]) {
       check(lineCount < LOG_LINES_MAX, `a member logged ${LOG_LINES_MAX} lines or more: ${summary}`);
@@ -89,10 +85,16 @@ interface Return {
 }
 
 /** Starts a member, waits for its first linearizable read, and checks that read. */
-async function comeBack(who: string, member: Server, leader: Server, writer: SteadyWriter): Promise<Return> {
+async function comeBack(
+  who: string,
+  member: Server,
+  leader: Server,
+  writer: SteadyWriter,
+  flags: string[] = [],
+): Promise<Return> {
   const leaderLineCount = leader.logLines().length;
   const acknowledgedCount = writer.acknowledgedCount;
-  member.spawn();
+  member.spawn(...flags);
   const tookMs = await timed(async () => {
     const read = await retry(
       `a linearizable read on ${who}`,
@@ -139,16 +141,4 @@ async function replaceMember(leader: Server, peerUrl: string): Promise<void> {
     if (await find() === undefined) await client.call(memberAdd, { peerURLs: [peerUrl] });
   });
   client.close();
-}
-
-function newMember(context: Context, network: LocalNetwork, number: number): Server {
-  const initialCluster = Array.from({ length: CLUSTER_SIZE }, (_, i) => `m${i}=${network.peerUrlOf(i)}`).join(",");
-  const url = network.peerUrlOf(number);
-  return context.server({
-    name: "newcomer",
-    flags: [
-      ...["--name", `m${number}`, "--initial-cluster", initialCluster, "--initial-cluster-state", "existing"],
-      ...["--listen-peer-urls", url, "--initial-advertise-peer-urls", url, ...FLAGS],
-    ],
-  });
 }

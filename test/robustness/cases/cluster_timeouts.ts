@@ -1,7 +1,6 @@
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { delay } from "../../harness/until.ts";
-import { Cluster, CLUSTER_SIZE, withClient } from "../cluster/cluster.ts";
-import { LocalNetwork } from "../cluster/local_network.ts";
+import { placeThree, withClient, works } from "../cluster/cluster.ts";
 import { type Case, check } from "../context.ts";
 
 /** With the default timeout, an election begins within 2 s. */
@@ -14,7 +13,7 @@ export const clusterTimeouts: Case = {
   nightly: "waits for a long election timeout",
   isTimed: true,
   async run(context) {
-    const cluster = new Cluster(context, new LocalNetwork(context, CLUSTER_SIZE), { flags: FLAGS });
+    const cluster = placeThree(context, { flags: FLAGS });
     await cluster.start();
     const leader = await cluster.leader();
     const status = () => withClient(leader, (client) => client.call(Maintenance.method.status, {}));
@@ -22,7 +21,7 @@ export const clusterTimeouts: Case = {
     leader.signal("SIGSTOP");
     await delay(PAUSE_MS);
     leader.signal("SIGCONT");
-    await cluster.works();
+    await works(cluster);
     check((await status()).raftTerm === before.raftTerm, "the leader was replaced");
     return "";
   },

@@ -5,8 +5,7 @@ import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { until, within } from "../../harness/until.ts";
 import { bytes, Client, text } from "../../processes/client.ts";
-import { Cluster, CLUSTER_SIZE, withClient } from "../cluster/cluster.ts";
-import { LocalNetwork } from "../cluster/local_network.ts";
+import { leaderNumberOf, placeThree, withClient } from "../cluster/cluster.ts";
 import { type Case, check, type Context } from "../context.ts";
 import type { Server } from "../server.ts";
 import { Tool } from "../tool.ts";
@@ -31,11 +30,11 @@ export const damagedValue: Case = {
 };
 
 async function underThree(context: Context): Promise<void> {
-  const cluster = new Cluster(context, new LocalNetwork(context, CLUSTER_SIZE), {
+  const cluster = placeThree(context, {
     flags: [TINY_CACHE, "--scrub-interval=200ms"],
   });
   await cluster.start();
-  const bad = cluster.members[await cluster.untilLeader()]!;
+  const bad = cluster.members[await leaderNumberOf(cluster)]!;
   await fill(bad, CLUSTER_KEY_COUNT);
   flipBit(bad);
   await until(async () => {
@@ -45,7 +44,7 @@ async function underThree(context: Context): Promise<void> {
   check(bad.logLines().some((line) => line.includes("is damaged") && line.includes(keyOf(DAMAGED))), "no key is named");
   await bad.ready();
   for (let i = 0; i < CLUSTER_KEY_COUNT; i++) check(await get(bad, i) === valueOf(i), `${keyOf(i)} is wrong`);
-  await cluster.kill(0, 1, 2);
+  await cluster.stop();
   new Tool(context, ["snapshot", "status", databaseOf(bad)]).succeeds();
 }
 

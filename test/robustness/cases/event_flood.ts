@@ -2,8 +2,7 @@
 import { connect } from "../../../src/client/grpc/mod.ts";
 import type { Client, Watch } from "../../../src/client/mod.ts";
 import { within } from "../../harness/until.ts";
-import { Cluster, CLUSTER_SIZE } from "../cluster/cluster.ts";
-import { LocalNetwork } from "../cluster/local_network.ts";
+import { kill, leaderNumberOf, placeThree } from "../cluster/cluster.ts";
 import { type Case, check } from "../context.ts";
 
 const CLIENTS = 10;
@@ -16,7 +15,7 @@ export const eventFlood: Case = {
   name: "event_flood",
   about: "the leader is killed, then 30 clients write at once: each of 100 watches gets every event once, in order",
   async run(context) {
-    const cluster = new Cluster(context, new LocalNetwork(context, CLUSTER_SIZE));
+    const cluster = placeThree(context);
     await cluster.start();
     const clients = Array.from({ length: CLIENTS }, () => connect(cluster.endpoints));
     context.onEnd(() => clients.forEach((client) => client.close()));
@@ -24,8 +23,8 @@ export const eventFlood: Case = {
       Array.from({ length: WATCHES_PER_CLIENT }, () => client.watch("flood/"))
     );
     await Promise.all(watches.map(({ begun }) => begun));
-    await cluster.kill(await cluster.untilLeader());
-    await cluster.untilLeader();
+    await kill(cluster, await leaderNumberOf(cluster));
+    await leaderNumberOf(cluster);
 
     const beganMs = performance.now();
     const writes = Promise.all(

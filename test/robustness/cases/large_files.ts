@@ -5,8 +5,7 @@ import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { until } from "../../harness/until.ts";
 import { bytes, CallError, Client } from "../../processes/client.ts";
-import { Cluster, CLUSTER_SIZE, withClient } from "../cluster/cluster.ts";
-import { LocalNetwork } from "../cluster/local_network.ts";
+import { kill, leaderNumberOf, placeThree, withClient, works } from "../cluster/cluster.ts";
 import { type Case, check, type Context, megabytes } from "../context.ts";
 import type { Server } from "../server.ts";
 import { requireNamespaces, SmallDisk } from "../small_disk.ts";
@@ -74,19 +73,19 @@ export const snapshotSpace: Case = {
   async run(context) {
     requireNamespaces();
     const disk = await SmallDisk.mount(context, "disk", DISK_SIZE);
-    const cluster = new Cluster(context, new LocalNetwork(context, CLUSTER_SIZE), {
+    const cluster = placeThree(context, {
       flags: FLAGS,
-      placeOf: (member) => member === 2 ? { dataDirectory: `${disk.path}/data`, wrapper: disk.wrapper } : undefined,
+      plans: { 2: { dataDirectory: `${disk.path}/data`, wrapper: disk.wrapper } },
     });
     await cluster.start();
     const follower = cluster.members[2]!;
-    await cluster.kill(2);
-    await cluster.works([0, 1]);
+    await kill(cluster, 2);
+    await works(cluster, [0, 1]);
     await withClient(cluster.members[0]!, (each) => write(context, each, 0, DATA_SIZE), WAIT_MS_MAX);
     // A leader sends no entries from before its process started.
-    await cluster.kill(0, 1);
+    await kill(cluster, 0, 1);
     await Promise.all([0, 1].map((member) => cluster.members[member]!.start()));
-    const leader = cluster.members[await cluster.untilLeader()]!;
+    const leader = cluster.members[await leaderNumberOf(cluster)]!;
     const client = await Client.open(leader.port);
     context.onEnd(() => client.close());
     await disk.fillUp(DATA_SIZE + RESERVE_SIZE / 2);

@@ -2,7 +2,8 @@ import { join } from "node:path";
 import { connect } from "../../../src/client/grpc/mod.ts";
 import { until } from "../../harness/until.ts";
 import { Process } from "../../processes/process.ts";
-import { Cluster, CLUSTER_SIZE } from "../cluster/cluster.ts";
+import type { Cluster } from "../../interop/cluster/cluster.ts";
+import { CLUSTER_SIZE, placeThree } from "../cluster/cluster.ts";
 import { ProxiedNetwork } from "../cluster/proxied_network.ts";
 import { type Case, check } from "../context.ts";
 
@@ -13,7 +14,9 @@ export const proxyFailover: Case = {
   isTimed: true,
   async run(context) {
     const network = await ProxiedNetwork.start(context, CLUSTER_SIZE, (member) => cluster.members[member].runningPid);
-    const cluster: Cluster = new Cluster(context, network), port = context.takePort(), address = `127.0.0.1:${port}`;
+    const cluster: Cluster = placeThree(context, { plans: network.plans }),
+      port = context.takePort(),
+      address = `127.0.0.1:${port}`;
     await cluster.start();
     const args = ["grpc-proxy", "start", `--listen-addr=${address}`, `--endpoints=${cluster.endpoints}`];
     const proxy = new Process(join(context.directory, "proxy.log")).launch([...context.settings.subject, ...args]);

@@ -2,8 +2,7 @@
 import { Buffer } from "node:buffer";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { bytes, Client } from "../../processes/client.ts";
-import { Cluster, CLUSTER_SIZE } from "../cluster/cluster.ts";
-import { LocalNetwork } from "../cluster/local_network.ts";
+import { leaderNumberOf, placeThree } from "../cluster/cluster.ts";
 import { type Case, check } from "../context.ts";
 
 const OPERATIONS_MAX = 100_000;
@@ -20,9 +19,9 @@ export const raisedLimits: Case = {
   about: "transactions of 100,000 operations and values of 100 MB are served on every protocol, and replicated",
   release: "needs 4 GB of memory",
   async run(context) {
-    const cluster = new Cluster(context, new LocalNetwork(context, CLUSTER_SIZE), { flags: FLAGS });
+    const cluster = placeThree(context, { flags: FLAGS });
     await cluster.start();
-    const leader = await cluster.untilLeader();
+    const leader = await leaderNumberOf(cluster);
     const [follower, other] = cluster.members.filter((_, number) => number !== leader);
     const client = await Client.open(follower!.port), reader = await Client.open(other!.port);
     context.onEnd(() => [client, reader].forEach((each) => each.close()));

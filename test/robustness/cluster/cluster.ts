@@ -1,12 +1,10 @@
-/** Three members on a network that a case can disturb. */
+/** The clusters of the robustness cases, and the calls that judge their members. Members are known by their numbers. */
+import { Cluster, type ClusterOptions, THREE } from "../../interop/cluster/cluster.ts";
+import type { MemberPlan } from "../../interop/cluster/member.ts";
 import { bytes, type Client } from "../../processes/client.ts";
-import { ProcessCluster } from "../../processes/cluster.ts";
-import type { End } from "../../processes/process.ts";
 import type { Context } from "../context.ts";
 import type { Server } from "../server.ts";
-import type { ClusterNetwork } from "./network.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { Maintenance, type StatusResponse } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 
 export const CLUSTER_SIZE = 3;
 
@@ -21,62 +19,35 @@ const WORKS_WITHIN_MS = 20_000;
 /** Small enough for members that were away to need a snapshot. */
 const LOG_FLAGS = ["--snapshot-count=400", "--snapshot-catchup-entries=100"];
 
-export interface ClusterOptions {
-  /** Below the case's directory, and before the members' numbers. */
-  readonly name?: string;
-  readonly flags?: readonly string[];
-  /** Where a member has its data; what runs before its command, to get there. */
-  readonly placeOf?: (member: number) => { dataDirectory: string; wrapper: readonly string[] } | undefined;
+/** Three members with a short log, which are not started yet. `plans` adds to the plans of the members with these numbers. */
+export function placeThree(
+  context: Context,
+  { plans = {}, flags = [], ...options }: ClusterOptions & { readonly plans?: Readonly<Record<number, MemberPlan>> } =
+    {},
+): Cluster {
+  const all = THREE.map((plan, i) => ({
+    ...plan,
+    command: i === GUEST ? context.settings.guest : undefined,
+    ...plans[i],
+  }));
+  return new Cluster(context, all, { ...options, flags: [...LOG_FLAGS, ...flags] });
 }
 
-export class Cluster extends ProcessCluster<Server> {
-  readonly network: ClusterNetwork;
-
-  constructor(context: Context, network: ClusterNetwork, options: ClusterOptions = {}) {
-    const name = options.name ?? "member";
-    const all = Array.from({ length: CLUSTER_SIZE }, (_, i) => i);
-    const initialCluster = all.map((i) => `m${i}=${network.peerUrlOf(i)}`).join(",");
-    super(all.map((i) =>
-      context.server({
-        name: `${name}-${i}`,
-        command: i === GUEST ? context.settings.guest : undefined,
-        wrapper: options.placeOf?.(i)?.wrapper,
-        dataDirectory: options.placeOf?.(i)?.dataDirectory,
-        flags: [
-          ...["--name", `m${i}`, "--initial-cluster", initialCluster, "--initial-cluster-token", name],
-          ...["--listen-peer-urls", network.listenPeerUrlOf(i)],
-          ...["--initial-advertise-peer-urls", network.peerUrlOf(i)],
-          ...LOG_FLAGS,
-          ...(options.flags ?? []),
-        ],
-      })
-    ));
-    this.network = network;
-  }
-
-  async kill(...members: number[]): Promise<End[]> {
-    return await Promise.all(members.map((member) => this.members[member]!.stop("SIGKILL")));
-  }
-
-  /** The leader's number. */
-  async untilLeader(): Promise<number> {
-    return this.members.indexOf(await this.leader(WORKS_WITHIN_MS));
-  }
-
-  /** Returns once each of these members has had a write acknowledged; throws if that takes too long. */
-  async works(members: readonly number[] = [...this.members.keys()]): Promise<void> {
-    const deadlineMs = performance.now() + WORKS_WITHIN_MS;
-    for (const member of members.map((number) => this.members[number]!)) {
-      const waiting = { timeoutMs: deadlineMs - performance.now(), pollMs: POLL_MS };
-      await member.reaches(() => hasPut(member), "acknowledges a put", waiting);
-    }
-  }
+export async function kill({ members }: Cluster, ...numbers: number[]): Promise<void> {
+  await Promise.all(numbers.map((number) => members[number].stop("SIGKILL")));
 }
 
-/** Undefined where none is to be had soon. */
-export async function statusOf(server: Server): Promise<StatusResponse | undefined> {
-  if (!server.isRunning) return undefined;
-  return await probe(server, (client) => client.call(Maintenance.method.status, {})).catch(() => undefined);
+export async function leaderNumberOf(cluster: Cluster): Promise<number> {
+  return cluster.members.indexOf(await cluster.leader(WORKS_WITHIN_MS));
+}
+
+/** Returns once each of these members has had a write acknowledged; throws if that takes too long. */
+export async function works({ members }: Cluster, numbers: readonly number[] = [...members.keys()]): Promise<void> {
+  const deadlineMs = performance.now() + WORKS_WITHIN_MS;
+  for (const member of numbers.map((number) => members[number])) {
+    const waiting = { timeoutMs: deadlineMs - performance.now(), pollMs: POLL_MS };
+    await member.reaches(() => hasPut(member), "acknowledges a put", waiting);
+  }
 }
 
 /** One call on a connection of its own. */

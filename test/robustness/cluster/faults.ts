@@ -1,7 +1,8 @@
 /** What happens to a cluster, one thing after the other; after each it must work again. */
 import { delay } from "../../harness/until.ts";
 import { check, type Random } from "../context.ts";
-import { type Cluster, CLUSTER_SIZE } from "./cluster.ts";
+import type { Cluster } from "../../interop/cluster/cluster.ts";
+import { CLUSTER_SIZE, kill, leaderNumberOf, works } from "./cluster.ts";
 import type { History } from "./history.ts";
 import type { FaultyNetwork } from "./network.ts";
 
@@ -38,7 +39,7 @@ export class Scene {
       try {
         await fault.run(this);
         await this.network.heal();
-        await this.cluster.works();
+        await works(this.cluster);
       } catch (error) {
         throw new Error(`${fault.name}: ${(error as Error).message}`);
       }
@@ -49,7 +50,7 @@ export class Scene {
 
   /** kill -9 and, a while later, a new start of each. */
   async killAndStart(members: readonly number[], downMs: number): Promise<void> {
-    await this.cluster.kill(...members);
+    await kill(this.cluster, ...members);
     await delay(downMs);
     for (const member of members) {
       this.#history.restarting(member);
@@ -73,7 +74,7 @@ export class Scene {
   }
 
   leader(): Promise<number> {
-    return this.cluster.untilLeader();
+    return leaderNumberOf(this.cluster);
   }
 
   async follower(): Promise<number> {

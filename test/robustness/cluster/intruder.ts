@@ -6,7 +6,8 @@ import { writeFramedMessage, writeMessage } from "../../../src/cluster/peer/code
 import { type Draft, type MessageType, newMessage } from "../../../src/cluster/raft/mod.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { within } from "../../harness/until.ts";
-import { type Cluster, withClient } from "./cluster.ts";
+import type { Cluster } from "../../interop/cluster/cluster.ts";
+import { withClient } from "./cluster.ts";
 
 const RESPONSE_MS_MAX = 5000;
 
@@ -42,7 +43,7 @@ export class Intruder {
     this.knowledge = knowledge;
     this.target = target;
     this.mask = mask;
-    this.#url = new URL(cluster.network.listenPeerUrlOf(target));
+    this.#url = new URL(cluster.members[target].peerUrl);
   }
 
   get targetId(): bigint {

@@ -7,6 +7,7 @@
  */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { createConnection, createServer, type Server as Listener, type Socket } from "node:net";
+import type { MemberPlan } from "../../interop/cluster/member.ts";
 import type { Context, Random } from "../context.ts";
 import type { FaultyNetwork } from "./network.ts";
 
@@ -51,12 +52,12 @@ export class ProxiedNetwork implements FaultyNetwork {
     this.#pidOf = pidOf;
   }
 
-  listenPeerUrlOf(member: number): string {
-    return `http://${LOOPBACK}:${this.#listenPorts[member]}`;
-  }
-
-  peerUrlOf(member: number): string {
-    return `http://${LOOPBACK}:${this.#proxyPorts[member]}`;
+  /** The addresses that put each member behind its proxy. */
+  get plans(): MemberPlan[] {
+    return this.#proxyPorts.map((port, member) => ({
+      peerAddress: `${LOOPBACK}:${port}`,
+      listenPeerAddress: `${LOOPBACK}:${this.#listenPorts[member]}`,
+    }));
   }
 
   async cut(from: number, to: number): Promise<void> {

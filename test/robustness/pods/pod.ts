@@ -110,6 +110,11 @@ export class Pod extends Process {
     return this.launch(["nsenter", ...this.#entering(command, options)], { inherited: environmentOf(options) }).end;
   }
 
+  /** A command after these words runs in the pod, in the same process and with a container's variables. */
+  get wrapper(): string[] {
+    return ["env", "-i", `PATH=${environmentOf({}).PATH}`, "nsenter", ...this.#entering([], {})];
+  }
+
   /** Runs a command beside the container, like `kubectl exec`. */
   exec(command: readonly string[], options: CommandOptions = {}): Promise<CommandResult> {
     const timeout = options.timeoutMs ?? COMMAND_MS_MAX;

@@ -1,23 +1,24 @@
 /** A CA with one server and one client certificate, as files in a directory, and the flags that use them. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Authority, type Identity } from "../harness/certificates.ts";
+import { Authority, type Identity } from "../../harness/certificates.ts";
 
 /** `users`: the names of further client certificates. */
 export async function writeCertificates(directory: string, users: readonly string[] = []): Promise<void> {
   const authority = await Authority.create("authority");
-  const write = (name: string, { certificate, key }: Identity) => {
-    writeFileSync(join(directory, `${name}.crt`), certificate);
-    writeFileSync(join(directory, `${name}.key`), key);
-  };
-  write("server", await authority.issue("server", { names: ["127.0.0.1"] }));
-  for (const name of ["client", ...users]) write(name, await authority.issue(name));
+  writeIdentity(directory, "server", await authority.issue("server", { names: ["127.0.0.1"] }));
+  for (const name of ["client", ...users]) writeIdentity(directory, name, await authority.issue(name));
   writeFileSync(join(directory, "ca.crt"), authority.certificate);
 }
 
+export function writeIdentity(directory: string, name: string, { certificate, key }: Identity): void {
+  writeFileSync(join(directory, `${name}.crt`), certificate);
+  writeFileSync(join(directory, `${name}.key`), key);
+}
+
 /** Flags that require mTLS on the client port, or on the peer port with the prefix "peer-". */
-export function serverTlsFlags(directory: string, prefix: "" | "peer-" = ""): string[] {
-  const files = { "cert-file": "server.crt", "key-file": "server.key", "trusted-ca-file": "ca.crt" };
+export function serverTlsFlags(directory: string, prefix: "" | "peer-" = "", identity = "server"): string[] {
+  const files = { "cert-file": `${identity}.crt`, "key-file": `${identity}.key`, "trusted-ca-file": "ca.crt" };
   const flags = Object.entries(files).flatMap(([flag, name]) => [`--${prefix}${flag}`, join(directory, name)]);
   return [...flags, `--${prefix}client-cert-auth`];
 }
