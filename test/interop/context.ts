@@ -2,8 +2,10 @@
 import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../harness/until.ts";
+import { execute, type ExecuteOptions, executeOrThrow, type Execution } from "../processes/execute.ts";
+import { Process } from "../processes/process.ts";
 import type { CaseDescription } from "../runner/mod.ts";
-import { etcdCommand, Server, type ServerKind } from "./process.ts";
+import { etcdCommand, Server, type ServerKind, type ServerOptions } from "./process.ts";
 import { CACHE_DIRECTORY } from "./tools.ts";
 
 export interface Settings {
@@ -50,26 +52,50 @@ export class Context {
     return server;
   }
 
-  /** Starts the server under test, or etcd. */
-  async start(kind: ServerKind, flags: string[] = [], clientPort: number = this.takePort()): Promise<Server> {
-    const server = this.adopt(
-      new Server({
-        kind,
-        command: kind === "etcd" ? etcdCommand() : this.settings.subject,
-        directory: this.directory,
-        clientPort,
-        peerPort: this.takePort(),
-        advertisedPort: this.settings.port + 90,
-        flags,
-      }),
-    );
+  /** A single member of the server under test, or of etcd, which is not started yet. By default it gets new ports. */
+  server(kind: ServerKind, options: Partial<ServerOptions> = {}): Server {
+    const { clientPort = this.takePort(), peerPort = this.takePort(), directory = this.directory } = options;
+    const { command = kind === "etcd" ? etcdCommand() : this.settings.subject } = options;
+    return this.adopt(new Server({ ...options, kind, command, directory, clientPort, peerPort }));
+  }
+
+  /** Like `server`, but also starts the member and waits until it serves. */
+  async startServer(kind: ServerKind, options: Partial<ServerOptions>): Promise<Server> {
+    const server = this.server(kind, options);
     await server.start();
     return server;
+  }
+
+  /** Like `startServer`. All members that this starts advertise the same address, and so have equal IDs. */
+  start(kind: ServerKind, flags: string[] = [], clientPort?: number): Promise<Server> {
+    return this.startServer(kind, { clientPort, advertisedPort: this.settings.port + 90, flags });
   }
 
   /** Starts etcd and the server under test, which give themselves equal member and cluster ids. */
   async startBoth(flags: string[] = []): Promise<[etcd: Server, subject: Server]> {
     return await Promise.all([this.start("etcd", flags), this.start("subject", flags)]);
+  }
+
+  /** The command of the server under test, as words. */
+  get subject(): string[] {
+    return this.settings.subject.split(/\s+/);
+  }
+
+  /** Runs a command of the server under test to its end. Throws if it fails. */
+  keelson(args: readonly string[], options?: ExecuteOptions): Promise<Execution> {
+    const [program, ...words] = this.subject;
+    return executeOrThrow(program, [...words, ...args], options);
+  }
+
+  /** Like `keelson`, for a command that may fail. */
+  attempt(args: readonly string[], options?: ExecuteOptions): Promise<Execution> {
+    const [program, ...words] = this.subject;
+    return execute(program, [...words, ...args], options);
+  }
+
+  /** Launches a program that is stopped after the test. It logs to NAME.log. */
+  launch(name: string, command: readonly string[]): Process {
+    return this.adopt(new Process(join(this.directory, `${name}.log`)).launch(command));
   }
 
   async stopServers(): Promise<void> {

@@ -1,7 +1,6 @@
 import { cpSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
-import { Server } from "../process.ts";
 import { goProgram, type Program, programPath } from "../tools.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
 import { type Replayed, replayLog } from "../replay.ts";
@@ -58,14 +57,13 @@ async function compare(
   refusals: Set<string>,
 ): Promise<string> {
   const ports = { clientPort: context.takePort(), peerPort: context.takePort() };
-  const options = { kind: "etcd", command: programPath(server), directory: join(context.directory, server) } as const;
+  const options = { command: programPath(server), directory: join(context.directory, server), ...ports };
   mkdirSync(options.directory);
   const remarks: string[] = [];
   for (const isLast of [false, true]) {
     // Another name and address are published at the second start.
     const changes = isLast ? ["--name", `the "<second>" & last`, "--advertise-client-urls", "http://127.0.0.1:1"] : [];
-    const running = context.adopt(new Server({ ...options, ...ports, flags: [...FLAGS, ...changes] }));
-    await running.start();
+    const running = await context.startServer("etcd", { ...options, flags: [...FLAGS, ...changes] });
     const { stdout } = await executeOrThrow(programPath("authlog"), [
       ...["--endpoint", running.endpoint, "--seed", String(context.settings.seed + (isLast ? 1 : 0))],
       ...["--ops", String(OPERATIONS), ...flags, ...(isLast ? ["--leave-enabled"] : ["--downgrade-to", downgradeTo])],

@@ -4,7 +4,7 @@ import { delay, until } from "../../harness/until.ts";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
 import { Process } from "../../processes/process.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { Server } from "../process.ts";
+import type { Server } from "../process.ts";
 import { goProgram, type Program, programPath } from "../tools.ts";
 
 const VERSIONS: readonly Program[] = ["etcd-3.5", "etcd-3.6", "server"];
@@ -28,21 +28,10 @@ async function backUp(context: Context, version: Program): Promise<string> {
   const store = join(directory, "store");
   mkdirSync(store, { recursive: true });
   const ports = { clientPort: context.takePort(), peerPort: context.takePort() };
-  const start = async (dataDirectory: string): Promise<Server> => {
-    const server = context.adopt(
-      new Server({
-        kind: "etcd",
-        command: programPath(version),
-        directory,
-        dataDirectory,
-        ...ports,
-        // Its log is released while it is read.
-        flags: ["--snapshot-count", "300", "--max-wals", "1", "--bcrypt-cost", "4"],
-      }),
-    );
-    await server.start();
-    return server;
-  };
+  // Its log is released while it is read.
+  const flags = ["--snapshot-count", "300", "--max-wals", "1", "--bcrypt-cost", "4"];
+  const start = (dataDirectory: string) =>
+    context.startServer("etcd", { command: programPath(version), directory, dataDirectory, ...ports, flags });
   const source = await start(join(directory, "source"));
   const archiver = new Archiver(context, source, store);
   archiver.start();
@@ -58,11 +47,11 @@ async function backUp(context: Context, version: Program): Promise<string> {
   const expected = await record(source);
   await source.stop();
 
-  await keelson(context, ["backup", "verify", "--from", `file://${store}`]);
+  await context.keelson(["backup", "verify", "--from", `file://${store}`]);
   const restored = join(directory, "restored");
   const peer = `http://127.0.0.1:${ports.peerPort}`;
   const member = ["--name", "interop", "--initial-cluster", `interop=${peer}`, "--initial-advertise-peer-urls", peer];
-  const { stdout } = await keelson(context, [
+  const { stdout } = await context.keelson([
     ...["backup", "restore", "--from", `file://${store}`, "--bump-revision", "0", "--data-dir", restored],
     ...["--initial-cluster-token", "etcd-cluster"],
     ...member,
@@ -88,7 +77,7 @@ async function keepOwnBackup(context: Context): Promise<void> {
     if (!ready.ok) throw new Error(`the member is not ready without its archiver: ${await ready.text()}`);
   }
   const stored = async () => {
-    const { stdout } = await keelson(context, ["backup", "restore", "--from", `file://${store}`, "--dry-run"]);
+    const { stdout } = await context.keelson(["backup", "restore", "--from", `file://${store}`, "--dry-run"]);
     return Number(/revision (\d+) of/.exec(stdout)![1]);
   };
   const beforeLast = await revisionOf(server, []);
@@ -114,7 +103,7 @@ class Archiver extends Process {
 
   constructor(context: Context, server: Server, store: string) {
     super(join(store, "..", "archiver.log"));
-    this.#subject = context.settings.subject.split(/\s+/);
+    this.#subject = context.subject;
     this.#url = `file://${store}`;
     this.#args = [
       ...["backup", "run", "--to", this.#url, "--data-dir", server.dataDirectory, "--endpoints", server.endpoint],
@@ -140,11 +129,6 @@ class Archiver extends Process {
     };
     await until(isStored, () => `revision ${revision} in the backup\n${printed}`, { pollMs: 200 });
   }
-}
-
-async function keelson(context: Context, args: readonly string[]) {
-  const [program, ...words] = context.settings.subject.split(/\s+/);
-  return await executeOrThrow(program!, [...words, ...args]);
 }
 
 async function populate(server: Server, seed: number, more: readonly string[]): Promise<void> {

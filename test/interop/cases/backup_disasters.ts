@@ -2,8 +2,7 @@
 import { mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
-import { execute, type Execution } from "../../processes/execute.ts";
-import { Process } from "../../processes/process.ts";
+import type { Execution } from "../../processes/execute.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { gateway } from "../../processes/gateway.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
@@ -38,7 +37,7 @@ async function outliveMember(context: Context): Promise<void> {
   const listed = (text: string) => until(async () => (await backup(context, "list", url)).stdout.includes(text), text);
   await listed("1 base");
   await put(server.url);
-  await keelson(context, ["snapshot", "save", snapshot, "--endpoints", server.endpoint]);
+  await context.attempt(["snapshot", "save", snapshot, "--endpoints", server.endpoint]);
   for (let i = 0; i < 20; i++) await put(server.url);
   await listed("to 22 ");
 
@@ -46,7 +45,7 @@ async function outliveMember(context: Context): Promise<void> {
   renameSync(server.dataDirectory, `${server.dataDirectory}.old`);
   const peer = `http://127.0.0.1:${context.settings.port + 91}`;
   const identity = ["--name", "interop", "--initial-cluster", `interop=${peer}`, "--initial-advertise-peer-urls", peer];
-  await keelson(context, ["snapshot", "restore", snapshot, "--data-dir", server.dataDirectory, ...identity]);
+  await context.attempt(["snapshot", "restore", snapshot, "--data-dir", server.dataDirectory, ...identity]);
   await server.start();
   await listed("restored, re-created or rolled back");
   await expectStored(context, url, await put(server.url));
@@ -96,8 +95,8 @@ async function expectStored(context: Context, url: string, revision: number): Pr
 /** Returns a function that sends SIGTERM, and resolves with the exit code. */
 function startArchiver(context: Context, server: Server, url: string): () => Promise<number | null> {
   const args = ["--to", url, "--data-dir", server.dataDirectory, "--endpoints", server.endpoint];
-  const command = [...context.settings.subject.split(/\s+/), "backup", "run", ...args, "--backup-interval", "500ms"];
-  const archiver = context.adopt(new Process(`${server.logPath}.archiver`).launch(command));
+  const command = [...context.subject, "backup", "run", ...args, "--backup-interval", "500ms"];
+  const archiver = context.launch("archiver", command);
   return async () => (await archiver.stop()).code;
 }
 
@@ -107,10 +106,5 @@ function makeStore(context: Context, name: string): string {
 }
 
 function backup(context: Context, command: string, url: string, ...flags: string[]): Promise<Execution> {
-  return keelson(context, ["backup", command, "--from", url, ...flags]);
-}
-
-function keelson(context: Context, args: string[]): Promise<Execution> {
-  const [program, ...words] = context.settings.subject.split(/\s+/);
-  return execute(program, [...words, ...args]);
+  return context.attempt(["backup", command, "--from", url, ...flags]);
 }

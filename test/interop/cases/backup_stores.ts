@@ -12,12 +12,12 @@ import { Authority } from "../../harness/certificates.ts";
 import { delay, until } from "../../harness/until.ts";
 import { CLIENT, issueToken, PROOF, TENANT } from "../../io/stores/azure_issuer.ts";
 import { expectContract } from "../../io/stores/contract.ts";
-import { execute, executeOrThrow, type Execution } from "../../processes/execute.ts";
+import type { Execution } from "../../processes/execute.ts";
 import { Process } from "../../processes/process.ts";
 import { fromConda } from "../../runner/mod.ts";
 import { ACCOUNT, AZURITE, startAzurite } from "../azurite.ts";
 import type { Case, Context } from "../context.ts";
-import { Server } from "../process.ts";
+import type { Server } from "../process.ts";
 
 const WEED = fromConda("seaweedfs=4.18", "weed");
 const RCLONE = fromConda("rclone=1.73.3", "rclone");
@@ -138,10 +138,9 @@ export const backupAzurite: Case = {
 
     const reader = { ...managed, AZURE_STORAGE_SAS_TOKEN: azurite.sas("rl") };
     await checkBackup(context, { ...application, AZURE_FEDERATED_TOKEN_FILE: tokenFile }, reader, "azblob");
-    const [program, ...words] = context.settings.subject.split(/\s+/);
     const keyFile = `--backup-key-file=${join(context.directory, "backup.key")}`;
     const verify = (environment: Environment) =>
-      execute(program, [...words, "backup", "verify", `--from=azblob://bucket/${FOLDER}`, keyFile], { environment });
+      context.attempt(["backup", "verify", `--from=azblob://bucket/${FOLDER}`, keyFile], { environment });
     const keyed = (AZURE_STORAGE_KEY: string) => ({ ...managed, AZURE_STORAGE_KEY });
     for (const each of [managed, connected, keyed(azurite.key), { ...application, AZURE_CLIENT_SECRET: PROOF }]) {
       expectSuccess(await verify(each));
@@ -166,23 +165,16 @@ async function checkStore(objects: Objects): Promise<Objects> {
 
 async function checkBackup(context: Context, writer: Environment, reader: Environment, scheme = "s3"): Promise<void> {
   const address = `${scheme}://bucket/${FOLDER}`;
-  const [program, ...words] = context.settings.subject.split(/\s+/) as [string];
   const keyFile = join(context.directory, "backup.key");
   writeFileSync(keyFile, randomBytes(32).toString("hex"));
   const backup = (command: string, args: string[] = [], url = address) =>
-    execute(program, [...words, "backup", command, "--from", url, "--backup-key-file", keyFile, ...args], {
+    context.attempt(["backup", command, "--from", url, "--backup-key-file", keyFile, ...args], {
       environment: reader,
     });
-  const startMember = async (flags: string[], dataDirectory?: string) => {
-    const ports = { clientPort: context.takePort(), peerPort: context.takePort() };
-    const { directory, settings: { subject: command } } = context;
-    const options = { command, directory, dataDirectory, flags, environment: writer, ...ports };
-    const server = context.adopt(new Server({ kind: "subject", ...options }));
-    await server.start();
-    return server;
-  };
+  const startMember = (flags: string[], dataDirectory?: string) =>
+    context.startServer("subject", { dataDirectory, flags, environment: writer });
   const ctl = ({ endpoint }: Server, args: string[], input?: string) =>
-    executeOrThrow(program, [...words, ...args, "--endpoints", endpoint], { input });
+    context.keelson([...args, "--endpoints", endpoint], { input });
 
   const member = await startMember([
     "--backup-to",

@@ -1,4 +1,3 @@
-import { execute } from "../../processes/execute.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import type { Case } from "../context.ts";
 
@@ -8,7 +7,6 @@ export const browseMixed: Case = {
   async run(context) {
     const cluster = await Cluster.start(context, ["etcd", "subject"]);
     const [etcd] = cluster.endpoints, both = cluster.endpoints.join();
-    const [program, ...own] = context.settings.subject.split(/\s+/);
     const rows: [endpoints: string, command: string, code: number, output: RegExp][] = [
       [etcd, "put app/a one", 0, /OK/],
       [etcd, "ls app/", 4, /needs Keelson.*\n.*get --prefix --keys-only/],
@@ -19,7 +17,7 @@ export const browseMixed: Case = {
       [both, "status", 0, /(?:leader|follower) +etcd 3\.7\.5 [^]*(?:leader|follower) +\d+\.\d+\.\d+ /],
     ];
     for (const [endpoints, command, code, output] of rows) {
-      const result = await execute(program, [...own, "--endpoints", endpoints, ...command.split(" ")]);
+      const result = await context.attempt(["--endpoints", endpoints, ...command.split(" ")]);
       const text = result.stdout + result.stderr;
       if (result.code !== code || !output.test(text)) {
         throw new Error(`${command} exited with ${result.code}:\n${text}`);

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { until } from "../../harness/until.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { Server } from "../process.ts";
+import type { Server } from "../process.ts";
 import { goProgram, programPath } from "../tools.ts";
 
 const OPERATIONS = "200";
@@ -23,29 +23,16 @@ async function goBackAndForth(context: Context, signal: "SIGTERM" | "SIGKILL"): 
   const directory = join(context.directory, signal);
   mkdirSync(directory);
   const ports = { clientPort: context.takePort(), peerPort: context.takePort() };
-  const start = async (kind: "etcd" | "subject", command: string) => {
-    const server = context.adopt(
-      new Server({
-        kind,
-        command,
-        directory,
-        dataDirectory: join(directory, "data"),
-        ...ports,
-        flags: ["--log-level", "info"],
-      }),
-    );
-    await server.start();
-    return server;
-  };
+  const options = { directory, dataDirectory: join(directory, "data"), ...ports, flags: ["--log-level", "info"] };
 
-  const newer = await start("subject", context.settings.subject);
+  const newer = await context.startServer("subject", options);
   await populate(newer, context.settings.seed);
   await executeOrThrow(programPath("etcdctl"), ["--endpoints", newer.endpoint, "downgrade", "enable", "3.6"]);
   await until(() => newer.log().includes("ready to downgrade"), "the server is ready", WAITING);
   const left = await record(newer);
   await newer.stop(signal);
 
-  const older = await start("etcd", programPath("etcd-3.6"));
+  const older = await context.startServer("etcd", { ...options, command: programPath("etcd-3.6") });
   expectEqual("what etcd 3.6 finds", left, await record(older));
   // Once all members are of the older version the downgrade is over.
   await until(async () => (await status(older)).includes(`"downgradeInfo":{}`), "the downgrade is over", WAITING);
@@ -53,7 +40,7 @@ async function goBackAndForth(context: Context, signal: "SIGTERM" | "SIGKILL"): 
   const leftByOlder = await record(older);
   await older.stop(signal);
 
-  const again = await start("subject", context.settings.subject);
+  const again = await context.startServer("subject", options);
   expectEqual("what is found after etcd 3.6", leftByOlder, await record(again));
   await until(async () => (await status(again)).includes(`"3.7.0"`), "the cluster is of version 3.7 again", WAITING);
   await again.stop();

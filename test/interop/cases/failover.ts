@@ -4,7 +4,6 @@ import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { serverTlsFlags, writeCertificates } from "../cluster/certificates.ts";
 import { delay, until } from "../../harness/until.ts";
 import { bytes } from "../../processes/client.ts";
-import { Process } from "../../processes/process.ts";
 import { STALL_TEXT, TooSlow } from "../../runner/starvation.ts";
 import { Cluster, SETTLING } from "../cluster/cluster.ts";
 import type { Member } from "../cluster/member.ts";
@@ -145,7 +144,7 @@ class Site {
   }
 
   static async start(context: Context): Promise<Site> {
-    const { directory, settings } = context, file = (name: string) => join(directory, name);
+    const { directory } = context, file = (name: string) => join(directory, name);
     await writeCertificates(directory);
     const tlsFlags = ["--cert-file", file("server.crt"), "--key-file", file("server.key")];
     const cluster = await Cluster.start(context, ["subject", "subject", "subject"], {
@@ -155,8 +154,8 @@ class Site {
     });
     const proxyUrls = cluster.members.map(({ name, secureUrl }) => {
       const address = `127.0.0.1:${context.takePort()}`;
-      context.adopt(new Process(file(`${name}-proxy.log`))).launch([
-        ...settings.subject.split(/\s+/),
+      context.launch(`${name}-proxy`, [
+        ...context.subject,
         ...["grpc-proxy", "start", "--listen-addr", address, ...tlsFlags],
         ...["--endpoints", secureUrl, "--cacert", file("ca.crt")],
       ]);

@@ -297,20 +297,11 @@ export const historiesSingle: Case = {
   async run(context) {
     const pathOf = (name: string, n: number) => join(context.directory, `${name}${n}`);
     const storeOf = (n: number) => `file://${pathOf("store", n)}`;
-    const [cluster, copied] = [0, 1].map((n) =>
-      new Cluster(context, named(`m${n}`), {
-        ...SELF_MANAGED,
-        flags: [
-          ...SINGLE,
-          "--wal-dir",
-          join(pathOf("volume", n), "wal"),
-          "--backup-to",
-          storeOf(n),
-          "--backup-interval",
-          "200ms",
-        ],
-      })
-    );
+    const [cluster, copied] = [0, 1].map((n) => {
+      const backup = ["--backup-to", storeOf(n), "--backup-interval", "200ms"];
+      const flags = [...SINGLE, "--wal-dir", join(pathOf("volume", n), "wal"), ...backup];
+      return new Cluster(context, named(`m${n}`), { ...SELF_MANAGED, flags });
+    });
     const [m0] = cluster.members, [m1] = copied.members;
     const list = async (n: number) => (await cluster.attempt("backup", "list", "--from", storeOf(n))).stdout;
     for (const n of [0, 1]) mkdirSync(pathOf("store", n));

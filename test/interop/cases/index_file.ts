@@ -2,10 +2,8 @@ import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
-import { executeOrThrow } from "../../processes/execute.ts";
 import { type Case, expectEqual } from "../context.ts";
-import { Server } from "../process.ts";
-import { programPath } from "../tools.ts";
+import type { Server } from "../process.ts";
 
 /** Together above the size from which a database has an index. */
 const VALUE_COUNT = 70;
@@ -20,9 +18,8 @@ export const indexFile: Case = {
     const dataDirectory = join(context.directory, "data");
     const path = join(dataDirectory, "member", "index");
     const ports = { clientPort: context.takePort(), peerPort: context.takePort() };
-    const common = { directory: context.directory, dataDirectory, ...ports, flags: ["--log-level", "info"] };
-    const subject = context.adopt(new Server({ ...common, kind: "subject", command: context.settings.subject }));
-    const etcd = context.adopt(new Server({ ...common, kind: "etcd", command: programPath("server") }));
+    const common = { dataDirectory, ...ports, flags: ["--log-level", "info"] };
+    const subject = context.server("subject", common), etcd = context.server("etcd", common);
     let hash = "";
     /** Starts it, requires the state that was left, and returns what the start has logged. */
     const take = async (server: Server): Promise<string> => {
@@ -60,9 +57,8 @@ export const indexFile: Case = {
     await take(subject);
     await subject.stop();
 
-    const [program, ...words] = context.settings.subject.split(/\s+/);
     check(existsSync(path), "no index file is written at shutdown");
-    await executeOrThrow(program!, [...words, "defrag", "--data-dir", dataDirectory]);
+    await context.keelson(["defrag", "--data-dir", dataDirectory]);
     check(!existsSync(path), "an offline defragmentation leaves the old keys in the index file");
     await take(subject);
   },

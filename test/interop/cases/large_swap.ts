@@ -2,7 +2,6 @@ import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { executeOrThrow } from "../../processes/execute.ts";
 import { type Case, expectEqual } from "../context.ts";
-import { Server } from "../process.ts";
 import { goProgram, programPath } from "../tools.ts";
 
 /** Above the size from which a file is sealed. */
@@ -24,12 +23,8 @@ export const largeSwap: Case = {
     const ports = { clientPort: context.takePort(), peerPort: context.takePort() };
     let before: { revision: string; hash: string } | undefined;
     for (const [turn, kind] of (["etcd", "subject", "etcd", "subject", "etcd"] as const).entries()) {
-      const command = kind === "subject" ? context.settings.subject : programPath("server");
       const inode = turn === 0 ? 0 : statSync(database).ino;
-      const server = context.adopt(
-        new Server({ kind, command, directory, dataDirectory, ...ports, advertisedPort: ports.clientPort, flags: [] }),
-      );
-      await server.start();
+      const server = await context.startServer(kind, { dataDirectory, ...ports, advertisedPort: ports.clientPort });
       const call = (path: string, body: object) => post(ports.clientPort, path, body);
       if (before !== undefined) {
         const { hash } = await call("maintenance/hashkv", { revision: before.revision });

@@ -3,13 +3,12 @@ import { connect } from "../../../src/client/mod.ts";
 import { Auth } from "../../../src/client/messages/mod.ts";
 import { startServer } from "../../../src/package/testing/mod.ts";
 import { until } from "../../harness/until.ts";
-import { execute } from "../../processes/execute.ts";
 import type { Case } from "../context.ts";
 
 export const lostQuorum: Case = {
   name: "lost_quorum_with_password",
   about: "status, doctor and the console's login name the missing members, although no login is possible",
-  async run({ settings, directory }) {
+  async run(context) {
     await using server = await startServer({ members: 3 });
     using etcd = connect(server.url);
     await etcd.call(Auth.userAdd, { name: "root", password: "secret" });
@@ -18,10 +17,9 @@ export const lostQuorum: Case = {
     await Promise.all(server.members.slice(1).map((member) => member.kill()));
     await until(async () => /^etcd_server_has_leader 0$/m.test(await (await fetch(`${server.url}/metrics`)).text()));
 
-    const [program, ...args] = settings.subject.split(" ");
     const flags = ["--endpoints", server.url, "--user", "root:secret", "--command-timeout", "1s"];
     const outputs = await Promise.all([["status"], ["status", "-w", "json"], ["doctor"]].map(async (command) => {
-      const { code, stdout } = await execute(program, [...args, ...command, ...flags], { directory });
+      const { code, stdout } = await context.attempt([...command, ...flags], { directory: context.directory });
       if (code !== 1) throw new Error(`${command.join(" ")} exited with ${code}: ${stdout}`);
       return stdout;
     }));

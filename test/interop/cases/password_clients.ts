@@ -1,7 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
-import { Process } from "../../processes/process.ts";
 import { Cluster, THREE } from "../cluster/cluster.ts";
 import { type Case, expectMatch } from "../context.ts";
 import { javaProgram } from "../java.ts";
@@ -28,8 +27,7 @@ export const passwordClients: Case[] = Object.entries(COMMANDS).map(([client, co
     const ca = cluster.path("ca.crt"), urls = cluster.members.map(({ url }) => url).join();
     writeFileSync(ca, await cluster.keelson("cert", "ca", "--secret-file", cluster.secretFile));
 
-    const holder = context.adopt(new Process(cluster.path(`${client}.log`)));
-    holder.launch([...command, urls, ca, "app", "word", "app/", `${TTL_SECONDS}`]);
+    const holder = context.launch(client, [...command, urls, ca, "app", "word", "app/", `${TTL_SECONDS}`]);
     const printed = (start: string) => holder.logLines().filter((line) => line.startsWith(start));
     await holder.reaches(() => printed("renewed").length > 0, "holds a lease");
     await until(async () => {

@@ -1,6 +1,5 @@
 import { match, strictEqual } from "node:assert/strict";
 import { until } from "../../harness/until.ts";
-import { execute } from "../../processes/execute.ts";
 import { gateway } from "../../processes/gateway.ts";
 import { Cluster, SETTLING } from "../cluster/cluster.ts";
 import type { Member } from "../cluster/member.ts";
@@ -14,10 +13,9 @@ export const podQuorum: Case = {
   async run(context) {
     const cluster = await Cluster.start(context, ["subject", "subject", "subject"]);
     const [first, second, third] = cluster.members;
-    const [program, ...words] = context.settings.subject.split(" ");
     const run = async (command: string, members: readonly Member[], limit: string): Promise<string> => {
       const flags = [`--endpoints=${members.map(({ url }) => url)}`, `--command-timeout=${limit}`];
-      const { code, stdout, stderr } = await execute(program, [...words, "pod", command, ...flags]);
+      const { code, stdout, stderr } = await context.attempt(["pod", command, ...flags]);
       return `${code} ${stdout}${stderr}`;
     };
     await gateway(first.url, "maintenance/alarm", { action: "ACTIVATE", alarm: "NOSPACE", memberID: "1" });

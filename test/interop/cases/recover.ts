@@ -1,7 +1,7 @@
 import { cpSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { delay, until } from "../../harness/until.ts";
-import { execute, type Execution } from "../../processes/execute.ts";
+import type { Execution } from "../../processes/execute.ts";
 import { type Case, type Context } from "../context.ts";
 import { Cluster, SETTLING } from "../cluster/cluster.ts";
 import { gateway } from "../../processes/gateway.ts";
@@ -163,18 +163,16 @@ function recoverMember(
   flags: readonly string[],
   timeoutMs?: number,
 ): Promise<Execution> {
-  const [program, ...words] = context.settings.subject.split(/\s+/);
-  return execute(program!, [...words, "recover", "--data-dir", member.dataDirectory, ...flags], { timeoutMs });
+  return context.attempt(["recover", "--data-dir", member.dataDirectory, ...flags], { timeoutMs });
 }
 
 /** Waits until the backup holds a revision. Returns how long that took. */
 async function untilStored(context: Context, store: string, revision: number): Promise<number> {
   const beganMs = performance.now();
-  const [program, ...words] = context.settings.subject.split(/\s+/);
   let listed = "";
   await until(
     async () => {
-      listed = (await execute(program!, [...words, "backup", "list", "--from", `file://${store}`])).stdout;
+      listed = (await context.attempt(["backup", "list", "--from", `file://${store}`])).stdout;
       return [...listed.matchAll(/revision \d+ to (\d+)/g)].some(([, last]) => Number(last) >= revision);
     },
     () => `the backup has revision ${revision}\n${listed}`,

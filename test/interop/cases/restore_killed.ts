@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { until } from "../../harness/until.ts";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
 import type { Case, Context } from "../context.ts";
-import { Server } from "../process.ts";
+import type { Server } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 const KEY_COUNT = 20;
@@ -13,21 +13,12 @@ export const restoreKilled: Case = {
   about:
     "member/snap/db of a killed member restores with every acknowledged write: with its WAL at once, alone after seconds",
   async run(context) {
-    const [program, ...args] = context.settings.subject.split(/\s+/);
     for (const kind of ["subject", "etcd"] as const) {
       const server = await context.start(kind);
       await write(server);
       await server.stop("SIGKILL");
       const source = join(server.dataDirectory, "member/snap/db"), target = join(context.directory, `of-${kind}`);
-      await executeOrThrow(program, [
-        ...args,
-        "snapshot",
-        "restore",
-        source,
-        "--skip-hash-check",
-        "--data-dir",
-        target,
-      ]);
+      await context.keelson(["snapshot", "restore", source, "--skip-hash-check", "--data-dir", target]);
       await expectAllKeys(context, target);
     }
 
@@ -60,15 +51,7 @@ async function write({ url }: Server): Promise<void> {
 
 /** etcd is the judge of the restored directory. */
 async function expectAllKeys(context: Context, dataDirectory: string): Promise<void> {
-  const ports = { clientPort: context.takePort(), peerPort: context.takePort() };
-  const options = {
-    kind: "etcd",
-    command: programPath("server"),
-    directory: context.directory,
-    dataDirectory,
-  } as const;
-  const server = context.adopt(new Server({ ...options, ...ports }));
-  await server.start();
+  const server = await context.startServer("etcd", { dataDirectory });
   const { stdout } = await executeOrThrow(programPath("etcdctl"), [
     "--endpoints",
     server.endpoint,

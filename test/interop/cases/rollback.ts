@@ -69,7 +69,7 @@ class Trial {
     return [
       "env",
       `TMPDIR=${this.directory}`,
-      ...this.context.settings.subject.split(/\s+/),
+      ...this.context.subject,
       ...args,
       "--endpoints",
       this.server.endpoint,

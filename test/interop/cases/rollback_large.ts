@@ -5,7 +5,6 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { connect } from "../../../src/client/grpc/mod.ts";
 import { KV } from "../../../src/client/messages/mod.ts";
 import { type Client, prefixRange } from "../../../src/client/mod.ts";
-import { executeOrThrow } from "../../processes/execute.ts";
 import type { Case } from "../context.ts";
 
 /** Megabytes in the cluster, of which a twentieth is rolled back. */
@@ -30,14 +29,13 @@ export const rollbackLarge: Case = {
     const revision = await etcd.put("marker", "");
     await etcd.deleteAll("/acme/");
 
-    const [program, ...words] = context.settings.subject.split(/\s+/);
     const args = ["rollback", "--prefix", "/acme/", "--to-revision", `${revision}`, "--endpoints", server.endpoint];
     const beganMs = performance.now();
-    await executeOrThrow(program, [...words, ...args, "--yes", "--plan-file", `${context.directory}/plan`]);
+    await context.keelson([...args, "--yes", "--plan-file", `${context.directory}/plan`]);
     const ms = Math.round(performance.now() - beganMs);
     const { count } = await etcd.call(KV.range, { ...prefixRange(utf8("/acme/")), count_only: true });
     strictEqual(Number(count), keyCount);
-    match((await executeOrThrow(program, [...words, ...args])).stdout, /Nothing to change/);
+    match((await context.keelson([...args])).stdout, /Nothing to change/);
     return `${size / 1e6} MB (${keyCount} keys) of ${CLUSTER_MB} MB in ${ms} ms`;
   },
 };

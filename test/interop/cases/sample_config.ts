@@ -2,7 +2,6 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
 import type { Case, Context } from "../context.ts";
-import { Server } from "../process.ts";
 import { INTEROP_DIRECTORY, programPath } from "../tools.ts";
 
 export const sampleConfig: Case = {
@@ -10,17 +9,8 @@ export const sampleConfig: Case = {
   about: "the sample of a configuration file that comes with etcd starts a member",
   async run(context) {
     const [clientPort, peerPort] = [context.takePort(), context.takePort()];
-    const server = context.adopt(
-      new Server({
-        kind: "subject",
-        command: context.settings.subject,
-        directory: context.directory,
-        clientPort,
-        peerPort,
-        flags: ["--config-file", await writeConfig(context, clientPort, peerPort)],
-      }),
-    );
-    await server.start();
+    const flags = ["--config-file", await writeConfig(context, clientPort, peerPort)];
+    const server = await context.startServer("subject", { clientPort, peerPort, flags });
     const { stdout } = await execute(programPath("etcdctl"), ["--endpoints", server.endpoint, "put", "key", "value"]);
     if (stdout.trim() !== "OK") throw new Error(`a put was answered ${JSON.stringify(stdout)}`);
   },

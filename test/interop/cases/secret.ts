@@ -1,7 +1,6 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { until } from "../../harness/until.ts";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
-import { Process } from "../../processes/process.ts";
 import { Cluster, HASTY, named, SETTLING } from "../cluster/cluster.ts";
 import { etcdctlWith, startTraffic } from "../cluster/secret_clients.ts";
 import { type Case, type Context, expectMatch } from "../context.ts";
@@ -85,8 +84,8 @@ async function checkConsole(context: Context, cluster: Cluster): Promise<void> {
     "--secret-file",
     cluster.secretFile,
   ];
-  const served = context.adopt(new Process(cluster.path("console.log")).launch(command));
-  const link = () => /(http:\S+)\/console\/#link=(\S+)\n/.exec(readFileSync(cluster.path("console.log"), "utf8"));
+  const served = context.launch("console", command);
+  const link = () => /(http:\S+)\/console\/#link=(\S+)\n/.exec(served.log());
   await until(() => link() !== null, "the console prints its link", SETTLING);
   const [, origin, code] = link()!;
   const post = async (path: string, body: object) =>

@@ -6,7 +6,7 @@ import { until } from "../../harness/until.ts";
 import { execute, executeOrThrow, type Execution } from "../../processes/execute.ts";
 import { Cluster, named } from "../cluster/cluster.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { Server, type ServerKind } from "../process.ts";
+import type { Server, ServerKind } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 const OPERATIONS = 1000;
@@ -36,8 +36,7 @@ export const snapshotTools: Case = {
 
 /** Our tools go by the names of etcd's commands below our own. */
 function ours(context: Context, args: string[], directory?: string): Promise<Execution> {
-  const [program, ...words] = context.settings.subject.split(/\s+/);
-  return execute(program!, [...words, ...args], { directory });
+  return context.attempt(args, { directory });
 }
 
 function theirs(args: string[], directory?: string): Promise<Execution> {
@@ -203,17 +202,7 @@ async function recordOf(
   name: string,
   isBumped = false,
 ): Promise<string> {
-  const server = context.adopt(
-    new Server({
-      kind,
-      command: kind === "etcd" ? programPath("server") : context.settings.subject,
-      directory: context.directory,
-      dataDirectory: join(parent, name),
-      clientPort: context.takePort(),
-      peerPort: context.takePort(),
-    }),
-  );
-  await server.start();
+  const server = await context.startServer(kind, { dataDirectory: join(parent, name) });
   const found = isBumped ? await keysOf(server) : await record(server);
   await server.stop();
   return found;

@@ -73,7 +73,7 @@ async function survey(
   peer: Member,
   isTls: boolean,
 ): Promise<Record<string, SocketOptions[]>> {
-  const program = member.kind === "etcd" ? [etcdCommand()] : context.settings.subject.split(/\s+/);
+  const program = member.kind === "etcd" ? [etcdCommand()] : context.subject;
   const tls = isTls ? clientTlsFlags(context.directory) : [];
   const launch = (name: string, command: string[]): Process =>
     context.adopt(

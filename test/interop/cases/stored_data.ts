@@ -1,6 +1,6 @@
 import { deepEqual, match } from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import {
   EXPORT_NAMES,
   FIXTURE_ADVERTISED_PORT,
@@ -19,9 +19,8 @@ import {
 } from "../../compatibility/fixtures.ts";
 import { until } from "../../harness/until.ts";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
-import { Process } from "../../processes/process.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { etcdCommand, Server, type ServerKind } from "../process.ts";
+import type { Server, ServerKind } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 const PEER_URL = `http://127.0.0.1:${FIXTURE_ADVERTISED_PORT + 1}`;
@@ -45,7 +44,7 @@ export const storedData: Case = {
 
 async function openData(context: Context, folder: string): Promise<void> {
   const restored = join(folder, "restored");
-  await keelson(context, ["snapshot", "restore", join(folder, "snapshot.db"), "--data-dir", restored, ...IDENTITY]);
+  await context.keelson(["snapshot", "restore", join(folder, "snapshot.db"), "--data-dir", restored, ...IDENTITY]);
   for (const [name, stateName] of [["killed", "killed"], ["stopped", "stopped"], ["restored", "stopped"]]) {
     const directory = join(folder, name);
     const server = await start(context, "subject", directory);
@@ -64,12 +63,12 @@ async function openData(context: Context, folder: string): Promise<void> {
 async function openArchives(context: Context, folder: string): Promise<void> {
   for (const [name, keyFlags] of Object.entries({ plain: [], encrypted: ["--backup-key-file", join(folder, "key")] })) {
     const from = ["--from", `file://${join(folder, name)}`, ...keyFlags];
-    await keelson(context, ["backup", "verify", ...from]);
+    await context.keelson(["backup", "verify", ...from]);
     for (const moment of ["earlier", "latest"]) {
       const state = recorded(folder, moment), directory = join(folder, `${name}-${moment}`);
       const target = moment === "latest" ? [] : ["--to-revision", String(revisionOf(state))];
       const output = ["--bump-revision", "0", "--data-dir", directory, ...IDENTITY];
-      await keelson(context, ["backup", "restore", ...from, ...target, ...output]);
+      await context.keelson(["backup", "restore", ...from, ...target, ...output]);
       const server = await start(context, "subject", directory);
       expectEqual(`${directory} has changed`, withoutIds(state), withoutIds(await stateOf(server)));
       await server.stop("SIGKILL");
@@ -91,8 +90,7 @@ async function openLogins(context: Context, folder: string): Promise<void> {
 
 /** etcd's client connects with the certificate of that release, so the secret still gives the same CA. */
 async function openManaged(context: Context, folder: string): Promise<void> {
-  const command = [...context.settings.subject.split(/\s+/), ...managedFlags(folder)];
-  const member = context.adopt(new Process(`${folder}.log`).launch(command));
+  const member = context.launch(basename(folder), [...context.subject, ...managedFlags(folder)]);
   await member.logs("ready to serve client requests");
   const certificate = (name: string) => join(folder, "certs", name);
   const connection = [
@@ -107,7 +105,7 @@ async function openManaged(context: Context, folder: string): Promise<void> {
   }
   match((await etcdctl("put", "/acme/third", "key")).stderr, /namespace.*acme/, "the namespace's key limit holds");
   for (const name of EXPORT_NAMES.filter((name) => existsSync(join(folder, name)))) {
-    await keelson(context, ["import", join(folder, name), "--prefix", `/${name}/`, "--yes", ...connection]);
+    await context.keelson(["import", join(folder, name), "--prefix", `/${name}/`, "--yes", ...connection]);
     const values = await valueOf(`/${name}/color`) + await valueOf(`/${name}/size`);
     expectEqual(`${name} has changed`, "blue\nlarge\n", values);
   }
@@ -115,7 +113,7 @@ async function openManaged(context: Context, folder: string): Promise<void> {
   if (existsSync(plan)) {
     const values = async () => await valueOf("/plan/color") + await valueOf("/plan/size");
     expectEqual("the rollback's result has changed", "red\nsmall\n", await values());
-    await keelson(context, ["rollback", "--undo", plan, "--yes", ...connection]);
+    await context.keelson(["rollback", "--undo", plan, "--yes", ...connection]);
     expectEqual("the plan has changed", "green\n", await values());
   }
   await member.stop("SIGKILL");
@@ -125,10 +123,9 @@ async function openManaged(context: Context, folder: string): Promise<void> {
 /** The backup that caused the hold is gone, so the member can know its facts only from the disk. */
 async function openHeld(context: Context, folder: string): Promise<void> {
   const directory = join(folder, "held");
-  const command = [...context.settings.subject.split(/\s+/), ...heldFlags(directory)];
-  const member = context.adopt(new Process(`${directory}.log`).launch(command));
+  const member = context.launch(`${basename(folder)}-held`, [...context.subject, ...heldFlags(directory)]);
   deepEqual(await waitForHold(), JSON.parse(readFileSync(join(folder, "hold.json"), "utf8")));
-  await keelson(context, ["resolve", "--data-dir", directory, "--keep"]);
+  await context.keelson(["resolve", "--data-dir", directory, "--keep"]);
   const get = () => execute(programPath("etcdctl"), ["get", "volume", "--endpoints", HELD_ENDPOINT]);
   await until(async () => (await get()).stdout === "volume\nold\n", "the held data is served");
   await member.stop("SIGKILL");
@@ -147,24 +144,6 @@ async function stateOf(server: Server, flags: string[] = []): Promise<string> {
   return (await executeOrThrow(programPath("state"), ["record", "--endpoint", server.endpoint, ...flags])).stdout;
 }
 
-async function start(context: Context, kind: ServerKind, dataDirectory: string, flags: string[] = []): Promise<Server> {
-  const server = context.adopt(
-    new Server({
-      kind,
-      command: kind === "etcd" ? etcdCommand() : context.settings.subject,
-      directory: context.directory,
-      dataDirectory,
-      flags,
-      clientPort: context.takePort(),
-      peerPort: context.takePort(),
-      advertisedPort: FIXTURE_ADVERTISED_PORT,
-    }),
-  );
-  await server.start();
-  return server;
-}
-
-async function keelson(context: Context, args: string[]): Promise<void> {
-  const [program, ...words] = context.settings.subject.split(/\s+/);
-  await executeOrThrow(program, [...words, ...args]);
+function start(context: Context, kind: ServerKind, dataDirectory: string, flags: string[] = []): Promise<Server> {
+  return context.startServer(kind, { dataDirectory, flags, advertisedPort: FIXTURE_ADVERTISED_PORT });
 }

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { delay } from "../../harness/until.ts";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { Server } from "../process.ts";
+import type { Server } from "../process.ts";
 import { goProgram, programPath } from "../tools.ts";
 
 /** Who works on the directory after the etcd that has created it. */
@@ -40,10 +40,8 @@ async function passAround(context: Context, origin: typeof ORIGINS[number]): Pro
   for (const [turn, hand] of [origin, ...origin === "server" ? HANDS_AFTER_NEWEST : HANDS].entries()) {
     const command = hand === "subject" ? context.settings.subject : programPath(hand === "etcd" ? "server" : hand);
     const kind = hand === "subject" ? "subject" : "etcd";
-    const server = context.adopt(
-      new Server({ kind, command, directory, dataDirectory, ...ports, advertisedPort: ports.clientPort, flags: FLAGS }),
-    );
-    await server.start();
+    const options = { command, directory, dataDirectory, ...ports, advertisedPort: ports.clientPort, flags: FLAGS };
+    const server = await context.startServer(kind, options);
     const found = await record(server);
     const who = `${origin}, turn ${turn}, ${hand}`;
     if (before !== undefined) expectEqual(`${who} does not find what was left`, before, found);
@@ -77,24 +75,10 @@ async function checkWithTools(dataDirectory: string): Promise<void> {
 /** Neither program opens what the other holds. */
 async function refuseSecondProcess(context: Context, dataDirectory: string): Promise<void> {
   for (const [holder, intruder] of [["subject", "etcd"], ["etcd", "subject"]] as const) {
-    const command = (hand: "subject" | "etcd") => hand === "subject" ? context.settings.subject : programPath("server");
-    const make = (hand: "subject" | "etcd", advertisedPort: number) =>
-      context.adopt(
-        new Server({
-          kind: hand,
-          command: command(hand),
-          directory: context.directory,
-          dataDirectory,
-          clientPort: context.takePort(),
-          peerPort: context.takePort(),
-          advertisedPort,
-          flags: FLAGS,
-        }),
-      );
-    const held = make(holder, context.settings.port + 90);
-    await held.start();
+    const options = { dataDirectory, advertisedPort: context.settings.port + 90, flags: FLAGS };
+    const held = await context.startServer(holder, options);
     const before = await record(held);
-    const second = make(intruder, context.settings.port + 90);
+    const second = context.server(intruder, options);
     const outcome = await Promise.race([
       second.start().then(() => "started", () => "refused"),
       delay(SECOND_PROCESS_MS[intruder]).then(() => "waits"),

@@ -1,7 +1,6 @@
 import { join } from "node:path";
 import { delay, until } from "../../harness/until.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
-import { Process } from "../../processes/process.ts";
 import type { Case, Context } from "../context.ts";
 import { programPath } from "../tools.ts";
 import { CLIENT_DIRECTORY, NODE_ETCD3 } from "./node_client.ts";
@@ -44,8 +43,7 @@ export const userAdministration: Case = {
     await administer(SET_UP, []);
     const port = context.takePort();
     const flags = ["grpc-proxy", "start", "--listen-addr", `127.0.0.1:${port}`, "--endpoints", server.endpoint];
-    const command = [...context.settings.subject.split(/\s+/), ...flags];
-    await context.adopt(new Process(join(context.directory, "proxy.log")).launch(command)).listensAt(port);
+    await context.launch("proxy", [...context.subject, ...flags]).listensAt(port);
     let followers = [...follow(context, "direct", server.endpoint), ...follow(context, "proxy", `127.0.0.1:${port}`)];
     await until(async () => {
       await administer(["put a/ready x"]);
@@ -73,8 +71,7 @@ function follow(context: Context, way: string, endpoint: string) {
     etcd3: ["node", join(CLIENT_DIRECTORY, "follow.mjs"), `http://${endpoint}`, "app", "secret", "a/"],
   };
   return Object.entries(commands).map(([client, command]) => {
-    const name = `${client}-${way}`, path = join(context.directory, `${name}.log`);
-    const watcher = context.adopt(new Process(path).launch(command));
+    const name = `${client}-${way}`, watcher = context.launch(name, command);
     const lines = () => watcher.logLines();
     const keys = () => lines().filter((line) => line.startsWith("a/"));
     const sees = async (expected: readonly string[]) => {

@@ -17,7 +17,7 @@ import { bytes, CallError, encode, pathOf, prefixEnd } from "../../processes/cli
 import { Connection } from "../../processes/connection.ts";
 import { Process } from "../../processes/process.ts";
 import type { Context } from "../context.ts";
-import { Server } from "../process.ts";
+import type { Server } from "../process.ts";
 import * as data from "./data.ts";
 import type { Draw } from "./draw.ts";
 import type { Target } from "./protocols.ts";
@@ -58,9 +58,7 @@ export class Twin {
     this.#ports = { member: context.takePort(), proxy: context.takePort() };
     // Equal advertised addresses give the twins equal member and cluster IDs.
     const ports = { clientPort: this.#ports.member, peerPort: context.takePort(), advertisedPort: settings.port + 90 };
-    this.#member = context.adopt(
-      new Server({ kind: "subject", command, directory, ...ports, flags: [...FLAGS, ...flags] }),
-    );
+    this.#member = context.server("subject", { command, ...ports, flags: [...FLAGS, ...flags] });
     this.#proxy = context.adopt(new Process(join(directory, `proxy-${this.#ports.proxy}.log`)));
   }
 

@@ -30,7 +30,7 @@ export class Commands {
 
   /** `flags` name the endpoint and the credentials. */
   constructor(context: Context, flags: readonly string[]) {
-    this.#subject = context.settings.subject.split(/\s+/);
+    this.#subject = context.subject;
     this.#flags = [...flags, "--command-timeout", "30s"];
   }
 
