@@ -7,6 +7,8 @@ import type { ClusterGroup } from "./definitions.ts";
 
 /** A member that joins is ready when it has received the whole state; a slow machine takes its time with a million keys. */
 const READY_TIMEOUT_MS = 300_000;
+/** etcd waits for the open streams of each client port in turn before it exits. */
+const STOP_TIMEOUT_MS = 60_000;
 
 /** The members are not started yet. */
 export function placeCluster(
@@ -16,7 +18,7 @@ export function placeCluster(
 ): Cluster {
   const plans = THREE.map((plan) => ({ ...plan, ...peerDelayMs ? behindDelay(host, peerDelayMs) : {} }));
   return new Cluster(host, plans, {
-    defaults: { ...defaults, readyTimeoutMs: READY_TIMEOUT_MS },
+    defaults: { ...defaults, readyTimeoutMs: READY_TIMEOUT_MS, stopTimeoutMs: STOP_TIMEOUT_MS },
     tls: isSecure ? "mutual" : undefined,
     flags: ["--log-level", "warn", ...memberFlags],
   });

@@ -42,7 +42,9 @@ export interface MemberPlan {
   readonly listenPeerAddress?: string;
   /** It serves these too, but does not advertise them. */
   readonly moreClientUrls?: readonly string[];
+  /** The longest time from a launch until it is ready, and from SIGTERM until it has exited. */
   readonly readyTimeoutMs?: number;
+  readonly stopTimeoutMs?: number;
 }
 
 /** A plan, as its cluster has completed it. */
@@ -127,9 +129,10 @@ export class Member extends MemberProcess {
   /** Throws if it ignores SIGTERM. */
   override async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<End> {
     if (!this.isRunning) return await this.end;
-    const end = await super.stop(signal, STOP_TIMEOUT_MS);
+    const { stopTimeoutMs = STOP_TIMEOUT_MS } = this.#place;
+    const end = await super.stop(signal, stopTimeoutMs);
     if (signal === "SIGTERM" && end.signal === "SIGKILL") {
-      throw new Error(`${this} has not exited within ${STOP_TIMEOUT_MS / 1000} s of SIGTERM`);
+      throw new Error(`${this} has not exited within ${stopTimeoutMs / 1000} s of SIGTERM`);
     }
     return end;
   }
