@@ -29,8 +29,10 @@ import type { Method } from "../../src/transport/rpc/call/call.ts";
 import { callUnary, type UnaryMethod } from "../../src/transport/rpc/call/local.ts";
 import { systemClock, systemCrypto, systemEntropy, systemNetwork } from "../../src/io/system/mod.ts";
 import { Member } from "../../src/member/mod.ts";
+import { Authority } from "../harness/certificates.ts";
 import { plainPasswords } from "../harness/passwords.ts";
 import { type CentralOptions, OwnCentral } from "../../src/http/routes/central/central.ts";
+import type { ListenerSecurity } from "../../src/http/server/listener.ts";
 import { divide, frontOptions } from "../../src/http/server/relayed.ts";
 import { relayTo, RING_SIZE } from "../harness/relay.ts";
 import { SimulatedDisk } from "../harness/simulated_disk.ts";
@@ -47,6 +49,20 @@ export interface TestServer {
 
 export function tcpUrl(port: number, host = "127.0.0.1"): ListenUrl {
   return { scheme: "http", text: `http://${host}:${port}`, host, port: String(port), path: "" };
+}
+
+/** TLS for a listener on 127.0.0.1, and the CA with which its clients verify it. */
+export async function loopbackSecurity(): Promise<{ ca: string; security: ListenerSecurity }> {
+  const authority = await Authority.create("authority");
+  const identity = await authority.issue("server", { names: ["127.0.0.1"] });
+  const server: ListenerSecurity["server"] = (offer) => ({
+    ...offer,
+    requiresCertificate: false,
+    settings: () => ({ ...identity, versionMin: "1.2", versionMax: "1.3" }),
+    admit() {},
+    refused() {},
+  });
+  return { ca: authority.certificate, security: { server } };
 }
 
 export interface DoorOptions extends Partial<Omit<ClientServerOptions, "settings"> & ClientSettings & CentralOptions> {

@@ -110,3 +110,17 @@ test("a client that retries 40 times a second reconnects 9 times in an outage of
   }
   expect([closedAtMs[0], closedAtMs.length]).toEqual([500, 9]);
 });
+
+test("an outage keeps its age when its cause changes, so a new connection is kept as long", async () => {
+  const clock = new SimulatedClock(), availability = new Availability(new AbortController().signal, clock);
+  availability.setOutage(OUTAGE);
+  await clock.advance(5000);
+  availability.setOutage({ ...OUTAGE, message: ApiError.NO_LEADER.message });
+  let isRetired = false;
+  const env = { budget: {}, headers: new Map(), outlet: { retireConnection: () => isRetired = true } };
+  for (const [waitMs, expected] of [[0, false], [5499, false], [1, true]] as const) {
+    await clock.advance(waitMs);
+    await availability.guard({ res: new Response(null, { status: 503 }), env } as never, async () => {});
+    expect(isRetired).toBe(expected);
+  }
+});

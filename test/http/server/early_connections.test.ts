@@ -2,16 +2,14 @@ import { describe, expect, test } from "bun:test";
 import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { conditionOf } from "../../../src/base/conditions/condition.ts";
-import type { ListenerSecurity } from "../../../src/http/server/listener.ts";
 import { ClientServer } from "../../../src/http/mod.ts";
 import { systemNetwork } from "../../../src/io/system/mod.ts";
 import type { Method } from "../../../src/transport/rpc/call/mod.ts";
 import { FrameType } from "../../../src/transport/rpc/common/mod.ts";
 import { CLIENT_PREFACE } from "../../../src/transport/rpc/http2/mod.ts";
-import { Authority } from "../../harness/certificates.ts";
 import { delay, until } from "../../harness/until.ts";
 import { frame, headerBlock, requestFields } from "../../transport/rpc/peer.ts";
-import { askHttp2, RawConnection, type RawRequest, startDoors, tcpUrl } from "../support.ts";
+import { askHttp2, loopbackSecurity, RawConnection, type RawRequest, startDoors, tcpUrl } from "../support.ts";
 
 test("before the start only /readyz?verbose is answered, with the reason; the rest is served afterwards", async () => {
   const server = await ClientServer.open({ network: systemNetwork, urls: [tcpUrl(0)], httpUrls: [] });
@@ -29,6 +27,19 @@ test("before the start only /readyz?verbose is answered, with the reason; the re
 
   await startDoors([], {}, undefined, undefined, server);
   for (const connection of waiting) expect(await connection.until((text) => text !== "")).toStartWith("HTTP/1.1 200");
+  await server.stop(0);
+});
+
+test("a connection that was paused for its long first request is read again after the start", async () => {
+  const server = await ClientServer.open({ network: systemNetwork, urls: [tcpUrl(0)], httpUrls: [] });
+  server.reportWaiting([conditionOf("STARTING")]);
+  const { address } = server.addresses[0], connection = new RawConnection(Number(address.split(":")[1]));
+  connection.send(`GET /version HTTP/1.1\r\nHost: localhost\r\nCookie: ${"x".repeat(5000)}`);
+  // The member reads the first part of the request while it responds to these.
+  for (let i = 0; i < 3; i++) await askHttp2(`http://${address}`, "/readyz?verbose");
+  await startDoors([], {}, undefined, undefined, server);
+  connection.send("\r\n\r\n");
+  expect(await connection.until((text) => text !== "")).toStartWith("HTTP/1.1 200");
   await server.stop(0);
 });
 
@@ -65,17 +76,7 @@ test.each(
 
 const END_HEADERS = 4;
 
-const authority = await Authority.create("authority"), ca = authority.certificate;
-const identity = await authority.issue("server", { names: ["127.0.0.1"] });
-const SECURITY: ListenerSecurity = {
-  server: (offer) => ({
-    ...offer,
-    requiresCertificate: false,
-    settings: () => ({ ...identity, versionMin: "1.2", versionMax: "1.3" }),
-    admit() {},
-    refused() {},
-  }),
-};
+const { ca, security: SECURITY } = await loopbackSecurity();
 
 describe.each(["http", "https"] as const)("over %s", (scheme) => {
   async function open() {

@@ -465,6 +465,16 @@ describe("a body that waits to be asked for", () => {
     expect(client.take()).toBe(responseOf("POST / x [body]"));
   });
 
+  test("is not asked for in HTTP/1.0, whose client would take that for the response (RFC 9110, section 10.1.1)", () => {
+    const { world, client } = connect(echo);
+    client.send(HEAD.replace("HTTP/1.1", "HTTP/1.0"));
+    world.run();
+    expect(client.take()).toBe("");
+    client.send("body");
+    world.run();
+    expect(client.take()).toMatch(/^HTTP\/1.1 200 [^]*\[body\]$/);
+  });
+
   test("is asked for when a handler that was paused reads", () => {
     let exchange: HttpExchange | undefined;
     const { world, client } = connect((given) => {

@@ -442,6 +442,15 @@ test("compressed requests are unpacked, alone and in a stream", async () => {
   ]);
 });
 
+test("the compressed messages of a stream may together unpack to more than the budget", async () => {
+  const options = { baseUrl: server.url, httpVersion: "2", sendCompression: compressionGzip } as const;
+  const key = new Uint8Array(BUDGET / 8);
+  async function* requests() {
+    for (let i = 0; i < 10; i++) yield { requestUnion: { case: "createRequest", value: { key } } } as const;
+  }
+  expect(await Array.fromAsync(createClient(Watch, createNodeTransport(options)).watch(requests()))).toHaveLength(10);
+});
+
 test.each([
   ["/keelson.v1.Watch/Watch", "connect+proto", "connect-content-encoding", '"code":"invalid_argument"'],
   ["/keelson.v1.Watch/Watch", "grpc-web+proto", "grpc-encoding", "grpc-status: 3\r\n"],

@@ -1,5 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { ask, startConsole, type TestConsole } from "../../support.ts";
+import { ClientServer } from "../../../../src/http/mod.ts";
+import { systemNetwork } from "../../../../src/io/system/mod.ts";
+import { ask, askHttp2, loopbackSecurity, startConsole, startDoors, tcpUrl, type TestConsole } from "../../support.ts";
 
 let server: TestConsole;
 beforeAll(async () => {
@@ -97,6 +99,19 @@ test("requests that another page could make are refused, cookie or not", async (
   );
   expect((await fetch(`${server.url}/console/`, { headers: { host: "evil.example" } })).status).toBe(421);
   expect(await statusOf({})).toBe(200);
+});
+
+test("over TLS, a page from the same host without TLS is foreign, even if --cors allows it", async () => {
+  const { ca, security } = await loopbackSecurity(), urls = [{ ...tcpUrl(0), scheme: "https" as const }];
+  const opened = await ClientServer.open({ network: systemNetwork, urls, httpUrls: [], security });
+  const console = { isOn: () => true, methods: [], files: () => Promise.resolve([]), cookie: "keelson-test" };
+  const secure = await startDoors([], { cors: ["*"], console }, urls, [], opened), host = `127.0.0.1:${secure.port}`;
+  const logOutFrom = async (origin: string) => {
+    const request = { method: "DELETE", headers: { ...JSON_HEADERS, origin }, ca };
+    return (await askHttp2(`https://${host}`, "/console/api/session", request)).status;
+  };
+  expect([await logOutFrom(`https://${host}`), await logOutFrom(`http://${host}`)]).toEqual([204, 403]);
+  await secure.stop();
 });
 
 test("while the console is read-only its page reads, and writes nothing by whatever method", async () => {
