@@ -80,6 +80,13 @@ test("a failed watcher does not end the stream, the last one does", async () => 
   await member.stop();
 });
 
+test("a stream whose only watcher is refused ends at once", async () => {
+  const member = await TestMember.start();
+  const stream = member.stream(WATCH, { creates: [{ key: key("a"), startRevision: -1n }] });
+  expect(await lines(stream, 2)).toEqual([expect.stringContaining("created canceled"), "end"]);
+  await member.stop();
+});
+
 test("silence is broken within 15 seconds by a heartbeat that says how far all watchers are", async () => {
   const member = await TestMember.start();
   const stream = member.stream(WATCH, { creates: [{ key: key("a") }] });

@@ -173,6 +173,12 @@ test("a user can neither change definitions, nor observe or use up another names
   expect(await put("/a/2", 10, await logIn(member, "root"))).toBe(over("10 bytes"));
 });
 
+test("an invalid write leaves its namespace's quota free", async () => {
+  const { member, put } = await withAcme({ keys: 1n });
+  expect(await member.errorOf(KV.method.put, { ...entry("/a/1", 10), ignoreLease: true, lease: 1n })).toStartWith("3 ");
+  expect(await put("/a/2", 10)).toBe(OK);
+});
+
 test("a write that exceeds both quotas raises no alarm", async () => {
   const { member, put, txn } = await withAcme({ bytes: 100n }, false, { member: { quotaBackendBytes: 5000 } });
   expect([await put("/a/1", 9000), await txn(putOp("/a/1", 9000))]).toEqual([over("100 bytes"), over("100 bytes")]);

@@ -1,5 +1,11 @@
 import { expect, test } from "bun:test";
-import { findingsOf, type MemberHealth, summaryOf, toleranceOf } from "../../../src/cluster/membership/mod.ts";
+import {
+  findingsOf,
+  isNeededForQuorum,
+  type MemberHealth,
+  summaryOf,
+  toleranceOf,
+} from "../../../src/cluster/membership/mod.ts";
 
 const idOf = (name: string): bigint => BigInt(name.charCodeAt(0));
 
@@ -51,6 +57,16 @@ test.each([
   expect(summaryOf(cluster).text.replace(/ \d of \d members up,/, "")).toBe(`${state}: ${tolerance}`);
   expect(findingsOf(cluster).filter(({ code }) => code === "PEERS_UNREACHED").map(({ about }) => about).join(""))
     .toBe(warned);
+});
+
+test.each([
+  ["abc", "", ""],
+  ["abc", "b-c", "a"],
+  // These voters may already fail to elect a leader. An operator can still remove those whose links are cut.
+  ["abcde", "b-c b-d b-e c-d c-e d-e", "a"],
+])("of the voters %s with the faults '%s', a quorum needs '%s'", (names, faults, needed) => {
+  const voters = membersOf(names, faults);
+  expect([...names].filter((name) => isNeededForQuorum(voters, idOf(name))).join("")).toBe(needed);
 });
 
 test("with any links between five voters, the promised failures leave a winner whichever logs are the newest", () => {

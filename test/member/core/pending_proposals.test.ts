@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { ANONYMOUS } from "../../../src/member/core/caller.ts";
 import { PendingProposals } from "../../../src/member/core/proposals/pending_proposals.ts";
 import { OWN_SOURCE } from "../../../src/member/core/proposals/proposal.ts";
 import { RequestIds } from "../../../src/member/core/request_ids.ts";
@@ -35,4 +36,25 @@ test("proposals that have timed out leave the queue, also while there is no lead
   });
   expect([sizes, pendingSize, proposals.pendingCount]).toEqual([[queuedSize], queuedSize, 1]);
   expect(queuedSize).toBeLessThan(100);
+});
+
+test("a proposal that grows when its caller is identified again leaves no bytes counted", () => {
+  const auth = { revision: 1 };
+  const proposals = new PendingProposals({
+    ids: new RequestIds(1n, 0),
+    keyspace: { auth },
+    statistics: new Statistics(),
+    options: { requestSizeMax: Infinity, tickMs: 100 },
+    nowMs: () => 0,
+    identifyAgain: () => ({ username: "ann", authRevision: auth.revision }),
+  } as never);
+  const source = { ...OWN_SOURCE, caller: ANONYMOUS, requester: { username: "ann", authRevision: auth.revision } };
+  proposals.add(RaftOperation.PUT, new Uint8Array(3), () => {}, source, 1);
+  const firstSize = proposals.pendingSize, sizes: number[] = [];
+  // This revision takes one more byte in the entry.
+  auth.revision = 128;
+  proposals.drain(0, { term: 1, isFenced: true, windowSize: Infinity, propose: (data) => sizes.push(data.length) > 0 });
+  expect([sizes, proposals.pendingSize]).toEqual([[firstSize + 1], firstSize + 1]);
+  proposals.stop();
+  expect(proposals.pendingSize).toBe(0);
 });

@@ -230,6 +230,16 @@ test("a range for which an old answer will do is asked of the member once, until
   expect(proxy.upstream.calls.get(path)).toBe(before + 1);
 });
 
+test.each(["success", "failure"])("a put in a transaction's %s branch ends the cached response", async (branch) => {
+  const etcd = proxy.connect(), name = `cached in ${branch}`, key = new TextEncoder().encode(name);
+  const read = async () => (await etcd.get(name, { isSerializable: true }))?.version;
+  await etcd.put(name, "1");
+  expect(await read()).toBe(1);
+  // The comparison says that the key does not exist.
+  await etcd.call(KV.txn, { compare: branch === "failure" ? [{ key }] : [], [branch]: [{ request_put: { key } }] });
+  expect(await read()).toBe(2);
+});
+
 test("with a namespace nothing outside of it can be seen or changed", async () => {
   const inside = await startProxy(member.url, { namespace: "app/" });
   const etcd = inside.connect();
