@@ -185,7 +185,7 @@ export class ClusterMember {
   }
 }
 
-export class Cluster {
+export class SimulatedCluster {
   readonly clock = new SimulatedClock();
   readonly network = new MemoryNetwork(this.clock);
   readonly machines: ClusterMember[] = [];
@@ -199,8 +199,8 @@ export class Cluster {
   }
 
   /** Starts so many members as a new cluster, and waits until all are ready. */
-  static async start(count: number, options: Partial<MemberOptions> = {}, seed = 1): Promise<Cluster> {
-    const cluster = new Cluster(seed, options);
+  static async start(count: number, options: Partial<MemberOptions> = {}, seed = 1): Promise<SimulatedCluster> {
+    const cluster = new SimulatedCluster(seed, options);
     for (let i = 1; i <= count; i++) cluster.#initial.push({ name: `m${i}`, peerUrls: [peerUrl(`m${i}`)] });
     for (const { name } of cluster.#initial) cluster.#place(name);
     await cluster.clock.run(Promise.all(cluster.machines.map((machine) => cluster.begin(machine))));

@@ -24,7 +24,7 @@ import {
   type UnaryMethod,
 } from "../../src/transport/rpc/call/local.ts";
 import { systemCrypto } from "../../src/io/system/mod.ts";
-import type { Cluster, ClusterMember } from "./cluster.ts";
+import type { ClusterMember, SimulatedCluster } from "./cluster.ts";
 
 interface NamedMethod {
   readonly parent: { readonly typeName: string };
@@ -32,14 +32,14 @@ interface NamedMethod {
 }
 
 export class ClusterClient {
-  readonly #cluster: Cluster;
+  readonly #cluster: SimulatedCluster;
   readonly #methods: ReadonlyMap<string, Method>;
   /** Whether calls ask for a member that has a leader. */
   wantsLeader = false;
   /** What calls show. */
   token: string | undefined;
 
-  constructor(cluster: Cluster, machine: ClusterMember) {
+  constructor(cluster: SimulatedCluster, machine: ClusterMember) {
     this.#cluster = cluster;
     const methods = services(machine.running, {
       txnOperationsMax: 128,

@@ -2,19 +2,24 @@ import { describe, expect, test } from "bun:test";
 import type { ReconfigurationError } from "../../src/member/mod.ts";
 import { ANONYMOUS, MemberRemovedError } from "../../src/member/mod.ts";
 import { MessageType, newMessage } from "../../src/cluster/raft/mod.ts";
-import { Cluster, type ClusterMember, peerUrl } from "../harness/cluster.ts";
+import { type ClusterMember, peerUrl, SimulatedCluster } from "../harness/cluster.ts";
 import { beginPut, beginRead, put, read, untilEqual, valueAt } from "./cluster_support.ts";
 
 /** Entries behind which a member needs a snapshot, small; and checkpoints that are made often. */
 const SHORT_LOG = { snapshotCatchUpEntries: 10, snapshotCount: 20, checkpointLogSize: 1024 };
 
-async function putMany(cluster: Cluster, machine: ClusterMember, count: number, prefix = "key"): Promise<void> {
+async function putMany(
+  cluster: SimulatedCluster,
+  machine: ClusterMember,
+  count: number,
+  prefix = "key",
+): Promise<void> {
   for (let i = 0; i < count; i++) expect(await put(cluster, machine, `${prefix}${i}`, `value${i}`)).toBe("done");
 }
 
 describe("three members", () => {
   test("elect one leader, and what one of them takes in all of them hold", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     expect(cluster.machines.filter(({ running }) => running.isLeader)).toEqual([leader]);
     for (const machine of cluster.machines) expect(await put(cluster, machine, machine.name, "value")).toBe("done");
@@ -27,7 +32,7 @@ describe("three members", () => {
   });
 
   test("go on without their leader, and take it back in when it returns", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const first = await cluster.untilLeader();
     await putMany(cluster, first, 3);
     cluster.crash(first);
@@ -41,7 +46,7 @@ describe("three members", () => {
   });
 
   test("hold what they held when all of them are restarted", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     await putMany(cluster, await cluster.untilLeader(), 5);
     for (const machine of cluster.machines) cluster.crash(machine);
     for (const machine of cluster.machines) await cluster.restart(machine);
@@ -51,7 +56,7 @@ describe("three members", () => {
   });
 
   test("answer nothing where there is no quorum, and say why", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     cluster.isolate(leader);
     const lost = beginPut(leader, "key", "lost");
@@ -72,7 +77,7 @@ describe("three members", () => {
   });
 
   test("do not heed a heartbeat that commits what nobody has", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     const [follower] = cluster.others(leader);
     const { handler } = cluster.network.endpoints.get(follower.running.id)!;
@@ -88,7 +93,7 @@ describe("three members", () => {
   });
 
   test("let a proposal wait for a leader", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     const [other, third] = cluster.others(leader);
     cluster.crash(leader);
@@ -104,7 +109,7 @@ describe("three members", () => {
 
 describe("linearizable reads", () => {
   test("see every write that was acknowledged before, through any member", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     for (let i = 0; i < 9; i++) {
       const machine = cluster.machines[i % 3];
       expect(await put(cluster, cluster.machines[(i + 1) % 3], "key", `value${i}`)).toBe("done");
@@ -114,7 +119,7 @@ describe("linearizable reads", () => {
   });
 
   test("are never answered from the past by a leader that was deposed", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const old = await cluster.untilLeader();
     expect(await put(cluster, old, "key", "old")).toBe("done");
     cluster.isolate(old);
@@ -131,7 +136,7 @@ describe("linearizable reads", () => {
   });
 
   test("of one turn share one round", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     const [follower] = cluster.others(leader);
     await cluster.clock.advance(1);
@@ -148,7 +153,7 @@ describe("linearizable reads", () => {
   });
 
   test("are asked for again when the answer was lost", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const [follower] = cluster.others(await cluster.untilLeader());
     let isLost = false;
     cluster.network.filter = (message) =>
@@ -161,7 +166,7 @@ describe("linearizable reads", () => {
 
 /** Three members, led by one whose disk stops and goes on when it is told to. */
 async function slowLeader() {
-  const cluster = await Cluster.start(3);
+  const cluster = await SimulatedCluster.start(3);
   const { promise: end, resolve: endStall } = Promise.withResolvers<void>();
   let isStalled = false;
   const slow = cluster.machines[0];
@@ -224,7 +229,7 @@ describe("a leader whose disk stalls", () => {
   });
 
   test("confirms a read without its disk", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     let isStalled = false;
     const slow = cluster.machines[0];
     cluster.crash(slow, { seed: 1, latency: () => isStalled ? new Promise(() => {}) : Promise.resolve() });
@@ -240,7 +245,7 @@ describe("a leader whose disk stalls", () => {
 
 describe("a member that has lost its log", () => {
   test("helps nobody to lead who may lack what it once acknowledged", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     const [witness, behind] = cluster.others(leader);
     cluster.isolate(behind);
@@ -266,7 +271,7 @@ describe("a member that has lost its log", () => {
 
 describe("a member that was away", () => {
   test("catches up from the log", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     const [away] = cluster.others(leader);
     cluster.crash(away);
@@ -281,7 +286,7 @@ describe("a member that was away", () => {
   test.each(["was cut off", "was restarted", "is restarted again after"])(
     "and %s catches up by a snapshot",
     async (how) => {
-      const cluster = await Cluster.start(3, SHORT_LOG);
+      const cluster = await SimulatedCluster.start(3, SHORT_LOG);
       const leader = await cluster.untilLeader();
       const [away] = cluster.others(leader);
       await putMany(cluster, leader, 3, "before");
@@ -308,7 +313,7 @@ describe("a member that was away", () => {
   );
 
   test("finds its database under the name of the snapshot when the power failed before it was in its place", async () => {
-    const cluster = await Cluster.start(3, SHORT_LOG);
+    const cluster = await SimulatedCluster.start(3, SHORT_LOG);
     const leader = await cluster.untilLeader();
     const [away] = cluster.others(leader);
     cluster.crash(away);
@@ -329,7 +334,7 @@ describe("a member that was away", () => {
 
 describe("the membership", () => {
   test("grows by a learner that is promoted once it has caught up", async () => {
-    const cluster = await Cluster.start(1, SHORT_LOG);
+    const cluster = await SimulatedCluster.start(1, SHORT_LOG);
     const [first] = cluster.machines;
     await cluster.untilLeader();
     await putMany(cluster, first, 200);
@@ -358,7 +363,7 @@ describe("the membership", () => {
   });
 
   test("grows by a member that finds its own name in the snapshot that it gets, and is ready at once", async () => {
-    const cluster = await Cluster.start(1, SHORT_LOG);
+    const cluster = await SimulatedCluster.start(1, SHORT_LOG);
     const [first] = cluster.machines;
     await cluster.untilLeader();
     await putMany(cluster, first, 200);
@@ -378,7 +383,7 @@ describe("the membership", () => {
   });
 
   test("grows by a voter, without which nothing can be committed until it has its snapshot", async () => {
-    const cluster = await Cluster.start(1);
+    const cluster = await SimulatedCluster.start(1);
     const [first] = cluster.machines;
     await cluster.untilLeader();
     // More than a member that is alone keeps of its log.
@@ -393,7 +398,7 @@ describe("the membership", () => {
   });
 
   test("hears of a new member only once its log has begun, since it takes one without a log for wiped", async () => {
-    const cluster = await Cluster.start(1);
+    const cluster = await SimulatedCluster.start(1);
     const [first] = cluster.machines;
     await cluster.untilLeader();
     let isStalled = false;
@@ -413,7 +418,7 @@ describe("the membership", () => {
   });
 
   test("can lose its leader, which ends on purpose", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     const { id } = leader.running;
     await cluster.healthy();
@@ -433,7 +438,7 @@ describe("the membership", () => {
   });
 
   test("of two can lose its leader, though the other loses its power before it hears of that", async () => {
-    const cluster = await Cluster.start(2);
+    const cluster = await SimulatedCluster.start(2);
     const leader = await cluster.untilLeader();
     const [other] = cluster.others(leader);
     const { id } = leader.running;
@@ -452,7 +457,7 @@ describe("the membership", () => {
   });
 
   test("that has shrunk to one is not forgotten by it, whenever the power fails", async () => {
-    const cluster = await Cluster.start(2);
+    const cluster = await SimulatedCluster.start(2);
     const leader = await cluster.untilLeader();
     const [other] = cluster.others(leader);
     const { id } = other.running;
@@ -467,7 +472,7 @@ describe("the membership", () => {
   });
 
   test("never loses its last voter, nor knows a stranger", async () => {
-    const cluster = await Cluster.start(1);
+    const cluster = await SimulatedCluster.start(1);
     const { running } = await cluster.untilLeader();
     const errors = [
       await reconfigure(cluster, (settle) => running.removeMember(running.id, settle)),
@@ -489,7 +494,7 @@ describe("the membership", () => {
 
 describe("leadership", () => {
   test("goes where it is wanted", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     const [target] = cluster.others(leader);
     const startMs = cluster.clock.nowMs;
@@ -502,7 +507,7 @@ describe("leadership", () => {
   });
 
   test("is handed over by a leader that is stopped, so that nobody waits for an election", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     const startMs = cluster.clock.nowMs;
     await cluster.stop(leader, true);
@@ -513,7 +518,7 @@ describe("leadership", () => {
   });
 
   test("is handed over without losing what others have just passed on", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     const [target, other] = cluster.others(leader);
     const puts = [beginPut(target, "a", "1"), beginPut(other, "b", "1")];
@@ -531,7 +536,7 @@ describe("leadership", () => {
   });
 
   test("is handed over once by a leader that is stopped twice at once", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     const { running } = leader;
     await cluster.wait(Promise.all([running.stop({ transfersLeadership: true }), running.stop(), running.handOver()]));
@@ -542,7 +547,7 @@ describe("leadership", () => {
   });
 
   test("carries the leases along: they are renewed through any member, and none expires early", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     const [follower] = cluster.others(leader);
     await cluster.grant(follower, 7n, 10);
@@ -567,7 +572,7 @@ describe("leadership", () => {
 });
 
 function reconfigure(
-  cluster: Cluster,
+  cluster: SimulatedCluster,
   start: (settle: (members: unknown, error: string | undefined) => void) => void,
 ): Promise<string | undefined> {
   return cluster.clockUntilSettled((settle) => start((_, error) => settle(error)));

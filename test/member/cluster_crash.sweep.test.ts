@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { Cluster, type ClusterMember } from "../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../harness/cluster.ts";
 import { type Operation, SimulatedRandom } from "../harness/simulated_disk.ts";
 import { beginPut, type Put, read, untilEqual, valueAt } from "./cluster_support.ts";
 
@@ -36,7 +36,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
   "what was acknowledged survives a loss of power of all members at any disk operation (seed %d)",
   async (seed) => {
     const random = new SimulatedRandom(seed);
-    const cluster = await Cluster.start(3, SHORT_LOG, seed);
+    const cluster = await SimulatedCluster.start(3, SHORT_LOG, seed);
     const writers = new Writers();
     for (let life = 0; life < LIVES; life++) {
       let hasPower = true;
@@ -81,7 +81,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
 );
 
 test("a new member that has saved its database while it waited for its peers starts again", async () => {
-  const cluster = await Cluster.start(3);
+  const cluster = await SimulatedCluster.start(3);
   for (const machine of cluster.machines) {
     cluster.crash(machine);
     cluster.wipe(machine);

@@ -4,7 +4,7 @@ import { PutRequestSchema } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { ANONYMOUS, type CorruptionOptions, type MemberError } from "../../src/member/mod.ts";
 import { NO_ROW, RecordView } from "../../src/state/mvcc/mod.ts";
 import { RaftOperation } from "../../src/transport/wire/mod.ts";
-import { Cluster, type ClusterMember } from "../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../harness/cluster.ts";
 
 /** A put that was begun, and what is known of it. */
 export interface Put {
@@ -32,7 +32,7 @@ export function beginPut({ running }: ClusterMember, key: string, value: string)
 
 /** Puts through a machine, and waits for the answer. */
 export async function put(
-  cluster: Cluster,
+  cluster: SimulatedCluster,
   machine: ClusterMember,
   key: string,
   value: string,
@@ -59,14 +59,14 @@ export function beginRead(machine: ClusterMember, key: string): { result: string
   return read;
 }
 
-export async function read(cluster: Cluster, machine: ClusterMember, key: string): Promise<string> {
+export async function read(cluster: SimulatedCluster, machine: ClusterMember, key: string): Promise<string> {
   const begun = beginRead(machine, key);
   await cluster.until(() => begun.result !== undefined);
   return begun.result!;
 }
 
 /** Until all that run hold the same, as far as the log goes. */
-export async function untilEqual(cluster: Cluster): Promise<void> {
+export async function untilEqual(cluster: SimulatedCluster): Promise<void> {
   const running = () => cluster.machines.filter(({ member }) => member !== undefined).map(({ running }) => running);
   await cluster.until(() => {
     const statuses = running().map(({ raftStatus }) => raftStatus);
@@ -76,8 +76,8 @@ export async function untilEqual(cluster: Cluster): Promise<void> {
 }
 
 /** Members with a few keys. */
-export async function startWithKeys(corruptionChecks: CorruptionOptions, count: number): Promise<Cluster> {
-  const cluster = await Cluster.start(count, { corruptionChecks });
+export async function startWithKeys(corruptionChecks: CorruptionOptions, count: number): Promise<SimulatedCluster> {
+  const cluster = await SimulatedCluster.start(count, { corruptionChecks });
   const leader = await cluster.untilLeader();
   for (let i = 0; i < 5; i++) await put(cluster, leader, `key${i}`, "value");
   await untilEqual(cluster);
@@ -96,7 +96,7 @@ export function damage({ running }: ClusterMember): void {
 }
 
 /** Another program leaves so many bytes free on these disks, which then have 4 MB. */
-export async function leaveFree(cluster: Cluster, size: number, ...machines: ClusterMember[]): Promise<void> {
+export async function leaveFree(cluster: SimulatedCluster, size: number, ...machines: ClusterMember[]): Promise<void> {
   for (const { disk } of machines) {
     disk.capacity = 4e6;
     const other = await cluster.wait(disk.open("other", { write: true, create: true }));

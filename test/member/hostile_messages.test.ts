@@ -1,12 +1,12 @@
 /** What a program may say in a member's name without ending the others. */
 import { expect, test } from "bun:test";
 import { MessageType, newMessage } from "../../src/cluster/raft/mod.ts";
-import { Cluster } from "../harness/cluster.ts";
+import { SimulatedCluster } from "../harness/cluster.ts";
 import { put, untilEqual, valueAt } from "./cluster_support.ts";
 import { POISON, UNREACHABLE } from "./poison.ts";
 
 test("a proposal that no member could carry out does not come into the log, through whomever it is passed on", async () => {
-  const cluster = await Cluster.start(3);
+  const cluster = await SimulatedCluster.start(3);
   const leader = await cluster.untilLeader();
   const [follower, mask] = cluster.others(leader);
   for (const [what, poison] of [...UNREACHABLE, ...POISON]) {
@@ -27,7 +27,7 @@ test("a proposal that no member could carry out does not come into the log, thro
 });
 
 test("a read in the name of no member, and about nothing, is not answered", async () => {
-  const cluster = await Cluster.start(3);
+  const cluster = await SimulatedCluster.start(3);
   const leader = await cluster.untilLeader();
   const [follower] = cluster.others(leader);
   cluster.network.endpoints.get(leader.running.id)!.handler.receive(
@@ -39,7 +39,7 @@ test("a read in the name of no member, and about nothing, is not answered", asyn
 });
 
 test("a heartbeat of an earlier term keeps nobody from voting, whatever it commits", async () => {
-  const cluster = await Cluster.start(3);
+  const cluster = await SimulatedCluster.start(3);
   const leader = await cluster.untilLeader();
   for (const { running: { id } } of cluster.others(leader)) {
     const message = newMessage(MessageType.HEARTBEAT, id);

@@ -9,16 +9,16 @@ import type { Patience } from "../../src/member/core/mod.ts";
 import { ANONYMOUS } from "../../src/member/mod.ts";
 import { callUnary, Code } from "../../src/transport/rpc/call/mod.ts";
 import { RaftOperation } from "../../src/transport/wire/mod.ts";
-import { Cluster, type ClusterMember } from "../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../harness/cluster.ts";
 import { withToken } from "../harness/users.ts";
 import { untilEqual } from "./cluster_support.ts";
 
 const HASTY = { isClosed: false }, PATIENT = { isClosed: false, deadlineMs: 1e12 };
 
-let cluster: Cluster, leader: ClusterMember, follower: ClusterMember;
+let cluster: SimulatedCluster, leader: ClusterMember, follower: ClusterMember;
 
 beforeEach(async () => {
-  cluster = await Cluster.start(3);
+  cluster = await SimulatedCluster.start(3);
   leader = await cluster.untilLeader();
   [follower] = cluster.others(leader);
 });

@@ -11,7 +11,7 @@ import { INBOX_SIZE_MAX } from "../../src/member/core/mod.ts";
 import { PROPOSALS_SIZE_MAX } from "../../src/member/loop/requests.ts";
 import { ANONYMOUS, type Caller } from "../../src/member/mod.ts";
 import { RaftOperation } from "../../src/transport/wire/mod.ts";
-import { Cluster, type ClusterMember } from "../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../harness/cluster.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
 import { enableAccess, permissionOf } from "../harness/users.ts";
 import { put, untilEqual } from "./cluster_support.ts";
@@ -20,10 +20,14 @@ const { APPEND, PROPOSAL, TIMEOUT_NOW } = MessageType;
 const QUOTA = 1_000_000;
 const UNKNOWN = "14 etcdserver: request timed out, possibly due to previous leader failure";
 
-let cluster: Cluster, leader: ClusterMember, follower: ClusterMember, third: ClusterMember, client: ClusterClient;
+let cluster: SimulatedCluster,
+  leader: ClusterMember,
+  follower: ClusterMember,
+  third: ClusterMember,
+  client: ClusterClient;
 
 beforeEach(async () => {
-  cluster = await Cluster.start(3, {
+  cluster = await SimulatedCluster.start(3, {
     snapshotCatchUpEntries: 10,
     snapshotCount: 20,
     checkpointLogSize: 1024,

@@ -6,12 +6,12 @@ import { silentLogger } from "../../../src/io/log.ts";
 import { Code, RpcError } from "../../../src/transport/rpc/call/call.ts";
 import { startStream, type StreamMethod } from "../../../src/transport/rpc/call/local.ts";
 import { systemCrypto } from "../../../src/io/system/mod.ts";
-import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import { TestStream } from "../../harness/member.ts";
 
 const { method } = Inspect;
 
-function openOverview(cluster: Cluster, { running }: ClusterMember) {
+function openOverview(cluster: SimulatedCluster, { running }: ClusterMember) {
   const methods = services(running, {
     txnOperationsMax: 128,
     requestSizeMax: 1_000_000,
@@ -30,7 +30,7 @@ const shown = ({ members }: OverviewResponse) =>
   members.map(({ name, role, isUp, problem }) => `${name} ${isUp ? Role[role].toLowerCase() : problem}`);
 
 test("any member tells how all are; one that stops is a problem with a remedy, and so is a quorum that is lost", async () => {
-  const cluster = await Cluster.start(3);
+  const cluster = await SimulatedCluster.start(3);
   const leader = await cluster.untilLeader();
   const [witness, other] = cluster.others(leader);
   const stream = openOverview(cluster, witness);
@@ -63,7 +63,7 @@ test("any member tells how all are; one that stops is a problem with a remedy, a
 });
 
 test("the overview promises no fault tolerance while two followers cannot connect", async () => {
-  const cluster = await Cluster.start(3);
+  const cluster = await SimulatedCluster.start(3);
   const leader = await cluster.untilLeader();
   const [a, b] = cluster.others(leader);
   cluster.network.isolate(a.running.id, [b.running.id]);

@@ -7,13 +7,13 @@ import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { Health } from "../../../src/gen/grpc/health/v1/health_pb.ts";
-import { Cluster, type ClusterMember, peerUrl } from "../../harness/cluster.ts";
+import { type ClusterMember, peerUrl, SimulatedCluster } from "../../harness/cluster.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 
 const { memberAdd, memberRemove, memberUpdate, memberPromote, memberList } = ClusterService.method;
 
 interface World {
-  readonly cluster: Cluster;
+  readonly cluster: SimulatedCluster;
   readonly leader: ClusterMember;
   readonly follower: ClusterMember;
   readonly atLeader: ClusterClient;
@@ -22,7 +22,7 @@ interface World {
 
 /** A cluster in which everybody has been within reach of everybody for long enough. */
 async function healthyCluster(count = 3, options = {}): Promise<World> {
-  const cluster = await Cluster.start(count, options);
+  const cluster = await SimulatedCluster.start(count, options);
   const leader = await cluster.untilLeader();
   const follower = cluster.others(leader)[0] ?? leader;
   await cluster.healthy();
@@ -142,7 +142,7 @@ const NOT_STARTED = "2 etcdserver: re-configuration failed due to not enough sta
 
 describe("the strict check", () => {
   test("wants a quorum that has been within reach for five seconds, with the new member or without the old", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     const client = new ClusterClient(cluster, leader);
     const [one, other] = cluster.others(leader).map(({ running }) => running.id);
@@ -182,7 +182,7 @@ describe("the strict check", () => {
   });
 
   test("can be left out, but the last voter stays", async () => {
-    const cluster = await Cluster.start(3, { strictReconfigCheck: false });
+    const cluster = await SimulatedCluster.start(3, { strictReconfigCheck: false });
     const leader = await cluster.untilLeader();
     const client = new ClusterClient(cluster, leader);
     for (const machine of cluster.others(leader)) {

@@ -8,7 +8,7 @@ import {
 } from "../../../src/gen/grpc/health/v1/health_pb.ts";
 import { ANONYMOUS } from "../../../src/member/mod.ts";
 import type { UnaryCall } from "../../../src/transport/rpc/call/mod.ts";
-import { Cluster } from "../../harness/cluster.ts";
+import { SimulatedCluster } from "../../harness/cluster.ts";
 import { TestMember } from "../../harness/member.ts";
 import { put } from "../../member/cluster_support.ts";
 
@@ -22,7 +22,7 @@ test("the server as a whole is serving, and no other service is known", async ()
 });
 
 test("a follower whose disk has stalled is serving, but 'linearizable' only once it has caught up", async () => {
-  const cluster = await Cluster.start(3);
+  const cluster = await SimulatedCluster.start(3);
   await cluster.ready();
   const leader = await cluster.untilLeader(), [slow] = cluster.others(leader);
   const stall = Promise.withResolvers<void>();

@@ -3,15 +3,15 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { MessageType } from "../../../src/cluster/raft/mod.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Watch } from "../../../src/gen/keelson/v1/watch_pb.ts";
-import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 import { TestStream } from "../../harness/member.ts";
 
 const OBSERVE = Watch.method.observe, key = utf8("a");
 
-let cluster: Cluster, leader: ClusterMember, follower: ClusterMember;
+let cluster: SimulatedCluster, leader: ClusterMember, follower: ClusterMember;
 beforeEach(async () => {
-  cluster = await Cluster.start(3);
+  cluster = await SimulatedCluster.start(3);
   leader = await cluster.untilLeader();
   [follower] = cluster.others(leader);
 });

@@ -18,7 +18,7 @@ import {
   planRollback,
 } from "../../../src/client/rollback/mod.ts";
 import type { MemberOptions } from "../../../src/member/mod.ts";
-import { Cluster as Members } from "../../harness/cluster.ts";
+import { SimulatedCluster } from "../../harness/cluster.ts";
 import { methodsOf, simulatedCluster } from "./simulated.ts";
 
 export const RED = "/teams/red/";
@@ -33,16 +33,16 @@ export function keys(name: string, count: number, size: number): State {
 }
 
 export class Tenancy {
-  readonly members: Members;
+  readonly members: SimulatedCluster;
   root!: Cluster;
   ann!: Cluster;
 
-  private constructor(members: Members) {
+  private constructor(members: SimulatedCluster) {
     this.members = members;
   }
 
   static async start(count: number, options: Partial<MemberOptions> = {}, txnOperationsMax?: number): Promise<Tenancy> {
-    const members = await Members.start(count, options), world = new Tenancy(members), { clock } = members;
+    const members = await SimulatedCluster.start(count, options), world = new Tenancy(members), { clock } = members;
     // With several members, a follower serves the clients.
     const { running } = members.others(await members.untilLeader())[0] ?? members.machines[0];
     const methods = methodsOf(running, clock, txnOperationsMax);

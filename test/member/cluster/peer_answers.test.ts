@@ -12,7 +12,7 @@ import { LeaseInternalRequestSchema, LeaseInternalResponseSchema } from "../../.
 import { membersFromJson } from "../../../src/cluster/membership/mod.ts";
 import type { PeerRequest, PeerResponse } from "../../../src/cluster/peer/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
-import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import recorded from "./peer_answers.json" with { type: "json" };
 
 /** A question that etcd 3.7.1 was asked on its peer port, and its answer; protobuf as hexadecimal. Or what came before it. */
@@ -27,7 +27,7 @@ interface Recorded {
   readonly answer: string;
 }
 
-async function propose(cluster: Cluster, { running }: ClusterMember, operation: number, body: Uint8Array) {
+async function propose(cluster: SimulatedCluster, { running }: ClusterMember, operation: number, body: Uint8Array) {
   const error = await cluster.clockUntilSettled<string | undefined>((settle) =>
     running.facade.propose(ANONYMOUS, operation, body, (outcome, reason) => settle(reason ?? outcome?.error))
   );
@@ -42,7 +42,7 @@ function remove(key: string): Uint8Array {
   return toBinary(DeleteRangeRequestSchema, create(DeleteRangeRequestSchema, { key: utf8(key) }));
 }
 
-const STEPS: Record<string, (cluster: Cluster, machine: ClusterMember) => Promise<void>> = {
+const STEPS: Record<string, (cluster: SimulatedCluster, machine: ClusterMember) => Promise<void>> = {
   start: () => Promise.resolve(),
   "put a 1, b <&>, a 2, c 3": async (cluster, machine) => {
     for (const [key, value] of [["a", "1"], ["b", "<&>"], ["a", "2"], ["c", "3"]]) {
@@ -72,7 +72,7 @@ function textOf({ isProtobuf, status }: Recorded, { body }: PeerResponse): strin
 }
 
 test("a member answers on its peer port as etcd does, to the byte", async () => {
-  const cluster = await Cluster.start(1);
+  const cluster = await SimulatedCluster.start(1);
   const [machine] = cluster.machines;
   for (const question of recorded as unknown as Recorded[]) {
     if (question.step !== undefined) await STEPS[question.step](cluster, machine);
@@ -95,7 +95,7 @@ describe("one of several members", () => {
   }
 
   test("that does not lead knows nothing of leases, except that there is none", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     const [follower] = cluster.others(leader);
     await cluster.grant(follower, 7n, 100);
@@ -119,7 +119,7 @@ describe("one of several members", () => {
   });
 
   test("refuses questions about leases that are too large, or make no sense", async () => {
-    const cluster = await Cluster.start(1);
+    const cluster = await SimulatedCluster.start(1);
     const [machine] = cluster.machines;
     for (const path of ["/leases", "/leases/internal"]) {
       const large = await cluster.ask(machine, { method: "POST", path, body: new Uint8Array(64 * 1024 + 1) });
@@ -131,7 +131,7 @@ describe("one of several members", () => {
   });
 
   test("says that it has not caught up, where that takes longer than a second", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     const { promise: end, resolve: endStall } = Promise.withResolvers<void>();
     let isStalled = false;
@@ -155,7 +155,7 @@ describe("one of several members", () => {
   });
 
   test("tells whether a downgrade goes on only as the whole cluster knows it", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     const path = "/downgrade/enabled";
     cluster.isolate(leader);
@@ -173,7 +173,7 @@ describe("one of several members", () => {
   });
 
   test("promotes for whoever asks, and so do those that do not lead", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     const [follower] = cluster.others(leader);
     await cluster.healthy();
@@ -191,7 +191,7 @@ describe("one of several members", () => {
 });
 
 test("hashes are computed for so many at a time; the others are told at once", async () => {
-  const cluster = await Cluster.start(1);
+  const cluster = await SimulatedCluster.start(1);
   const [machine] = cluster.machines;
   await propose(cluster, machine, RaftOperation.PUT, put("a", "1"));
   const { handler } = cluster.network.endpoints.get(machine.running.id)!;

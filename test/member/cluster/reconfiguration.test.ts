@@ -2,13 +2,13 @@
 import { expect, test } from "bun:test";
 import type { Member } from "../../../src/member/mod.ts";
 import { EntryType, MessageType } from "../../../src/cluster/raft/mod.ts";
-import { Cluster, type ClusterMember, peerUrl } from "../../harness/cluster.ts";
+import { type ClusterMember, peerUrl, SimulatedCluster } from "../../harness/cluster.ts";
 import { put } from "../cluster_support.ts";
 
 type Change = (settle: (members: unknown, error: string | undefined) => void) => void;
 
 /** Asks for all of them in the same moment. */
-async function atOnce(cluster: Cluster, changes: readonly Change[]): Promise<(string | undefined)[]> {
+async function atOnce(cluster: SimulatedCluster, changes: readonly Change[]): Promise<(string | undefined)[]> {
   return await cluster.wait(
     Promise.all(
       changes.map((change) => new Promise<string | undefined>((resolve) => change((_, error) => resolve(error)))),
@@ -20,8 +20,10 @@ const removes = (member: Member, id: bigint): Change => (settle) => member.remov
 const adds = (member: Member, name: string): Change => (settle) => member.addMember([peerUrl(name)], false, settle);
 const moves = (member: Member, url: string): Change => (settle) => member.updateMember(member.id, [url], settle);
 
-async function start(count: number): Promise<{ cluster: Cluster; leader: ClusterMember; others: ClusterMember[] }> {
-  const cluster = await Cluster.start(count);
+async function start(
+  count: number,
+): Promise<{ cluster: SimulatedCluster; leader: ClusterMember; others: ClusterMember[] }> {
+  const cluster = await SimulatedCluster.start(count);
   await cluster.healthy();
   const leader = await cluster.untilLeader();
   return { cluster, leader, others: cluster.others(leader) };

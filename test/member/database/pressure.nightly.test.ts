@@ -5,7 +5,7 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { DeleteRangeRequestSchema, KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { ANONYMOUS } from "../../../src/member/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
-import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 import type { Fault, Operation } from "../../harness/simulated_disk.ts";
 import { beginPut, leaveFree, put, read, untilEqual } from "../cluster_support.ts";
@@ -16,7 +16,11 @@ const VALUE = "x".repeat(10_000);
 
 /** The databases of the machines in `full` have no space. */
 async function start(count: number) {
-  const cluster = await Cluster.start(count, { valueCacheSize: 1, backlogSizeMax: LIMIT, walSegmentSize: 1 << 20 });
+  const cluster = await SimulatedCluster.start(count, {
+    valueCacheSize: 1,
+    backlogSizeMax: LIMIT,
+    walSegmentSize: 1 << 20,
+  });
   const full = new Set<ClusterMember>();
   for (const machine of cluster.machines) {
     const fault = ({ kind, path }: Operation): Fault | undefined =>
@@ -32,7 +36,7 @@ function expectLimited({ running }: ClusterMember): void {
   expect(running.keyspace.store.unwrittenSize).toBeWithin(LIMIT, LIMIT + 2 * VALUE.length);
 }
 
-async function fill(cluster: Cluster, machine: ClusterMember): Promise<Set<unknown>> {
+async function fill(cluster: SimulatedCluster, machine: ClusterMember): Promise<Set<unknown>> {
   const answers = new Set();
   for (let i = 0; i < 30; i++) answers.add(await put(cluster, machine, `key${i}`, VALUE));
   return answers;
@@ -68,7 +72,8 @@ test("a short stall of checkpoints delays puts, and fails none", async () => {
 });
 
 test("puts that wait for the sake of a rewrite make it due, however rare refreshes are", async () => {
-  const cluster = await Cluster.start(1, { valueCacheSize: 1, walSegmentSize: 1 << 18 }), [machine] = cluster.machines;
+  const cluster = await SimulatedCluster.start(1, { valueCacheSize: 1, walSegmentSize: 1 << 18 }),
+    [machine] = cluster.machines;
   // A refresh pauses 20 times as long as the last one took.
   const latency = async ({ kind, path }: Operation) => {
     if (kind.startsWith("sync") && path.endsWith("/db")) {
@@ -96,7 +101,7 @@ test("puts that wait for the sake of a rewrite make it due, however rare refresh
 });
 
 test("a full member releases the WAL that a checkpoint makes unnecessary, and accepts puts again", async () => {
-  const cluster = await Cluster.start(1, { walSegmentSize: 1 << 18 }), machine = await cluster.untilLeader();
+  const cluster = await SimulatedCluster.start(1, { walSegmentSize: 1 << 18 }), machine = await cluster.untilLeader();
   for (let i = 0; i < 60; i++) await put(cluster, machine, `key${i}`, VALUE);
   await cluster.clock.advance(4000);
   // The reserve is 200 kB.

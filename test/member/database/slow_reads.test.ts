@@ -17,7 +17,7 @@ import { Inspect } from "../../../src/gen/keelson/v1/inspect_pb.ts";
 import { VALUE_WINDOW_SIZE } from "../../../src/state/mvcc/mod.ts";
 import { MessageType } from "../../../src/cluster/raft/mod.ts";
 import { Code, RpcError } from "../../../src/transport/rpc/call/mod.ts";
-import { Cluster } from "../../harness/cluster.ts";
+import { SimulatedCluster } from "../../harness/cluster.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 import { MEMBER_DEFAULTS, TestMember } from "../../harness/member.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
@@ -160,7 +160,7 @@ test("cached gets, puts and lease renewals do not wait for the reads of others",
 });
 
 test("a leader sends its heartbeats on time while its entries wait for values", async () => {
-  const cluster = await Cluster.start(3, { valueCacheSize: 0 });
+  const cluster = await SimulatedCluster.start(3, { valueCacheSize: 0 });
   const { clock, network, machines } = cluster;
   const writer = new ClusterClient(cluster, machines[0]);
   for (const i of upTo(6)) await writer.call(KV.method.put, { key: keyOf(i), value: valueOf(i) });

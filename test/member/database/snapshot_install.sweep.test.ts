@@ -6,7 +6,7 @@ import { JOB_STEP_BUDGET } from "../../../src/base/limits.ts";
 import { Compare_CompareResult, Compare_CompareTarget, TxnRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { MessageType } from "../../../src/cluster/raft/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
-import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import { put, read, untilEqual } from "../cluster_support.ts";
 
 type Txn = MessageInitShape<typeof TxnRequestSchema>;
@@ -29,7 +29,7 @@ const MANY_STEPS: Txn = {
   success: [{ request: { case: "requestPut", value: { key: utf8("last"), value: utf8("done") } } }],
 };
 
-async function carryOut(cluster: Cluster, { running }: ClusterMember, txn: Txn): Promise<void> {
+async function carryOut(cluster: SimulatedCluster, { running }: ClusterMember, txn: Txn): Promise<void> {
   const body = toBinary(TxnRequestSchema, create(TxnRequestSchema, txn));
   const error = await cluster.clockUntilSettled((settle) =>
     running.facade.propose(ANONYMOUS, RaftOperation.TXN, body, (outcome, error) => settle(error ?? outcome?.error))
@@ -38,7 +38,7 @@ async function carryOut(cluster: Cluster, { running }: ClusterMember, txn: Txn):
 }
 
 test("a snapshot replaces the state while an entry is half applied and a checkpoint waits for its end", async () => {
-  const cluster = await Cluster.start(3, { snapshotCatchUpEntries: 10 });
+  const cluster = await SimulatedCluster.start(3, { snapshotCatchUpEntries: 10 });
   const leader = await cluster.untilLeader();
   const [follower] = cluster.others(leader);
   const { running } = follower;

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import { bestRecords, recordsOf } from "../../../src/member/facade/cluster_times.ts";
-import { Cluster } from "../../harness/cluster.ts";
+import { SimulatedCluster } from "../../harness/cluster.ts";
 import { put, untilEqual } from "../cluster_support.ts";
 
 test("a member that was cut off gives the revision that the cluster had, and says if it cannot ask", async () => {
-  const cluster = await Cluster.start(3), { clock } = cluster;
+  const cluster = await SimulatedCluster.start(3), { clock } = cluster;
   const leader = await cluster.untilLeader(), [late] = cluster.others(leader);
   await put(cluster, leader, "first", "");
   await clock.advance(3000);

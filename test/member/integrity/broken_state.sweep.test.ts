@@ -1,12 +1,12 @@
 /** A committed entry needs a value that is damaged on one member's disk. */
 import { expect, test } from "bun:test";
-import type { Cluster, ClusterMember } from "../../harness/cluster.ts";
+import type { ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import { beginPut, beginRead, put, untilEqual, valueAt } from "../cluster_support.ts";
 import { damageValue, expectAllValues, isWell, proposeUseOf, startFilled } from "./damage_support.ts";
 
 const INDEXED = { indexedSizeMin: 0 };
 
-async function expectRepaired(cluster: Cluster, bad: ClusterMember): Promise<void> {
+async function expectRepaired(cluster: SimulatedCluster, bad: ClusterMember): Promise<void> {
   await cluster.until(() => isWell(bad), 100_000);
   await untilEqual(cluster);
   const revisions = cluster.machines.map(({ running }) => running.keyspace.store.revision);

@@ -8,12 +8,12 @@ import {
 import { ANONYMOUS, CorruptionError, type CorruptionOptions, MemberRemovedError } from "../../../src/member/mod.ts";
 import type { Transport } from "../../../src/cluster/peer/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
-import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import { damage, put, startWithKeys } from "../cluster_support.ts";
 
 const OFF: CorruptionOptions = { checksAtStart: false, intervalMs: 0, compactionIntervalMs: 0 };
 
-function startCluster(options: Partial<CorruptionOptions>, count = 3): Promise<Cluster> {
+function startCluster(options: Partial<CorruptionOptions>, count = 3): Promise<SimulatedCluster> {
   return startWithKeys({ ...OFF, ...options }, count);
 }
 
@@ -21,7 +21,7 @@ function corruptIds({ running }: ClusterMember): bigint[] {
   return running.keyspace.alarms.list().map(({ memberId }) => memberId);
 }
 
-async function propose(cluster: Cluster, { running }: ClusterMember, operation: number, body: Uint8Array) {
+async function propose(cluster: SimulatedCluster, { running }: ClusterMember, operation: number, body: Uint8Array) {
   const error = await cluster.clockUntilSettled<string | undefined>((settle) =>
     running.facade.propose(ANONYMOUS, operation, body, (outcome, reason) => settle(reason ?? outcome?.error))
   );

@@ -10,7 +10,7 @@ import {
 } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { ANONYMOUS, type MemberOptions } from "../../../src/member/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
-import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import { put, untilEqual, valueAt } from "../cluster_support.ts";
 
 export const DATABASE = "data/member/snap/db";
@@ -22,8 +22,8 @@ export function valueOf(index: number): string {
   return `value of key${index};`.padEnd(20_000, "x");
 }
 
-export async function startFilled(count: number, options: Partial<MemberOptions> = {}): Promise<Cluster> {
-  const cluster = await Cluster.start(count, { valueCacheSize: 1, walSegmentSize: 1 << 19, ...options });
+export async function startFilled(count: number, options: Partial<MemberOptions> = {}): Promise<SimulatedCluster> {
+  const cluster = await SimulatedCluster.start(count, { valueCacheSize: 1, walSegmentSize: 1 << 19, ...options });
   const leader = await cluster.untilLeader();
   for (let i = 0; i < KEY_COUNT; i++) await put(cluster, leader, `key${i}`, valueOf(i));
   await untilEqual(cluster);
@@ -49,7 +49,11 @@ export function damageValue(machine: ClusterMember, index: number): Promise<void
 }
 
 /** Reads a value as a request does. Resolves to the error, if any. */
-export async function loadValue(cluster: Cluster, { running }: ClusterMember, index: number): Promise<unknown> {
+export async function loadValue(
+  cluster: SimulatedCluster,
+  { running }: ClusterMember,
+  index: number,
+): Promise<unknown> {
   const { store } = running.keyspace;
   let isDone = false;
   const load = store.load([store.getRow(utf8(`key${index}`), 0)], "scan", () => isDone = true);
@@ -68,7 +72,10 @@ export function expectAllValues(machine: ClusterMember): void {
   for (let i = 0; i < KEY_COUNT; i++) expect(valueAt(machine, `key${i}`) === valueOf(i)).toBe(true);
 }
 
-export async function compactAll(cluster: Cluster, { running: { facade, keyspace } }: ClusterMember): Promise<void> {
+export async function compactAll(
+  cluster: SimulatedCluster,
+  { running: { facade, keyspace } }: ClusterMember,
+): Promise<void> {
   const request = create(CompactionRequestSchema, { revision: BigInt(keyspace.store.revision) });
   await cluster.clockUntilSettled((settle) =>
     facade.propose(ANONYMOUS, RaftOperation.COMPACTION, toBinary(CompactionRequestSchema, request), settle)

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import type { CorruptionOptions } from "../../../src/member/mod.ts";
-import { Cluster, type ClusterMember, peerUrl } from "../../harness/cluster.ts";
+import { type ClusterMember, peerUrl, SimulatedCluster } from "../../harness/cluster.ts";
 import { MEMBER_DEFAULTS, seededEntropy } from "../../harness/member.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { restoredKeyCount, writeRestoredState } from "../../harness/restored_state.ts";
@@ -17,7 +17,7 @@ const CHECKS: CorruptionOptions = {
 
 /** Replaces the disk of a stopped member. Without keys and without `hasRun` it stays empty. */
 async function restore(
-  cluster: Cluster,
+  cluster: SimulatedCluster,
   machine: ClusterMember,
   keyCount: number,
   hasRun = false,
@@ -43,7 +43,7 @@ async function restore(
 /** Three members that start with so many keys each, ten seconds later. */
 async function startWith(keyCounts: readonly number[], hasRun = false) {
   const log = new RecordingLog();
-  const cluster = await Cluster.start(3, { corruptionChecks: CHECKS, log });
+  const cluster = await SimulatedCluster.start(3, { corruptionChecks: CHECKS, log });
   await cluster.stopAll();
   for (const [i, machine] of cluster.machines.entries()) await restore(cluster, machine, keyCounts[i], hasRun);
   for (const machine of cluster.machines) await cluster.restart(machine);
@@ -51,8 +51,9 @@ async function startWith(keyCounts: readonly number[], hasRun = false) {
   return { cluster, log };
 }
 
-const keyCounts = ({ machines }: Cluster): number[] => machines.map(({ running }) => restoredKeyCount(running));
-const haveLeader = ({ machines }: Cluster): boolean[] =>
+const keyCounts = ({ machines }: SimulatedCluster): number[] =>
+  machines.map(({ running }) => restoredKeyCount(running));
+const haveLeader = ({ machines }: SimulatedCluster): boolean[] =>
   machines.map(({ running }) => running.raftStatus.leader !== 0n);
 const alarms = ({ running }: ClusterMember): bigint[] => running.keyspace.alarms.list().map(({ memberId }) => memberId);
 
@@ -118,7 +119,7 @@ describe("at first contact", () => {
   });
 
   test("a member that is restored into the cluster it has served in stays apart, and stops no other", async () => {
-    const cluster = await Cluster.start(3, { corruptionChecks: CHECKS });
+    const cluster = await SimulatedCluster.start(3, { corruptionChecks: CHECKS });
     const [restored, other] = cluster.machines;
     await cluster.stop(restored);
     await restore(cluster, restored, 5);

@@ -5,7 +5,7 @@ import { MessageType, newMessage } from "../../../src/cluster/raft/mod.ts";
 import { parseObject } from "../../../src/base/text/json_text.ts";
 import { utf8Text } from "../../../src/base/bytes.ts";
 import type { MemberOptions } from "../../../src/member/mod.ts";
-import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedDisk } from "../../harness/simulated_disk.ts";
 import { beginPut, put, read, untilEqual, valueAt } from "../cluster_support.ts";
@@ -19,7 +19,7 @@ const SHORT_LOG = { snapshotCatchUpEntries: 1, snapshotCount: 5 };
  */
 async function revertTwo(options: Partial<MemberOptions> = {}, restarts = true) {
   const log = new RecordingLog();
-  const cluster = await Cluster.start(3, { corruptionChecks: CHECKS, log, ...options });
+  const cluster = await SimulatedCluster.start(3, { corruptionChecks: CHECKS, log, ...options });
   const [a, b, intact] = cluster.machines;
   await put(cluster, a, "common", "yes");
   await cluster.until(() => cluster.machines.every(({ running }) => running.hasAgreed));
@@ -37,12 +37,12 @@ async function revertTwo(options: Partial<MemberOptions> = {}, restarts = true) 
   return { cluster, log, a, b, intact };
 }
 
-async function start(cluster: Cluster, ...machines: ClusterMember[]): Promise<void> {
+async function start(cluster: SimulatedCluster, ...machines: ClusterMember[]): Promise<void> {
   for (const machine of machines) await cluster.restart(machine);
   await cluster.ready();
 }
 
-function delayComparisons({ clock, network }: Cluster, untilMs: () => number): void {
+function delayComparisons({ clock, network }: SimulatedCluster, untilMs: () => number): void {
   for (const { handler } of network.endpoints.values()) {
     const respond = handler.respond.bind(handler);
     handler.respond = async (request) => {
@@ -53,7 +53,7 @@ function delayComparisons({ clock, network }: Cluster, untilMs: () => number): v
   }
 }
 
-async function failoverLogOf(cluster: Cluster, machine: ClusterMember): Promise<FailoverLog> {
+async function failoverLogOf(cluster: SimulatedCluster, machine: ClusterMember): Promise<FailoverLog> {
   const { body } = await cluster.ask(machine, { method: "POST", path: "/keelson/v1/origin" });
   return parseObject(utf8Text(body))!.log as FailoverLog;
 }
@@ -143,7 +143,7 @@ test("a reverted leader's snapshot does not replace the intact disk while compar
 });
 
 /** The new member leads, and has compacted its log. */
-async function addLeader(cluster: Cluster, through: ClusterMember): Promise<ClusterMember> {
+async function addLeader(cluster: SimulatedCluster, through: ClusterMember): Promise<ClusterMember> {
   const added = await cluster.add("m4", false, through);
   await cluster.ready();
   for (let i = 0; i < 150; i++) await put(cluster, through, "key", `${i}`);
@@ -170,7 +170,7 @@ test("a snapshot of a leader that the reverted quorum has added does not replace
 });
 
 test.each(["it knows", "was added"])("a follower takes the first snapshot of a silent leader that %s", async (kind) => {
-  const cluster = await Cluster.start(3, { ...SHORT_LOG, checkpointLogSize: 0, strictReconfigCheck: false });
+  const cluster = await SimulatedCluster.start(3, { ...SHORT_LOG, checkpointLogSize: 0, strictReconfigCheck: false });
   const first = await cluster.untilLeader(), [follower] = cluster.others(first);
   await cluster.stop(follower);
   const leader = kind === "was added" ? await addLeader(cluster, first) : first;
@@ -187,7 +187,9 @@ test.each(["it knows", "was added"])("a follower takes the first snapshot of a s
 });
 
 test("a follower whose acknowledgements were lost catches up, although its leader never responds to a comparison", async () => {
-  const cluster = await Cluster.start(3), leader = await cluster.untilLeader(), [follower] = cluster.others(leader);
+  const cluster = await SimulatedCluster.start(3),
+    leader = await cluster.untilLeader(),
+    [follower] = cluster.others(leader);
   delayComparisons(cluster, () => 1e6);
   cluster.network.filter = ({ type, from }) => type !== MessageType.APPEND_RESPONSE || from !== follower.member?.id;
   for (let i = 0; i < 3; i++) await put(cluster, leader, `key${i}`, "x");
@@ -240,7 +242,11 @@ test.each([6000, 6200])("a reverted quorum that has been idle for %d ms sees the
 });
 
 test("the failover log outlives checkpoints and power losses, and comes with a snapshot", async () => {
-  const cluster = await Cluster.start(3, { snapshotCount: 5, snapshotCatchUpEntries: 1, checkpointLogSize: 0 });
+  const cluster = await SimulatedCluster.start(3, {
+    snapshotCount: 5,
+    snapshotCatchUpEntries: 1,
+    checkpointLogSize: 0,
+  });
   for (let round = 0; round < 3; round++) {
     const leader = await cluster.untilLeader();
     for (let i = 0; i < 60; i++) await put(cluster, leader, "key", `${round} ${i}`);

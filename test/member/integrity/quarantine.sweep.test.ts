@@ -9,19 +9,19 @@ import { startStream, startUnary } from "../../../src/transport/rpc/call/local.t
 import { systemCrypto } from "../../../src/io/system/mod.ts";
 import { ANONYMOUS, type CorruptionOptions } from "../../../src/member/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
-import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import type { Fault } from "../../harness/simulated_disk.ts";
 import { beginPut, damage, type Put, put, startWithKeys, untilEqual, valueAt } from "../cluster_support.ts";
 
 const CHECKS: CorruptionOptions = { checksAtStart: false, intervalMs: 0, compactionIntervalMs: 1000 };
 
 /** Three members who compare what compactions hash. */
-function startCluster(checks: Partial<CorruptionOptions> = {}): Promise<Cluster> {
+function startCluster(checks: Partial<CorruptionOptions> = {}): Promise<SimulatedCluster> {
   return startWithKeys({ ...CHECKS, ...checks }, 3);
 }
 
 /** Everybody hashes what they have. */
-async function compact(cluster: Cluster): Promise<void> {
+async function compact(cluster: SimulatedCluster): Promise<void> {
   const leader = await cluster.untilLeader();
   await put(cluster, leader, "compacted", "yes");
   const { keyspace: { store }, facade } = leader.running;
@@ -32,7 +32,7 @@ async function compact(cluster: Cluster): Promise<void> {
   expect(error).toBeUndefined();
 }
 
-function alarms({ machines }: Cluster): bigint[] {
+function alarms({ machines }: SimulatedCluster): bigint[] {
   return machines.flatMap(({ running }) => running.keyspace.alarms.list().map(({ memberId }) => memberId));
 }
 
@@ -41,7 +41,7 @@ function isSound(machine: ClusterMember): boolean {
 }
 
 /** What a client of the member gets: an error's text, or "ok". */
-async function get(cluster: Cluster, methods: readonly Method[]): Promise<string> {
+async function get(cluster: SimulatedCluster, methods: readonly Method[]): Promise<string> {
   const range = methods.find(({ path }) => path === "/etcdserverpb.KV/Range");
   if (range?.kind !== "unary") throw new Error("there is no Range");
   const request = toBinary(RangeRequestSchema, create(RangeRequestSchema, { key: utf8("key2") }));
@@ -133,7 +133,7 @@ test("a member that hangs while it should send its database is not waited for", 
 });
 
 test("the only voter leads on while its data is exchanged, and its leases go on", async () => {
-  const cluster = await Cluster.start(1, { corruptionChecks: CHECKS, learnersMax: 2 });
+  const cluster = await SimulatedCluster.start(1, { corruptionChecks: CHECKS, learnersMax: 2 });
   const [voter] = cluster.machines;
   await cluster.grant(voter, 7n, 60);
   for (let i = 0; i < 5; i++) await put(cluster, voter, `key${i}`, "value");
@@ -226,7 +226,7 @@ test("a member that counts revisions ahead is found and repaired without a compa
 });
 
 /** Three members, of which one is in quarantine and may not repair itself. */
-async function startWithHeldMember(): Promise<{ cluster: Cluster; bad: ClusterMember }> {
+async function startWithHeldMember(): Promise<{ cluster: SimulatedCluster; bad: ClusterMember }> {
   const cluster = await startCluster({ repairsItself: false, alarmsAtCompactions: false });
   const [bad] = cluster.others(await cluster.untilLeader());
   damage(bad);

@@ -2,13 +2,13 @@ import { expect, test } from "bun:test";
 import { PEER_REQUESTS_MAX } from "../../../src/cluster/peer/mod.ts";
 import { textResponse } from "../../../src/member/cluster/peer_texts.ts";
 import { ANONYMOUS } from "../../../src/member/mod.ts";
-import { Cluster } from "../../harness/cluster.ts";
+import { SimulatedCluster } from "../../harness/cluster.ts";
 
 const BATCH = "/keelson/v1/renewals", SINGLE = "/leases";
 
 /** A follower whose leader has lease 7. `intercept` may respond in the leader's place. */
 async function start(intercept: (path: string) => unknown = () => undefined) {
-  const cluster = await Cluster.start(3);
+  const cluster = await SimulatedCluster.start(3);
   const leader = await cluster.untilLeader(), [follower] = cluster.others(leader);
   await cluster.grant(leader, 7n, 60);
   const { handler } = cluster.network.endpoints.get(leader.running.id)!;

@@ -1,16 +1,16 @@
 import { expect, test } from "bun:test";
 import { ANONYMOUS, type MemberOptions } from "../../../src/member/mod.ts";
-import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 
 const TTL = 100;
 const CHECKPOINTED: Partial<MemberOptions> = { leaseCheckpointIntervalMs: 20_000 };
 
-function renew(cluster: Cluster, { running }: ClusterMember, id: bigint): Promise<number> {
+function renew(cluster: SimulatedCluster, { running }: ClusterMember, id: bigint): Promise<number> {
   return cluster.clockUntilSettled<number>((settle) => running.facade.leases.renew(ANONYMOUS, id, settle));
 }
 
 /** Another member leads from now on. */
-async function changeLeader(cluster: Cluster): Promise<ClusterMember> {
+async function changeLeader(cluster: SimulatedCluster): Promise<ClusterMember> {
   const leader = await cluster.untilLeader();
   const [next] = cluster.others(leader);
   await cluster.clockUntilSettled((settle) => leader.running.moveLeader(next.running.id, settle));
@@ -18,7 +18,7 @@ async function changeLeader(cluster: Cluster): Promise<ClusterMember> {
 }
 
 test("a new leader goes on with what was left of a lease, about, and does not begin its time again", async () => {
-  const cluster = await Cluster.start(3, CHECKPOINTED);
+  const cluster = await SimulatedCluster.start(3, CHECKPOINTED);
   const leader = await cluster.untilLeader();
   await cluster.grant(leader, 7n, TTL);
   await cluster.clock.advance(50_000);
@@ -31,7 +31,7 @@ test("a new leader goes on with what was left of a lease, about, and does not be
 });
 
 test("without checkpoints a new leader begins its time again", async () => {
-  const cluster = await Cluster.start(3);
+  const cluster = await SimulatedCluster.start(3);
   await cluster.grant(await cluster.untilLeader(), 7n, TTL);
   await cluster.clock.advance(50_000);
   expect(await cluster.remainingTtl(await changeLeader(cluster), 7n)).toBeGreaterThanOrEqual(TTL);
@@ -39,7 +39,7 @@ test("without checkpoints a new leader begins its time again", async () => {
 });
 
 test("a renewal forgets the checkpoint first, so that no later leader expires the lease by it", async () => {
-  const cluster = await Cluster.start(3, CHECKPOINTED);
+  const cluster = await SimulatedCluster.start(3, CHECKPOINTED);
   const leader = await cluster.untilLeader();
   await cluster.grant(leader, 7n, TTL);
   await cluster.clock.advance(80_000);
@@ -56,7 +56,7 @@ test("a renewal forgets the checkpoint first, so that no later leader expires th
 test(
   "all checkpoints of a flood of leases are written, and all are revoked in time, more than a thousand a second",
   async () => {
-    const cluster = await Cluster.start(3, CHECKPOINTED);
+    const cluster = await SimulatedCluster.start(3, CHECKPOINTED);
     const leader = await cluster.untilLeader();
     const count = 3000;
     for (let id = 1n; id <= count; id++) await cluster.grant(leader, id, 60);

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { ANONYMOUS } from "../../../src/member/mod.ts";
 import { MessageType } from "../../../src/cluster/raft/mod.ts";
-import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import { MEMBER_DEFAULTS } from "../../harness/member.ts";
 import { untilEqual } from "../cluster_support.ts";
 
@@ -9,15 +9,15 @@ const LEASE = 7n;
 const TTL_MS = 3000;
 const ELECTION_MS = MEMBER_DEFAULTS.tickMs * MEMBER_DEFAULTS.electionTicks;
 
-async function startWithLease(seed = 1): Promise<{ cluster: Cluster; leader: ClusterMember }> {
-  const cluster = await Cluster.start(3, {}, seed);
+async function startWithLease(seed = 1): Promise<{ cluster: SimulatedCluster; leader: ClusterMember }> {
+  const cluster = await SimulatedCluster.start(3, {}, seed);
   const leader = await cluster.untilLeader();
   await cluster.grant(leader, LEASE, TTL_MS / 1000);
   return { cluster, leader };
 }
 
 /** The leader keeps running, but its peers find its address refusing connections. */
-function refuse(cluster: Cluster, leader: ClusterMember): void {
+function refuse(cluster: SimulatedCluster, leader: ClusterMember): void {
   cluster.isolate(leader);
   for (const { running: { id } } of cluster.others(leader)) {
     cluster.network.endpoints.get(id)!.handler.reportGone(leader.running.id);
@@ -25,7 +25,7 @@ function refuse(cluster: Cluster, leader: ClusterMember): void {
 }
 
 /** Renews at the old leader until the lease has ended at the others. Returns by how much it outlived the last promise. */
-async function marginMs(cluster: Cluster, leader: ClusterMember): Promise<number> {
+async function marginMs(cluster: SimulatedCluster, leader: ClusterMember): Promise<number> {
   const { clock } = cluster;
   const [other] = cluster.others(leader);
   let promisedMs = 0;
@@ -40,7 +40,7 @@ async function marginMs(cluster: Cluster, leader: ClusterMember): Promise<number
   return clock.nowMs - promisedMs;
 }
 
-function renew(cluster: Cluster, { running }: ClusterMember, id: bigint): Promise<number | string> {
+function renew(cluster: SimulatedCluster, { running }: ClusterMember, id: bigint): Promise<number | string> {
   return cluster.clockUntilSettled((settle) =>
     running.facade.leases.renew(ANONYMOUS, id, (ttl, error) => settle(error ?? ttl))
   );

@@ -4,14 +4,14 @@ import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Namespaces } from "../../../src/gen/keelson/v1/namespace_pb.ts";
 import { ANONYMOUS } from "../../../src/member/mod.ts";
-import { Cluster } from "../../harness/cluster.ts";
+import { SimulatedCluster } from "../../harness/cluster.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 import { SimulatedRandom } from "../../harness/simulated_disk.ts";
 import { damage, put, startWithKeys, untilEqual } from "../cluster_support.ts";
 import { NO_LIMITS } from "../../../src/base/namespace_limits.ts";
 import { recount, usagesOf } from "./support.ts";
 
-async function expectRecount(cluster: Cluster, namespaceCount: number): Promise<void> {
+async function expectRecount(cluster: SimulatedCluster, namespaceCount: number): Promise<void> {
   await untilEqual(cluster);
   const directories = () => cluster.machines.map(({ running }) => running.facade.namespaces.directory);
   await cluster.until(() =>
@@ -31,7 +31,7 @@ async function expectRecount(cluster: Cluster, namespaceCount: number): Promise<
 
 test.each([1, 2])("usage equals a recount after failovers, snapshots and lease expiry (seed %d)", async (seed) => {
   const random = new SimulatedRandom(seed);
-  const cluster = await Cluster.start(
+  const cluster = await SimulatedCluster.start(
     3,
     { snapshotCatchUpEntries: 10, snapshotCount: 20, checkpointLogSize: 1024 },
     seed,
@@ -79,7 +79,7 @@ test("usage equals a recount after a member has repaired itself", async () => {
 });
 
 test("of overlapping namespaces that three members create at once, one is created; the others all are", async () => {
-  const cluster = await Cluster.start(3);
+  const cluster = await SimulatedCluster.start(3);
   await cluster.untilLeader();
   const limits = NO_LIMITS;
   const createAll = async (prefixOf: (index: number) => string): Promise<number> => {
@@ -106,7 +106,7 @@ test("of overlapping namespaces that three members create at once, one is create
 });
 
 test("under NOSPACE a follower changes a namespace, while every member exceeds its quota and raises its alarm", async () => {
-  const cluster = await Cluster.start(3, { quotaBackendBytes: 20_000 });
+  const cluster = await SimulatedCluster.start(3, { quotaBackendBytes: 20_000 });
   const [follower] = cluster.others(await cluster.untilLeader());
   const client = new ClusterClient(cluster, follower), name = utf8("acme");
   const fill = () => client.errorOf(KV.method.put, { key: utf8("outside"), value: new Uint8Array(100) });

@@ -10,7 +10,7 @@ import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { ANONYMOUS, Level, type MemberOptions } from "../../../src/member/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { reserveOf } from "../../../src/storage/free_space.ts";
-import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 import { leaveFree, put, untilEqual, valueAt } from "../cluster_support.ts";
 
@@ -19,7 +19,7 @@ const [FULL, EXHAUSTED] = [150_000, 50_000];
 const SHORT_LOG = { snapshotCatchUpEntries: 10, snapshotCount: 20, checkpointLogSize: 1024 };
 
 async function start(options: Partial<MemberOptions> = {}) {
-  const cluster = await Cluster.start(3, { walSegmentSize: 1 << 19, ...options });
+  const cluster = await SimulatedCluster.start(3, { walSegmentSize: 1 << 19, ...options });
   const leader = await cluster.untilLeader();
   await put(cluster, leader, "large", "v".repeat(300_000));
   await cluster.clock.advance(4000);
@@ -317,7 +317,11 @@ test("full disks are freed of the tombstones of a compaction's own revision, by 
 
 /** Members with these memory limits, the leader's first, and a history that takes three quarters of one of 6 MB. */
 async function withHistory(limits: readonly number[]) {
-  const cluster = await Cluster.start(3, { quotaAutoCompaction: true, slabSize: 32_768, walSegmentSize: 1 << 19 });
+  const cluster = await SimulatedCluster.start(3, {
+    quotaAutoCompaction: true,
+    slabSize: 32_768,
+    walSegmentSize: 1 << 19,
+  });
   for (const [index, machine] of cluster.machines.entries()) {
     await cluster.stop(machine);
     await cluster.wait(cluster.begin(machine, { memoryLimit: () => limits[index] }));

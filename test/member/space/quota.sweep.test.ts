@@ -6,7 +6,7 @@ import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Namespaces } from "../../../src/gen/keelson/v1/namespace_pb.ts";
 import type { MemberOptions } from "../../../src/member/mod.ts";
 import { Keyspace } from "../../../src/state/keyspace/mod.ts";
-import { Cluster } from "../../harness/cluster.ts";
+import { SimulatedCluster } from "../../harness/cluster.ts";
 import { TestMember } from "../../harness/member.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { put as putAt, untilEqual } from "../cluster_support.ts";
@@ -255,7 +255,7 @@ describe("--quota-auto-compaction", () => {
   });
 
   test("keeps a cluster writable", async () => {
-    const cluster = await Cluster.start(3, { quotaBackendBytes: QUOTA, quotaAutoCompaction: true });
+    const cluster = await SimulatedCluster.start(3, { quotaBackendBytes: QUOTA, quotaAutoCompaction: true });
     const [follower] = cluster.others(await cluster.untilLeader());
     for (let i = 0; i < 40; i++) expect(await putAt(cluster, follower, "key", "v".repeat(8000))).toBe("done");
     await untilEqual(cluster);

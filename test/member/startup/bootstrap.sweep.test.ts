@@ -4,7 +4,7 @@ import { Keyspace } from "../../../src/state/keyspace/mod.ts";
 import { bootstrap, type Bootstrapped } from "../../../src/member/startup/bootstrap.ts";
 import type { ClusterOrigin, MemberOptions } from "../../../src/member/mod.ts";
 import { Membership } from "../../../src/cluster/membership/mod.ts";
-import { Cluster } from "../../harness/cluster.ts";
+import { SimulatedCluster } from "../../harness/cluster.ts";
 import { MEMBER_DEFAULTS, seededEntropy } from "../../harness/member.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import { SimulatedDisk, type SimulatedDiskOptions } from "../../harness/simulated_disk.ts";
@@ -115,7 +115,7 @@ test("a member whose log says how its cluster began does not ask again", async (
 });
 
 test("a member that knows more learners than it may have does not start", async () => {
-  const cluster = await Cluster.start(1), [voter] = cluster.machines;
+  const cluster = await SimulatedCluster.start(1), [voter] = cluster.machines;
   await cluster.add("learner", true, voter);
   await cluster.stopAll();
   await expect(cluster.clock.run(cluster.begin(voter, { learnersMax: 0 }))).rejects.toThrow(

@@ -4,15 +4,15 @@ import { type ClusterMember as MemberRecord, Membership, readChange } from "../.
 import { fromBinary } from "@bufbuild/protobuf";
 import { ConfChangeSchema } from "../../../src/gen/raftpb/raft_pb.ts";
 import { utf8Text } from "../../../src/base/bytes.ts";
-import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import type { Fault, Operation } from "../../harness/simulated_disk.ts";
 import { beginPut, put, read, valueAt } from "../cluster_support.ts";
 
 const FORCED = { forcesNewCluster: true };
 
 /** Three members with some keys, all without power. */
-async function lostCluster(): Promise<{ cluster: Cluster; survivor: ClusterMember }> {
-  const cluster = await Cluster.start(3);
+async function lostCluster(): Promise<{ cluster: SimulatedCluster; survivor: ClusterMember }> {
+  const cluster = await SimulatedCluster.start(3);
   const leader = await cluster.untilLeader();
   for (let i = 0; i < 5; i++) await put(cluster, leader, `key${i}`, `value${i}`);
   await cluster.clock.advance(1000);
@@ -21,7 +21,7 @@ async function lostCluster(): Promise<{ cluster: Cluster; survivor: ClusterMembe
 }
 
 /** It serves, is alone, and holds what was acknowledged. */
-async function expectAlone(cluster: Cluster, survivor: ClusterMember): Promise<void> {
+async function expectAlone(cluster: SimulatedCluster, survivor: ClusterMember): Promise<void> {
   await cluster.wait(survivor.running.whenReady);
   const { membership, id, isLeader } = survivor.running;
   expect(membership.list().map((member) => member.id)).toEqual([id]);
@@ -57,7 +57,7 @@ describe("a member that is forced to go on alone", () => {
   });
 
   test("gives up what was never committed", async () => {
-    const cluster = await Cluster.start(3);
+    const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     await put(cluster, leader, "key", "kept");
     cluster.isolate(leader);

@@ -2,14 +2,19 @@ import { expect, test } from "bun:test";
 import { EMPTY_CONF_STATE } from "../../../src/cluster/raft/mod.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import { findSnapshot, Wal } from "../../../src/storage/wal/mod.ts";
-import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import { MEMBER_DEFAULTS } from "../../harness/member.ts";
 import { put, untilEqual, valueAt } from "../cluster_support.ts";
 
 const WAL = "data/member/wal";
 
 /** What a crash leaves between the record of a received snapshot and the hard state that commits it. */
-async function recordSnapshot({ clock }: Cluster, { disk }: ClusterMember, index: number, term: number): Promise<void> {
+async function recordSnapshot(
+  { clock }: SimulatedCluster,
+  { disk }: ClusterMember,
+  index: number,
+  term: number,
+): Promise<void> {
   const from = await findSnapshot(disk, WAL) ?? { index: 0, term: 0 };
   const options = { directory: WAL, segmentSize: MEMBER_DEFAULTS.walSegmentSize, clock, log: silentLogger, from };
   const { wal } = await Wal.open(disk, options, { metadata() {}, entry() {} });
@@ -23,7 +28,7 @@ test.each([
   ["no checkpoint", 10, false],
   ["no checkpoint", 1000, false],
 ])("after %s, entries of %d bytes do not commit the snapshot that a crash has interrupted", async (_, size, hasOne) => {
-  const cluster = await Cluster.start(3, hasOne ? { snapshotCount: 5, checkpointLogSize: 0 } : {});
+  const cluster = await SimulatedCluster.start(3, hasOne ? { snapshotCount: 5, checkpointLogSize: 0 } : {});
   const leader = await cluster.untilLeader(), [follower] = cluster.others(leader);
   await cluster.clock.advance(3000);
   await cluster.stop(follower);

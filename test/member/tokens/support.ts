@@ -4,13 +4,13 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import type { Member, MemberOptions } from "../../../src/member/mod.ts";
-import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 
 export const TTL_MS = 12_000, KEY = utf8("a");
 export const VALID = "none", INVALID = "16 etcdserver: invalid auth token";
 
-export let cluster: Cluster, leader: ClusterMember, follower: ClusterMember;
+export let cluster: SimulatedCluster, leader: ClusterMember, follower: ClusterMember;
 const clients = new WeakMap<Member, ClusterClient>();
 
 export function at(machine: ClusterMember, token?: string): ClusterClient {
@@ -32,7 +32,7 @@ export async function expectEverywhere(token: string, result: string): Promise<v
 
 /** Returns a token of ann. */
 export async function start(count = 3, options: Partial<MemberOptions> = {}): Promise<string> {
-  cluster = await Cluster.start(count, { tokenTtlMs: TTL_MS, ...options });
+  cluster = await SimulatedCluster.start(count, { tokenTtlMs: TTL_MS, ...options });
   leader = await cluster.untilLeader();
   [follower] = cluster.others(leader);
   for (const name of ["root", "ann"]) {

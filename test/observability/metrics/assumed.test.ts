@@ -3,7 +3,7 @@ import { idText } from "../../../src/cluster/membership/mod.ts";
 import { MessageType, newMessage } from "../../../src/cluster/raft/mod.ts";
 import { assumedMetrics } from "../../../src/observability/metrics/assumed.ts";
 import { metricsText } from "../../../src/observability/prometheus/mod.ts";
-import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import { put, untilEqual } from "../../member/cluster_support.ts";
 
 /** The lag that `machine` reports of itself, or of `follower`. NaN if it reports none. */
@@ -15,7 +15,7 @@ function lagAt(machine: ClusterMember, follower?: ClusterMember): number {
 }
 
 test("the leader reports the lag of a follower that is cut off, and the follower once it hears an append", async () => {
-  const cluster = await Cluster.start(3);
+  const cluster = await SimulatedCluster.start(3);
   const leader = await cluster.untilLeader(), [behind, other] = cluster.others(leader);
   await put(cluster, leader, "key", "value");
   await untilEqual(cluster);

@@ -11,7 +11,7 @@ import type { PasswordHasher } from "../../../src/io/passwords.ts";
 import type { Member } from "../../../src/member/mod.ts";
 import { AuthenticationSetup } from "../../../src/server/authentication/mod.ts";
 import { UsersFile } from "../../../src/server/authentication/users_file.ts";
-import { Cluster } from "../../harness/cluster.ts";
+import { SimulatedCluster } from "../../harness/cluster.ts";
 import { TestMember } from "../../harness/member.ts";
 import { fromMetrics } from "../../../src/base/conditions/older_texts.ts";
 import { systemClock } from "../../../src/io/system/mod.ts";
@@ -93,7 +93,7 @@ test("after a power failure at any step, the next start completes the setup", as
 });
 
 test("three members that set up at once each wait until it is enabled", async () => {
-  const cluster = await Cluster.start(3, { passwords });
+  const cluster = await SimulatedCluster.start(3, { passwords });
   await cluster.ready();
   const settings = { ...SECRET, ...declare() };
   await cluster.wait(Promise.all(cluster.machines.map(async ({ running: member }) => {

@@ -25,7 +25,7 @@ function etcdError(text: string, status: StatusName = "UNAVAILABLE"): EtcdError 
 }
 
 /** A cluster that gives ids from 100 on. */
-class SimulatedCluster implements RunningCluster {
+class FakeCluster implements RunningCluster {
   endpoints = ["http://10.0.0.1:2379"];
   /** Refusals of the next calls that change something. */
   readonly refusals: EtcdError[] = [];
@@ -72,7 +72,7 @@ interface Settings {
   readonly peers?: Record<string, RunningMember>;
 }
 
-function partsOf(cluster: SimulatedCluster, { name = "d", url = D, peers }: Settings = {}) {
+function partsOf(cluster: FakeCluster, { name = "d", url = D, peers }: Settings = {}) {
   const peerUrls = parseUrls([url]);
   return {
     clock: new SimulatedClock(),
@@ -89,14 +89,14 @@ function partsOf(cluster: SimulatedCluster, { name = "d", url = D, peers }: Sett
 }
 
 test("a member adds itself as a learner and joins under the id that it was given", async () => {
-  const cluster = new SimulatedCluster(member(1n, "a", A));
+  const cluster = new FakeCluster(member(1n, "a", A));
   const origin = await joinCluster(partsOf(cluster));
   expect(origin).toEqual({ existing: { clusterId: 5n, memberId: 101n, members: cluster.list } });
   expect(cluster.list[1]).toEqual(member(101n, "", D, true));
 });
 
 test("a start that was interrupted, or whose answer was lost, goes on as the same member", async () => {
-  const cluster = new SimulatedCluster(member(1n, "a", A));
+  const cluster = new FakeCluster(member(1n, "a", A));
   cluster.losesAnswer = true;
   const parts = partsOf(cluster);
   let origin: ClusterOrigin | undefined;
@@ -108,7 +108,7 @@ test("a start that was interrupted, or whose answer was lost, goes on as the sam
 
 test("another learner is waited for, however long it takes, and a cluster that has only just begun", async () => {
   const other = member(2n, "c", "http://10.0.0.3:2380", true);
-  const cluster = new SimulatedCluster(member(1n, "a", A), other);
+  const cluster = new FakeCluster(member(1n, "a", A), other);
   const parts = partsOf(cluster);
   let origin: ClusterOrigin | undefined;
   joinCluster(parts).then((found) => origin = found);
@@ -141,14 +141,14 @@ test("what cannot work is refused before the cluster has a new member, with what
     [a, { peers: { [A]: { clusterId: 5n, members: [a], clusterVersion: "3.9.0" } } }, /^this version is incompatible/],
   ];
   for (const [first, settings, message] of cases) {
-    const cluster = new SimulatedCluster(first);
+    const cluster = new FakeCluster(first);
     await expect(joinCluster(partsOf(cluster, settings))).rejects.toThrow(message);
     expect(cluster.list).toEqual([first]);
   }
 });
 
 test("a cluster that refuses for good is not asked again, and one that cannot be reached only for a while", async () => {
-  const cluster = new SimulatedCluster(member(1n, "a", A));
+  const cluster = new FakeCluster(member(1n, "a", A));
   cluster.refusals.push(etcdError("etcdserver: permission denied", "PERMISSION_DENIED"));
   await expect(joinCluster(partsOf(cluster))).rejects
     .toThrow("cannot join the cluster at http://10.0.0.1:2379: etcdserver: permission denied");
@@ -163,7 +163,7 @@ test("a cluster that refuses for good is not asked again, and one that cannot be
 });
 
 test("a learner asks for its vote until it has one, and says once why it has none", async () => {
-  const cluster = new SimulatedCluster(member(1n, "a", A), member(2n, "d", D, true));
+  const cluster = new FakeCluster(member(1n, "a", A), member(2n, "d", D, true));
   const notReady = etcdError("etcdserver: can only promote a learner member which is in sync with leader");
   const denied = etcdError("etcdserver: permission denied", "PERMISSION_DENIED");
   cluster.refusals.push(notReady, denied, denied, notReady);
