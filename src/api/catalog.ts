@@ -13,6 +13,7 @@ import {
   kvService,
   leaseService,
   lockService,
+  logoutService,
   maintenanceService,
   namespacesService,
   reflectionAlphaService,
@@ -28,6 +29,7 @@ export const MEMBER_SERVICES: readonly Service<InspectHost>[] = [
   clusterService,
   maintenanceService,
   authService,
+  logoutService,
   namespacesService,
   inspectService,
 ];

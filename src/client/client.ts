@@ -14,7 +14,8 @@ import {
   type HoldOptions,
   tryHold,
 } from "./locks/mod.ts";
-import { type Init, KV, type Method } from "./messages/mod.ts";
+import { AUTH_DISABLED, isTokenError } from "./login.ts";
+import { type Init, KeelsonAuth, KV, type Method } from "./messages/mod.ts";
 import { Observed } from "./observed.ts";
 import { BOOLEAN, CALL, CONDITIONAL, COUNT, ON_KEY, ON_KEYS, PARTIAL, SECONDS, UNSUPPORTED_READ } from "./options.ts";
 import { children, type Scan, scan, type ScanOptions } from "./pages.ts";
@@ -243,6 +244,19 @@ export class Client implements Disposable, AsyncDisposable {
   // deno-lint-ignore no-explicit-any
   close(): any {
     return this.#closed ??= this.#close();
+  }
+
+  /**
+   * Closes the client, and then ends its simple token on all members, also for other clients that use it. Rejects if the token
+   * stays valid, as a JWT does, or may have; it can then be called again.
+   */
+  async logout(options?: CallOptions): Promise<void> {
+    CALL.check(options);
+    await this.close();
+    const last = this.#caller.reopen();
+    await last.call(KeelsonAuth.logout, {}, options).catch((error) => {
+      if (!isTokenError(error) && error.reason !== AUTH_DISABLED) throw error;
+    }).finally(() => last.close());
   }
 
   async #close(): Promise<void> {

@@ -38,17 +38,23 @@ export async function logIn(name: string, password: string): Promise<void> {
     headers: { "content-type": "application/json" },
     body: JSON.stringify({ name, password }),
   });
-  if (!response.ok) {
-    const { message = `HTTP status ${response.status}` } = await response.json().catch(() => ({})) as {
-      message?: string;
-    };
-    throw new EtcdError("UNAUTHENTICATED", message);
-  }
+  if (!response.ok) throw new EtcdError("UNAUTHENTICATED", await messageOf(response));
+  logoutProblem.value = "";
   await learnWho();
 }
 
+async function messageOf(response: Response): Promise<string> {
+  const { message } = await response.json().catch(() => ({})) as { message?: string };
+  return message ?? `HTTP status ${response.status}`;
+}
+
+/** Why the last logout has left its token valid; empty if it has not. */
+export const logoutProblem = signal("");
+
 export async function logOut(): Promise<void> {
-  await fetch(`${API}/session`, { method: "DELETE", headers: { "content-type": "application/json" } });
+  const response = await fetch(`${API}/session`, { method: "DELETE", headers: { "content-type": "application/json" } });
+  const problem = response.ok ? "" : await messageOf(response);
+  logoutProblem.value = problem && `This browser is signed out, but its token may still be valid (${problem}).`;
   // Under `keelson console` not even this can be asked without a session.
   await learnWho().catch(() => location.reload());
 }

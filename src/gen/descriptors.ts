@@ -302,6 +302,13 @@ export {
   ServerReflection as AlphaServerReflection,
 } from "./grpc/reflection/v1alpha/reflection_pb.ts";
 export {
+  type LogoutRequest,
+  LogoutRequestSchema,
+  type LogoutResponse,
+  LogoutResponseSchema,
+  Auth as KeelsonAuth,
+} from "./keelson/v1/auth_pb.ts";
+export {
   type WhoAmIRequest,
   WhoAmIRequestSchema,
   type WhoAmIResponse,

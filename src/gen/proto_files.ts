@@ -1285,6 +1285,36 @@ message WatchResponse {
   repeated mvccpb.Event events = 11;
 }
 `,
+  "keelson/v1/auth.proto": `// Ending a login, which etcd's API cannot do.
+syntax = "proto3";
+
+package keelson.v1;
+
+import "etcdserverpb/header.proto";
+import "keelson/options/v1/options.proto";
+
+// An addition to etcdserverpb.Auth, whose Authenticate begins a login.
+service Auth {
+  // Ends the caller's simple token. Once it has returned, no member that serves linearizable reads accepts the token, and
+  // its open streams have ended with UNAUTHENTICATED. The user's other tokens stay valid. While a member is down, it takes
+  // 2.5 seconds.
+  //
+  // It fails with FAILED_PRECONDITION for a JWT, an OIDC token or a certificate, and while a member runs etcd or a release
+  // before 0.7.0. It fails with UNAUTHENTICATED if the token has already ended. It is safe to retry.
+  rpc Logout(LogoutRequest) returns (LogoutResponse) {
+    option (keelson.options.v1.client) = {repeatable: true};
+    option (keelson.options.v1.gateway) = {};
+  }
+}
+
+// The token is in the metadata, as for every call.
+message LogoutRequest {}
+
+// The token has ended.
+message LogoutResponse {
+  etcdserverpb.ResponseHeader header = 1;
+}
+`,
   "keelson/v1/inspect.proto": `// Read-only views of a cluster's keys, health and load, for dashboards and administration tools.
 syntax = "proto3";
 

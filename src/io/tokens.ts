@@ -1,7 +1,7 @@
 /** Tokens that carry who a caller is, signed, so that no member has to remember them. */
 export interface SignedTokens {
-  /** Rejects where this member can only verify. */
-  sign(username: string, authRevision: number): Promise<string>;
+  /** `binding` becomes the claim `keelson`, which etcd ignores. Rejects where this member can only verify. */
+  sign(username: string, authRevision: number, binding?: object): Promise<string>;
   /** What the token says, where it was verified before and is valid now; else `verify` has to look. */
   known(token: string): TokenClaims | undefined;
   /** Undefined: not signed by whom it must be, expired, or without a user. */
@@ -14,6 +14,8 @@ export interface TokenClaims {
   readonly authRevision: number;
   /** Wall-clock milliseconds; Infinity without an end. */
   readonly untilMs: number;
+  /** See `sign`. */
+  readonly binding?: unknown;
 }
 
 /** Tokens of an identity provider: they say who a caller is there, and nothing of the users here. */

@@ -167,10 +167,13 @@ export function assemble(
     requests,
   });
 
+  const history = () => bootstrapped.data.file.record.history;
   const tokens: SimpleTokens = new SimpleTokens({
     ...core,
     table: tokenTable,
-    history: () => bootstrapped.data.file.record.history,
+    history,
+    // Fences and logouts came with the same release.
+    knowsLogouts: (id) => options.transport?.honorsFences(id),
     replicatesWith: (id) =>
       peers.isActiveSince(id, Infinity) && integrity.firstContact.admits(id) && !integrity.forkGuard.isForked(id),
     ask: (to, request) => peerClient.tokens(to, request),
@@ -184,6 +187,7 @@ export function assemble(
     leadership,
     requests,
     tokens,
+    history,
     timeline: () => loop.timeline,
   });
   const { facade, appliedOperations } = serving;
@@ -215,7 +219,7 @@ export function assemble(
     replayEndIndex: raft.log.lastIndex,
     snapshotCatchUpEntries: options.snapshotCatchUpEntries,
     send: (messages) => peers.send(messages),
-    honorsFences: (id) => options.transport!.honorsFences(id),
+    honorsFences: (id) => options.transport!.honorsFences(id) === true,
     // A rebuild replays the log from wherever the fetched database ends.
     logHold: () =>
       integrity.rebuild.isRunning ? { index: 0, snapshotSize: checkpointer.fileSize } : walCatchUp.memoryHold,
@@ -252,7 +256,7 @@ export function assemble(
     database.eviction.onStoreReplaced();
     publication.onInstalled();
     cluster.ownMembership.update();
-    void tokens.fetchAll();
+    tokens.onInstalled();
     facade.onAccessChanged();
     facade.namespaces.refresh();
     if (compaction !== undefined) space.compactions.start(compaction);

@@ -93,7 +93,7 @@ export class Member implements MemberDatabase {
     const membership = newMembership(options);
     const keyspace = newKeyspace(options);
     const tokenTable = new TokenTable(options, keyspace);
-    const applier = new Applier(keyspace, membership, (login) => tokenTable.addLogin(login));
+    const applier = new Applier(keyspace, membership, tokenTable);
     const statistics = new Statistics(options);
     // Until there is a member, the error of the read ends the start.
     let started: Member | undefined = undefined;

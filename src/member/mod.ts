@@ -87,6 +87,7 @@ export {
   type RevisionTime,
   shownToken,
   type StateFacade,
+  tokenOf,
 } from "./facade/mod.ts";
 export {
   InspectionError,

@@ -58,6 +58,19 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
     await expect(failing.watch("app/").next()).rejects.toThrow("the token function failed: no provider");
   });
 
+  test(`${name}, logout releases the client's leases and ends its token, and may be repeated`, async () => {
+    const { token } = await root.call(Auth.authenticate, { name: "alice", password: "wonder" });
+    const alice = open(server.url, { token });
+    using copy = open(server.url, { token });
+    await alice.register("app/online", "1");
+    const watch = copy.watch("app/other");
+    await watch.begun;
+    const ended = watch.next().catch((error) => error.status);
+    await alice.logout();
+    await alice.logout();
+    expect([await ended, await root.get("app/online")]).toEqual(["UNAUTHENTICATED", undefined]);
+  });
+
   test(`${name}, a login in the URL is used`, async () => {
     using alice = open(server.url.replace("//", "//alice:w%6Fnder@"));
     expect(await alice.put("app/a", "1")).toBeGreaterThan(0);

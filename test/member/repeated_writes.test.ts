@@ -285,6 +285,8 @@ describe("after a change of users or roles", () => {
     await untilEqual(cluster);
     const admin = Object.assign(new ClusterClient(cluster, follower), { token: root.token }),
       perm = permissionOf("r z");
+    // A member's first write for a simple token needs a read too.
+    await results(write("b"));
     const release = intercept(({ type }) => type === MessageType.READ_INDEX);
     const changes = [
       admin.begin(Auth.method.roleAdd, { name: "new" }),

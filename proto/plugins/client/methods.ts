@@ -7,6 +7,7 @@ import { nameOf } from "./tables.ts";
 
 /** Exported names that differ from the service's own, which another package has taken. */
 const NAMES: Readonly<Record<string, string>> = {
+  "keelson.v1.Auth": "KeelsonAuth",
   "keelson.v1.Watch": "KeelsonWatch",
   "keelson.v1.Lease": "KeelsonLease",
 };
@@ -40,8 +41,9 @@ function constantOf({ parent, name }: DescMethod): string {
   return `${parent.typeName}.${name}`.replace(/\.|(?<=[a-z])(?=[A-Z])/g, "_").toUpperCase();
 }
 
-function setText(name: string, methods: readonly DescMethod[]): string {
-  const rows = methods.map((method) => `  "${pathOf(method)}",\n`).join("");
+function setText(name: string, methods: readonly DescMethod[], subset?: string): string {
+  const items = [...methods.map((method) => `"${pathOf(method)}"`), ...subset ? [`...${subset}`] : []];
+  const rows = items.map((item) => `  ${item},\n`).join("");
   return `export const ${name}: ReadonlySet<string> = /* @__PURE__ */ new Set([\n${rows}]);`;
 }
 
@@ -50,12 +52,13 @@ export function pathsText(services: readonly DescService[]): string {
   const streams = methods.filter(({ parent, methodKind }) =>
     isClientService(parent) && methodKind === "server_streaming"
   );
+  const endless = streams.filter((method) => optionOf(method, "client")?.endless);
   return `// A path alone does not bring the messages of its service into a bundle, as a method does.
 ${methods.map((method) => `export const ${constantOf(method)} = "${pathOf(method)}";`).join("\n")}
 
-/** Calls with one request and a stream of responses. */
-${setText("STREAMS", streams)}
+/** Streams of responses that stay open until the caller ends them. */
+${setText("ENDLESS_STREAMS", endless)}
 
-/** Those that stay open until the caller ends them. */
-${setText("ENDLESS_STREAMS", streams.filter((method) => optionOf(method, "client")?.endless))}`;
+/** All calls with one request and a stream of responses. */
+${setText("STREAMS", streams.filter((method) => !endless.includes(method)), "ENDLESS_STREAMS")}`;
 }

@@ -7,10 +7,10 @@ import {
   type StreamCall,
   type UnaryCall,
 } from "../../transport/rpc/call/mod.ts";
-import { ANONYMOUS, type Caller, type Member } from "../../member/mod.ts";
-import { ApiError, fromLogin } from "../errors.ts";
+import { ANONYMOUS, type Caller, type Member, tokenOf } from "../../member/mod.ts";
+import { ApiError, fromApply, fromLogin } from "../errors.ts";
 import type { ApiMetrics, VersionCounts } from "../api_metrics.ts";
-import { OpenStreams } from "./open_streams.ts";
+import { OpenCalls, OpenStreams } from "./open_streams.ts";
 import { PendingCaller } from "./pending_caller.ts";
 import type { ServiceMethod } from "../service.ts";
 
@@ -21,7 +21,8 @@ const strictDecoder = new TextDecoder("utf-8", { fatal: true });
  * state, or whose metadata is invalid. They then identify the caller.
  */
 export function withMetadataChecks(methods: readonly ServiceMethod[], member: Member, metrics: ApiMetrics): Method[] {
-  const streams = new Streams(member);
+  const streams = new Streams(member), waiting = new OpenCalls<UnaryCall>();
+  member.facade.keepTokensOf(streams.all, waiting);
   return methods.map((method): Method => {
     const { path, mayBlock } = method;
     if (method.kind === "unary") {
@@ -29,8 +30,13 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
         checkServing(method, request, member);
         checkMetadata(method, call, member, metrics.unaryCalls);
         const caller = callerOf(method, call, member);
-        if (caller instanceof Promise) return handleLater(method, call, request.slice(), caller);
-        return method.handle(call, request, caller);
+        const isPending = caller instanceof Promise;
+        const handled = isPending
+          ? handleLater(method, call, request.slice(), caller)
+          : method.handle(call, request, caller);
+        // Gets and puts return no promise, and end within the request timeout.
+        if (handled !== undefined && (isPending || caller.proof === "simple token")) waiting.add(call);
+        return handled;
       };
       return { kind: method.kind, path, mayBlock, handle };
     }
@@ -87,7 +93,9 @@ class Streams {
   readonly all = new OpenStreams();
 
   constructor(member: Member) {
-    member.facade.keepTokensOf(this.all);
+    member.facade.logins.onLogout((isEnded) =>
+      this.all.endAll(fromApply("invalid_auth_token"), (call) => isEnded(tokenOf(call)))
+    );
     member.onLeaderLost(() => this.leaderless.endAll(ApiError.NO_LEADER));
     member.onOutOfService(() => this.all.endAll(member.isInQuarantine ? ApiError.IN_QUARANTINE : ApiError.BEHIND));
   }

@@ -10,8 +10,10 @@ import {
   toBinary,
 } from "@bufbuild/protobuf";
 import { utf8 } from "../../base/bytes.ts";
+import { idText } from "../../cluster/membership/mod.ts";
 import { Permission_Type } from "../../gen/authpb/auth_pb.ts";
 import { Auth, AuthenticateResponseSchema, type AuthStatusResponseSchema } from "../../gen/etcdserverpb/auth_pb.ts";
+import { Auth as KeelsonAuth } from "../../gen/keelson/v1/auth_pb.ts";
 import { PASSWORD_SIZE_MAX } from "../../io/passwords.ts";
 import { isNameless, type LoginError } from "../../member/mod.ts";
 import { Code, ownError, type RpcError, tryLater } from "../../transport/rpc/call/mod.ts";
@@ -173,6 +175,33 @@ export const authService = implement(Auth, ({ member: { facade } }: MemberHost) 
     handle: replicated(Auth.method.roleRevokePermission, RaftOperation.AUTH_ROLE_REVOKE_PERMISSION),
   },
 });
+
+const LOGOUT_REMEDIES = {
+  jwt: "a JWT is valid until it expires; discard it, or give its user a different password",
+  oidc: "an OIDC token is valid until it expires; discard it, and sign out at the identity provider",
+  certificate: "a certificate is valid until it expires; revoke it in --client-crl-file, or delete its user",
+} as const;
+
+/** Ends the login of a simple token, and says how to end any other. */
+export const logoutService = implement(
+  KeelsonAuth,
+  ({ member: { facade } }: MemberHost) => ({ facade, headers: facade }),
+  {
+    logout: {
+      access: "user",
+      effect: "write",
+      async handle(_request, { facade, caller: { proof, credential } }) {
+        if (proof === "none" || proof === "guest" || !facade.access.isEnabled) throw fromApply("auth_not_enabled");
+        if (proof !== "simple token") throw ownError("LOGOUT_UNSUPPORTED", { detail: LOGOUT_REMEDIES[proof] });
+        const result = await facade.logins.logOut(credential as string);
+        if (typeof result === "string") throw fromMember(result);
+        if ("olderMemberId" in result) throw ownError("LOGOUT_NEEDS_UPGRADE", { detail: idText(result.olderMemberId) });
+        if (result.error !== undefined) throw fromApply(result.error);
+        return {};
+      },
+    },
+  },
+);
 
 /** A handler that proposes its request. It encodes it again, so that no unknown field enters the WAL. */
 function replicated<In extends DescMessage, Out extends DescMessage>(

@@ -1,10 +1,11 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { type ClusterMember, idText, parseUrls } from "../../cluster/membership/mod.ts";
 import { Cluster, type MemberSchema } from "../../gen/etcdserverpb/cluster_pb.ts";
-import { type ReconfigurationSettle, shownToken } from "../../member/mod.ts";
-import { ApiError, completion, fromMember, fromReconfiguration } from "../errors.ts";
+import { type Member, type ReconfigurationSettle, shownToken } from "../../member/mod.ts";
+import { ApiError, completion, fromApply, fromMember, fromReconfiguration } from "../errors.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
+import type { CallContext } from "../implementation.ts";
 
 const AUDITED_URLS_MAX = 8;
 
@@ -16,11 +17,11 @@ export const clusterService = implement(Cluster, setUp, {
     access: "admin",
     effect: "write",
     audit: ({ peerURLs }) => ({ about: { peerURLs: withoutPasswords(peerURLs) } }),
-    async handle({ peerURLs, isLearner }, { member }) {
+    async handle({ peerURLs, isLearner }, context) {
       const urls = validUrls(peerURLs)?.sort();
       if (urls === undefined) throw ApiError.MEMBER_BAD_URLS;
       let ID = 0n;
-      const members = await membersAfter((settle) => ID = member.addMember(urls, isLearner, settle));
+      const members = await membersAfter(context, (member, settle) => ID = member.addMember(urls, isLearner, settle));
       return { member: { ID, peerURLs: urls, isLearner }, members };
     },
   },
@@ -28,22 +29,22 @@ export const clusterService = implement(Cluster, setUp, {
     access: "admin",
     effect: "write",
     audit: ({ ID }) => ({ about: { member: idText(ID) } }),
-    async handle({ ID }, { member }) {
-      return { members: await membersAfter((settle) => member.removeMember(ID, settle)) };
+    async handle({ ID }, context) {
+      return { members: await membersAfter(context, (member, settle) => member.removeMember(ID, settle)) };
     },
   },
   memberUpdate: {
     access: "admin",
     effect: "write",
     audit: ({ ID, peerURLs }) => ({ about: { member: idText(ID), peerURLs: withoutPasswords(peerURLs) } }),
-    async handle({ ID, peerURLs }, { member }) {
+    async handle({ ID, peerURLs }, context) {
       const urls = validUrls(peerURLs);
       // etcd accepts invalid URLs here, and then panics on every member that reads them.
       if (urls === undefined) {
-        const isKnown = member.members.some(({ id }) => id === ID);
+        const isKnown = context.member.members.some(({ id }) => id === ID);
         throw isKnown ? ApiError.MEMBER_BAD_URLS : fromReconfiguration("member_not_found");
       }
-      return { members: await membersAfter((settle) => member.updateMember(ID, urls, settle)) };
+      return { members: await membersAfter(context, (member, settle) => member.updateMember(ID, urls, settle)) };
     },
   },
   memberList: {
@@ -61,18 +62,33 @@ export const clusterService = implement(Cluster, setUp, {
     access: "admin",
     effect: "write",
     audit: ({ ID }) => ({ about: { member: idText(ID) } }),
-    async handle({ ID }, { member, call }) {
-      return { members: await membersAfter((settle) => member.promoteMember(ID, shownToken(call), settle)) };
+    async handle({ ID }, context) {
+      return {
+        members: await membersAfter(
+          context,
+          (member, settle) => member.promoteMember(ID, shownToken(context.call), settle),
+        ),
+      };
     },
   },
 });
 
 /** Makes a membership change, and returns the members right after it. Rejects with an RpcError. */
-function membersAfter(
-  change: (settle: ReconfigurationSettle) => void,
+async function membersAfter(
+  { member, call, caller }: CallContext & { readonly member: Member },
+  change: (member: Member, settle: ReconfigurationSettle) => void,
 ): Promise<MessageInitShape<typeof MemberSchema>[]> {
-  return new Promise((resolve, reject) =>
-    change((members = [], error) => error ? reject(fromReconfiguration(error)) : resolve(members.map(messageOf)))
+  // Its entry names no user, so a member that lags would not notice a logout. Without a leader, etcd's error comes at once.
+  if (caller.proof === "simple token" && member.raftStatus.leader !== 0n) {
+    await completion(fromMember, (settle) => member.linearizableRead(settle, call));
+    const denied = member.facade.access.checkAdmin(caller);
+    if (denied !== undefined) throw fromApply(denied);
+  }
+  return await new Promise((resolve, reject) =>
+    change(
+      member,
+      (members = [], error) => error ? reject(fromReconfiguration(error)) : resolve(members.map(messageOf)),
+    )
   );
 }
 

@@ -47,14 +47,17 @@ type WithHeader<Response> = Response & { readonly header: ResponseHeader };
 export class LocalClient {
   readonly #services: LocalServices;
   readonly #call: Call;
-  readonly #caller: Caller;
+  #caller: Caller;
+  /** The caller of the requests after the first one that succeeds. */
+  readonly #laterCaller: Caller;
   #stream: LocalStreamCall | undefined;
   #cancelCause: RpcError | undefined;
 
-  constructor({ local, call, caller }: LocalContext) {
+  constructor({ local, call, caller }: LocalContext, laterCaller: Caller = caller) {
     this.#services = local;
     this.#call = call;
     this.#caller = caller;
+    this.#laterCaller = laterCaller;
     call.onCancel((cause) => {
       this.#cancelCause = cause;
       this.#stream?.cancel(cause);
@@ -79,6 +82,7 @@ export class LocalClient {
     if (this.#cancelCause === undefined) await this.#services.scheduler.wait(this.#call.budget.time);
     const bytes = toBinary(rpc.input, create(rpc.input, request));
     const response = await callUnary(this.#services.unary(rpc, this.#caller), bytes, this.#options(this.#call.budget));
+    this.#caller = this.#laterCaller;
     return { header: EMPTY_HEADER, ...fromBinary(rpc.output, response) };
   }
 
@@ -176,7 +180,8 @@ export function withLocalClient<Request, Response>(
   return async (request, context) => {
     const release = reserveWaitingCall(context);
     try {
-      return await handle(request, new LocalClient(context));
+      // A call that has joined a queue must be able to leave it, even if its token has ended meanwhile.
+      return await handle(request, new LocalClient(context, context.caller.pin?.()));
     } catch (reason) {
       const { code, message, details } = statusOfFault(reason);
       throw new RpcError(isEtcdText(message) ? Code.UNKNOWN : code, message, details);

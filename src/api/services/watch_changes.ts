@@ -5,7 +5,7 @@ import { latin1 } from "../../base/bytes.ts";
 import { WatchRequestSchema } from "../../gen/etcdserverpb/watch_pb.ts";
 import { WatchChangeRequestSchema } from "../../gen/keelson/v1/watch_pb.ts";
 import { type Caller, type Member, ReplaceableCaller, shownToken, type WatchChangeOutcome } from "../../member/mod.ts";
-import { type Call, metadataFromPairs, ownError, tryLater } from "../../transport/rpc/call/mod.ts";
+import { type Call, metadataFromPairs, ownError, type RpcError, tryLater } from "../../transport/rpc/call/mod.ts";
 import { watchCreatesIn } from "../../transport/wire/mod.ts";
 import { fromApply } from "../errors.ts";
 import type { CallContext } from "../implementation.ts";
@@ -17,6 +17,7 @@ const BY_TOKEN = "token=", BY_USER = "user=";
 export interface ChangeableStream extends Call {
   /** Earlier requests are still waiting. */
   readonly isBusy: boolean;
+  abort(error: RpcError): void;
   /** Takes requests of etcd's Watch, of which `createCount` create a watcher. */
   take(requests: Iterator<Uint8Array, void>, createCount: number): void;
 }
@@ -26,6 +27,8 @@ interface Changeable {
   readonly opener: Caller;
   /** That of the last change that has created watchers, since a token may expire while the stream is open. */
   readonly caller: ReplaceableCaller;
+  /** The simple tokens of its changes. A logout of any of them ends the stream. */
+  readonly tokens: Set<string>;
   sequence: bigint;
 }
 
@@ -39,6 +42,11 @@ export class WatchChanges {
     this.memberId = member?.id ?? 0n;
     this.#member = member;
     member?.watchRelay.onChange((change, credentials) => this.#apply(change, credentials));
+    member?.facade.logins.onLogout((isEnded) => {
+      for (const { stream, tokens } of this.#streams.values()) {
+        if (tokens.values().some(isEnded)) stream.abort(fromApply("invalid_auth_token"));
+      }
+    });
   }
 
   /** Returns the caller of the stream's creates, or undefined if the ID is taken. Throws an RpcError. */
@@ -49,7 +57,7 @@ export class WatchChanges {
     const key = latin1(id);
     if (this.#streams.has(key)) return undefined;
     const caller = new ReplaceableCaller(opener);
-    this.#streams.set(key, { stream, opener, caller, sequence: 0n });
+    this.#streams.set(key, { stream, opener, caller, tokens: new Set(), sequence: 0n });
     stream.onCancel(() => this.#streams.delete(key));
     return caller;
   }
@@ -76,6 +84,7 @@ export class WatchChanges {
     if (sequence <= found.sequence) return "done";
     if (found.stream.isBusy) return "busy";
     found.caller.current = caller;
+    if (caller.proof === "simple token") found.tokens.add(caller.credential as string);
     found.sequence = sequence;
     found.stream.take(requestsOf(cancels, change), creates.length);
     return "done";

@@ -325,6 +325,20 @@ export const REASONS = {
     text: "keelson: the login did not complete (#); try again",
     cause: "The member has had no leader for the request timeout, is overloaded, or is stopping.",
   },
+  LOGOUT_UNSUPPORTED: {
+    status: "FAILED_PRECONDITION",
+    applied: "no",
+    text: "keelson: only a simple token can be logged out: #",
+    cause: "The caller has a JWT, an OIDC token or a certificate, of which members keep no record.",
+  },
+  LOGOUT_NEEDS_UPGRADE: {
+    status: "FAILED_PRECONDITION",
+    applied: "no",
+    text:
+      "keelson: the token was not ended, because member # may still accept it; upgrade and start that member, or give the user a different password",
+    cause:
+      "A member runs etcd or a release before 0.7.0. Or the token is from a time when one did, and a member's release is unknown because it is down.",
+  },
   OIDC_PROVIDER_UNAVAILABLE: {
     status: "UNAVAILABLE",
     applied: "no",

@@ -74,6 +74,7 @@ async function forwardStream(call: StreamCall, request: Uint8Array, forward: For
   call.onCancel(() => wake());
   try {
     for await (const response of forward.caller.stream(method, request.slice(), options)) {
+      if (!forward.links.admits(call.metadata.get("token"))) throw NO_SESSION;
       if (!call.send(response) && !call.isClosed) await new Promise<void>((resolve) => wake = resolve);
     }
     call.end();

@@ -27,6 +27,10 @@ export class Links {
     return token;
   }
 
+  end(token: string): void {
+    this.#sessions.delete(hash("sha256", token));
+  }
+
   admits(token: string | undefined): boolean {
     return token !== undefined && this.#sessions.has(hash("sha256", token));
   }

@@ -108,5 +108,6 @@ function centralOf(links: Links, onRedeemed: () => void): Central {
       onRedeemed();
       return token;
     },
+    logOut: async (token) => links.end(token),
   };
 }

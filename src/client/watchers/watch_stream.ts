@@ -2,15 +2,15 @@
 
 import { WireError } from "../../base/varint.ts";
 import { EtcdError } from "../error.ts";
-import { KEELSON_V1_WATCH_WATCH } from "../messages/gen/paths/mod.ts";
+import { ETCDSERVERPB_WATCH_WATCH, KEELSON_V1_WATCH_WATCH } from "../messages/gen/paths/mod.ts";
 import {
   type Init,
   KeelsonWatchRequest,
   KeelsonWatchResponse,
-  Watch,
   type WatchChangeRequest,
   type WatchCreateRequest,
-  type WatchRequest,
+  WatchRequest,
+  WatchResponse,
 } from "../messages/mod.ts";
 import { type CallListener, type Headers, randomId, type Transport, type TransportCall } from "../transport.ts";
 import { isAtWatcherLimit, type Watcher, type WatcherOwner } from "./watcher.ts";
@@ -78,7 +78,7 @@ class EtcdWatchStream implements WatchStream, CallListener {
 
   constructor(transport: Transport, headers: Headers, listener: WatchStreamListener) {
     this.#listener = listener;
-    this.#call = transport.open(Watch.watch.path, [...headers, ["keelson-heartbeats", "true"]], this);
+    this.#call = transport.open(ETCDSERVERPB_WATCH_WATCH, [...headers, ["keelson-heartbeats", "true"]], this);
   }
 
   get patienceMs(): number {
@@ -114,14 +114,14 @@ class EtcdWatchStream implements WatchStream, CallListener {
   }
 
   #send(request: Init<WatchRequest>): void {
-    this.#call.send(Watch.watch.request.encode(request));
+    this.#call.send(WatchRequest.encode(request));
   }
 
   onMessage(message: Uint8Array): void {
     // A heartbeat. etcd ignores the request for them.
     if (message.length === 0) return void (this.silenceMsMax = HEARTBEAT_OVERDUE_MS);
     try {
-      const response = Watch.watch.response.decode(message);
+      const response = WatchResponse.decode(message);
       if (response.created && this.#lastId === 1n) this.#isOrdered = response.watch_id === 1n;
       this.#forget(this.#routes.receive(response, message.length));
       this.#ask();

@@ -17,7 +17,7 @@ export class PeerStatus {
   #version: string | undefined;
   #streamCount = 0;
   /** Stays as it is while the peer cannot be reached: proposals for a leader that has just died need their fence most. */
-  honorsFences = false;
+  honorsFences: boolean | undefined;
 
   constructor(clock: Clock, log: Logger, id: bigint, metrics: PeerMetrics) {
     this.#clock = clock;

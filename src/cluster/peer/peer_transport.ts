@@ -177,8 +177,8 @@ export class PeerTransport implements Transport {
     return this.#peers.get(id)?.status.version;
   }
 
-  honorsFences(id: bigint): boolean {
-    return this.#peers.get(id)?.status.honorsFences === true;
+  honorsFences(id: bigint): boolean | undefined {
+    return this.#peers.get(id)?.status.honorsFences;
   }
 
   #handle(exchange: Http1Exchange): void {

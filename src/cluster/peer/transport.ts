@@ -73,9 +73,9 @@ export interface Transport {
   versionOf(id: bigint): string | undefined;
   /**
    * Whether the peer honored fences when it last opened or served a stream. If it has since restarted as a program that does
-   * not, fenced proposals for it are lost.
+   * not, fenced proposals for it are lost. Undefined before its first stream.
    */
-  honorsFences(id: bigint): boolean;
+  honorsFences(id: bigint): boolean | undefined;
 }
 
 /**

@@ -2,10 +2,10 @@ import { useState } from "preact/hooks";
 import { takeFocus } from "../parts/focus.ts";
 import { Mark } from "../parts/icons.tsx";
 import { Problem } from "../parts/screen.tsx";
-import { explain, logIn, who } from "../session.ts";
+import { explain, logIn, logoutProblem, who } from "../session.ts";
 
 export function SignIn() {
-  const [problem, setProblem] = useState("");
+  const [problem, setProblem] = useState(logoutProblem.value);
   const [isRunning, setRunning] = useState(false);
   const submit = async (event: SubmitEvent) => {
     event.preventDefault();

@@ -2,7 +2,7 @@
  * A ClientServer on a front thread. `divide` cuts its options into plain data for the front and methods that stay on the
  * core thread; `frontOptions` puts them together again around a relay.
  *
- * `Central` crosses as three more methods. No transport knows of them, and they travel in the lane of the client that causes
+ * `Central` crosses as four more methods. No transport knows of them, and they travel in the lane of the client that causes
  * them, so they are bounded and held back as that client's calls are.
  */
 import { Hono } from "hono";
@@ -53,7 +53,7 @@ export function divide(options: ClientServerOptions): { plan: FrontPlan; methods
 
 export function frontOptions(plan: FrontPlan, relay: FrontRelay, { files, ...parts }: FrontParts): ClientServerOptions {
   const { settings, shapes, serviceCount, console } = plan;
-  const [page, claimRequest, logIn, ...methods] = relay.methods(shapes);
+  const [page, claimRequest, logIn, logOut, ...methods] = relay.methods(shapes);
   return {
     settings,
     ...parts,
@@ -65,6 +65,7 @@ export function frontOptions(plan: FrontPlan, relay: FrontRelay, { files, ...par
       pages: new Hono().all("*", ({ req, env }) => askForPage(page, req.url, env as HttpRequest)),
       claimRequest: async (key, client) => (await ask(claimRequest, key, client))[0] === 1,
       logIn: async (credentials, client) => utf8Text(await ask(logIn, credentials, client)),
+      logOut: async (token, client) => void await ask(logOut, token, client),
     },
     adopt: (stream, share) => withLane(relay, stream, share),
     afterCoreTurn: (share, onDone) => relay.afterCoreTurn(share, onDone),
@@ -96,6 +97,7 @@ function centralMethods(central: Central): Method[] {
       async (key: string, call) => Uint8Array.of(await central.claimRequest(key, call) ? 1 : 0),
     ),
     relayedMethod("logIn", async (credentials: Credentials, call) => utf8(await central.logIn(credentials, call))),
+    relayedMethod("logOut", (token: string, call) => central.logOut(token, call).then(() => new Uint8Array(0))),
   ];
 }
 

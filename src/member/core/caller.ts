@@ -22,6 +22,8 @@ export interface Caller {
    * else the first of all. That user's permissions must still be checked. Without `may`: the user of the last request.
    */
   identify(may?: (requester: Requester) => boolean): Requester | AuthError;
+  /** The same user for the rest of one call, even if the token ends meanwhile. That user's permissions still apply. */
+  pin?(): Caller;
 }
 
 /** Whether permissions apply to the caller. Otherwise it may do everything. */

@@ -47,7 +47,7 @@ export type {
 } from "./options.ts";
 export { logPassedOver } from "./passed_over.ts";
 export { MEMBER_ERROR_TEXTS, type MemberError } from "./member_error.ts";
-export { type Outlet, PendingProposals } from "./proposals/pending_proposals.ts";
+export { type Outlet, PendingProposals, TRUSTED_TOKENS_MS } from "./proposals/pending_proposals.ts";
 export { KEY_WRITES, OWN_SOURCE, type Settle, type Source } from "./proposals/proposal.ts";
 export { PendingReads, type Read } from "./pending_reads.ts";
 export {

@@ -4,6 +4,7 @@
  *
  *   alarm            AlarmMember, as the key                                        nothing
  *   auth             authEnabled, authRevision                                      1 byte; 8 bytes, big-endian
+ *                    keelsonLogoutIndex, our only own key                           8 bytes, big-endian
  *   authRoles/Users  name                                                           authpb.Role, authpb.User
  *   cluster          clusterVersion, downgrade                                      "3.7.0", JSON
  *   key              revision (mvcc/revision_key.ts)                                KeyValue; of a tombstone only the key

@@ -113,7 +113,7 @@ export async function restoreState(
       auth: await read(Bucket.AUTH),
       authRoles: await read(Bucket.AUTH_ROLES),
       authUsers: await read(Bucket.AUTH_USERS),
-    });
+    }, meta.index);
     membership.restore({
       members: await read(Bucket.MEMBERS),
       membersRemoved: await read(Bucket.MEMBERS_REMOVED),

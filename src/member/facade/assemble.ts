@@ -15,7 +15,7 @@ import { ResponseHeaders } from "./response_headers.ts";
 import { RevisionTimes } from "./revision_times.ts";
 import { StateFacade, type StateFacadeParts } from "./state_facade.ts";
 
-export interface FacadeLinks extends Pick<StateFacadeParts, "timeline" | "tokens"> {
+export interface FacadeLinks extends Pick<StateFacadeParts, "timeline" | "tokens" | "history"> {
   readonly space: SpaceSubsystem;
   readonly cluster: ClusterSubsystem;
   readonly leadership: { readonly isConfirmed: boolean; readonly canReadAlone: boolean };
@@ -51,6 +51,7 @@ export function assembleFacade(core: Core, links: FacadeLinks): FacadeSubsystem 
     ...core,
     timeline: links.timeline,
     tokens: links.tokens,
+    history: links.history,
     capacity: space.capacity,
     access: options,
     crypto: options.crypto,

@@ -11,9 +11,10 @@ import {
   type Proof,
 } from "../core/mod.ts";
 import type { SimpleTokens } from "../tokens/mod.ts";
+import { isBoundHere, type JwtBindingParts } from "./jwt_binding.ts";
 import { UnidentifiedCaller } from "./unidentified.ts";
 
-export interface CallersParts extends Pick<Core, "clock" | "log" | "replica"> {
+export interface CallersParts extends Pick<Core, "clock" | "log" | "replica" | "linearizableRead">, JwtBindingParts {
   readonly tokens: SimpleTokens;
   readonly access: AccessOptions;
 }
@@ -32,6 +33,8 @@ export class Callers {
   readonly #parts: CallersParts;
   readonly #people: People;
   readonly #guests: Readonly<Record<GuestUse, Caller>>;
+  /** The claims whose binding was right at their auth revision. It cannot change while that revision lasts. */
+  readonly #bound = new WeakSet<TokenClaims>();
 
   constructor(parts: CallersParts) {
     this.#parts = parts;
@@ -51,7 +54,7 @@ export class Callers {
     // While authentication is disabled a token proves nothing, and is ignored as in etcd.
     if (shown === undefined || !auth.isEnabled) return this.#certified(call) ?? this.#guests[use];
     const token = withoutScheme(shown);
-    if (!this.#isSimple(token)) return this.#signed(token);
+    if (!this.#isSimple(token)) return this.#signed(token, call);
     // A valid token is looked up only once here.
     if (this.#parts.tokens.userOf(token) !== undefined) return new SimpleTokenCaller(this.#parts, token);
     return this.#unlessRefused(this.#simple(token, call));
@@ -85,25 +88,43 @@ export class Callers {
   }
 
   /** Those of members and of a provider look alike: only the key that has signed one tells whose it is. */
-  #signed(token: string): Caller | Promise<Caller | CallerError> {
+  #signed(token: string, call: Patience): Caller | Promise<Caller | CallerError> {
     const { signedTokens, providerTokens } = this.#parts.access;
     const claims = signedTokens?.known(token);
-    if (claims !== undefined) {
-      const caller = new SignedTokenCaller(this.#parts, claims);
-      return claims.authRevision < this.#parts.replica.keyspace.auth.revision ? this.#unlessRefused(caller) : caller;
-    }
+    if (claims !== undefined) return this.#claimed(claims, call);
     const person = providerTokens?.known(token);
-    if (person === undefined) return this.#unlessRefused(this.#verified(token));
+    if (person === undefined) return this.#unlessRefused(this.#verified(token, call));
     const caller = this.#people.callerOf(person);
     return this.#people.usersOf(person).length === 0 ? this.#unlessRefused(caller) : caller;
   }
 
-  async #verified(token: string): Promise<Caller | CallerError> {
+  /** A token from a later auth revision is either new at a member that lags, or from before a restore. A read tells which. */
+  #claimed(claims: TokenClaims, call: Patience): Caller | Promise<Caller | CallerError> {
+    if (claims.authRevision <= this.#parts.replica.keyspace.auth.revision) return this.#current(claims);
+    return new Promise((resolve) =>
+      this.#parts.linearizableRead((error) => resolve(error ?? this.#current(claims)), call)
+    );
+  }
+
+  #current(claims: TokenClaims): Caller {
+    const parts = this.#parts;
+    // Whatever changed since, it may be this user's password. etcd overlooks that where no key is concerned.
+    if (claims.authRevision !== parts.replica.keyspace.auth.revision) {
+      return new UnidentifiedCaller(parts, "jwt", "auth_old_revision");
+    }
+    if (!this.#bound.has(claims) && isBoundHere(parts, claims)) this.#bound.add(claims);
+    return this.#bound.has(claims)
+      ? new SignedTokenCaller(parts, claims)
+      : new UnidentifiedCaller(parts, "jwt", "invalid_auth_token");
+  }
+
+  async #verified(token: string, call: Patience): Promise<Caller | CallerError> {
     const { signedTokens, providerTokens } = this.#parts.access;
     const claims = await signedTokens?.verify(token);
+    if (claims !== undefined) return await this.#claimed(claims, call);
     try {
-      const person = claims === undefined ? await providerTokens?.verify(token) : undefined;
-      return person === undefined ? new SignedTokenCaller(this.#parts, claims) : this.#people.callerOf(person);
+      const person = await providerTokens?.verify(token);
+      return person === undefined ? new SignedTokenCaller(this.#parts, undefined) : this.#people.callerOf(person);
     } catch (error) {
       if (error instanceof ProviderUnavailableError) return "provider_unavailable";
       throw error;
@@ -115,15 +136,17 @@ export class Callers {
     return this.#parts.tokens.whenDecided(token, call)?.then((error) => error ?? caller) ?? caller;
   }
 
-  /** Keeps the simple tokens of these streams valid while they are open. */
-  keepTokensOf(streams: Iterable<Pick<Call, "metadata">>): void {
-    this.#parts.tokens.ofOpenStreams = function* () {
-      for (const stream of streams) {
-        const shown = shownToken(stream);
-        if (shown !== undefined) yield withoutScheme(shown);
-      }
+  /** Keeps the simple tokens of these calls valid while they are open. */
+  keepTokensOf(lists: readonly Iterable<Pick<Call, "metadata">>[]): void {
+    this.#parts.tokens.ofOpenCalls = function* () {
+      for (const calls of lists) for (const call of calls) yield tokenOf(call);
     };
   }
+}
+
+/** The token that a call shows, without its scheme; empty if there is none. */
+export function tokenOf(call: Pick<Call, "metadata">): string {
+  return withoutScheme(shownToken(call) ?? "");
 }
 
 /** The token that a call shows, as it stands there. */
@@ -149,6 +172,14 @@ function whileDisabled({ access }: Pick<CallersParts, "access">): Requester | Au
   return access.confinesGuests ? "invalid_auth_token" : NO_USER;
 }
 
+/** See Caller.pin. */
+function pinUser(parts: CallerParts, caller: Caller): Caller {
+  const user = caller.identify(), { proof, credential, isConfined } = caller, { keyspace } = parts.replica;
+  if (typeof user === "string" || user === NO_USER) return caller;
+  const identify = () => keyspace.auth.isEnabled ? keyspace.auth.requesterOf(user.username) : whileDisabled(parts);
+  return { proof, credential, isConfined, identify };
+}
+
 class SimpleTokenCaller implements Caller {
   readonly credential: string;
   readonly #parts: CallerParts;
@@ -171,6 +202,10 @@ class SimpleTokenCaller implements Caller {
     if (!auth.isEnabled) return whileDisabled(this.#parts);
     const username = tokens.userOf(this.credential);
     return username === undefined ? "invalid_auth_token" : auth.requesterOf(username);
+  }
+
+  pin(): Caller {
+    return pinUser(this.#parts, this);
   }
 }
 
@@ -196,8 +231,11 @@ class SignedTokenCaller implements Caller {
     if (!auth.isEnabled) return whileDisabled(this.#parts);
     const claims = this.credential;
     if (claims === undefined || clock.wallMs() >= claims.untilMs) return "invalid_auth_token";
-    // Whatever changed since, it may be this user's password. etcd overlooks that where no key is concerned.
     return claims.authRevision < auth.revision ? "auth_old_revision" : claims;
+  }
+
+  pin(): Caller {
+    return pinUser(this.#parts, this);
   }
 }
 
@@ -224,7 +262,8 @@ class People {
       return found;
     };
     const isConfined = this.#parts.access.confinesGuests;
-    return { proof: "oidc", credential: person, usernames: person.usernames, isConfined, identify };
+    const pin = () => this.callerOf({ ...person, untilMs: Infinity });
+    return { proof: "oidc", credential: person, usernames: person.usernames, isConfined, identify, pin };
   }
 
   usersOf(person: Person): readonly Requester[] {

@@ -1,11 +1,10 @@
-import { create, toBinary } from "@bufbuild/protobuf";
-import { failed, type Outcome } from "../../state/apply/mod.ts";
+import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { failed, type Outcome, withLoginFields } from "../../state/apply/mod.ts";
 import type { AuthError, User } from "../../state/auth/mod.ts";
 import { concatBytes, EMPTY_BYTES, equalBytes, latin1, utf8 } from "../../base/bytes.ts";
 import { LOGIN_NAME_SIZE_MAX } from "../../base/limits.ts";
 import { AuthenticateResponseSchema } from "../../gen/etcdserverpb/auth_pb.ts";
 import { InternalAuthenticateRequestSchema } from "../../gen/etcdserverpb/raft_internal_pb.ts";
-import type { Crypto } from "../../io/crypto.ts";
 import type { Entropy } from "../../io/entropy.ts";
 import { PASSWORD_SIZE_MAX } from "../../io/passwords.ts";
 import { VerifyOnlyError } from "../../io/tokens.ts";
@@ -20,13 +19,13 @@ import {
   type Settle,
 } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
-import { type SimpleTokens, stampLogin } from "../tokens/mod.ts";
+import type { LogoutListener, LogoutObstacle, SimpleTokens } from "../tokens/mod.ts";
 import type { CallerError } from "./callers.ts";
+import { bindingOf, type JwtBindingParts } from "./jwt_binding.ts";
 import { type PasswordClient, PasswordQueue } from "./password_queue.ts";
 import { VerifiedPasswords } from "./verified_passwords.ts";
 
-export interface LoginsParts extends Pick<Core, "clock" | "log" | "replica"> {
-  readonly crypto: Crypto;
+export interface LoginsParts extends Pick<Core, "clock" | "log" | "replica">, JwtBindingParts {
   readonly entropy: Entropy;
   readonly requests: Requests;
   readonly tokens: SimpleTokens;
@@ -52,7 +51,7 @@ const TIMEOUTS: ReadonlySet<LoginError> = new Set<LoginError>([
   "not_taken",
 ]);
 
-/** Passwords come in here, and go no further: the log holds their hashes, and of a login only its user and token. */
+/** Passwords come in here, and go no further: the log holds their hashes, and of a login its user and the digest of its token. */
 export class Logins {
   readonly #parts: LoginsParts;
   readonly #queue: PasswordQueue;
@@ -101,6 +100,16 @@ export class Logins {
     }
   }
 
+  /** Ends a valid simple token on all members. */
+  logOut(token: string): Promise<Outcome | MemberError | LogoutObstacle> {
+    return this.#parts.tokens.logOut(token);
+  }
+
+  /** The listener runs while the entry is applied, so before any later event is sent. */
+  onLogout(listener: LogoutListener): void {
+    this.#parts.tokens.onLogout(listener);
+  }
+
   async #tryLogIn(username: string, password: string, client: PasswordClient): Promise<LoginResult> {
     const unreadable = await this.#whenReadable();
     if (unreadable !== undefined) return unreadable;
@@ -122,11 +131,12 @@ export class Logins {
         }
         return failed(error);
       }
-      const result = await this.#propose(username, client);
+      const secret = this.#parts.access.signedTokens === undefined ? this.#drawSecret() : "";
+      const result = await this.#propose(username, secret, client);
       if (typeof result === "string" || result.error !== undefined) return result;
       // The password may have been changed while it was being compared. Changes of other users must not delay a login.
-      const { auth } = replica.keyspace, user = auth.user(username);
-      if (user !== undefined && equalBytes(user.password, hash)) return this.#respond(username, auth.revision, result);
+      const user = replica.keyspace.auth.user(username);
+      if (user !== undefined && equalBytes(user.password, hash)) return this.#respond(username, secret, result);
     }
   }
 
@@ -157,27 +167,26 @@ export class Logins {
     return new Promise((resolve) => this.#parts.requests.linearizableRead(resolve));
   }
 
-  #propose(name: string, call: Patience): Promise<Outcome | MemberError> {
-    const { clock, requests, tokens, access: { signedTokens } } = this.#parts;
-    const simpleToken = signedTokens === undefined ? this.#tokenPrefix() : "";
-    const schema = InternalAuthenticateRequestSchema, request = toBinary(schema, create(schema, { name, simpleToken }));
-    const body = simpleToken === "" ? request : stampLogin(request, { wallMs: clock.wallMs(), ttlMs: tokens.ttlMs });
+  /** `secret` is the random part of a simple token, and empty for a JWT. */
+  #propose(name: string, secret: string, call: Patience): Promise<Outcome | MemberError> {
+    const { requests, tokens } = this.#parts, schema = InternalAuthenticateRequestSchema;
+    const fields = secret === "" ? {} : tokens.loginFields(name, secret);
+    const request = create(schema, fields.secretDigest === undefined ? { name, simpleToken: secret } : {});
+    const body = withLoginFields(toBinary(schema, request), fields);
     return new Promise((resolve) => {
       const settle: Settle = (outcome, error) => resolve(outcome ?? error!);
       requests.propose(RaftOperation.AUTHENTICATE, body, settle, { ...OWN_SOURCE, call });
     });
   }
 
-  /** A simple token is in the outcome; a signed one is made here. */
-  async #respond(username: string, revision: number, outcome: Outcome): Promise<LoginResult> {
-    const { signedTokens } = this.#parts.access;
-    if (signedTokens === undefined) return outcome;
+  /** The outcome has the end of a simple token. A JWT is made here. */
+  async #respond(username: string, secret: string, outcome: Outcome): Promise<LoginResult> {
+    const { replica, access: { signedTokens } } = this.#parts, schema = AuthenticateResponseSchema;
     try {
-      const token = await signedTokens.sign(username, revision);
-      return {
-        ...outcome,
-        body: [toBinary(AuthenticateResponseSchema, create(AuthenticateResponseSchema, { token }))],
-      };
+      const token = signedTokens === undefined
+        ? `${secret}.${fromBinary(schema, outcome.body[0] as Uint8Array).token.split(".")[1]}`
+        : await signedTokens.sign(username, replica.keyspace.auth.revision, bindingOf(this.#parts, username));
+      return { ...outcome, body: [toBinary(schema, create(schema, { token }))] };
     } catch (error) {
       if (error instanceof VerifyOnlyError) return "verify_only";
       throw error;
@@ -185,7 +194,7 @@ export class Logins {
   }
 
   /** As etcd's: 16 letters, each drawn evenly. */
-  #tokenPrefix(): string {
+  #drawSecret(): string {
     let prefix = "";
     while (prefix.length < TOKEN_PREFIX_SIZE) {
       for (const byte of this.#parts.entropy.fill(new Uint8Array(2 * TOKEN_PREFIX_SIZE))) {

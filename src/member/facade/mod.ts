@@ -8,7 +8,7 @@
  * state_leases, state_usage, applied_operations, revision_times, state_facade; assemble.
  */
 
-export { shownToken } from "./callers.ts";
+export { shownToken, tokenOf } from "./callers.ts";
 export { bestRecords } from "./cluster_times.ts";
 export type { LoginError } from "./logins.ts";
 export { newestRevisionTime, type RevisionTime } from "./revision_times.ts";

@@ -151,8 +151,8 @@ export class StateFacade {
   }
 
   /** See Callers.keepTokensOf. */
-  keepTokensOf(streams: Iterable<Credentials>): void {
-    this.#callers.keepTokensOf(streams);
+  keepTokensOf(...lists: Iterable<Credentials>[]): void {
+    this.#callers.keepTokensOf(lists);
   }
 
   /** Whether the token is that of an administrator, or undefined if that is not known. Without authentication every caller is one. */
@@ -302,7 +302,7 @@ export class StateFacade {
 
   /** How much is stored, how much may be, and what is running: for operators and for metrics. */
   get usage(): StateUsage {
-    return usageOf(this.#keyspace);
+    return usageOf(this.#keyspace, this.#parts.tokens.count);
   }
 
   /** Hashes everything stored. The promise never settles if the caller `isGone` before its turn. */

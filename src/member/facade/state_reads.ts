@@ -270,17 +270,15 @@ export class StateReads {
 function checkRead(auth: AuthStore, caller: Caller, request: RangeRequest): ApplyError | undefined {
   const check = (user: Requester) => auth.checkRead(user, request.key, request.rangeEnd);
   const requester = caller.identify((user) => check(user) === undefined);
-  if (typeof requester === "string") return requester;
-  // A token signed by a later state than this member's says nothing about this one.
-  return check(requester) ?? (requester.authRevision > auth.revision ? "auth_old_revision" : undefined);
+  return typeof requester === "string" ? requester : check(requester);
 }
 
 function* txnAccess(keyspace: Keyspace, caller: Caller, txn: TxnRequest): Steps<ApplyError | undefined> {
   const check = (user: Requester) => checkAccess(keyspace, { kind: "txn", txn }, user);
   const requester = caller.identify((user) => isPermittedSoFar(check(user)));
   if (typeof requester === "string") return requester;
-  const isAhead = requester.authRevision > keyspace.auth.revision, access = check(requester);
-  return (typeof access === "object" ? yield* access : access) ?? (isAhead ? "auth_old_revision" : undefined);
+  const access = check(requester);
+  return typeof access === "object" ? yield* access : access;
 }
 
 /** A request's bytes belong to its call, whose buffer is used again after this turn. */

@@ -19,6 +19,7 @@ export interface StateUsage {
   /** Reads and writings of the database that keep old revisions. */
   readonly pinCount: number;
   readonly authRevision: number;
+  readonly tokenCount: number;
   /** Since the start; `putSize` is that of keys and values. */
   readonly operations: Keyspace["store"]["operations"];
   /** Memory of the slabs that hold revisions, and the part of it that can be read. */
@@ -39,7 +40,7 @@ export interface StateUsage {
   readonly quotaLimit: number;
 }
 
-export function usageOf({ auth, store, lessor, watchHub, quota }: Keyspace): StateUsage {
+export function usageOf({ auth, store, lessor, watchHub, quota }: Keyspace, tokenCount: number): StateUsage {
   const { slabAllocated, slabLive, evicted, ...sizes } = store.sizes();
   return {
     keyCount: store.keyCount,
@@ -55,6 +56,7 @@ export function usageOf({ auth, store, lessor, watchHub, quota }: Keyspace): Sta
     queuedWatchSize: watchHub.queuedSize,
     pinCount: store.pinCount,
     authRevision: auth.revision,
+    tokenCount,
     operations: store.operations,
     slabAllocated,
     slabLive,

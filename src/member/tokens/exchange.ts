@@ -28,6 +28,8 @@ interface Peer {
   heardMs: number;
   /** The end of its log at that time; Infinity if it runs etcd or an earlier release. */
   lastIndex: number;
+  /** The last logout that it has applied. */
+  logoutIndex: number;
 }
 
 export interface TokenExchangeParts extends Pick<Core, "tasks" | "memberId" | "membership" | "raft"> {
@@ -59,13 +61,14 @@ export class TokenExchange {
     const { table, raft, history } = this.#parts;
     const { startedMs, position } = parseObject(utf8Text(request)) ?? {};
     const continues = startedMs === this.#startedMs && Number.isSafeInteger(position);
-    const { rows, next } = table.read(continues ? position as number : 0);
+    const { rows, ttlMs, logoutIndex, next } = table.read(continues ? position as number : 0);
     return encodePage<typeof RESPONSE_FIELDS[number]>(history(), {
       startedMs: this.#startedMs,
       position: next,
       endPosition: table.endPosition,
       lastIndex: raft.log.lastIndex,
-      ttlMs: table.ttlMs,
+      ttlMs,
+      logoutIndex,
       rows,
     });
   }
@@ -77,7 +80,14 @@ export class TokenExchange {
     await Promise.all(
       membership.list().filter(({ id }) => id !== memberId).map(({ id }) => {
         const peer = this.#peers.get(id) ??
-          { cursor: WHOLE_TABLE, fetching: undefined, askedMs: -Infinity, heardMs: -Infinity, lastIndex: 0 };
+          {
+            cursor: WHOLE_TABLE,
+            fetching: undefined,
+            askedMs: -Infinity,
+            heardMs: -Infinity,
+            lastIndex: 0,
+            logoutIndex: 0,
+          };
         this.#peers.set(id, peer);
         return peer.fetching ??= this.#fetch(id, peer);
       }),
@@ -94,6 +104,11 @@ export class TokenExchange {
   hasAskedAll(sinceMs: number): boolean {
     for (const { askedMs } of this.#peers.values()) if (askedMs < sinceMs) return false;
     return true;
+  }
+
+  /** Whether every peer is known to have applied the logout at this index. */
+  haveAllApplied(logoutIndex: number): boolean {
+    return this.#peers.values().every((peer) => peer.logoutIndex >= logoutIndex);
   }
 
   /** No entry after this index was committed at `sinceMs`. Undefined unless a quorum has responded since then. */
@@ -128,7 +143,8 @@ export class TokenExchange {
       if (response === "other_program") return Infinity;
       const page = response && decodePage(history(), response, RESPONSE_FIELDS);
       if (page === undefined || !replicatesWith(id)) break;
-      table.merge(page.rows, page.ttlMs, askedMs);
+      table.merge(page, askedMs);
+      peer.logoutIndex = page.logoutIndex ?? 0;
       peer.cursor = { startedMs: page.startedMs, position: page.position };
       if (page.position >= page.endPosition) return page.lastIndex;
     }

@@ -28,7 +28,7 @@ export class TokenFile {
   #position = 0;
   #size = 0;
   /** The last rewrite. Undefined if the end of the file is not known, as after a start or a failure. */
-  #rewritten: { readonly size: number; readonly authRevision: number } | undefined;
+  #rewritten: { readonly size: number; readonly revocations: string } | undefined;
   #writing: Promise<void> | undefined;
   #isFailing = false;
 
@@ -44,7 +44,7 @@ export class TokenFile {
       if (bytes === undefined) return;
       for (let start = 0, end; (end = bytes.indexOf(LINE_FEED, start) + 1) > 0; start = end) {
         const page = decodePage(history(), bytes.subarray(start, end), ["wallMs"]);
-        if (page !== undefined) table.merge(page.rows, page.ttlMs, clock.monotonicMs() - table.ageOf(page.wallMs));
+        if (page !== undefined) table.merge(page, clock.monotonicMs() - table.ageOf(page.wallMs));
       }
     });
   }
@@ -67,16 +67,22 @@ export class TokenFile {
 
   /**
    * Brings the file up to date, which must precede a checkpoint. A start does not replay the entries that the database holds.
-   * So it would miss their logins, and could not tell whether their changes of users have revoked a row.
+   * So it would miss their logins, and could not tell whether their logouts and changes of users have ended a token.
    */
   async saveAll(): Promise<void> {
-    const { table, keyspace } = this.#parts;
+    const { table } = this.#parts;
     while (this.#writing !== undefined) await this.#writing;
     if (table.count === 0) return;
-    if (this.#rewritten?.authRevision !== keyspace.auth.revision) this.#rewritten = undefined;
+    if (this.#rewritten?.revocations !== this.#revocations) this.#rewritten = undefined;
     else if (this.#position === table.endPosition) return;
     this.#begin();
     await this.#writing;
+  }
+
+  /** Changes with every entry that may end a token. */
+  get #revocations(): string {
+    const { revision, logoutIndex } = this.#parts.keyspace.auth;
+    return `${revision} ${logoutIndex}`;
   }
 
   #begin(): void {
@@ -92,20 +98,20 @@ export class TokenFile {
   }
 
   async #rewrite(): Promise<void> {
-    const { options: { disk }, keyspace: { auth: { revision: authRevision } } } = this.#parts;
+    const { disk } = this.#parts.options, revocations = this.#revocations;
     this.#position = this.#size = 0;
     await writeAtomically(disk, this.#path, `${this.#path}.tmp`, async (file) => {
       await this.#writePages(file);
       await file.syncData();
     });
-    this.#rewritten = { size: this.#size, authRevision };
+    this.#rewritten = { size: this.#size, revocations };
   }
 
   async #writePages(file: File): Promise<void> {
     const { clock, table, history } = this.#parts;
     for (;;) {
-      const { rows, next, hasMore } = table.read(this.#position);
-      const line = encodePage<"wallMs">(history(), { wallMs: clock.wallMs(), ttlMs: table.ttlMs, rows });
+      const { next, hasMore, ...rows } = table.read(this.#position);
+      const line = encodePage<"wallMs">(history(), { wallMs: clock.wallMs(), ...rows });
       await file.write(line, this.#size);
       this.#size += line.length;
       this.#position = next;

@@ -3,21 +3,19 @@
  *
  *     CRC-32C of the JSON, 8 hexadecimal digits | JSON of a Page | line feed
  *
- *     5c1e09a7{"history":{...},"ttlMs":300000,"rows":[["q1Zr0dXo8mJb3TfKx9Aw","ann",299400,7]],...}
+ *     5c1e09a7{"history":{...},"ttlMs":300000,"logoutIndex":0,"rows":[["q1Zr0dXo8mJb3TfKx9Aw.12","ann",299400,7]],...}
  */
 import { concatBytes, latin1, utf8, utf8Text } from "../../base/bytes.ts";
 import { updateCrc32c } from "../../base/crc32c.ts";
 import { parseObject } from "../../base/text/json_text.ts";
 import { type Incarnation, isIncarnation, isSameIncarnation } from "../../cluster/membership/mod.ts";
-import type { SharedRow } from "./table.ts";
+import type { Rows, SharedRow } from "./table.ts";
 
 const CHECKSUM_SIZE = 8;
 export const LINE_FEED = 0x0a;
 
 /** The file and the peer port each add numbers of their own. */
-export type Page<Extra extends string> = Readonly<Record<Extra | "ttlMs", number>> & {
-  readonly rows: readonly SharedRow[];
-};
+export type Page<Extra extends string> = Readonly<Record<Extra, number>> & Rows;
 
 export function encodePage<Extra extends string>(history: Incarnation, page: Page<Extra>): Uint8Array {
   const json = utf8(JSON.stringify({ history: { ...history, ancestors: [] }, ...page }));
@@ -34,8 +32,10 @@ export function decodePage<Extra extends string>(
   if (latin1(line.subarray(0, CHECKSUM_SIZE)) !== checksumOf(json)) return undefined;
   const page = parseObject(utf8Text(json)) ?? {};
   if (!isIncarnation(page.history) || !isSameIncarnation(page.history, own)) return undefined;
-  if (!Array.isArray(page.rows) || !page.rows.every(isRow)) return undefined;
-  return ["ttlMs", ...extras].every((name) => Number.isFinite(page[name])) ? page as Page<Extra> : undefined;
+  if (!Array.isArray(page.rows) || !page.rows.every(isRow) || !Number.isSafeInteger(page.logoutIndex ?? 0)) {
+    return undefined;
+  }
+  return ["ttlMs", ...extras].every((name) => Number.isFinite(page[name])) ? page as unknown as Page<Extra> : undefined;
 }
 
 function isRow(row: unknown): row is SharedRow {

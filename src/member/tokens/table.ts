@@ -1,11 +1,11 @@
 import { assert } from "../../base/assert.ts";
-import { base64, copyOfText, utf8 } from "../../base/bytes.ts";
+import { copyOfText } from "../../base/bytes.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Crypto } from "../../io/crypto.ts";
-import type { AppliedLogin } from "../../state/apply/mod.ts";
+import type { AppliedLogin, TokenListener } from "../../state/apply/mod.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import type { MemberOptions } from "../core/mod.ts";
-import { stampOf } from "./login_stamp.ts";
+import { digestOf, hashedKeyOf } from "./names.ts";
 
 /** etcd's default. */
 const TOKEN_TTL_MS = 300_000;
@@ -13,23 +13,33 @@ const TOKEN_TTL_MS = 300_000;
 const TOKENS_MAX = 1_000_000;
 /** How often in one TTL a token in constant use is published. The traffic between peers is proportional to it. */
 const PUBLICATIONS_PER_TTL = 10;
-/** Bytes of a token's SHA-256 that identify it (frozen). A token has 91 random bits. */
-const DIGEST_SIZE = 15;
+/** With a TTL of years, peers must still learn which tokens are in use, or they would drop those at the limit. */
+const PUBLISH_INTERVAL_MS_MAX = 30_000;
+/** Logouts that are remembered. Rows that were read before an earlier one are not taken. */
+const LOGOUTS_MAX = 16_384;
 /** Encoding or merging this many rows takes about a millisecond. */
 const ROWS_PER_READ = 2048;
 
 /** A row as it is sent and saved. */
-export type SharedRow = readonly [digest: string, username: string, remainingMs: number, authRevision: number];
+export type SharedRow = readonly [key: string, username: string, remainingMs: number, authRevision: number];
 
-export interface Changes {
+/** Rows, and what was true of their table when they were read. */
+export interface Rows {
   readonly rows: readonly SharedRow[];
+  readonly ttlMs: number;
+  /** No logout up to this index has ended one of them. Missing for releases that know no logouts. */
+  readonly logoutIndex?: number;
+}
+
+export interface Changes extends Rows {
   /** The position from which to read next. */
   readonly next: number;
   readonly hasMore: boolean;
 }
 
 interface Row {
-  readonly digest: string;
+  /** See names.ts. */
+  readonly key: string;
   readonly username: string;
   /** Known once a client has presented it to this process. */
   token: string | undefined;
@@ -37,6 +47,8 @@ interface Row {
   expiresMs: number;
   /** No change of users up to this auth revision has revoked the token. */
   authRevision: number;
+  /** No logout up to this index has ended the token. A later one that this member applies removes the row. */
+  logoutIndex: number;
   /** `expiresMs` at the last publication. */
   publishedMs: number;
   /** Its login has no stamp, so the token may have expired long before this member applied it. It is neither sent nor saved. */
@@ -47,16 +59,18 @@ interface Row {
 }
 
 /** The simple tokens that this member knows. Peers and the file follow its changes, each from its own position. */
-export class TokenTable {
+export class TokenTable implements TokenListener {
   readonly ttlMs: number;
   /** A renewal is published once the previous one is this old. */
   readonly publishIntervalMs: number;
-  /** Called after a login was applied, with the time that its token has left. */
-  onLogin: (token: string, remainingMs: number) => void = () => {};
+  /** Called after a login was applied, with `hashedKeyOf` its token, and the time that the token has left. */
+  onLogin: (hashedKey: string, remainingMs: number) => void = () => {};
+  /** Called after a logout was applied, if a client has presented its token to this process. */
+  onLogout: (token: string) => void = () => {};
   readonly #clock: Clock;
   readonly #crypto: Crypto;
   readonly #keyspace: Keyspace;
-  readonly #byDigest = new Map<string, Row>();
+  readonly #byKey = new Map<string, Row>();
   /** Spares each request a SHA-256. */
   readonly #byToken = new Map<string, Row>();
   /** A row is appended whenever it is published, so the rows that expire first are near the start. */
@@ -64,17 +78,20 @@ export class TokenTable {
   #firstPosition = 0;
   /** Rows whose expiry has risen since their last publication. */
   #renewed: Row[] = [];
+  /** The indexes of the latest logouts by the keys of their tokens, and the index of the last one that was dropped here. */
+  readonly #logouts = new Map<string, number>();
+  #forgottenLogoutIndex = 0;
 
   constructor(options: Pick<MemberOptions, "clock" | "crypto" | "tokenTtlMs">, keyspace: Keyspace) {
     this.ttlMs = options.tokenTtlMs ?? TOKEN_TTL_MS;
-    this.publishIntervalMs = this.ttlMs / PUBLICATIONS_PER_TTL;
+    this.publishIntervalMs = Math.min(this.ttlMs / PUBLICATIONS_PER_TTL, PUBLISH_INTERVAL_MS_MAX);
     this.#clock = options.clock;
     this.#crypto = options.crypto;
     this.#keyspace = keyspace;
   }
 
   get count(): number {
-    return this.#byDigest.size;
+    return this.#byKey.size;
   }
 
   get endPosition(): number {
@@ -84,21 +101,37 @@ export class TokenTable {
   /** The users who have a valid token. */
   get usernames(): Set<string> {
     const nowMs = this.#clock.monotonicMs();
-    return new Set(this.#byDigest.values().filter((row) => this.#isValid(row, nowMs)).map(({ username }) => username));
+    return new Set(this.#byKey.values().filter((row) => this.#isValid(row, nowMs)).map(({ username }) => username));
   }
 
-  addLogin({ token, username, request, isReplay, isWaitedFor }: AppliedLogin): void {
-    const nowMs = this.#clock.monotonicMs(), { revision } = this.#keyspace.auth, stamp = stampOf(request);
-    if (stamp === undefined) {
+  addLogin({ token, username, secretDigest, wallMs, ttlMs, isReplay, isWaitedFor }: AppliedLogin): void {
+    const nowMs = this.#clock.monotonicMs(), { revision, logoutIndex } = this.#keyspace.auth;
+    const key = secretDigest === undefined ? digestOf(this.#crypto, token) : token;
+    const hashedKey = secretDigest === undefined ? hashedKeyOf(this.#crypto, token) : token;
+    if (!Number.isFinite(wallMs) || !Number.isFinite(ttlMs)) {
       if (isReplay) return;
       // As in etcd, the TTL begins now.
-      const digest = this.#digestOf(token);
-      if (!this.#byDigest.has(digest)) this.#add(digest, username, nowMs + this.ttlMs, revision).isLocal = true;
-      return this.onLogin(token, this.ttlMs);
+      if (!this.#byKey.has(key)) this.#add(key, username, nowMs + this.ttlMs, revision, logoutIndex).isLocal = true;
+      return this.onLogin(hashedKey, this.ttlMs);
     }
-    const remainingMs = Math.min(stamp.ttlMs, this.ttlMs) - (isWaitedFor ? 0 : this.ageOf(stamp.wallMs));
-    if (remainingMs > 0) this.merge([[this.#digestOf(token), username, remainingMs, revision]], this.ttlMs, nowMs);
-    this.onLogin(token, remainingMs);
+    const remainingMs = Math.min(ttlMs!, this.ttlMs) - (isWaitedFor ? 0 : this.ageOf(wallMs!));
+    const row: SharedRow = [key, username, remainingMs, revision];
+    if (remainingMs > 0) this.merge({ rows: [row], ttlMs: this.ttlMs, logoutIndex }, nowMs);
+    this.onLogin(hashedKey, remainingMs);
+  }
+
+  addLogout(key: string): void {
+    this.#logouts.delete(key);
+    this.#logouts.set(key, this.#keyspace.auth.logoutIndex);
+    if (this.#logouts.size > LOGOUTS_MAX) {
+      const [[oldestKey, index]] = this.#logouts;
+      this.#logouts.delete(oldestKey);
+      this.#forgottenLogoutIndex = index;
+    }
+    const row = this.#byKey.get(key);
+    if (row === undefined) return;
+    this.#remove(row);
+    if (row.token !== undefined) this.onLogout(row.token);
   }
 
   /** The time since a reading of a wall clock. One in the future shows that a clock is wrong, and counts as equally old. */
@@ -106,10 +139,10 @@ export class TokenTable {
     return Math.abs(this.#clock.wallMs() - wallMs);
   }
 
-  /** Makes a token known to `use`. False if it has no row. */
+  /** Makes a well-formed token known to `use`. False if it has no row. */
   recognize(token: string): boolean {
     if (this.#byToken.has(token)) return true;
-    const row = this.#byDigest.get(this.#digestOf(token));
+    const row = this.#byKey.get(hashedKeyOf(this.#crypto, token)) ?? this.#byKey.get(digestOf(this.#crypto, token));
     // The token may be a slice of a much longer header block.
     if (row !== undefined) this.#byToken.set(row.token = copyOfText(token), row);
     return row !== undefined;
@@ -124,18 +157,27 @@ export class TokenTable {
     return row.username;
   }
 
-  /** Takes rows that were read at `readMs` or later, from a table whose TTL was `ttlMs`. The shorter TTL applies. */
-  merge(rows: readonly SharedRow[], ttlMs: number, readMs: number): void {
+  /** The key of a recognized token. */
+  keyOf(token: string): string | undefined {
+    return this.#byToken.get(token)?.key;
+  }
+
+  /** Takes rows that were read at `readMs` or later. The shorter of the two tables' TTLs applies. */
+  merge({ rows, ttlMs, logoutIndex = 0 }: Rows, readMs: number): void {
     const nowMs = this.#clock.monotonicMs(), baseMs = readMs - Math.max(0, ttlMs - this.ttlMs);
     assert(readMs <= nowMs, "a row gains no time on its way");
-    for (const [digest, username, remainingMs, authRevision] of rows) {
-      const row = this.#byDigest.get(digest), expiresMs = baseMs + Math.min(remainingMs, ttlMs);
+    const knowsLaterLogouts =
+      logoutIndex >= Math.max(this.#forgottenLogoutIndex, this.#keyspace.auth.skippedLogoutIndex);
+    for (const [key, username, remainingMs, authRevision] of rows) {
+      const row = this.#byKey.get(key), expiresMs = baseMs + Math.min(remainingMs, ttlMs);
       if (row === undefined) {
-        if (expiresMs > nowMs) this.#add(digest, username, expiresMs, authRevision);
+        const mayBeValid = expiresMs > nowMs && knowsLaterLogouts && !this.#logouts.has(key);
+        if (mayBeValid) this.#add(key, username, expiresMs, authRevision, logoutIndex);
         continue;
       }
       const wasValid = this.#isValid(row, nowMs);
       row.authRevision = Math.max(row.authRevision, authRevision);
+      row.logoutIndex = Math.max(row.logoutIndex, logoutIndex);
       // Members date one login or use slightly differently, which is not worth a publication.
       row.expiresMs = Math.max(row.expiresMs, expiresMs);
       if (expiresMs > row.publishedMs + this.publishIntervalMs / 10) this.#markRenewed(row);
@@ -151,10 +193,16 @@ export class TokenTable {
     for (; next < this.endPosition && rows.length < ROWS_PER_READ; next++) {
       const row = this.#publications[next - this.#firstPosition];
       if (row.position !== next || row.isLocal || !this.#isValid(row, nowMs)) continue;
-      assert(row.digest !== row.token, "a row leaves the process without its token");
-      rows.push([row.digest, row.username, Math.floor(row.expiresMs - nowMs), row.authRevision]);
+      assert(row.key !== row.token, "a row leaves the process without its token");
+      rows.push([row.key, row.username, Math.floor(row.expiresMs - nowMs), row.authRevision]);
     }
-    return { rows, next, hasMore: next < this.endPosition };
+    return {
+      rows,
+      ttlMs: this.ttlMs,
+      logoutIndex: this.#keyspace.auth.logoutIndex,
+      next,
+      hasMore: next < this.endPosition,
+    };
   }
 
   /** Publishes the renewals of tokens whose last published use is at least `ageMs` old. */
@@ -162,14 +210,14 @@ export class TokenTable {
     const dueMs = this.#clock.monotonicMs() + this.ttlMs - ageMs;
     this.#renewed = this.#renewed.filter((row) => {
       if (row.publishedMs > dueMs) return true;
-      if (this.#byDigest.get(row.digest) === row) this.#publish(row);
+      if (this.#byKey.get(row.key) === row) this.#publish(row);
       return row.isRenewed = false;
     });
   }
 
   /** Ends the tokens whose logins have no stamp. */
   expireLocal(): void {
-    for (const row of this.#byDigest.values()) if (row.isLocal) row.expiresMs = -Infinity;
+    for (const row of this.#byKey.values()) if (row.isLocal) row.expiresMs = -Infinity;
   }
 
   /** Drops the tokens that expire by `endMs`, as far as they are the least recently published, and those above the limit. */
@@ -178,8 +226,9 @@ export class TokenTable {
     for (const row of this.#publications) {
       if (row.position === this.#firstPosition + count) {
         if (row.expiresMs > endMs && this.count <= TOKENS_MAX) break;
-        this.#byDigest.delete(row.digest);
-        if (row.token !== undefined) this.#byToken.delete(row.token);
+        // A token that was used since its last publication goes to the end of the list.
+        if (row.isRenewed && row.expiresMs > Math.max(endMs, row.publishedMs)) this.#publish(row);
+        else this.#remove(row);
       }
       count++;
     }
@@ -190,28 +239,35 @@ export class TokenTable {
   /** Also raises the row's auth revision to the current one, so that the next check is one comparison. */
   #isValid(row: Row, nowMs: number): boolean {
     const { auth } = this.#keyspace;
-    if (nowMs >= row.expiresMs) return false;
+    if (nowMs >= row.expiresMs || row.logoutIndex < auth.skippedLogoutIndex) return false;
     if (row.authRevision >= auth.revision) return true;
     if (!auth.keepsTokens(row.username, row.authRevision)) return false;
     row.authRevision = auth.revision;
     return true;
   }
 
-  #add(digest: string, username: string, expiresMs: number, authRevision: number): Row {
+  #add(key: string, username: string, expiresMs: number, authRevision: number, logoutIndex: number): Row {
     const row: Row = {
-      digest,
+      key,
       username,
       token: undefined,
       expiresMs,
       authRevision,
+      logoutIndex,
       publishedMs: expiresMs,
       isLocal: false,
       position: 0,
       isRenewed: false,
     };
-    this.#byDigest.set(digest, row);
+    this.#byKey.set(key, row);
     this.#publish(row);
     return row;
+  }
+
+  #remove(row: Row): void {
+    this.#byKey.delete(row.key);
+    if (row.token !== undefined) this.#byToken.delete(row.token);
+    row.position = -1;
   }
 
   #markRenewed(row: Row): void {
@@ -224,9 +280,5 @@ export class TokenTable {
     row.publishedMs = row.expiresMs;
     row.position = this.endPosition;
     this.#publications.push(row);
-  }
-
-  #digestOf(token: string): string {
-    return base64(this.#crypto.sha256(utf8(token)).subarray(0, DIGEST_SIZE));
   }
 }

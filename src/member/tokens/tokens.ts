@@ -4,10 +4,13 @@ import { base64 } from "../../base/bytes.ts";
 import { hasServed } from "../../cluster/membership/mod.ts";
 import { AuthUserChangePasswordRequestSchema } from "../../gen/etcdserverpb/auth_pb.ts";
 import { within } from "../../io/clock.ts";
+import { failed, type LoginFields, type Outcome } from "../../state/apply/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { Core, MemberError, Patience } from "../core/mod.ts";
 import { TokenExchange, type TokenExchangeParts } from "./exchange.ts";
 import { TokenFile, type TokenFileParts } from "./file.ts";
+import { type LogoutObstacle, Logouts, type LogoutsParts } from "./logouts.ts";
+import { digestOf, hashedKeyOf, loginIndexOf } from "./names.ts";
 import type { TokenTable } from "./table.ts";
 
 /** Between two fetches from each peer, and two appends to the file. A very short TTL shortens it. */
@@ -19,48 +22,77 @@ const AWAITED_INTERVAL_MS = 100;
 /** Calls that wait for the peers' next changes. Further ones wait for a linearizable read instead. */
 const WAITERS_MAX = 16_384;
 
-const SIMPLE_TOKEN = /^[^.]{0,64}\.(\d{1,20})$/;
-
 export interface SimpleTokensParts
-  extends TokenFileParts, Omit<TokenExchangeParts, "onFetched">, Pick<Core, "replica" | "linearizableRead"> {
+  extends
+    TokenFileParts,
+    LogoutsParts,
+    Omit<TokenExchangeParts, "onFetched">,
+    Pick<Core, "replica" | "linearizableRead"> {
   readonly proposeAsRoot: Core["propose"];
 }
 
+/** Hears that tokens were logged out. The function tells which. */
+export type LogoutListener = (isEnded: (token: string) => boolean) => void;
+
 interface Waiter {
+  readonly token: string;
   readonly sinceMs: number;
   readonly resume: () => void;
 }
 
 /** Checks the simple tokens of calls, and keeps the table up to date. */
 export class SimpleTokens {
-  /** Lists the tokens of this member's open streams, which count as in use. */
-  ofOpenStreams: () => Iterable<string> = () => [];
+  /** Lists the tokens of this member's open calls, which count as in use. */
+  ofOpenCalls: () => Iterable<string> = () => [];
   readonly #parts: SimpleTokensParts;
   readonly #table: TokenTable;
   readonly #file: TokenFile;
   readonly #exchange: TokenExchange;
-  /** By token. */
+  readonly #logouts: Logouts;
+  readonly #logoutListeners: LogoutListener[] = [];
+  /** By `hashedKeyOf` their token. */
   readonly #waiters = new Map<string, Waiter[]>();
   #waiterCount = 0;
   #isFetchingForWaiters = false;
   /** When this member last applied a login that seemed too old. Its token may be in use elsewhere, or a clock may be wrong. */
   #lateLoginMs = -Infinity;
+  /** The skipped logouts up to this index concern no open stream. */
+  #checkedLogoutIndex: number;
   #phase: "new" | "loaded" | "started" = "new";
 
   constructor(parts: SimpleTokensParts) {
     this.#parts = parts;
     this.#table = parts.table;
+    this.#checkedLogoutIndex = parts.keyspace.auth.skippedLogoutIndex;
     this.#file = new TokenFile(parts);
     this.#exchange = new TokenExchange({ ...parts, onFetched: () => this.#resumeWaiters() });
-    parts.table.onLogin = (token, remainingMs) => {
+    this.#logouts = new Logouts(parts, this.#exchange);
+    parts.table.onLogout = (ended) => this.#logoutListeners.forEach((listener) => listener((token) => token === ended));
+    parts.table.onLogin = (hashedKey, remainingMs) => {
       if (remainingMs < CURRENT_MS) this.#lateLoginMs = parts.clock.monotonicMs();
-      if (remainingMs > 0) this.#resume(token, () => true);
+      if (remainingMs > 0) this.#resume(hashedKey, () => true);
     };
     parts.tasks.onStop(() => this.#resumeWaiters());
   }
 
-  get ttlMs(): number {
-    return this.#table.ttlMs;
+  get count(): number {
+    return this.#table.count;
+  }
+
+  /** Our fields of a login's entry. They lack a `secretDigest` while a peer needs the secret itself. */
+  loginFields(user: string, secret: string): LoginFields {
+    const { clock, options } = this.#parts, stamp = { wallMs: clock.wallMs(), ttlMs: this.#table.ttlMs };
+    return this.#logouts.hasOlderPeer ? stamp : { ...stamp, user, secretDigest: digestOf(options.crypto, secret) };
+  }
+
+  /** Ends a token that `userOf` has just accepted. See logouts.ts. */
+  async logOut(token: string): Promise<Outcome | MemberError | LogoutObstacle> {
+    const key = this.#table.keyOf(token);
+    return key === undefined ? failed("invalid_auth_token") : await this.#logouts.end(key);
+  }
+
+  onLogout(listener: LogoutListener): void {
+    this.#logoutListeners.push(listener);
   }
 
   /** Reads the file. A new or restored cluster begins without tokens. Rejects with DiskError. */
@@ -75,7 +107,7 @@ export class SimpleTokens {
     if (options.signedTokens !== undefined) return;
     if (options.forcesNewCluster) await this.#revokeAll();
     this.#phase = "started";
-    tasks.every(table.publishIntervalMs, () => this.#renewOpenStreams());
+    tasks.every(table.publishIntervalMs, () => this.#renewOpenCalls());
     tasks.every(Math.min(INTERVAL_MS, table.publishIntervalMs), () => this.#tick());
     await this.fetchAll();
     // The log may hold logins of any age from before an upgrade. Beside etcd, some of their tokens may be in use.
@@ -115,6 +147,15 @@ export class SimpleTokens {
     if (this.#phase === "started" && keyspace.auth.isEnabled) {
       await within(clock, CURRENT_MS, this.#exchange.fetchAll());
     }
+  }
+
+  /** A snapshot has replaced the state. If it had logouts, each token that no peer has confirmed counts as logged out. */
+  onInstalled(): void {
+    const { auth } = this.#parts.keyspace, hasLogouts = auth.skippedLogoutIndex > this.#checkedLogoutIndex;
+    this.#checkedLogoutIndex = auth.skippedLogoutIndex;
+    const isEnded = (token: string): boolean => loginIndexOf(token) !== undefined && this.userOf(token) === undefined;
+    if (hasLogouts && auth.isEnabled) this.#logoutListeners.forEach((listener) => listener(isEnded));
+    void this.fetchAll();
   }
 
   /** See TokenFile.saveAll. */
@@ -163,9 +204,9 @@ export class SimpleTokens {
     if (table.count > 0) tasks.run(() => this.#exchange.fetchChanges());
   }
 
-  #renewOpenStreams(): void {
+  #renewOpenCalls(): void {
     if (this.#table.count === 0) return;
-    for (const token of this.ofOpenStreams()) this.userOf(token);
+    for (const token of this.ofOpenCalls()) this.userOf(token);
   }
 
   /** Whether this member would know a valid token whose login has this index. */
@@ -188,10 +229,10 @@ export class SimpleTokens {
 
   #whenAskedOrIssued(token: string, sinceMs: number): Promise<void> | undefined {
     if (this.#isWaitOver(sinceMs) || this.#waiterCount >= WAITERS_MAX) return undefined;
-    const waiters = this.#waiters.get(token) ?? [];
-    this.#waiters.set(token, waiters);
+    const key = hashedKeyOf(this.#parts.options.crypto, token), waiters = this.#waiters.get(key) ?? [];
+    this.#waiters.set(key, waiters);
     this.#waiterCount++;
-    const resumed = new Promise<void>((resume) => waiters.push({ sinceMs, resume }));
+    const resumed = new Promise<void>((resume) => waiters.push({ token, sinceMs, resume }));
     if (!this.#isFetchingForWaiters) this.#fetchForWaiters();
     return resumed;
   }
@@ -212,27 +253,21 @@ export class SimpleTokens {
   }
 
   #resumeWaiters(): void {
-    for (const token of this.#waiters.keys()) {
+    for (const [key, [{ token }]] of this.#waiters) {
       const isValid = this.userOf(token) !== undefined;
-      this.#resume(token, ({ sinceMs }) => isValid || this.#isWaitOver(sinceMs));
+      this.#resume(key, ({ sinceMs }) => isValid || this.#isWaitOver(sinceMs));
     }
   }
 
-  #resume(token: string, isDue: (waiter: Waiter) => boolean): void {
+  #resume(key: string, isDue: (waiter: Waiter) => boolean): void {
     const left: Waiter[] = [];
-    for (const waiter of this.#waiters.get(token) ?? []) {
+    for (const waiter of this.#waiters.get(key) ?? []) {
       if (isDue(waiter)) {
         this.#waiterCount--;
         waiter.resume();
       } else left.push(waiter);
     }
-    if (left.length > 0) this.#waiters.set(token, left);
-    else this.#waiters.delete(token);
+    if (left.length > 0) this.#waiters.set(key, left);
+    else this.#waiters.delete(key);
   }
-}
-
-/** A token ends with the index of the entry before its login. Undefined if it is malformed. */
-function loginIndexOf(token: string): number | undefined {
-  const match = SIMPLE_TOKEN.exec(token);
-  return match === null ? undefined : Number(match[1]) + 1;
 }

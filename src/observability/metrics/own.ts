@@ -27,6 +27,11 @@ export function ownMetrics(member: Member, budget: Budget): Metric[] {
     ),
     gauge("keelson_leases", "Leases granted and not revoked.", usage.leaseCount),
     gauge(
+      "keelson_auth_tokens",
+      "Simple tokens that this member knows. A token that a change of users has revoked counts until its TTL expires.",
+      usage.tokenCount,
+    ),
+    gauge(
       "keelson_watch_lag_revisions",
       "Revisions by which the slowest watcher lags.",
       usage.watchLag,

@@ -23,7 +23,7 @@ import {
   type TxnRequest,
 } from "../../transport/wire/mod.ts";
 import { checkAccess } from "./access.ts";
-import type { AuthContext, AuthOperation } from "./auth.ts";
+import type { AuthOperation, TokenListener } from "./auth.ts";
 import type { ClusterOperation } from "./cluster.ts";
 import { putCost, txnCost } from "./cost.ts";
 import { gate } from "./gates.ts";
@@ -63,10 +63,10 @@ export interface ApplyContext {
 export class Applier {
   readonly #keyspace: Keyspace;
   readonly #membership: Membership;
-  readonly #onLogin: AuthContext["onLogin"];
+  readonly #tokens: TokenListener | undefined;
 
-  constructor(keyspace: Keyspace, membership: Membership, onLogin?: AuthContext["onLogin"]) {
-    this.#onLogin = onLogin;
+  constructor(keyspace: Keyspace, membership: Membership, tokens?: TokenListener) {
+    this.#tokens = tokens;
     this.#keyspace = keyspace;
     this.#membership = membership;
   }
@@ -140,7 +140,7 @@ export class Applier {
 
   #changeAuth(perform: AuthOperation, context: ApplyContext): Outcome {
     const { auth, store } = this.#keyspace;
-    const response = perform(auth, { ...context, onLogin: this.#onLogin });
+    const response = perform(auth, { ...context, tokens: this.#tokens });
     if (typeof response === "string") return failed(response);
     return succeeded(store.revision, response === undefined ? NO_BODY : [response]);
   }

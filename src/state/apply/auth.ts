@@ -28,6 +28,7 @@ import {
 import { InternalAuthenticateRequestSchema } from "../../gen/etcdserverpb/raft_internal_pb.ts";
 import type { Permission as PermissionMessage } from "../../gen/authpb/auth_pb.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
+import { type LoginFields, loginFieldsOf } from "./login_fields.ts";
 import { type Decode, encode } from "./message.ts";
 
 /** An error, or the response after its header: nothing, for most. */
@@ -39,15 +40,19 @@ export interface AuthContext {
   readonly requester: Requester;
   readonly isReplay: boolean;
   readonly isWaitedFor: boolean;
-  readonly onLogin: ((login: AppliedLogin) => void) | undefined;
+  readonly tokens: TokenListener | undefined;
 }
 
-/** A login that has issued a simple token. Tokens are not part of the replicated state. */
-export interface AppliedLogin extends Pick<AuthContext, "isReplay" | "isWaitedFor"> {
+/** Simple tokens are not part of the replicated state. Their owner hears of each entry that issues or ends one. */
+export interface TokenListener {
+  addLogin(login: AppliedLogin): void;
+  addLogout(endedToken: string): void;
+}
+
+export interface AppliedLogin extends Pick<AuthContext, "isReplay" | "isWaitedFor">, LoginFields {
+  /** With a `secretDigest`, that stands in the place of the secret. */
   readonly token: string;
   readonly username: string;
-  /** The entry's InternalAuthenticateRequest. */
-  readonly request: Uint8Array;
 }
 
 /** One operation whose request has been read. */
@@ -81,13 +86,20 @@ function query<Schema extends DescMessage>(
 
 /** Every member derives the same token, as etcd does. Without a prefix, the proposer issues a signed one. */
 function readLogin(request: Uint8Array, decode: Decode): AuthOperation {
-  const { name: username, simpleToken: prefix } = decode(InternalAuthenticateRequestSchema, request);
-  return (auth, { index, isReplay, isWaitedFor, onLogin }) => {
+  const { name, simpleToken } = decode(InternalAuthenticateRequestSchema, request), fields = loginFieldsOf(request);
+  const { user: username = name, secretDigest: prefix = simpleToken, endedToken } = fields;
+  return (auth, { index, isReplay, isWaitedFor, tokens }) => {
+    if (endedToken !== undefined) {
+      auth.logOut(index);
+      return void tokens?.addLogout(endedToken);
+    }
     const error = auth.checkLogin(username);
     if (error !== undefined) return error;
     const token = prefix && `${prefix}.${index - 1}`;
     // A name that is not UTF-8 gets no session here: etcd 3.7 could not read the entries of its requests.
-    if (token !== "" && username.isWellFormed()) onLogin?.({ token, username, request, isReplay, isWaitedFor });
+    if (token !== "" && username.isWellFormed()) {
+      tokens?.addLogin({ ...fields, token, username, isReplay, isWaitedFor });
+    }
     return encode(AuthenticateResponseSchema, { token });
   };
 }

@@ -43,4 +43,5 @@ export { isReadOnly, isSerializable, readTxn } from "./txn.ts";
 export { type FoundRange, rangeBody, type SmallRange, writeSmallRange } from "./response.ts";
 export { checkAccess, isPermittedSoFar, leaseAccess, mayPropose } from "./access.ts";
 export { RESPONSE_COPY_SIZE_MAX, TXN_STEP_OPERATIONS } from "./limits.ts";
-export type { AppliedLogin } from "./auth.ts";
+export type { AppliedLogin, TokenListener } from "./auth.ts";
+export { type LoginFields, withLoginFields } from "./login_fields.ts";

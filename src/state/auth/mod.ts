@@ -6,12 +6,12 @@
  *
  * Invariants
  * 1. An operation that is refused changes nothing, not even the revision.
- * 2. What `records` gives is what etcd 3.7 would hold after the same operations; what was restored and not changed since
- *    is given back as it was read.
+ * 2. What `records` gives is what etcd 3.7 would hold after the same operations, plus the index of the last logout. What was
+ *    restored and not changed since is given back as it was read.
  * 3. Names are ordered by their bytes, permissions by key; permissions of one key stand as Go's sort leaves them.
  * 4. What a user may do is derived from users and roles alone, and derived again after a change of that user or of one of its roles.
  *
- * Read: permission, go_sort, record, key_ranges, backward_ranges, password, rights, store.
+ * Read: permission, go_sort, record, buckets, key_ranges, backward_ranges, password, rights, store.
  *
  * Differences from etcd:
  * - A `--no-password` user's password is not written to the WAL; etcd writes it in clear text.

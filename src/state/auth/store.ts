@@ -1,8 +1,8 @@
 import { partitionPoint } from "../../base/binary_search.ts";
-import { compareBytes, latin1, type Pair, uint64Bytes, utf8 } from "../../base/bytes.ts";
+import { compareBytes, equalBytes, latin1, type Pair, uint64Bytes, utf8 } from "../../base/bytes.ts";
 import { rawBytes } from "../../base/text/raw_text.ts";
-import { WireError } from "../../base/varint.ts";
-import { type AuthError, AuthRecordError } from "./errors.ts";
+import { pairs, readNumber, restoreAll, type Stored } from "./buckets.ts";
+import type { AuthError } from "./errors.ts";
 import { type KeyRanges, type KeySpan, type UserRanges, userRanges } from "./key_ranges.ts";
 import { decodeHash } from "./password.ts";
 import {
@@ -46,11 +46,8 @@ export interface Requester {
 /** No user: every caller while authentication is disabled, and the members themselves. */
 export const NO_USER: Requester = { username: "", authRevision: 0 };
 
-interface Stored<T> {
-  readonly value: T;
-  /** The value as it stands in the database: what was read is kept as it was until it changes. Undefined: not encoded yet. */
-  pair: Pair | undefined;
-}
+/** Our key in the bucket `auth` (frozen). It exists after the first logout, and etcd ignores it. */
+const LOGOUT_INDEX_KEY = "keelsonLogoutIndex";
 
 /** Users, roles, and whether they count. See mod.ts. */
 export class AuthStore {
@@ -68,6 +65,9 @@ export class AuthStore {
   /** The revision that gave a user the present password, as far as this process has seen it happen. */
   readonly #passwordRevisions = new Map<string, number>();
 
+  #logoutIndex = 0;
+  #skippedLogoutIndex = 0;
+
   get isEnabled(): boolean {
     return this.#isEnabled;
   }
@@ -80,6 +80,20 @@ export class AuthStore {
   /** Starts at 1 and is raised by every change, except enabling. */
   get revision(): number {
     return this.#revision;
+  }
+
+  /** The index of the last entry that has ended a simple token; 0 if there is none. */
+  get logoutIndex(): number {
+    return this.#logoutIndex;
+  }
+
+  /** The same for the entries that this process has not applied itself. The database does not say which tokens they ended. */
+  get skippedLogoutIndex(): number {
+    return this.#skippedLogoutIndex;
+  }
+
+  logOut(index: number): void {
+    this.#logoutIndex = index;
   }
 
   // --- enabling
@@ -333,30 +347,42 @@ export class AuthStore {
   records(): AuthRecords {
     const auth: Pair[] = [[utf8("authRevision"), uint64Bytes(this.#revision)]];
     if (this.#saysEnabled) auth.unshift([utf8("authEnabled"), Uint8Array.of(this.#isEnabled ? 1 : 0)]);
+    if (this.#logoutIndex > 0) auth.push([utf8(LOGOUT_INDEX_KEY), uint64Bytes(this.#logoutIndex)]);
     return { auth, authUsers: pairs(this.#users, encodeUser), authRoles: pairs(this.#roles, encodeRole) };
   }
 
-  /** Replaces everything by what a database holds. Throws AuthRecordError; this store is of no use then. */
-  restore({ auth, authUsers, authRoles }: AuthRecords): void {
+  /** Replaces everything by what a database holds up to `appliedIndex`. Throws AuthRecordError; this store is of no use then. */
+  restore({ auth, authUsers, authRoles }: AuthRecords, appliedIndex = Infinity): void {
     this.#isEnabled = this.#saysEnabled = false;
     this.#revision = 1;
     this.#rights = new RightsIndex();
     this.#requesters.clear();
+    this.#logoutIndex = 0;
     for (const [key, value] of auth) this.#restoreState(latin1(key), value);
+    // A restored cluster begins a new log, in which the index means nothing.
+    if (this.#logoutIndex > appliedIndex) this.#logoutIndex = 0;
+    this.#skippedLogoutIndex = this.#logoutIndex;
     this.#revokedRevisions.clear();
+    this.#passwordRevisions.clear();
     this.#allRevokedRevision = this.#revision;
-    const before = new Map(this.#users);
     restoreAll("authUsers", this.#users, authUsers, decodeUser);
     restoreAll("authRoles", this.#roles, authRoles, decodeRole);
     this.#rights.changeAll(this.#revision);
     for (const [name, { value: user }] of this.#users) {
       this.#rights.replaceUser(undefined, user);
-      const known = before.get(name)?.value.password;
-      // When exactly it changed is not known.
-      if (known === undefined || compareBytes(known, user.password) !== 0) {
-        this.#passwordRevisions.set(name, this.#revision);
-      }
+      this.#passwordRevisions.set(name, this.#revision);
     }
+  }
+
+  /** This store comes from a snapshot, and replaces `earlier`. It keeps what that one knew of the things that have not changed. */
+  succeed(earlier: AuthStore): void {
+    for (const [name, revision] of earlier.#passwordRevisions) {
+      const password = this.user(name)?.password;
+      if (password && equalBytes(password, earlier.user(name)!.password)) this.#passwordRevisions.set(name, revision);
+    }
+    if (this.#logoutIndex > earlier.#logoutIndex) return;
+    this.#logoutIndex = earlier.#logoutIndex;
+    this.#skippedLogoutIndex = earlier.#skippedLogoutIndex;
   }
 
   #restoreState(key: string, value: Uint8Array): void {
@@ -364,12 +390,9 @@ export class AuthStore {
       this.#saysEnabled = true;
       this.#isEnabled = value.length === 1 && value[0] === 1;
     } else if (key === "authRevision") {
-      if (value.length !== 8) throw new AuthRecordError("auth", key, `it has ${value.length} bytes instead of 8`);
-      const revision = Number(new DataView(value.buffer, value.byteOffset).getBigUint64(0));
-      if (!Number.isSafeInteger(revision)) throw new AuthRecordError("auth", key, `${revision} is too large`);
       // etcd writes no 0 and takes it for none.
-      this.#revision = Math.max(revision, 1);
-    }
+      this.#revision = Math.max(readNumber(key, value), 1);
+    } else if (key === LOGOUT_INDEX_KEY) this.#logoutIndex = readNumber(key, value);
   }
 
   #check(
@@ -450,38 +473,3 @@ function compareNames(a: string, b: string): number {
 }
 
 const HIGH_CHARACTER = /[\ud800-\uffff]/;
-
-function pairs<T>(stored: ReadonlyMap<string, Stored<T>>, encode: (value: T) => Uint8Array): Pair[] {
-  const result = [...stored].map(([name, one]): Pair => one.pair ??= [rawBytes(name), encode(one.value)]);
-  return result.sort((a, b) => compareBytes(a[0], b[0]));
-}
-
-function restoreAll<T extends { readonly name: string }>(
-  bucket: string,
-  stored: Map<string, Stored<T>>,
-  pairs: readonly Pair[],
-  decode: (bytes: Uint8Array) => T,
-): void {
-  stored.clear();
-  for (const [key, bytes] of pairs) {
-    const value = readValue(bucket, key, bytes, decode);
-    stored.set(value.name, { value, pair: [key.slice(), bytes.slice()] });
-  }
-}
-
-function readValue<T extends { readonly name: string }>(
-  bucket: string,
-  key: Uint8Array,
-  bytes: Uint8Array,
-  decode: (bytes: Uint8Array) => T,
-): T {
-  let value;
-  try {
-    value = decode(bytes);
-  } catch (error) {
-    if (!(error instanceof WireError)) throw error;
-    throw new AuthRecordError(bucket, latin1(key), error.message);
-  }
-  if (compareBytes(rawBytes(value.name), key) === 0) return value;
-  throw new AuthRecordError(bucket, latin1(key), `it is called ${JSON.stringify(value.name)} there`);
-}

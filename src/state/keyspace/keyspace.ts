@@ -52,6 +52,7 @@ export class Keyspace {
     this.store = store;
     this.lessor = lessor;
     this.alarms = alarms;
+    auth.succeed(this.auth);
     this.auth = auth;
     this.quota = quota;
     this.watchHub.restore(store);

@@ -26,11 +26,11 @@ export class JwtTokens implements SignedTokens {
     this.#lookedMs = clock.monotonicMs();
   }
 
-  async sign(username: string, authRevision: number): Promise<string> {
+  async sign(username: string, authRevision: number, binding?: object): Promise<string> {
     const { method, sign } = this.#currentKeys();
     if (sign === undefined) throw new VerifyOnlyError();
     const exp = Math.floor((this.#clock.wallMs() + this.#ttlMs) / 1000);
-    return await new SignJWT({ username, revision: authRevision, exp })
+    return await new SignJWT({ username, revision: authRevision, exp, keelson: binding })
       .setProtectedHeader({ alg: method, typ: "JWT" }).sign(sign);
   }
 
@@ -47,9 +47,10 @@ export class JwtTokens implements SignedTokens {
       return undefined;
     }
     if (payload === undefined) return undefined;
-    const { username, revision, exp } = payload;
+    const { username, revision, exp, keelson: binding } = payload;
     if (typeof username !== "string" || typeof revision !== "number" || !(revision >= 0)) return undefined;
-    const claims = { username, authRevision: Math.floor(revision), untilMs: exp === undefined ? Infinity : exp * 1000 };
+    const untilMs = exp === undefined ? Infinity : exp * 1000;
+    const claims = { username, authRevision: Math.floor(revision), untilMs, binding: binding ?? undefined };
     this.#known.add(token, keys, claims);
     return claims;
   }

@@ -23,6 +23,7 @@ import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { DowngradeRequest_DowngradeAction, Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch, type WatchResponse, WatchResponseSchema } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { Health } from "../../../src/gen/grpc/health/v1/health_pb.ts";
+import { Auth as KeelsonAuth } from "../../../src/gen/keelson/v1/auth_pb.ts";
 import { Inspect } from "../../../src/gen/keelson/v1/inspect_pb.ts";
 import { Lease as BrowserLease } from "../../../src/gen/keelson/v1/lease_pb.ts";
 import { Namespaces } from "../../../src/gen/keelson/v1/namespace_pb.ts";
@@ -293,6 +294,7 @@ const SOURCES = [
   source(1, Auth.method.authenticate, () => ({ name: "root", password: "root" })),
   source(1, Auth.method.authEnable, NOTHING),
   source(1, Auth.method.authDisable, NOTHING),
+  source(1, KeelsonAuth.method.logout, NOTHING),
   source(1, Auth.method.userList, NOTHING),
   source(2, Auth.method.userGet, (random) => ({ name: userName(random) })),
   source(1, Auth.method.roleList, NOTHING),

@@ -14,6 +14,7 @@ import { Watch, type WatchCreateRequest } from "../../../src/gen/etcdserverpb/wa
 import { Health } from "../../../src/gen/grpc/health/v1/health_pb.ts";
 import { ServerReflection } from "../../../src/gen/grpc/reflection/v1/reflection_pb.ts";
 import { ServerReflection as OldServerReflection } from "../../../src/gen/grpc/reflection/v1alpha/reflection_pb.ts";
+import { Auth as KeelsonAuth } from "../../../src/gen/keelson/v1/auth_pb.ts";
 import { Inspect, type ListFolderRequest } from "../../../src/gen/keelson/v1/inspect_pb.ts";
 import { Lease as BrowserLease } from "../../../src/gen/keelson/v1/lease_pb.ts";
 import { Namespaces } from "../../../src/gen/keelson/v1/namespace_pb.ts";
@@ -65,7 +66,7 @@ type Needs = "open" | readonly Need[];
 interface Rule {
   needs(request: never, rights: Rights, user: string | undefined): Needs;
   /** What the request has changed once it was granted. */
-  done(request: never, rights: Rights): void;
+  done(request: never, rights: Rights, user: string): void;
 }
 
 export class Rights {
@@ -94,8 +95,8 @@ export class Rights {
   }
 
   /** It was granted, and has been done. */
-  onDone({ path, message }: Asked): void {
-    ruleOf(path).done(message as never, this);
+  onDone({ path, message }: Asked, user = ""): void {
+    ruleOf(path).done(message as never, this, user);
   }
 
   newSession(user: string): Session {
@@ -243,7 +244,7 @@ function ruleOf(path: string): Rule {
 function rule<Request extends DescMessage>(
   method: MethodOf<Request>,
   needs: (request: MessageShape<Request>, rights: Rights, user: string | undefined) => Needs,
-  done: (request: MessageShape<Request>, rights: Rights) => void = () => {},
+  done: (request: MessageShape<Request>, rights: Rights, user: string) => void = () => {},
 ): void {
   RULES.set(pathOf(method), { needs, done });
 }
@@ -334,6 +335,8 @@ rule(ServerReflection.method.serverReflectionInfo, open);
 rule(OldServerReflection.method.serverReflectionInfo, open);
 
 rule(Auth.method.authenticate, open);
+// Each user has one login at a time.
+rule(KeelsonAuth.method.logout, user, (_, rights, name) => rights.endLogins(name));
 rule(Auth.method.authStatus, anybody);
 rule(Auth.method.authEnable, admin);
 rule(Auth.method.authDisable, admin, (_, rights) => {

@@ -118,12 +118,12 @@ class Trial {
       if (!isForLogin) return tell(`was told "${text}", after which no client logs in`);
       if (this.#server.member.raftStatus.commitIndex !== commitIndex) return tell("caused an entry of the WAL");
     }
-    if (text === "") await this.#onDone(request);
+    if (text === "") await this.#onDone(request, user);
     return undefined;
   }
 
-  async #onDone(request: Request): Promise<void> {
-    this.#rights.onDone(request);
+  async #onDone(request: Request, user: string): Promise<void> {
+    this.#rights.onDone(request, user);
     // What everybody may do then is not the question here.
     if (request.path === pathOf(Auth.method.authDisable)) await this.#do(Auth.method.authEnable, {});
   }

@@ -126,6 +126,21 @@ const STEPS: Record<string, (site: Site) => Promise<void>> = {
       await tab.shows("app/title=");
     }
   },
+
+  async "logging out ends the tab's token"({ tabs }) {
+    for (const tab of tabs) {
+      const token = await tab.page.evaluate("sessionStorage.getItem('token')");
+      await tab.page.getByRole("button", { name: "Log out" }).click();
+      await tab.page.getByRole("button", { name: "Log in" }).waitFor();
+      const request = {
+        method: "POST",
+        headers: { "content-type": "application/json", authorization: token },
+        body: '{"key":"YXBwL2E="}',
+      };
+      const read = `fetch("/etcdserverpb.KV/Range", ${JSON.stringify(request)}).then(({ status }) => status)`;
+      assert.equal(await tab.page.evaluate(read), 401);
+    }
+  },
 };
 
 /** Each member has its turn, so the fault reaches the leader and every client. The maps must recover while it lasts. */

@@ -1,6 +1,7 @@
 /** Sends the same calls to both twins, until their responses differ. */
 import { type DescMethod, toJsonString } from "@bufbuild/protobuf";
 import { declaredMethods, serviceDescriptors } from "../../../src/api/catalog.ts";
+import { Auth as KeelsonAuth } from "../../../src/gen/keelson/v1/auth_pb.ts";
 import { KV, type RequestOp } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { delay, within } from "../../harness/until.ts";
 import { pathOf } from "../../processes/client.ts";
@@ -20,6 +21,7 @@ const HISTORY_LENGTH = 25;
 const SHOWN_LINES_MAX = 6, SHOWN_SIZE_MAX = 500;
 
 const METHODS = serviceDescriptors.flatMap(({ methods }) => methods);
+const LOGOUT = pathOf(KeelsonAuth.method.logout);
 const WEIGHTED_METHODS = METHODS.flatMap((method) => Array<DescMethod>(weightOf(method)).fill(method));
 const OPEN_PATHS = ["/metrics", "/debug/vars", "/health", "/readyz?verbose", "/version"];
 
@@ -95,8 +97,8 @@ class Search {
     const [twin] = this.#twins;
     await twin.fillQuota();
     const pages = OPEN_PATHS.map((path) => ({ path, send: plainHttp(path, {}), isStream: false }));
-    const opened: [path: string, View][] = [];
-    for (const call of [...METHODS.map((method) => this.#rpc(method, "gRPC")), ...pages]) {
+    const methods = METHODS.filter((method) => pathOf(method) !== LOGOUT), opened: [path: string, View][] = [];
+    for (const call of [...methods.map((method) => this.#rpc(method, "gRPC")), ...pages]) {
       opened.push([call.path, await begin(call, await twin.target("member", "tenant"))]);
     }
     for (const [path, { disclosure, failure }] of opened) {
@@ -153,6 +155,7 @@ class Search {
     if (call.isStream) await this.#writeDuring(call, views);
     const result = { difference: differenceOf(views), isServed: views[0].messageCount > 0 };
     for (const view of [...views, ...ofRoot]) view.close();
+    if (call.path === LOGOUT && result.isServed) await Promise.all(this.#twins.map((twin) => twin.logIn(caller)));
     return result;
   }
 

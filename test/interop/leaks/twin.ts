@@ -158,10 +158,12 @@ export class Twin {
   }
 
   async #logIn(): Promise<void> {
-    for (const name of ["root", ...Object.keys(data.USERS)]) {
-      const password = name === "root" ? data.MARKER : data.PASSWORD;
-      this.#tokens.set(name, (await this.asRoot(Auth.method.authenticate, { name, password })).token);
-    }
+    for (const name of ["root", ...Object.keys(data.USERS)]) await this.logIn(name);
+  }
+
+  async logIn(name: string): Promise<void> {
+    const password = name === "root" ? data.MARKER : data.PASSWORD;
+    this.#tokens.set(name, (await this.asRoot(Auth.method.authenticate, { name, password })).token);
   }
 
   /** The private tenants' limits differ, and leave space for the administrator's writes. */

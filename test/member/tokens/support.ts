@@ -6,9 +6,13 @@ import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import type { Member, MemberOptions } from "../../../src/member/mod.ts";
 import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
+import { MEMBER_DEFAULTS } from "../../harness/member.ts";
 
 export const TTL_MS = 12_000, KEY = utf8("a");
 export const VALID = "none", INVALID = "16 etcdserver: invalid auth token";
+
+export const FILE = `${MEMBER_DEFAULTS.dataDirectory}/member/tokens`;
+export const SHORT_LOG = { snapshotCatchUpEntries: 1 };
 
 export let cluster: SimulatedCluster, leader: ClusterMember, follower: ClusterMember;
 const clients = new WeakMap<Member, ClusterClient>();
@@ -48,6 +52,12 @@ export async function useLongerThanTtl(machine: ClusterMember, token: string): P
     expect(await read(machine, token)).toBe(VALID);
     await cluster.clock.advance(TTL_MS / 4);
   }
+}
+
+/** Makes the leader send a snapshot to a member that is absent now. */
+export async function outrunLog(): Promise<void> {
+  const root = await asRoot();
+  for (let i = 0; i < 200; i++) await root.call(KV.method.put, { key: KEY });
 }
 
 /** As `kill -9`: the disk keeps what was not synced. */

@@ -1,7 +1,6 @@
 import { beforeEach, expect, test } from "bun:test";
-import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
 import { systemCrypto } from "../../../src/io/system/mod.ts";
-import { stampLogin, TokenTable } from "../../../src/member/tokens/mod.ts";
+import { TokenTable } from "../../../src/member/tokens/mod.ts";
 import { decodePage, encodePage } from "../../../src/member/tokens/page.ts";
 import { Keyspace } from "../../../src/state/keyspace/mod.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
@@ -17,14 +16,14 @@ beforeEach(() => {
 });
 
 function logIn(token: string, fields: object = {}): boolean {
-  const request = stampLogin(EMPTY_BYTES, { wallMs: clock.wallMs(), ttlMs: TTL_MS });
-  table.addLogin({ token, username: "ann", request, isReplay: false, isWaitedFor: false, ...fields });
+  const stamp = { wallMs: clock.wallMs(), ttlMs: TTL_MS };
+  table.addLogin({ token, username: "ann", ...stamp, isReplay: false, isWaitedFor: false, ...fields });
   return table.recognize(token);
 }
 
 test("a login of etcd is neither replayed nor shared, since its age is unknown", () => {
-  expect(logIn("old.1", { request: EMPTY_BYTES, isReplay: true })).toBe(false);
-  logIn("new.2", { request: EMPTY_BYTES });
+  expect(logIn("old.1", { wallMs: undefined, isReplay: true })).toBe(false);
+  logIn("new.2", { wallMs: undefined });
   expect(table.use("new.2")).toBe("ann");
   table.publishRenewals(0);
   expect(table.read(0).rows).toEqual([]);
@@ -43,9 +42,9 @@ test("a token in constant use is published ten times in a TTL", async () => {
 
 test("a peer's slightly later date of the same login is not published again", async () => {
   logIn("a.1");
-  const { rows } = table.read(0);
+  const changes = table.read(0);
   await clock.advance(50);
-  table.merge(rows, TTL_MS, clock.nowMs);
+  table.merge(changes, clock.nowMs);
   table.publishRenewals(0);
   expect(table.endPosition).toBe(1);
 });
@@ -55,12 +54,38 @@ test("a large table is copied in several reads, and the shorter TTL applies to t
   await clock.advance(4000);
   const copy = new TokenTable({ clock, crypto: systemCrypto, tokenTtlMs: 10_000 }, keyspace);
   for (let changes = table.read(0); changes.rows.length > 0; changes = table.read(changes.next)) {
-    copy.merge(changes.rows, TTL_MS, clock.nowMs);
+    copy.merge(changes, clock.nowMs);
   }
   copy.dropExpired(clock.nowMs + 5999);
   expect(copy.count).toBe(5000);
   copy.dropExpired(clock.nowMs + 6000);
   expect(copy.count).toBe(0);
+});
+
+function logOut(key: string, index: number): void {
+  keyspace.auth.logOut(index);
+  table.addLogout(key);
+}
+
+test("a row that was read before its logout is not taken, even when that logout is forgotten", () => {
+  logIn("a.1");
+  const before = table.read(0);
+  logOut(table.keyOf("a.1")!, 10);
+  table.merge(before, clock.nowMs);
+  expect([table.count, table.use("a.1"), table.read(0).rows]).toEqual([0, undefined, []]);
+  for (let i = 0; i < 16_384; i++) logOut(`other.${i}`, 11 + i);
+  table.merge(before, clock.nowMs);
+  expect(table.count).toBe(0);
+});
+
+test("at the limit, a token in use outlasts newer ones that are unused", async () => {
+  logIn("used.1");
+  const rows = Array.from({ length: 1_000_000 }, (_, i) => [`${i}`, "ann", TTL_MS, 1] as const);
+  table.merge({ rows, ttlMs: TTL_MS }, clock.nowMs);
+  await clock.advance(1);
+  table.use("used.1");
+  table.dropExpired(clock.nowMs);
+  expect([table.count, table.use("used.1")]).toEqual([1_000_000, "ann"]);
 });
 
 test("a page from before a restore is refused, even with the same cluster ID", () => {

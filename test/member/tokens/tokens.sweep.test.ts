@@ -8,23 +8,26 @@ import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { InternalAuthenticateRequestSchema } from "../../../src/gen/etcdserverpb/raft_internal_pb.ts";
 import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { ANONYMOUS } from "../../../src/member/mod.ts";
+import { Auth as KeelsonAuth } from "../../../src/gen/keelson/v1/auth_pb.ts";
 import { Code, RpcError } from "../../../src/transport/rpc/call/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import type { ClusterClient } from "../../harness/cluster_client.ts";
-import { MEMBER_DEFAULTS } from "../../harness/member.ts";
 import { untilEqual } from "../cluster_support.ts";
 import {
   asRoot,
   at,
   cluster,
   expectEverywhere,
+  FILE,
   follower,
   INVALID,
   KEY,
   kill,
   leader,
   logIn,
+  outrunLog,
   read,
+  SHORT_LOG,
   start,
   startStopped,
   TTL_MS,
@@ -32,16 +35,7 @@ import {
   VALID,
 } from "./support.ts";
 
-const FILE = `${MEMBER_DEFAULTS.dataDirectory}/member/tokens`;
-const SHORT_LOG = { snapshotCatchUpEntries: 1 };
-
 afterEach(() => cluster.stopAll());
-
-/** Makes the leader send a snapshot to a member that is absent now. */
-async function outrunLog(): Promise<void> {
-  const root = await asRoot();
-  for (let i = 0; i < 200; i++) await root.call(KV.method.put, { key: KEY });
-}
 
 test("a token that is used at one member stays valid at all, and then expires at all", async () => {
   const token = await start();
@@ -88,12 +82,13 @@ test("a member that joins accepts the tokens in use, and revives none from the l
   await expectEverywhere(unused, INVALID);
 });
 
-const REVOCATIONS: Record<string, (root: ClusterClient) => Promise<unknown>> = {
+const REVOCATIONS: Record<string, (root: ClusterClient, token: string) => Promise<unknown>> = {
   "setting the same password": (root) => root.call(Auth.method.userChangePassword, { name: "ann", password: "ann" }),
   "adding the user again": async (root) => {
     await root.call(Auth.method.userDelete, { name: "ann" });
     await root.call(Auth.method.userAdd, { name: "ann", password: "ann" });
   },
+  "a logout": (_root, token) => at(leader, token).call(KeelsonAuth.method.logout),
   "enabling authentication again": async (root) => {
     await root.call(Auth.method.authDisable);
     await root.call(Auth.method.authEnable);
@@ -108,7 +103,7 @@ for (const [name, revoke] of Object.entries(REVOCATIONS)) {
       await expectEverywhere(token, VALID);
       if (absence === "down") await cluster.stop(follower);
       else cluster.isolate(follower);
-      await revoke(await asRoot());
+      await revoke(await asRoot(), token);
       const other = await logIn("root");
       if (way === "snapshot") await outrunLog();
       if (absence === "cut off") await read(follower, token);

@@ -13,6 +13,7 @@ import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { Health } from "../../../src/gen/grpc/health/v1/health_pb.ts";
 import { ServerReflection } from "../../../src/gen/grpc/reflection/v1/reflection_pb.ts";
+import { Auth as KeelsonAuth } from "../../../src/gen/keelson/v1/auth_pb.ts";
 import { Lease as BrowserLease } from "../../../src/gen/keelson/v1/lease_pb.ts";
 import { Watch as BrowserWatch } from "../../../src/gen/keelson/v1/watch_pb.ts";
 import { Election } from "../../../src/gen/v3electionpb/election_pb.ts";
@@ -24,7 +25,7 @@ import type { Server } from "../server.ts";
 
 const SERVICES = [
   ...[KV, Lease, Watch, Maintenance, Cluster, Auth, Lock, Election, Health, ServerReflection],
-  ...[BrowserLease, BrowserWatch],
+  ...[KeelsonAuth, BrowserLease, BrowserWatch],
 ];
 const REQUESTS_PER_METHOD = 24;
 const REQUESTS_PER_METHOD_LONG = 1000;

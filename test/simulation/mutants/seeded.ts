@@ -160,7 +160,7 @@ type DeploymentBug = [name: string, features: readonly Feature[], ...Replacement
 
 const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
   ["found-with-those-that-respond", ["network"], "founding", "if (all.length < own.size)", "if (false)"],
-  ["revive-token-from-late-login", ["processes"], "tokens/table", "this.ageOf(stamp.wallMs)", "0"],
+  ["revive-token-from-late-login", ["processes"], "tokens/table", "this.ageOf(wallMs!)", "0"],
   [
     "revive-token-from-database",
     ["processes"],
@@ -168,9 +168,12 @@ const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
     "clear();\n    this.#allRevokedRevision = this.#revision;",
     "clear();",
   ],
-  ["keep-uses-of-tokens-local", ["processes"], "tokens/exchange", "table.merge(page.rows, page.ttlMs, askedMs);", ""],
+  ["keep-uses-of-tokens-local", ["processes"], "tokens/exchange", "table.merge(page, askedMs);", ""],
   ["start-without-saved-tokens", ["processes"], "tokens/file", "if (bytes === undefined) return;", "return;"],
-  ["expire-token-of-open-stream", ["processes"], "tokens/tokens", "() => this.#renewOpenStreams()", "() => {}"],
+  ["expire-token-of-open-stream", ["processes"], "tokens/tokens", "() => this.#renewOpenCalls()", "() => {}"],
+  ["revive-token-after-skipped-logout", ["processes"], "auth/store", "return this.#skippedLogoutIndex;", "return 0;"],
+  ["log-out-before-peers-know", ["processes"], "tokens/logouts", "this.#exchange.haveAllApplied(index)", "true"],
+  ["keep-stream-after-logout", ["processes"], "tokens/table", "this.onLogout(row.token)", "void 0"],
   ["found-over-a-backup", BACKUP, "founding", "if (restorer !== undefined)", "if (false)"],
   ["found-before-reading-the-backup", BACKUP, "founding", "if (unknown.length > 0)", "if (false)"],
   ["found-beyond-the-ordinals", MEMBERSHIP, "founding", "return beyond &&", "return undefined &&"],

@@ -172,8 +172,9 @@ describe("once enabled", () => {
     const [follower, leader] = [enabled(), enabled()];
     const { revision } = follower;
     leader.changePassword("ann", { plain: "", hashed: btoa("another") });
-    follower.restore(leader.records());
-    expect([ROOT, "ann"].map((name) => follower.hasKeptPassword(name, revision))).toEqual([true, false]);
+    leader.restore(leader.records());
+    leader.succeed(follower);
+    expect([ROOT, "ann"].map((name) => leader.hasKeptPassword(name, revision))).toEqual([true, false]);
     expect(follower.hasKeptPassword("ann", follower.revision)).toBe(true);
   });
 

@@ -63,6 +63,10 @@ export const Watch = /* @__PURE__ */ removable(() => ({
   watch: once("/etcdserverpb.Watch/Watch", tables.WatchRequest, tables.WatchResponse),
 } as const));
 
+export const KeelsonAuth = /* @__PURE__ */ removable(() => ({
+  logout: repeatable("/keelson.v1.Auth/Logout", tables.LogoutRequest, tables.LogoutResponse),
+} as const));
+
 export const Inspect = /* @__PURE__ */ removable(() => ({
   whoAmI: repeatable("/keelson.v1.Inspect/WhoAmI", tables.WhoAmIRequest, tables.WhoAmIResponse),
   overview: repeatable("/keelson.v1.Inspect/Overview", tables.OverviewRequest, tables.OverviewResponse),

@@ -545,6 +545,14 @@ export const Event = /* @__PURE__ */ schema("Event", () => ({
 }));
 export type Event = Of<typeof Event>;
 
+export const LogoutRequest = /* @__PURE__ */ schema("LogoutRequest", () => ({}));
+export type LogoutRequest = Of<typeof LogoutRequest>;
+
+export const LogoutResponse = /* @__PURE__ */ schema("LogoutResponse", () => ({
+  header: message(1, () => ResponseHeader),
+}));
+export type LogoutResponse = Of<typeof LogoutResponse>;
+
 export const WhoAmIRequest = /* @__PURE__ */ schema("WhoAmIRequest", () => ({}));
 export type WhoAmIRequest = Of<typeof WhoAmIRequest>;
 

@@ -3,16 +3,19 @@
  * before, the logins that have failed. A front thread asks the core thread for these (`relayed`). If each front had its own,
  * a client would get around them with a new connection.
  */
-import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { create, type DescMethod, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { Hono } from "hono";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { find } from "../../../base/conditions/condition.ts";
 import { Auth, AuthenticateRequestSchema, AuthenticateResponseSchema } from "../../../gen/etcdserverpb/auth_pb.ts";
+import { Auth as KeelsonAuth } from "../../../gen/keelson/v1/auth_pb.ts";
 import { clientAddress, LoginAttempts } from "../../../transport/admission/mod.ts";
 import {
   type Call,
   callUnary,
   Code,
   factsOf,
+  metadataFromPairs,
   type Method,
   ownError,
   pathOf,
@@ -30,6 +33,13 @@ import {
 } from "../operations/mod.ts";
 import { SeenRequests } from "./seen_requests.ts";
 
+/** The errors of a logout whose token had already ended. */
+const ENDED_TOKEN_REASONS: readonly string[] = [
+  "INVALID_AUTH_TOKEN",
+  "REVISION_OF_AUTH_STORE_IS_OLD",
+  "AUTHENTICATION_IS_NOT_ENABLED",
+];
+
 export type CentralClient = Pick<Call, "peer" | "budget">;
 
 export interface Credentials {
@@ -44,6 +54,8 @@ export interface Central {
   claimRequest(key: string, client: CentralClient): Promise<boolean>;
   /** Resolves with etcd's token for a user of the console. Rejects with an RpcError. */
   logIn(credentials: Credentials, client: CentralClient): Promise<string>;
+  /** Ends that token. Rejects with an RpcError if it stays valid. */
+  logOut(token: string, client: CentralClient): Promise<void>;
 }
 
 export interface CentralOptions extends OperationsOptions {
@@ -58,14 +70,12 @@ export class OwnCentral implements Central {
   readonly #options: CentralOptions;
   readonly #seen = new SeenRequests();
   readonly #attempts: LoginAttempts;
-  readonly #authenticate: UnaryMethod;
 
   constructor(options: CentralOptions) {
     this.pages = operationsRoutes(options).all("/version", ({ req }) => versionResponse(req.method, options.status));
     if (options.debug !== undefined) this.pages.route("/", debugRoutes(options.debug));
     this.#options = options;
     this.#attempts = new LoginAttempts(options.clock);
-    this.#authenticate = options.methods.find(({ path }) => path === pathOf(Auth.method.authenticate)) as UnaryMethod;
   }
 
   claimRequest(key: string): Promise<boolean> {
@@ -89,7 +99,7 @@ export class OwnCentral implements Central {
     const request = toBinary(AuthenticateRequestSchema, create(AuthenticateRequestSchema, { name, password }));
     let response: Uint8Array;
     try {
-      response = await callUnary(this.#authenticate, request, { peer, budget });
+      response = await callUnary(this.#method(Auth.method.authenticate), request, { peer, budget });
     } catch (reason) {
       const error = statusOfFault(reason);
       // etcd's status for a wrong password is that of any bad request.
@@ -99,5 +109,18 @@ export class OwnCentral implements Central {
     }
     this.#attempts.succeeded(keys);
     return fromBinary(AuthenticateResponseSchema, response).token;
+  }
+
+  async logOut(token: string, { peer, budget }: CentralClient): Promise<void> {
+    const metadata = metadataFromPairs([["token", token]]);
+    try {
+      await callUnary(this.#method(KeelsonAuth.method.logout), EMPTY_BYTES, { metadata, peer, budget });
+    } catch (reason) {
+      if (!ENDED_TOKEN_REASONS.includes(factsOf(statusOfFault(reason)).reason)) throw reason;
+    }
+  }
+
+  #method(rpc: DescMethod): UnaryMethod {
+    return this.#options.methods.find(({ path }) => path === pathOf(rpc)) as UnaryMethod;
   }
 }

@@ -18,7 +18,7 @@ export interface SessionOptions {
   readonly cookie: string;
 }
 
-/** Turns a name and a password into a cookie with etcd's token, and takes the cookie away again. */
+/** Turns a name and a password into a cookie with etcd's token, and ends that token again. */
 export class Sessions {
   readonly #cookie: string;
   readonly #central: Central;
@@ -44,20 +44,33 @@ export class Sessions {
         ownError("INVALID_REQUEST", { detail: `the content type has to be ${JSON_TYPE}` }),
       );
     }
-    if (request.method === "DELETE") return this.#withCookie("", request, "; Max-Age=0");
+    if (request.method === "DELETE") return await this.#end(request);
     if (request.method !== "POST") return new Response(null, { status: 405, headers: { allow: "POST, DELETE" } });
     try {
-      return this.#withCookie(await this.#central.logIn(await credentialsOf(request), request), request);
+      const token = await this.#central.logIn(await credentialsOf(request), request);
+      return this.#withCookie(noContent(), token, request);
     } catch (reason) {
       return connectErrorResponse(request, reason);
     }
   }
 
-  #withCookie(token: string, { isSecure }: HttpRequest, rest = ""): Response {
+  /** The browser loses the cookie even if the token cannot be ended, because its user may be leaving a shared computer. */
+  async #end(request: HttpRequest): Promise<Response> {
+    const token = this.tokenOf(request), ended = token === undefined ? undefined : this.#central.logOut(token, request);
+    const response = await ended?.catch((reason) => connectErrorResponse(request, reason)) ?? noContent();
+    return this.#withCookie(response, "", request, "; Max-Age=0");
+  }
+
+  #withCookie(response: Response, token: string, { isSecure }: HttpRequest, rest = ""): Response {
     const secure = isSecure ? "; Secure" : "";
     const cookie = `${this.#cookie}=${token}; HttpOnly; SameSite=Strict; Path=/console/${secure}${rest}`;
-    return new Response(null, { status: 204, headers: { "set-cookie": cookie } });
+    response.headers.set("set-cookie", cookie);
+    return response;
   }
+}
+
+function noContent(): Response {
+  return new Response(null, { status: 204 });
 }
 
 /** Throws an RpcError for what is none. */

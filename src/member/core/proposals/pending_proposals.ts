@@ -37,7 +37,14 @@ import {
   type Settle,
   type Source,
   type Stage,
+  tokenRefusalOf,
 } from "./proposal.ts";
+
+/**
+ * A member proposes a write for a simple token only if a linearizable read has succeeded that began at most this long before the
+ * write arrived. Otherwise it might have missed a logout that has already returned. All members must agree on this time (frozen).
+ */
+export const TRUSTED_TOKENS_MS = 2000;
 
 /** The entries of the log that are not applied yet. */
 interface Backlog {
@@ -91,6 +98,8 @@ export class PendingProposals {
   /** Since when the queue has waited for earlier attempts, none of which was applied; Infinity if it does not wait. */
   #blockedSinceMs = Infinity;
   #isReading = false;
+  /** When the last successful read began. */
+  #readMs = -Infinity;
   #isStopped = false;
 
   constructor(parts: PendingProposalsParts) {
@@ -148,6 +157,7 @@ export class PendingProposals {
       areAllHeld ||= this.#attempts.windowSize >= outlet.windowSize;
       const isHeld: boolean = areAllHeld || (isAdministration && isAdministrationHeld) ||
         this.#pause.holds(proposal, nowMs) || this.#awaitsCurrentUsers(proposal, term) ||
+        this.#awaitsLogouts(proposal, term) ||
         !this.#propose(proposal, outlet);
       if (!isHeld) continue;
       this.#enqueue(proposal);
@@ -263,6 +273,13 @@ export class PendingProposals {
     return true;
   }
 
+  /** See TRUSTED_TOKENS_MS. The next read begins halfway through that time, so that steady writes never wait for one. */
+  #awaitsLogouts({ source, sinceMs }: Proposal, term: number): boolean {
+    if (source.caller?.proof !== "simple token" || sinceMs - this.#readMs <= TRUSTED_TOKENS_MS / 2) return false;
+    if (!this.#isReading && this.#appliedTerm === term) this.#read(() => {});
+    return sinceMs - this.#readMs > TRUSTED_TOKENS_MS;
+  }
+
   /**
    * A leader can drop a proposal without a report. If it confirms a read an election timeout later, and the attempts have still not
    * been applied, the queue stops waiting for them.
@@ -279,10 +296,12 @@ export class PendingProposals {
 
   /** Makes one linearizable read at a time. After a failure, the next turn tries again. */
   #read(onSuccess: () => void): void {
+    const beganMs = this.#parts.nowMs();
     this.#isReading = true;
     this.#parts.linearizableRead((error) => {
       this.#isReading = false;
       if (error !== undefined) return;
+      this.#readMs = beganMs;
       onSuccess();
       this.#parts.wake();
     });
@@ -295,7 +314,7 @@ export class PendingProposals {
       this.#end(proposal, undefined, "not_taken");
       return true;
     }
-    const refusal = isOutdated(proposal, keyspace.auth.revision) ? this.#renew(proposal) : undefined;
+    const refusal = isOutdated(proposal, keyspace.auth.revision) ? this.#renew(proposal) : tokenRefusalOf(proposal);
     if (refusal !== undefined) {
       this.#end(proposal, failed(refusal), undefined);
       return true;

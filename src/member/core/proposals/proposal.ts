@@ -1,6 +1,6 @@
 /** What a member keeps of a write until its outcome is known. */
 import { changesAccess, type Outcome } from "../../../state/apply/mod.ts";
-import { NO_USER, type Requester } from "../../../state/auth/mod.ts";
+import { type AuthError, NO_USER, type Requester } from "../../../state/auth/mod.ts";
 import type { Reservation } from "../../../transport/admission/mod.ts";
 import { RaftOperation } from "../../../transport/wire/mod.ts";
 import { type Caller, NO_DEADLINE, type Patience } from "../caller.ts";
@@ -95,4 +95,10 @@ export function administersUsers(proposal: Proposal): boolean {
 /** Whether users or roles have changed since its caller was identified. */
 export function isOutdated(proposal: Proposal, authRevision: number): boolean {
   return proposal.authRevision < authRevision && hasUser(proposal);
+}
+
+/** Why the caller's simple token is no longer valid. A logout does not raise the auth revision, so applying would not notice it. */
+export function tokenRefusalOf({ source: { caller } }: Proposal): AuthError | undefined {
+  const user = caller?.proof === "simple token" ? caller.identify() : undefined;
+  return typeof user === "string" ? user : undefined;
 }

@@ -71,8 +71,12 @@ test("a login becomes a cookie that no script can read, and that counts below /c
   expect(await (await call(WHO, {}, { token })).json()).not.toHaveProperty("user");
   const out = await fetch(`${server.url}/console/api/session`, {
     method: "DELETE",
-    headers: { ...JSON_HEADERS, origin: server.url },
+    headers: { ...JSON_HEADERS, ...shown, origin: server.url },
   });
+  expect([out.status, await (await call(WHO, {}, shown)).json()]).toEqual([
+    204,
+    expect.not.objectContaining({ user: "alice" }),
+  ]);
   expect(out.headers.get("set-cookie")).toContain(
     "keelson-test=; HttpOnly; SameSite=Strict; Path=/console/; Max-Age=0",
   );

@@ -1,7 +1,7 @@
 /** docs/access-control.md#token-lifetime: a token in use is valid at every member, and one that has ended at none. */
 
 import { utf8 } from "../../../../src/base/bytes.ts";
-import { Auth, KV, Maintenance } from "../../../../src/client/messages/mod.ts";
+import { Auth, KeelsonAuth, KV, Maintenance } from "../../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../../src/client/mod.ts";
 import type { Connection } from "./connection.ts";
 import { NOTICE_MS } from "./managed.ts";
@@ -24,6 +24,7 @@ class Logins {
   readonly #ended = new Map<string, string>();
   /** A member that stays available in this round. */
   #home: Member;
+  #absent: Member | undefined;
 
   constructor(rig: Rig) {
     this.#rig = rig;
@@ -32,7 +33,7 @@ class Logins {
 
   /** One member misses some events. It returns, and all may be killed. */
   async round(): Promise<void> {
-    const rig = this.#rig, { random, members } = rig, absent = random.pick(members);
+    const rig = this.#rig, { random, members } = rig, absent = this.#absent = random.pick(members);
     this.#home = random.pick(members.filter((one) => one !== absent));
     for (const name of ["ann", "bob"]) await this.#logIn(name);
     const bringBack = await this.#takeOut(absent);
@@ -40,6 +41,7 @@ class Logins {
     for (let i = 0; i < 2; i++) await this.#event();
     bringBack();
     await this.#awaitService(absent);
+    this.#absent = undefined;
     if (random.chance(0.5)) await this.#judge();
     if (random.chance(0.5)) {
       await this.#event();
@@ -72,6 +74,14 @@ class Logins {
     const end = (concerns: (user: string) => boolean) => {
       for (const [token, user] of this.#live) if (concerns(user)) this.#end(token, event);
     };
+    const checkpoint = async () => {
+      let revision = 0n;
+      for (let i = 0; i < 150; i++) {
+        revision = (await rig.served(event, root.call(KV.put, putOf("/key", 4000)), NOTICE_MS)).header!.revision;
+      }
+      await call(KV.compact, { revision, physical: true });
+      await call(Maintenance.defragment, {});
+    };
     const events: Record<string, () => Promise<unknown>> = {
       "a password change": async () => {
         await call(Auth.userChangePassword, { name, password: name });
@@ -90,12 +100,12 @@ class Logins {
       },
       "a new role and a checkpoint": async () => {
         await call(Auth.roleAdd, { name: `role-${rig.site.nowMs}` });
-        let revision = 0n;
-        for (let i = 0; i < 150; i++) {
-          revision = (await rig.served(event, root.call(KV.put, putOf("/key", 4000)), NOTICE_MS)).header!.revision;
-        }
-        await call(KV.compact, { revision, physical: true });
-        await call(Maintenance.defragment, {});
+        await checkpoint();
+      },
+      "a logout": () => this.#logOut(name),
+      "a logout and a checkpoint": async () => {
+        await this.#logOut(name);
+        await checkpoint();
       },
       "a TTL": () => this.#passTtl(),
     };
@@ -103,6 +113,24 @@ class Logins {
     rig.site.tell(() => `${event} (${name})`);
     await events[event]();
     root.close();
+  }
+
+  /** Ends one of the user's tokens. At that moment, each member that is not absent has ended its stream and refuses it. */
+  async #logOut(name: string): Promise<void> {
+    const rig = this.#rig, older = [...this.#live].find(([, user]) => user === name)?.[0];
+    const token = older ?? await this.#logIn(name), own = this.#connect(this.#home, token);
+    const present = rig.members.filter((member) => member !== this.#absent);
+    for (const member of present) await this.#awaitService(member);
+    const connections = present.map((member) => this.#connect(member, token));
+    const watches = await Promise.all(connections.map((connection) => connection.watch(KEY)));
+    await rig.served("a logout", own.call(KeelsonAuth.logout, {}), NOTICE_MS);
+    this.#end(token, "a logout");
+    await Promise.all(connections.map(async (connection, index) => {
+      const read = connection.call(KV.range, { key: KEY, serializable: true }), [watch] = watches[index];
+      await rig.refused("a read right after a logout", read, /invalid auth token/);
+      await rig.refused("a watch after a logout", Promise.resolve(watch.error ?? {}), /invalid auth token/);
+    }));
+    for (const connection of [own, ...connections]) connection.close();
   }
 
   /** Each token is left unused, or only holds a watch, or only reads. */

@@ -48,6 +48,7 @@ export const GRPC_HEALTH_V1_HEALTH_LIST = "/grpc.health.v1.Health/List";
 export const GRPC_HEALTH_V1_HEALTH_WATCH = "/grpc.health.v1.Health/Watch";
 export const GRPC_REFLECTION_V1_SERVER_REFLECTION_SERVER_REFLECTION_INFO = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
 export const GRPC_REFLECTION_V1ALPHA_SERVER_REFLECTION_SERVER_REFLECTION_INFO = "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo";
+export const KEELSON_V1_AUTH_LOGOUT = "/keelson.v1.Auth/Logout";
 export const KEELSON_V1_INSPECT_WHO_AM_I = "/keelson.v1.Inspect/WhoAmI";
 export const KEELSON_V1_INSPECT_OVERVIEW = "/keelson.v1.Inspect/Overview";
 export const KEELSON_V1_INSPECT_LIST_FOLDER = "/keelson.v1.Inspect/ListFolder";
@@ -77,22 +78,19 @@ export const V3ELECTIONPB_ELECTION_RESIGN = "/v3electionpb.Election/Resign";
 export const V3LOCKPB_LOCK_LOCK = "/v3lockpb.Lock/Lock";
 export const V3LOCKPB_LOCK_UNLOCK = "/v3lockpb.Lock/Unlock";
 
-/** Calls with one request and a stream of responses. */
-export const STREAMS: ReadonlySet<string> = /* @__PURE__ */ new Set([
-  "/etcdserverpb.KV/RangeStream",
-  "/etcdserverpb.Maintenance/Snapshot",
-  "/keelson.v1.Inspect/Overview",
-  "/keelson.v1.Inspect/Search",
-  "/keelson.v1.Inspect/Space",
-  "/keelson.v1.Inspect/SlowCalls",
-  "/keelson.v1.Watch/Watch",
-  "/keelson.v1.Watch/Observe",
-]);
-
-/** Those that stay open until the caller ends them. */
+/** Streams of responses that stay open until the caller ends them. */
 export const ENDLESS_STREAMS: ReadonlySet<string> = /* @__PURE__ */ new Set([
   "/keelson.v1.Inspect/Overview",
   "/keelson.v1.Inspect/SlowCalls",
   "/keelson.v1.Watch/Watch",
   "/keelson.v1.Watch/Observe",
+]);
+
+/** All calls with one request and a stream of responses. */
+export const STREAMS: ReadonlySet<string> = /* @__PURE__ */ new Set([
+  "/etcdserverpb.KV/RangeStream",
+  "/etcdserverpb.Maintenance/Snapshot",
+  "/keelson.v1.Inspect/Search",
+  "/keelson.v1.Inspect/Space",
+  ...ENDLESS_STREAMS,
 ]);

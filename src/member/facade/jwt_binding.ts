@@ -1,0 +1,36 @@
+/**
+ * etcd's JWT is valid at one auth revision. After a restore the cluster passes that revision a second time, with other users and
+ * passwords. So our tokens also name the incarnation of the cluster and the password for which they were issued.
+ */
+import { base64, EMPTY_BYTES } from "../../base/bytes.ts";
+import { type Incarnation, isIncarnation, isSameIncarnation } from "../../cluster/membership/mod.ts";
+import type { Crypto } from "../../io/crypto.ts";
+import type { TokenClaims } from "../../io/tokens.ts";
+import type { Core } from "../core/mod.ts";
+
+/** Bytes of the digest of a password's hash. That hash is salted, so the digest does not help to guess the password. */
+const DIGEST_SIZE = 9;
+
+export interface JwtBindingParts extends Pick<Core, "replica"> {
+  readonly crypto: Crypto;
+  readonly history: () => Incarnation;
+}
+
+/** The value of the claim (frozen). */
+export function bindingOf(parts: JwtBindingParts, username: string): object {
+  const { clusterId, marks } = parts.history();
+  return { clusterId, marks, password: passwordDigestOf(parts, username) };
+}
+
+/** Whether the token is for this cluster and the user's current password. True for those of etcd and earlier releases. */
+export function isBoundHere(parts: JwtBindingParts, { username, binding }: TokenClaims): boolean {
+  if (binding === undefined) return true;
+  const { password, ...cluster } = binding as Readonly<Record<string, unknown>>, issuer = { ...cluster, ancestors: [] };
+  return isIncarnation(issuer) && isSameIncarnation(issuer, parts.history()) &&
+    password === passwordDigestOf(parts, username);
+}
+
+function passwordDigestOf({ crypto, replica }: JwtBindingParts, username: string): string {
+  const hash = replica.keyspace.auth.user(username)?.password ?? EMPTY_BYTES;
+  return base64(crypto.sha256(hash).subarray(0, DIGEST_SIZE));
+}

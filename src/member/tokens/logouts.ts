@@ -1,0 +1,75 @@
+/**
+ * Ends simple tokens. A logout is an entry of the log, and returns only when every member either has applied it, or must make a
+ * linearizable read before it proposes another write for a simple token (see TRUSTED_TOKENS_MS).
+ */
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { within } from "../../io/clock.ts";
+import { type Outcome, withLoginFields } from "../../state/apply/mod.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
+import { type Core, type MemberError, TRUSTED_TOKENS_MS } from "../core/mod.ts";
+import type { TokenExchange } from "./exchange.ts";
+import { isHashedKey } from "./names.ts";
+
+/** The margin allows for clocks that run at different rates. */
+const CONFIRMATION_MS_MAX = 1.25 * TRUSTED_TOKENS_MS;
+const CONFIRMATION_INTERVAL_MS = 50;
+
+export interface LogoutsParts
+  extends Pick<Core, "clock" | "tasks" | "keyspace" | "membership" | "memberId" | "propose"> {
+  /** Whether the peer applied logouts when it was last connected. Undefined if it has not been connected since this start. */
+  readonly knowsLogouts: (id: bigint) => boolean | undefined;
+}
+
+/** The member that would still accept the token. */
+export interface LogoutObstacle {
+  readonly olderMemberId: bigint;
+}
+
+export class Logouts {
+  readonly #parts: LogoutsParts;
+  readonly #exchange: TokenExchange;
+
+  constructor(parts: LogoutsParts, exchange: TokenExchange) {
+    this.#parts = parts;
+    this.#exchange = exchange;
+  }
+
+  /** A peer is known to run etcd or a release that knows neither logouts nor hashed logins. */
+  get hasOlderPeer(): boolean {
+    return this.#findPeer((knowsLogouts) => knowsLogouts === false) !== undefined;
+  }
+
+  async end(key: string): Promise<Outcome | MemberError | LogoutObstacle> {
+    const { propose, keyspace } = this.#parts, obstacle = this.#obstacleTo(key);
+    if (obstacle !== undefined) return obstacle;
+    const body = withLoginFields(EMPTY_BYTES, { endedToken: key });
+    const result = await new Promise<Outcome | MemberError>((resolve) =>
+      propose(RaftOperation.AUTHENTICATE, body, (outcome, error) => resolve(outcome ?? error!))
+    );
+    // A second logout does no harm.
+    if (result === "leader_changed") return await this.end(key);
+    if (typeof result === "string" || result.error !== undefined) return result;
+    return await this.#awaitPeers(keyspace.auth.logoutIndex) ?? this.#obstacleTo(key) ?? result;
+  }
+
+  /** A peer of unknown release is no obstacle for a hashed login, because an older program never accepts its token. */
+  #obstacleTo(key: string): LogoutObstacle | undefined {
+    const id = this.#findPeer((knowsLogouts) => !(knowsLogouts ?? isHashedKey(key)));
+    return id === undefined ? undefined : { olderMemberId: id };
+  }
+
+  #findPeer(matches: (knowsLogouts: boolean | undefined) => boolean): bigint | undefined {
+    const { membership, memberId, knowsLogouts } = this.#parts;
+    return membership.list().find(({ id }) => id !== memberId && matches(knowsLogouts(id)))?.id;
+  }
+
+  async #awaitPeers(index: number): Promise<MemberError | undefined> {
+    const { clock, tasks } = this.#parts, endMs = clock.monotonicMs() + CONFIRMATION_MS_MAX;
+    while (!tasks.isStopped) {
+      await within(clock, CONFIRMATION_INTERVAL_MS, this.#exchange.fetchChanges());
+      if (this.#exchange.haveAllApplied(index) || clock.monotonicMs() >= endMs) return undefined;
+      await new Promise<void>((resolve) => clock.after(CONFIRMATION_INTERVAL_MS, resolve));
+    }
+    return "stopped";
+  }
+}

@@ -1,0 +1,35 @@
+/**
+ * A simple token is `SECRET.INDEX`: 16 random letters, and the index of the entry before its login. Its row in the token table has
+ * one of two keys (frozen), since the proposer of a login does not know the index:
+ *
+ *     digest(SECRET).INDEX      if the entry has only the digest of the secret
+ *     digest(SECRET.INDEX)      if it has the secret, for etcd and earlier releases
+ *
+ * Only the first form has a dot, so no stored text leads to a row when it is presented as a token.
+ */
+import { base64, utf8 } from "../../base/bytes.ts";
+import type { Crypto } from "../../io/crypto.ts";
+
+/** Bytes of a SHA-256 that are kept (frozen). A secret has 91 random bits. */
+const DIGEST_SIZE = 15;
+const SIMPLE_TOKEN = /^[^.]{0,64}\.(\d{1,20})$/;
+
+export function digestOf(crypto: Crypto, text: string): string {
+  return base64(crypto.sha256(utf8(text)).subarray(0, DIGEST_SIZE));
+}
+
+/** The first form of a well-formed token's key. */
+export function hashedKeyOf(crypto: Crypto, token: string): string {
+  const dot = token.indexOf(".");
+  return digestOf(crypto, token.slice(0, dot)) + token.slice(dot);
+}
+
+export function isHashedKey(key: string): boolean {
+  return key.includes(".");
+}
+
+/** The index of the token's login. Undefined if the token is malformed. */
+export function loginIndexOf(token: string): number | undefined {
+  const match = SIMPLE_TOKEN.exec(token);
+  return match === null ? undefined : Number(match[1]) + 1;
+}
