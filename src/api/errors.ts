@@ -212,6 +212,12 @@ const FROM_LOGIN: Record<LoginError, RpcError> = {
   verify_only: new RpcError(Code.UNKNOWN, "auth: token signing attempted with verify-only key"),
 };
 
+/** The errors of streams whose token was logged out. If that is only possible, the client must try again to find out. */
+export const AFTER_LOGOUT = {
+  applied: FROM_APPLY.invalid_auth_token,
+  possible: ownError("WATCH_CREDENTIALS_EXPIRED"),
+} as const;
+
 export function fromLogin(error: LoginError): RpcError {
   return FROM_LOGIN[error];
 }

@@ -251,9 +251,9 @@ export class Caller {
     throw error instanceof EtcdError ? writeFailure(error, signal, undefined) : error;
   }
 
-  /** A caller for the last requests of one that is closed. Each endpoint has one attempt. */
-  reopen(): Caller {
-    const last = new Caller(this.#endpoints.transports, { ...this.#options, connectTimeoutMs: 0 });
+  /** A caller for the last requests of one that is closed. By default, each endpoint has one attempt. */
+  reopen(changes: ClientOptions = { connectTimeoutMs: 0 }): Caller {
+    const last = new Caller(this.#endpoints.transports, { ...this.#options, ...changes });
     last.#login.adopt(this.#login);
     return last;
   }

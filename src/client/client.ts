@@ -14,7 +14,7 @@ import {
   type HoldOptions,
   tryHold,
 } from "./locks/mod.ts";
-import { AUTH_DISABLED, isTokenError } from "./login.ts";
+import { AUTH_DISABLED } from "./login.ts";
 import { type Init, KeelsonAuth, KV, type Method } from "./messages/mod.ts";
 import { Observed } from "./observed.ts";
 import { BOOLEAN, CALL, CONDITIONAL, COUNT, ON_KEY, ON_KEYS, PARTIAL, SECONDS, UNSUPPORTED_READ } from "./options.ts";
@@ -247,15 +247,15 @@ export class Client implements Disposable, AsyncDisposable {
   }
 
   /**
-   * Closes the client, and then ends its simple token on all members, also for other clients that use it. Rejects if the token
-   * stays valid, as a JWT does, or may have; it can then be called again.
+   * Closes the client, and then ends its simple token on all members, also for other clients that use it. Rejects unless it has
+   * ended the token, and can then be called again. A JWT cannot be ended.
    */
   async logout(options?: CallOptions): Promise<void> {
     CALL.check(options);
     await this.close();
-    const last = this.#caller.reopen();
+    const last = this.#caller.reopen({});
     await last.call(KeelsonAuth.logout, {}, options).catch((error) => {
-      if (!isTokenError(error) && error.reason !== AUTH_DISABLED) throw error;
+      if (error.reason !== AUTH_DISABLED) throw error;
     }).finally(() => last.close());
   }
 

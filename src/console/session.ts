@@ -33,6 +33,7 @@ export async function begin(): Promise<void> {
 
 /** Rejects with an EtcdError. */
 export async function logIn(name: string, password: string): Promise<void> {
+  await leaving;
   const response = await fetch(`${API}/session`, {
     method: "POST",
     headers: { "content-type": "application/json" },
@@ -51,10 +52,21 @@ async function messageOf(response: Response): Promise<string> {
 /** Why the last logout has left its token valid; empty if it has not. */
 export const logoutProblem = signal("");
 
+/** Its response removes the cookie, so a new login must wait for it. */
+let leaving: Promise<unknown> = Promise.resolve();
+
+/** Shows the form at once, because a cluster without a quorum takes seconds to respond. */
 export async function logOut(): Promise<void> {
-  const response = await fetch(`${API}/session`, { method: "DELETE", headers: { "content-type": "application/json" } });
-  const problem = response.ok ? "" : await messageOf(response);
-  logoutProblem.value = problem && `This browser is signed out, but its token may still be valid (${problem}).`;
+  who.value = { ...who.value!, user: "" };
+  const sent = fetch(`${API}/session`, {
+    method: "DELETE",
+    headers: { "content-type": "application/json" },
+    keepalive: true,
+  });
+  leaving = sent.catch(() => {});
+  const problem = await sent.then((response) => response.ok ? "" : messageOf(response), String);
+  logoutProblem.value = problem && `Your login may still be valid elsewhere (${problem}).`;
+
   // Under `keelson console` not even this can be asked without a session.
   await learnWho().catch(() => location.reload());
 }

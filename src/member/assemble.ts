@@ -64,6 +64,7 @@ export function assemble(
     isLeader: () => leadership.isLeading,
     propose: (operation, body, settle) => requests.propose(operation, body, settle),
     linearizableRead: (read, call) => requests.linearizableRead(read, call),
+    currentMs: () => tokens.currentMs,
     identifyAgain: (...proposal) => facade.identifyAgain(...proposal),
   });
   const { replica } = core;

@@ -58,7 +58,7 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
     await expect(failing.watch("app/").next()).rejects.toThrow("the token function failed: no provider");
   });
 
-  test(`${name}, logout releases the client's leases and ends its token, and may be repeated`, async () => {
+  test(`${name}, logout releases the client's leases and ends its token, and reports no second success`, async () => {
     const { token } = await root.call(Auth.authenticate, { name: "alice", password: "wonder" });
     const alice = open(server.url, { token });
     using copy = open(server.url, { token });
@@ -67,7 +67,7 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
     await watch.begun;
     const ended = watch.next().catch((error) => error.status);
     await alice.logout();
-    await alice.logout();
+    await expect(alice.logout()).rejects.toMatchObject({ status: "UNAUTHENTICATED" });
     expect([await ended, await root.get("app/online")]).toEqual(["UNAUTHENTICATED", undefined]);
   });
 

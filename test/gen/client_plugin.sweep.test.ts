@@ -37,7 +37,7 @@ test("the client's tables are what `npm run generate` writes", async () => {
 test("a new RPC reaches the client through its definition alone", async () => {
   expect(await generateWith(rpc("Tail", client("repeatable: true, endless: true") + gateway(""), "stream"))).toBe("");
   expect(generated("methods.ts")).toContain('tail: repeatable("/keelson.v1.Inspect/Tail", tables.WhoAmIRequest,');
-  expect(generated("paths/mod.ts")).toMatch(/ STREAMS.*Inspect\/Tail".*ENDLESS_STREAMS.*Inspect\/Tail"/s);
+  expect(generated("paths/mod.ts")).toMatch(/ENDLESS_STREAMS.*Inspect\/Tail".* STREAMS.*\.\.\.ENDLESS_STREAMS/s);
 });
 
 test("every RPC with missing or wrong options is named", async () => {

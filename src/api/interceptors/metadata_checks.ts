@@ -8,7 +8,7 @@ import {
   type UnaryCall,
 } from "../../transport/rpc/call/mod.ts";
 import { ANONYMOUS, type Caller, type Member, tokenOf } from "../../member/mod.ts";
-import { ApiError, fromApply, fromLogin } from "../errors.ts";
+import { AFTER_LOGOUT, ApiError, fromLogin } from "../errors.ts";
 import type { ApiMetrics, VersionCounts } from "../api_metrics.ts";
 import { OpenCalls, OpenStreams } from "./open_streams.ts";
 import { PendingCaller } from "./pending_caller.ts";
@@ -93,8 +93,8 @@ class Streams {
   readonly all = new OpenStreams();
 
   constructor(member: Member) {
-    member.facade.logins.onLogout((isEnded) =>
-      this.all.endAll(fromApply("invalid_auth_token"), (call) => isEnded(tokenOf(call)))
+    member.facade.logins.onLogout((isEnded, certainty) =>
+      this.all.endAll(AFTER_LOGOUT[certainty], (call) => isEnded(tokenOf(call)))
     );
     member.onLeaderLost(() => this.leaderless.endAll(ApiError.NO_LEADER));
     member.onOutOfService(() => this.all.endAll(member.isInQuarantine ? ApiError.IN_QUARANTINE : ApiError.BEHIND));

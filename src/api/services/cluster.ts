@@ -2,7 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { type ClusterMember, idText, parseUrls } from "../../cluster/membership/mod.ts";
 import { Cluster, type MemberSchema } from "../../gen/etcdserverpb/cluster_pb.ts";
 import { type Member, type ReconfigurationSettle, shownToken } from "../../member/mod.ts";
-import { ApiError, completion, fromApply, fromMember, fromReconfiguration } from "../errors.ts";
+import { ApiError, completion, fromMember, fromRead, fromReconfiguration } from "../errors.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
 import type { CallContext } from "../implementation.ts";
@@ -75,15 +75,12 @@ export const clusterService = implement(Cluster, setUp, {
 
 /** Makes a membership change, and returns the members right after it. Rejects with an RpcError. */
 async function membersAfter(
-  { member, call, caller }: CallContext & { readonly member: Member },
+  context: CallContext & { readonly member: Member },
   change: (member: Member, settle: ReconfigurationSettle) => void,
 ): Promise<MessageInitShape<typeof MemberSchema>[]> {
-  // Its entry names no user, so a member that lags would not notice a logout. Without a leader, etcd's error comes at once.
-  if (caller.proof === "simple token" && member.raftStatus.leader !== 0n) {
-    await completion(fromMember, (settle) => member.linearizableRead(settle, call));
-    const denied = member.facade.access.checkAdmin(caller);
-    if (denied !== undefined) throw fromApply(denied);
-  }
+  const { member } = context;
+  const denied = await member.facade.access.confirmAdmin(context.caller, context.call);
+  if (denied !== undefined) throw fromRead(denied);
   return await new Promise((resolve, reject) =>
     change(
       member,

@@ -15,7 +15,7 @@ import {
 import { isNameless, type Member, shortVersion } from "../../member/mod.ts";
 import { statusOfFault } from "../../transport/rpc/call/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import { ApiError, completion, fromApply, fromDowngrade, fromMember, fromTransfer } from "../errors.ts";
+import { ApiError, completion, fromApply, fromDowngrade, fromMember, fromRead, fromTransfer } from "../errors.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
 import { encoded } from "../implementation.ts";
@@ -126,7 +126,10 @@ export const maintenanceService = implement(Maintenance, setUp, {
     access: "admin",
     effect: ({ action }) => action === DowngradeAction.VALIDATE ? "read" : "write",
     audit: ({ action, version }) => ({ about: { action: DowngradeAction[action], version } }),
-    async handle({ action, version }, { member: { versions } }) {
+    async handle({ action, version }, context) {
+      const { facade, versions } = context.member;
+      const denied = await facade.access.confirmAdmin(context.caller, context.call);
+      if (denied !== undefined) throw fromRead(denied);
       await completion(fromDowngrade, (settle) => {
         if (action === DowngradeAction.VALIDATE) versions.validateDowngrade(version, settle);
         else if (action === DowngradeAction.ENABLE) versions.enableDowngrade(version, settle);

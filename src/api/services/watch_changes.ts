@@ -7,7 +7,7 @@ import { WatchChangeRequestSchema } from "../../gen/keelson/v1/watch_pb.ts";
 import { type Caller, type Member, ReplaceableCaller, shownToken, type WatchChangeOutcome } from "../../member/mod.ts";
 import { type Call, metadataFromPairs, ownError, type RpcError, tryLater } from "../../transport/rpc/call/mod.ts";
 import { watchCreatesIn } from "../../transport/wire/mod.ts";
-import { fromApply } from "../errors.ts";
+import { AFTER_LOGOUT, fromApply } from "../errors.ts";
 import type { CallContext } from "../implementation.ts";
 import { decode, decoderOf } from "../request.ts";
 
@@ -42,9 +42,9 @@ export class WatchChanges {
     this.memberId = member?.id ?? 0n;
     this.#member = member;
     member?.watchRelay.onChange((change, credentials) => this.#apply(change, credentials));
-    member?.facade.logins.onLogout((isEnded) => {
+    member?.facade.logins.onLogout((isEnded, certainty) => {
       for (const { stream, tokens } of this.#streams.values()) {
-        if (tokens.values().some(isEnded)) stream.abort(fromApply("invalid_auth_token"));
+        if (tokens.values().some(isEnded)) stream.abort(AFTER_LOGOUT[certainty]);
       }
     });
   }

@@ -5,7 +5,7 @@ import { Problem } from "../parts/screen.tsx";
 import { explain, logIn, logoutProblem, who } from "../session.ts";
 
 export function SignIn() {
-  const [problem, setProblem] = useState(logoutProblem.value);
+  const [problem, setProblem] = useState("");
   const [isRunning, setRunning] = useState(false);
   const submit = async (event: SubmitEvent) => {
     event.preventDefault();
@@ -32,7 +32,7 @@ export function SignIn() {
           <span>Password</span>
           <input name="password" type="password" autocomplete="current-password" required />
         </label>
-        <Problem text={problem} />
+        <Problem text={problem || logoutProblem.value} />
         <button type="submit" class="primary" disabled={isRunning}>Sign in</button>
       </form>
     </main>

@@ -33,7 +33,7 @@ export interface OpenedState {
 }
 
 /** Calls into the loop and the facade, which are assembled last. No constructor may call them. */
-export interface LoopUpcalls extends Pick<PendingProposalsParts, "identifyAgain"> {
+export interface LoopUpcalls extends Pick<PendingProposalsParts, "identifyAgain" | "currentMs"> {
   /** Requests a turn of the loop. */
   readonly wake: () => void;
   /** Runs a job in the background, one step at a time. */

@@ -26,8 +26,14 @@ export function bindingOf(parts: JwtBindingParts, username: string): object {
 export function isBoundHere(parts: JwtBindingParts, { username, binding }: TokenClaims): boolean {
   if (binding === undefined) return true;
   const { password, ...cluster } = binding as Readonly<Record<string, unknown>>, issuer = { ...cluster, ancestors: [] };
-  return isIncarnation(issuer) && isSameIncarnation(issuer, parts.history()) &&
+  const own = parts.history();
+  // A cluster that etcd has founded has no marks until it is restored.
+  return isIncarnation(issuer) && isSameIncarnation(issuer, own) && (hasMarks(issuer) || !hasMarks(own)) &&
     password === passwordDigestOf(parts, username);
+}
+
+function hasMarks({ marks }: Incarnation): boolean {
+  return Object.keys(marks).length > 0;
 }
 
 function passwordDigestOf({ crypto, replica }: JwtBindingParts, username: string): string {

@@ -111,9 +111,11 @@ export class Logins {
   }
 
   async #tryLogIn(username: string, password: string, client: PasswordClient): Promise<LoginResult> {
+    const { clock, log, replica, tokens } = this.#parts, beganMs = clock.monotonicMs();
     const unreadable = await this.#whenReadable();
     if (unreadable !== undefined) return unreadable;
-    const { log, replica } = this.#parts;
+    // The token's first write then needs no read of its own.
+    tokens.onCurrent(beganMs);
     for (;;) {
       // A password that was right a moment ago waits its turn too. Otherwise a client could tell a wrong guess by its wait,
       // and cancel it before it costs a hash.

@@ -92,6 +92,11 @@ export class StateAccess {
     return typeof requester === "string" ? requester : auth.checkAdmin(requester);
   }
 
+  /** The same for a change whose entry names no user. A simple token is checked as of every logout that has returned. */
+  async confirmAdmin(caller: Caller, call: Patience): Promise<AuthError | MemberError | undefined> {
+    return (caller.proof === "simple token" ? await this.#catchUp(call) : undefined) ?? this.checkAdmin(caller);
+  }
+
   #catchUp(call: Patience): Promise<MemberError | undefined> {
     return new Promise((resolve) => this.#requests.linearizableRead(resolve, call));
   }

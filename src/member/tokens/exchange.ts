@@ -38,7 +38,7 @@ export interface TokenExchangeParts extends Pick<Core, "tasks" | "memberId" | "m
   /** The peer is connected, and its log is not known to differ from this member's. */
   readonly replicatesWith: (id: bigint) => boolean;
   readonly ask: (to: bigint, request: Uint8Array) => Promise<Uint8Array | "other_program" | undefined>;
-  readonly onFetched: () => void;
+  readonly onFetched: (beganMs: number) => void;
 }
 
 export class TokenExchange {
@@ -131,7 +131,7 @@ export class TokenExchange {
       peer.heardMs = beganMs;
       peer.lastIndex = lastIndex;
     }
-    this.#parts.onFetched();
+    this.#parts.onFetched(beganMs);
   }
 
   /** Returns the end of the peer's log, or undefined if the fetch has failed. */

@@ -1,6 +1,6 @@
 /**
- * Ends simple tokens. A logout is an entry of the log, and returns only when every member either has applied it, or must make a
- * linearizable read before it proposes another write for a simple token (see TRUSTED_TOKENS_MS).
+ * Ends simple tokens. A logout is an entry of the log, and returns only when every member either has applied it, or must catch
+ * up before it proposes another write for a simple token (see TRUSTED_TOKENS_MS).
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { within } from "../../io/clock.ts";
@@ -54,7 +54,7 @@ export class Logouts {
 
   /** A peer of unknown release is no obstacle for a hashed login, because an older program never accepts its token. */
   #obstacleTo(key: string): LogoutObstacle | undefined {
-    const id = this.#findPeer((knowsLogouts) => !(knowsLogouts ?? isHashedKey(key)));
+    const id = this.#findPeer((knows) => knows === false || (knows === undefined && !isHashedKey(key)));
     return id === undefined ? undefined : { olderMemberId: id };
   }
 

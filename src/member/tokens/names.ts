@@ -28,6 +28,12 @@ export function isHashedKey(key: string): boolean {
   return key.includes(".");
 }
 
+export function hasKey(crypto: Crypto, token: string, key: string): boolean {
+  if (!isHashedKey(key)) return digestOf(crypto, token) === key;
+  // Comparing the indexes first spares nearly all other tokens a SHA-256.
+  return token.endsWith(key.slice(key.indexOf("."))) && hashedKeyOf(crypto, token) === key;
+}
+
 /** The index of the token's login. Undefined if the token is malformed. */
 export function loginIndexOf(token: string): number | undefined {
   const match = SIMPLE_TOKEN.exec(token);

@@ -5,7 +5,7 @@ import type { Crypto } from "../../io/crypto.ts";
 import type { AppliedLogin, TokenListener } from "../../state/apply/mod.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import type { MemberOptions } from "../core/mod.ts";
-import { digestOf, hashedKeyOf } from "./names.ts";
+import { digestOf, hashedKeyOf, isHashedKey } from "./names.ts";
 
 /** etcd's default. */
 const TOKEN_TTL_MS = 300_000;
@@ -65,8 +65,8 @@ export class TokenTable implements TokenListener {
   readonly publishIntervalMs: number;
   /** Called after a login was applied, with `hashedKeyOf` its token, and the time that the token has left. */
   onLogin: (hashedKey: string, remainingMs: number) => void = () => {};
-  /** Called after a logout was applied, if a client has presented its token to this process. */
-  onLogout: (token: string) => void = () => {};
+  /** Called after a logout was applied, with its token's key. A stream may have outlived the token's row. */
+  onLogout: (key: string) => void = () => {};
   readonly #clock: Clock;
   readonly #crypto: Crypto;
   readonly #keyspace: Keyspace;
@@ -98,12 +98,6 @@ export class TokenTable implements TokenListener {
     return this.#firstPosition + this.#publications.length;
   }
 
-  /** The users who have a valid token. */
-  get usernames(): Set<string> {
-    const nowMs = this.#clock.monotonicMs();
-    return new Set(this.#byKey.values().filter((row) => this.#isValid(row, nowMs)).map(({ username }) => username));
-  }
-
   addLogin({ token, username, secretDigest, wallMs, ttlMs, isReplay, isWaitedFor }: AppliedLogin): void {
     const nowMs = this.#clock.monotonicMs(), { revision, logoutIndex } = this.#keyspace.auth;
     const key = secretDigest === undefined ? digestOf(this.#crypto, token) : token;
@@ -129,9 +123,8 @@ export class TokenTable implements TokenListener {
       this.#forgottenLogoutIndex = index;
     }
     const row = this.#byKey.get(key);
-    if (row === undefined) return;
-    this.#remove(row);
-    if (row.token !== undefined) this.onLogout(row.token);
+    if (row !== undefined) this.#remove(row);
+    this.onLogout(key);
   }
 
   /** The time since a reading of a wall clock. One in the future shows that a clock is wrong, and counts as equally old. */
@@ -163,12 +156,15 @@ export class TokenTable implements TokenListener {
   }
 
   /** Takes rows that were read at `readMs` or later. The shorter of the two tables' TTLs applies. */
-  merge({ rows, ttlMs, logoutIndex = 0 }: Rows, readMs: number): void {
+  merge({ rows, ttlMs, logoutIndex: stated }: Rows, readMs: number): void {
+    const logoutIndex = stated ?? 0;
     const nowMs = this.#clock.monotonicMs(), baseMs = readMs - Math.max(0, ttlMs - this.ttlMs);
     assert(readMs <= nowMs, "a row gains no time on its way");
     const knowsLaterLogouts =
       logoutIndex >= Math.max(this.#forgottenLogoutIndex, this.#keyspace.auth.skippedLogoutIndex);
     for (const [key, username, remainingMs, authRevision] of rows) {
+      // An older release passes such a row on, but has ignored any logout of its token.
+      if (stated === undefined && isHashedKey(key)) continue;
       const row = this.#byKey.get(key), expiresMs = baseMs + Math.min(remainingMs, ttlMs);
       if (row === undefined) {
         const mayBeValid = expiresMs > nowMs && knowsLaterLogouts && !this.#logouts.has(key);

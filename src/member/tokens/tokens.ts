@@ -10,7 +10,7 @@ import type { Core, MemberError, Patience } from "../core/mod.ts";
 import { TokenExchange, type TokenExchangeParts } from "./exchange.ts";
 import { TokenFile, type TokenFileParts } from "./file.ts";
 import { type LogoutObstacle, Logouts, type LogoutsParts } from "./logouts.ts";
-import { digestOf, hashedKeyOf, loginIndexOf } from "./names.ts";
+import { digestOf, hashedKeyOf, hasKey, loginIndexOf } from "./names.ts";
 import type { TokenTable } from "./table.ts";
 
 /** Between two fetches from each peer, and two appends to the file. A very short TTL shortens it. */
@@ -31,8 +31,8 @@ export interface SimpleTokensParts
   readonly proposeAsRoot: Core["propose"];
 }
 
-/** Hears that tokens were logged out. The function tells which. */
-export type LogoutListener = (isEnded: (token: string) => boolean) => void;
+/** Hears that the tokens which `isEnded` selects were logged out, or may have been in entries that this member has skipped. */
+export type LogoutListener = (isEnded: (token: string) => boolean, certainty: "applied" | "possible") => void;
 
 interface Waiter {
   readonly token: string;
@@ -58,6 +58,9 @@ export class SimpleTokens {
   #lateLoginMs = -Infinity;
   /** The skipped logouts up to this index concern no open stream. */
   #checkedLogoutIndex: number;
+  /** See `currentMs`. It rises to the time of the barrier once that index is applied. */
+  #currentMs = -Infinity;
+  #barrier = { ms: -Infinity, index: 0 };
   #phase: "new" | "loaded" | "started" = "new";
 
   constructor(parts: SimpleTokensParts) {
@@ -65,9 +68,14 @@ export class SimpleTokens {
     this.#table = parts.table;
     this.#checkedLogoutIndex = parts.keyspace.auth.skippedLogoutIndex;
     this.#file = new TokenFile(parts);
-    this.#exchange = new TokenExchange({ ...parts, onFetched: () => this.#resumeWaiters() });
+    this.#exchange = new TokenExchange({ ...parts, onFetched: (beganMs) => this.#onFetched(beganMs) });
     this.#logouts = new Logouts(parts, this.#exchange);
-    parts.table.onLogout = (ended) => this.#logoutListeners.forEach((listener) => listener((token) => token === ended));
+    parts.table.onLogout = (key) => {
+      for (const listener of this.#logoutListeners) {
+        listener((token) => hasKey(parts.options.crypto, token, key), "applied");
+      }
+    };
+
     parts.table.onLogin = (hashedKey, remainingMs) => {
       if (remainingMs < CURRENT_MS) this.#lateLoginMs = parts.clock.monotonicMs();
       if (remainingMs > 0) this.#resume(hashedKey, () => true);
@@ -77,6 +85,17 @@ export class SimpleTokens {
 
   get count(): number {
     return this.#table.count;
+  }
+
+  /** This member has applied every entry that was committed at this monotonic time, as the peers' responses show. */
+  get currentMs(): number {
+    if (this.#parts.replica.appliedIndex >= this.#barrier.index) this.onCurrent(this.#barrier.ms);
+    return this.#currentMs;
+  }
+
+  /** Raises `currentMs`, as after a linearizable read that began at this time. */
+  onCurrent(ms: number): void {
+    this.#currentMs = Math.max(this.#currentMs, ms);
   }
 
   /** Our fields of a login's entry. They lack a `secretDigest` while a peer needs the secret itself. */
@@ -149,12 +168,12 @@ export class SimpleTokens {
     }
   }
 
-  /** A snapshot has replaced the state. If it had logouts, each token that no peer has confirmed counts as logged out. */
+  /** A snapshot has replaced the state. If it had logouts, each token that is not valid now may be among them. */
   onInstalled(): void {
     const { auth } = this.#parts.keyspace, hasLogouts = auth.skippedLogoutIndex > this.#checkedLogoutIndex;
     this.#checkedLogoutIndex = auth.skippedLogoutIndex;
     const isEnded = (token: string): boolean => loginIndexOf(token) !== undefined && this.userOf(token) === undefined;
-    if (hasLogouts && auth.isEnabled) this.#logoutListeners.forEach((listener) => listener(isEnded));
+    if (hasLogouts && auth.isEnabled) this.#logoutListeners.forEach((listener) => listener(isEnded, "possible"));
     void this.fetchAll();
   }
 
@@ -174,11 +193,11 @@ export class SimpleTokens {
    * its current hash revokes the tokens in that log, so also at members that join later.
    */
   async #revokeAll(): Promise<void> {
-    const { keyspace, table, proposeAsRoot, log } = this.#parts, schema = AuthUserChangePasswordRequestSchema;
-    for (const name of table.usernames) {
-      const user = keyspace.auth.user(name);
-      if (user === undefined) continue;
-      const request = toBinary(schema, create(schema, { name, hashedPassword: base64(user.password) }));
+    const { keyspace: { auth }, table, proposeAsRoot, log } = this.#parts, schema = AuthUserChangePasswordRequestSchema;
+    for (const name of auth.isEnabled ? auth.userNames() : []) {
+      const { password } = auth.user(name) ?? {};
+      if (!password?.length) continue;
+      const request = toBinary(schema, create(schema, { name, hashedPassword: base64(password) }));
       const error = await new Promise<string | undefined>((resolve) =>
         proposeAsRoot(
           RaftOperation.AUTH_USER_CHANGE_PASSWORD,
@@ -202,6 +221,12 @@ export class SimpleTokens {
     }
     // The fetches would add a sixth to the CPU time of an idle cluster whose clients all have certificates.
     if (table.count > 0) tasks.run(() => this.#exchange.fetchChanges());
+  }
+
+  #onFetched(beganMs: number): void {
+    const index = this.#exchange.quorumLastIndex(beganMs);
+    if (index !== undefined && beganMs > this.currentMs) this.#barrier = { ms: beganMs, index };
+    this.#resumeWaiters();
   }
 
   #renewOpenCalls(): void {

@@ -380,9 +380,10 @@ export class AuthStore {
       const password = this.user(name)?.password;
       if (password && equalBytes(password, earlier.user(name)!.password)) this.#passwordRevisions.set(name, revision);
     }
-    if (this.#logoutIndex > earlier.#logoutIndex) return;
-    this.#logoutIndex = earlier.#logoutIndex;
-    this.#skippedLogoutIndex = earlier.#skippedLogoutIndex;
+    this.#skippedLogoutIndex = this.#logoutIndex > earlier.#logoutIndex
+      ? this.#logoutIndex
+      : earlier.#skippedLogoutIndex;
+    this.#logoutIndex = Math.max(this.#logoutIndex, earlier.#logoutIndex);
   }
 
   #restoreState(key: string, value: Uint8Array): void {

@@ -138,7 +138,7 @@ const STEPS: Record<string, (site: Site) => Promise<void>> = {
         body: '{"key":"YXBwL2E="}',
       };
       const read = `fetch("/etcdserverpb.KV/Range", ${JSON.stringify(request)}).then(({ status }) => status)`;
-      assert.equal(await tab.page.evaluate(read), 401);
+      await until(async () => await tab.page.evaluate(read) === 401, "the end of the token");
     }
   },
 };

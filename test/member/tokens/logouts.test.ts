@@ -5,6 +5,7 @@ import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { Cluster } from "../../../src/gen/etcdserverpb/cluster_pb.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
+import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { Auth as KeelsonAuth } from "../../../src/gen/keelson/v1/auth_pb.ts";
 import { Watch as PageWatch } from "../../../src/gen/keelson/v1/watch_pb.ts";
@@ -28,6 +29,7 @@ import {
   start,
   startStopped,
   TTL_MS,
+  useLongerThanTtl,
   VALID,
 } from "./support.ts";
 
@@ -66,22 +68,50 @@ test("a logout ends a page's stream to which its token has only added a watcher"
   expect(await cluster.wait(client.endOf(stream))).toBe(INVALID);
 });
 
-test("a follower that has missed a logout executes no write for its token", async () => {
+test.each(["lags", "is cut off"])(
+  "a follower that %s during a logout executes no write for its token",
+  async (state) => {
+    const token = await start();
+    await at(follower, token).call(KV.method.put, { key: KEY });
+    cluster.network.filter = ({ type, to }) => type !== MessageType.APPEND || to !== follower.running.id;
+    if (state === "is cut off") cluster.isolate(follower);
+    expect(await logOut(token)).toBe(VALID);
+    const client = at(follower, token),
+      calls = [
+        client.begin(KV.method.put, { key: KEY }),
+        client.begin(Lease.method.leaseGrant, { TTL: 60n }),
+        client.begin(KV.method.compact, { revision: 1n }),
+        client.begin(Auth.method.roleAdd, { name: "late" }),
+        client.begin(Cluster.method.memberAdd, { peerURLs: ["http://late:2380"], isLearner: true }),
+        client.begin(Maintenance.method.downgrade, { action: 1, version: "3.6" }),
+      ];
+    await cluster.clock.advance(500);
+    cluster.network.heal();
+    cluster.network.filter = () => true;
+    expect(await cluster.wait(Promise.all(calls.map(({ result }) => result)))).toEqual(calls.map(() => INVALID));
+  },
+);
+
+test("a logout ends a stream that has outlived its token's row at its member", async () => {
+  const token = await start(), stream = await watch(follower, token);
+  follower.running.facade.keepTokensOf();
+  cluster.isolate(follower);
+  await useLongerThanTtl(leader, token);
+  expect([await logOut(token), follower.running.facade.usage.tokenCount]).toEqual([VALID, 0]);
+  cluster.network.heal();
+  await untilEqual(cluster);
+  expect(stream.end).toBe(INVALID);
+});
+
+test("writes for a token need no read, however seldom they come", async () => {
   const token = await start();
-  await at(follower, token).call(KV.method.put, { key: KEY });
-  cluster.network.filter = ({ type, to }) => type !== MessageType.APPEND || to !== follower.running.id;
-  expect(await logOut(token)).toBe(VALID);
-  const client = at(follower, token),
-    calls = [
-      client.begin(KV.method.put, { key: KEY }),
-      client.begin(Lease.method.leaseGrant, { TTL: 60n }),
-      client.begin(KV.method.compact, { revision: 1n }),
-      client.begin(Auth.method.roleAdd, { name: "late" }),
-      client.begin(Cluster.method.memberAdd, { peerURLs: ["http://late:2380"], isLearner: true }),
-    ];
-  await cluster.clock.advance(500);
-  cluster.network.filter = () => true;
-  expect(await cluster.wait(Promise.all(calls.map(({ result }) => result)))).toEqual(calls.map(() => INVALID));
+  let readCount = 0;
+  cluster.network.filter = ({ type }) => (readCount += Number(type === MessageType.READ_INDEX), true);
+  for (const pauseMs of [2100, 3300, 4700]) {
+    await cluster.clock.advance(pauseMs);
+    await at(follower, token).call(KV.method.put, { key: KEY });
+  }
+  expect(readCount).toBe(0);
 });
 
 test("a snapshot ends the streams of the tokens that were logged out in it, and no others", async () => {
@@ -94,7 +124,12 @@ test("a snapshot ends the streams of the tokens that were logged out in it, and 
   cluster.network.heal();
   await untilEqual(cluster);
   await cluster.clock.advance(100);
-  expect([cluster.network.snapshotCount, ...watches.map(({ end }) => end)]).toEqual([1, INVALID, "open"]);
+  expect([cluster.network.snapshotCount, ...watches.map(({ end }) => end)]).toEqual([
+    1,
+    expect.stringMatching(/^14 .*watch again/),
+    "open",
+  ]);
+  await expectEverywhere(token, INVALID);
 });
 
 test("an old token file revives no token that was logged out before the last checkpoint", async () => {

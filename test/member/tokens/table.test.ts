@@ -78,6 +78,19 @@ test("a row that was read before its logout is not taken, even when that logout 
   expect(table.count).toBe(0);
 });
 
+test("the row of a hashed login is not taken from a release that ignores logouts", () => {
+  table.merge({ rows: [["digest.1", "ann", TTL_MS, 1], ["digest", "ann", TTL_MS, 1]], ttlMs: TTL_MS }, clock.nowMs);
+  expect(table.read(0).rows.map(([key]) => key)).toEqual(["digest"]);
+});
+
+test("a logout that a repair has replayed beside the table counts as skipped", () => {
+  logIn("a.1");
+  const repaired = new Keyspace({ electionTimeoutMs: 1000, revokeRetryMs: 1000, hashSeed: 0 });
+  repaired.auth.logOut(10);
+  keyspace.replaceBy(repaired);
+  expect(table.use("a.1")).toBeUndefined();
+});
+
 test("at the limit, a token in use outlasts newer ones that are unused", async () => {
   logIn("used.1");
   const rows = Array.from({ length: 1_000_000 }, (_, i) => [`${i}`, "ann", TTL_MS, 1] as const);

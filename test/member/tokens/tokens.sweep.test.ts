@@ -173,7 +173,7 @@ test("a member that joins a forced cluster revives no token, and passwords still
   const { revision } = leader.running.keyspace.auth;
   kill(leader);
   await startStopped({ forcesNewCluster: true });
-  expect(leader.running.keyspace.auth.revision).toBe(revision + 1);
+  expect(leader.running.keyspace.auth.revision).toBe(revision + 2);
   await cluster.add("m2", false, leader);
   await cluster.ready();
   await cluster.clock.advance(2000);

@@ -62,7 +62,7 @@ export const Auth: GenService<{
    * 2.5 seconds.
    *
    * It fails with FAILED_PRECONDITION for a JWT, an OIDC token or a certificate, and while a member runs etcd or a release
-   * before 0.7.0. It fails with UNAUTHENTICATED if the token has already ended. It is safe to retry.
+   * before 0.7.0. It fails with UNAUTHENTICATED if this member does not consider the token valid. It is safe to retry.
    *
    * @generated from rpc keelson.v1.Auth.Logout
    */

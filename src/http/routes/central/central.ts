@@ -33,13 +33,6 @@ import {
 } from "../operations/mod.ts";
 import { SeenRequests } from "./seen_requests.ts";
 
-/** The errors of a logout whose token had already ended. */
-const ENDED_TOKEN_REASONS: readonly string[] = [
-  "INVALID_AUTH_TOKEN",
-  "REVISION_OF_AUTH_STORE_IS_OLD",
-  "AUTHENTICATION_IS_NOT_ENABLED",
-];
-
 export type CentralClient = Pick<Call, "peer" | "budget">;
 
 export interface Credentials {
@@ -54,7 +47,7 @@ export interface Central {
   claimRequest(key: string, client: CentralClient): Promise<boolean>;
   /** Resolves with etcd's token for a user of the console. Rejects with an RpcError. */
   logIn(credentials: Credentials, client: CentralClient): Promise<string>;
-  /** Ends that token. Rejects with an RpcError if it stays valid. */
+  /** Ends that token. Rejects with an RpcError if it may stay valid. */
   logOut(token: string, client: CentralClient): Promise<void>;
 }
 
@@ -116,7 +109,8 @@ export class OwnCentral implements Central {
     try {
       await callUnary(this.#method(KeelsonAuth.method.logout), EMPTY_BYTES, { metadata, peer, budget });
     } catch (reason) {
-      if (!ENDED_TOKEN_REASONS.includes(factsOf(statusOfFault(reason)).reason)) throw reason;
+      // Disabling authentication has ended every token. One that is merely invalid here may be in use at another member.
+      if (factsOf(statusOfFault(reason)).reason !== "AUTHENTICATION_IS_NOT_ENABLED") throw reason;
     }
   }
 

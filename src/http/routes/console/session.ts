@@ -48,6 +48,9 @@ export class Sessions {
     if (request.method !== "POST") return new Response(null, { status: 405, headers: { allow: "POST, DELETE" } });
     try {
       const token = await this.#central.logIn(await credentialsOf(request), request);
+      // Another tab may still use the token that this one replaces, and no later logout would end it.
+      const replaced = this.tokenOf(request);
+      if (replaced !== undefined) await this.#central.logOut(replaced, request).catch(() => {});
       return this.#withCookie(noContent(), token, request);
     } catch (reason) {
       return connectErrorResponse(request, reason);

@@ -41,10 +41,12 @@ import {
 } from "./proposal.ts";
 
 /**
- * A member proposes a write for a simple token only if a linearizable read has succeeded that began at most this long before the
- * write arrived. Otherwise it might have missed a logout that has already returned. All members must agree on this time (frozen).
+ * A member proposes a write for a simple token only if it has applied all that was committed this long before the write arrived.
+ * Otherwise it might have missed a logout that has already returned. All members must agree on this time (frozen).
  */
 export const TRUSTED_TOKENS_MS = 2000;
+/** Evidence of this age is renewed by a read, so that steady writes never wait. The exchange of tokens usually renews it sooner. */
+const RENEWAL_AGE_MS = 1500;
 
 /** The entries of the log that are not applied yet. */
 interface Backlog {
@@ -73,6 +75,8 @@ export interface PendingProposalsParts {
   readonly nowMs: () => number;
   readonly wake: () => void;
   readonly linearizableRead: (read: Read) => void;
+  /** See SimpleTokens.currentMs. */
+  readonly currentMs: () => number;
   /** See StateFacade.identifyAgain. */
   readonly identifyAgain: (
     caller: Caller,
@@ -98,8 +102,8 @@ export class PendingProposals {
   /** Since when the queue has waited for earlier attempts, none of which was applied; Infinity if it does not wait. */
   #blockedSinceMs = Infinity;
   #isReading = false;
-  /** When the last successful read began. */
-  #readMs = -Infinity;
+  /** This member has applied every entry that was committed at this time. */
+  #currentMs = -Infinity;
   #isStopped = false;
 
   constructor(parts: PendingProposalsParts) {
@@ -273,11 +277,13 @@ export class PendingProposals {
     return true;
   }
 
-  /** See TRUSTED_TOKENS_MS. The next read begins halfway through that time, so that steady writes never wait for one. */
+  /** See TRUSTED_TOKENS_MS. */
   #awaitsLogouts({ source, sinceMs }: Proposal, term: number): boolean {
-    if (source.caller?.proof !== "simple token" || sinceMs - this.#readMs <= TRUSTED_TOKENS_MS / 2) return false;
+    if (source.caller?.proof !== "simple token" || sinceMs - this.#currentMs <= RENEWAL_AGE_MS) return false;
+    this.#currentMs = Math.max(this.#currentMs, this.#parts.currentMs());
+    if (sinceMs - this.#currentMs <= RENEWAL_AGE_MS) return false;
     if (!this.#isReading && this.#appliedTerm === term) this.#read(() => {});
-    return sinceMs - this.#readMs > TRUSTED_TOKENS_MS;
+    return sinceMs - this.#currentMs > TRUSTED_TOKENS_MS;
   }
 
   /**
@@ -301,7 +307,7 @@ export class PendingProposals {
     this.#parts.linearizableRead((error) => {
       this.#isReading = false;
       if (error !== undefined) return;
-      this.#readMs = beganMs;
+      this.#currentMs = Math.max(this.#currentMs, beganMs);
       onSuccess();
       this.#parts.wake();
     });

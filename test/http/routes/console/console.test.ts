@@ -82,6 +82,14 @@ test("a login becomes a cookie that no script can read, and that counts below /c
   );
 });
 
+test("a second login ends the token that it replaces, and signing out with that reports no success", async () => {
+  const cookie = (await cookieOf("alice")).split(";")[0], headers = { ...JSON_HEADERS, cookie, origin: server.url };
+  const send = (method: string, body?: string) => fetch(`${server.url}/console/api/session`, { method, headers, body });
+  expect((await send("POST", JSON.stringify({ name: "alice", password: "alice" }))).status).toBe(204);
+  const out = await send("DELETE");
+  expect([out.status, out.headers.get("set-cookie")]).toEqual([401, expect.stringContaining("Max-Age=0")]);
+});
+
 test("requests that another page could make are refused, cookie or not", async () => {
   const cookie = (await cookieOf("root")).split(";")[0];
   const put = { key: "YQ==", value: "YQ==" };
