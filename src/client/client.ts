@@ -14,7 +14,6 @@ import {
   type HoldOptions,
   tryHold,
 } from "./locks/mod.ts";
-import { AUTH_DISABLED } from "./login.ts";
 import { type Init, KeelsonAuth, KV, type Method } from "./messages/mod.ts";
 import { Observed } from "./observed.ts";
 import { BOOLEAN, CALL, CONDITIONAL, COUNT, ON_KEY, ON_KEYS, PARTIAL, SECONDS, UNSUPPORTED_READ } from "./options.ts";
@@ -254,9 +253,7 @@ export class Client implements Disposable, AsyncDisposable {
     CALL.check(options);
     await this.close();
     const last = this.#caller.reopen({});
-    await last.call(KeelsonAuth.logout, {}, options).catch((error) => {
-      if (error.reason !== AUTH_DISABLED) throw error;
-    }).finally(() => last.close());
+    await last.call(KeelsonAuth.logout, {}, options).finally(() => last.close());
   }
 
   async #close(): Promise<void> {

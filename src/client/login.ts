@@ -19,7 +19,6 @@ export interface LoginOptions {
 /** New tokens that one request asks a token function for. More would only load the identity provider. */
 const RENEWALS_MAX = 2;
 
-export const AUTH_DISABLED = "AUTHENTICATION_IS_NOT_ENABLED";
 /** Users or roles have changed since the token was issued. */
 const OLD_REVISION = "REVISION_OF_AUTH_STORE_IS_OLD";
 const TOKEN_ERRORS: readonly string[] = [
@@ -112,7 +111,7 @@ export class Login {
       this.#use(AuthenticateResponse.decode(reply).token);
     } catch (error) {
       // Without authentication no token is needed.
-      if (!(error instanceof EtcdError) || error.reason !== AUTH_DISABLED) throw error;
+      if (!(error instanceof EtcdError) || error.reason !== "AUTHENTICATION_IS_NOT_ENABLED") throw error;
       this.#use("");
     }
     this.#isDue = false;

@@ -64,11 +64,15 @@ export async function logOut(): Promise<void> {
     keepalive: true,
   });
   leaving = sent.catch(() => {});
-  const problem = await sent.then((response) => response.ok ? "" : messageOf(response), String);
-  logoutProblem.value = problem && `Your login may still be valid elsewhere (${problem}).`;
-
+  logoutProblem.value = await sent.then(logoutProblemOf, (error) => `Signing out failed (${error}).`);
   // Under `keelson console` not even this can be asked without a session.
   await learnWho().catch(() => location.reload());
+}
+
+async function logoutProblemOf(response: Response): Promise<string> {
+  if (response.ok) return "";
+  if (response.status === 401) return "This member no longer knew your login. It had probably expired.";
+  return `Your login may still be valid elsewhere (${await messageOf(response)}).`;
 }
 
 const TOO_LATE = "The cluster did not respond in time. It may have no leader.";

@@ -106,12 +106,7 @@ export class OwnCentral implements Central {
 
   async logOut(token: string, { peer, budget }: CentralClient): Promise<void> {
     const metadata = metadataFromPairs([["token", token]]);
-    try {
-      await callUnary(this.#method(KeelsonAuth.method.logout), EMPTY_BYTES, { metadata, peer, budget });
-    } catch (reason) {
-      // Disabling authentication has ended every token. One that is merely invalid here may be in use at another member.
-      if (factsOf(statusOfFault(reason)).reason !== "AUTHENTICATION_IS_NOT_ENABLED") throw reason;
-    }
+    await callUnary(this.#method(KeelsonAuth.method.logout), EMPTY_BYTES, { metadata, peer, budget });
   }
 
   #method(rpc: DescMethod): UnaryMethod {
