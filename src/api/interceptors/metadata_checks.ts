@@ -10,7 +10,7 @@ import {
 import { ANONYMOUS, type Caller, type Member, tokenOf } from "../../member/mod.ts";
 import { AFTER_LOGOUT, ApiError, fromLogin } from "../errors.ts";
 import type { ApiMetrics, VersionCounts } from "../api_metrics.ts";
-import { OpenCalls, OpenStreams } from "./open_streams.ts";
+import { OpenStreams } from "./open_streams.ts";
 import { PendingCaller } from "./pending_caller.ts";
 import type { ServiceMethod } from "../service.ts";
 
@@ -21,8 +21,7 @@ const strictDecoder = new TextDecoder("utf-8", { fatal: true });
  * state, or whose metadata is invalid. They then identify the caller.
  */
 export function withMetadataChecks(methods: readonly ServiceMethod[], member: Member, metrics: ApiMetrics): Method[] {
-  const streams = new Streams(member), waiting = new OpenCalls<UnaryCall>();
-  member.facade.keepTokensOf(streams.all, waiting);
+  const streams = new Streams(member), { logins } = member.facade;
   return methods.map((method): Method => {
     const { path, mayBlock } = method;
     if (method.kind === "unary") {
@@ -30,12 +29,11 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
         checkServing(method, request, member);
         checkMetadata(method, call, member, metrics.unaryCalls);
         const caller = callerOf(method, call, member);
-        const isPending = caller instanceof Promise;
-        const handled = isPending
+        const handled = caller instanceof Promise
           ? handleLater(method, call, request.slice(), caller)
           : method.handle(call, request, caller);
         // Gets and puts return no promise, and end within the request timeout.
-        if (handled !== undefined && (isPending || caller.proof === "simple token")) waiting.add(call);
+        if (handled !== undefined && caller !== ANONYMOUS) logins.addUse(call, { token: tokenOf(call) });
         return handled;
       };
       return { kind: method.kind, path, mayBlock, handle };
@@ -44,6 +42,7 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
       checkServing(method, request, member);
       checkMetadata(method, call, member, metrics.streamCalls);
       streams.all.add(call);
+      logins.addUse(call, { token: tokenOf(call), end: (certainty) => call.abort(AFTER_LOGOUT[certainty]) });
       if ((method.needsLeader || optionsOf(call.metadata).wantsLeader) && method.withoutLeader !== "stream_continues") {
         streams.leaderless.add(call);
       }
@@ -93,9 +92,6 @@ class Streams {
   readonly all = new OpenStreams();
 
   constructor(member: Member) {
-    member.facade.logins.onLogout((isEnded, certainty) =>
-      this.all.endAll(AFTER_LOGOUT[certainty], (call) => isEnded(tokenOf(call)))
-    );
     member.onLeaderLost(() => this.leaderless.endAll(ApiError.NO_LEADER));
     member.onOutOfService(() => this.all.endAll(member.isInQuarantine ? ApiError.IN_QUARANTINE : ApiError.BEHIND));
   }

@@ -27,8 +27,6 @@ interface Changeable {
   readonly opener: Caller;
   /** That of the last change that has created watchers, since a token may expire while the stream is open. */
   readonly caller: ReplaceableCaller;
-  /** The simple tokens of its changes. A logout of any of them ends the stream. */
-  readonly tokens: Set<string>;
   sequence: bigint;
 }
 
@@ -42,11 +40,6 @@ export class WatchChanges {
     this.memberId = member?.id ?? 0n;
     this.#member = member;
     member?.watchRelay.onChange((change, credentials) => this.#apply(change, credentials));
-    member?.facade.logins.onLogout((isEnded, certainty) => {
-      for (const { stream, tokens } of this.#streams.values()) {
-        if (tokens.values().some(isEnded)) stream.abort(AFTER_LOGOUT[certainty]);
-      }
-    });
   }
 
   /** Returns the caller of the stream's creates, or undefined if the ID is taken. Throws an RpcError. */
@@ -57,7 +50,7 @@ export class WatchChanges {
     const key = latin1(id);
     if (this.#streams.has(key)) return undefined;
     const caller = new ReplaceableCaller(opener);
-    this.#streams.set(key, { stream, opener, caller, tokens: new Set(), sequence: 0n });
+    this.#streams.set(key, { stream, opener, caller, sequence: 0n });
     stream.onCancel(() => this.#streams.delete(key));
     return caller;
   }
@@ -84,7 +77,10 @@ export class WatchChanges {
     if (sequence <= found.sequence) return "done";
     if (found.stream.isBusy) return "busy";
     found.caller.current = caller;
-    if (caller.proof === "simple token") found.tokens.add(caller.credential as string);
+    if (caller.proof === "simple token") {
+      const { stream } = found, token = caller.credential as string;
+      this.#member?.facade.logins.addUse(stream, { token, end: (certainty) => stream.abort(AFTER_LOGOUT[certainty]) });
+    }
     found.sequence = sequence;
     found.stream.take(requestsOf(cancels, change), creates.length);
     return "done";

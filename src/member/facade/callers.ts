@@ -135,13 +135,6 @@ export class Callers {
     const caller = new SimpleTokenCaller(this.#parts, token);
     return this.#parts.tokens.whenDecided(token, call)?.then((error) => error ?? caller) ?? caller;
   }
-
-  /** Keeps the simple tokens of these calls valid while they are open. */
-  keepTokensOf(lists: readonly Iterable<Pick<Call, "metadata">>[]): void {
-    this.#parts.tokens.ofOpenCalls = function* () {
-      for (const calls of lists) for (const call of calls) yield tokenOf(call);
-    };
-  }
 }
 
 /** The token that a call shows, without its scheme; empty if there is none. */

@@ -1,6 +1,8 @@
 /**
  * etcd's JWT is valid at one auth revision. After a restore the cluster passes that revision a second time, with other users and
  * passwords. So our tokens also name the incarnation of the cluster and the password for which they were issued.
+ *
+ * Limit: members that etcd founded, or that joined by `member add`, know no marks. For them only the cluster ID tells a restore.
  */
 import { base64, EMPTY_BYTES } from "../../base/bytes.ts";
 import { type Incarnation, isIncarnation, isSameIncarnation } from "../../cluster/membership/mod.ts";
@@ -26,14 +28,8 @@ export function bindingOf(parts: JwtBindingParts, username: string): object {
 export function isBoundHere(parts: JwtBindingParts, { username, binding }: TokenClaims): boolean {
   if (binding === undefined) return true;
   const { password, ...cluster } = binding as Readonly<Record<string, unknown>>, issuer = { ...cluster, ancestors: [] };
-  const own = parts.history();
-  // A cluster that etcd has founded has no marks until it is restored.
-  return isIncarnation(issuer) && isSameIncarnation(issuer, own) && (hasMarks(issuer) || !hasMarks(own)) &&
+  return isIncarnation(issuer) && isSameIncarnation(issuer, parts.history()) &&
     password === passwordDigestOf(parts, username);
-}
-
-function hasMarks({ marks }: Incarnation): boolean {
-  return Object.keys(marks).length > 0;
 }
 
 function passwordDigestOf({ crypto, replica }: JwtBindingParts, username: string): string {

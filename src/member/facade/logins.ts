@@ -19,7 +19,7 @@ import {
   type Settle,
 } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
-import type { LogoutListener, LogoutObstacle, SimpleTokens } from "../tokens/mod.ts";
+import type { Closable, LogoutObstacle, SimpleTokens, TokenUse } from "../tokens/mod.ts";
 import type { CallerError } from "./callers.ts";
 import { bindingOf, type JwtBindingParts } from "./jwt_binding.ts";
 import { type PasswordClient, PasswordQueue } from "./password_queue.ts";
@@ -105,9 +105,9 @@ export class Logins {
     return this.#parts.tokens.logOut(token);
   }
 
-  /** The listener runs while the entry is applied, so before any later event is sent. */
-  onLogout(listener: LogoutListener): void {
-    this.#parts.tokens.onLogout(listener);
+  /** Keeps a simple token valid while the call is open. A logout ends the call before any later event is sent. */
+  addUse(call: Closable, use: TokenUse): void {
+    this.#parts.tokens.openCalls.add(call, use);
   }
 
   async #tryLogIn(username: string, password: string, client: PasswordClient): Promise<LoginResult> {

@@ -150,11 +150,6 @@ export class StateFacade {
     return this.#callers.callerOf(call, guest);
   }
 
-  /** See Callers.keepTokensOf. */
-  keepTokensOf(...lists: Iterable<Credentials>[]): void {
-    this.#callers.keepTokensOf(lists);
-  }
-
   /** Whether the token is that of an administrator, or undefined if that is not known. Without authentication every caller is one. */
   async isAdministrator(token: string | undefined): Promise<boolean | undefined> {
     if (!this.access.isEnabled) return true;

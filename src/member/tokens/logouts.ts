@@ -39,15 +39,15 @@ export class Logouts {
     return this.#findPeer((knowsLogouts) => knowsLogouts === false) !== undefined;
   }
 
-  async end(key: string): Promise<Outcome | MemberError | LogoutObstacle> {
+  async end(key: string, loginIndex: number): Promise<Outcome | MemberError | LogoutObstacle> {
     const { propose, keyspace } = this.#parts, obstacle = this.#obstacleTo(key);
     if (obstacle !== undefined) return obstacle;
-    const body = withLoginFields(EMPTY_BYTES, { endedToken: key });
+    const body = withLoginFields(EMPTY_BYTES, { endedToken: key, loginIndex });
     const result = await new Promise<Outcome | MemberError>((resolve) =>
       propose(RaftOperation.AUTHENTICATE, body, (outcome, error) => resolve(outcome ?? error!))
     );
     // A second logout does no harm.
-    if (result === "leader_changed") return await this.end(key);
+    if (result === "leader_changed") return await this.end(key, loginIndex);
     if (typeof result === "string" || result.error !== undefined) return result;
     return await this.#awaitPeers(keyspace.auth.logoutIndex) ?? this.#obstacleTo(key) ?? result;
   }

@@ -29,9 +29,7 @@ export function isHashedKey(key: string): boolean {
 }
 
 export function hasKey(crypto: Crypto, token: string, key: string): boolean {
-  if (!isHashedKey(key)) return digestOf(crypto, token) === key;
-  // Comparing the indexes first spares nearly all other tokens a SHA-256.
-  return token.endsWith(key.slice(key.indexOf("."))) && hashedKeyOf(crypto, token) === key;
+  return (isHashedKey(key) ? hashedKeyOf(crypto, token) : digestOf(crypto, token)) === key;
 }
 
 /** The index of the token's login. Undefined if the token is malformed. */

@@ -65,8 +65,8 @@ export class TokenTable implements TokenListener {
   readonly publishIntervalMs: number;
   /** Called after a login was applied, with `hashedKeyOf` its token, and the time that the token has left. */
   onLogin: (hashedKey: string, remainingMs: number) => void = () => {};
-  /** Called after a logout was applied, with its token's key. A stream may have outlived the token's row. */
-  onLogout: (key: string) => void = () => {};
+  /** Called after a logout was applied, with its token's key and login. A stream may have outlived the token's row. */
+  onLogout: (key: string, loginIndex: number) => void = () => {};
   readonly #clock: Clock;
   readonly #crypto: Crypto;
   readonly #keyspace: Keyspace;
@@ -114,7 +114,7 @@ export class TokenTable implements TokenListener {
     this.onLogin(hashedKey, remainingMs);
   }
 
-  addLogout(key: string): void {
+  addLogout(key: string, loginIndex: number): void {
     this.#logouts.delete(key);
     this.#logouts.set(key, this.#keyspace.auth.logoutIndex);
     if (this.#logouts.size > LOGOUTS_MAX) {
@@ -124,7 +124,7 @@ export class TokenTable implements TokenListener {
     }
     const row = this.#byKey.get(key);
     if (row !== undefined) this.#remove(row);
-    this.onLogout(key);
+    this.onLogout(key, loginIndex);
   }
 
   /** The time since a reading of a wall clock. One in the future shows that a clock is wrong, and counts as equally old. */

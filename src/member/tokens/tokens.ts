@@ -11,6 +11,7 @@ import { TokenExchange, type TokenExchangeParts } from "./exchange.ts";
 import { TokenFile, type TokenFileParts } from "./file.ts";
 import { type LogoutObstacle, Logouts, type LogoutsParts } from "./logouts.ts";
 import { digestOf, hashedKeyOf, hasKey, loginIndexOf } from "./names.ts";
+import { OpenCalls } from "./open_calls.ts";
 import type { TokenTable } from "./table.ts";
 
 /** Between two fetches from each peer, and two appends to the file. A very short TTL shortens it. */
@@ -31,9 +32,6 @@ export interface SimpleTokensParts
   readonly proposeAsRoot: Core["propose"];
 }
 
-/** Hears that the tokens which `isEnded` selects were logged out, or may have been in entries that this member has skipped. */
-export type LogoutListener = (isEnded: (token: string) => boolean, certainty: "applied" | "possible") => void;
-
 interface Waiter {
   readonly token: string;
   readonly sinceMs: number;
@@ -42,14 +40,13 @@ interface Waiter {
 
 /** Checks the simple tokens of calls, and keeps the table up to date. */
 export class SimpleTokens {
-  /** Lists the tokens of this member's open calls, which count as in use. */
-  ofOpenCalls: () => Iterable<string> = () => [];
+  /** Their tokens count as in use. */
+  readonly openCalls = new OpenCalls();
   readonly #parts: SimpleTokensParts;
   readonly #table: TokenTable;
   readonly #file: TokenFile;
   readonly #exchange: TokenExchange;
   readonly #logouts: Logouts;
-  readonly #logoutListeners: LogoutListener[] = [];
   /** By `hashedKeyOf` their token. */
   readonly #waiters = new Map<string, Waiter[]>();
   #waiterCount = 0;
@@ -70,12 +67,11 @@ export class SimpleTokens {
     this.#file = new TokenFile(parts);
     this.#exchange = new TokenExchange({ ...parts, onFetched: (beganMs) => this.#onFetched(beganMs) });
     this.#logouts = new Logouts(parts, this.#exchange);
-    parts.table.onLogout = (key) => {
-      for (const listener of this.#logoutListeners) {
-        listener((token) => hasKey(parts.options.crypto, token, key), "applied");
+    parts.table.onLogout = (key, loginIndex) => {
+      for (const { token, end } of this.openCalls.ofLogin(loginIndex)) {
+        if (hasKey(parts.options.crypto, token, key)) end?.("applied");
       }
     };
-
     parts.table.onLogin = (hashedKey, remainingMs) => {
       if (remainingMs < CURRENT_MS) this.#lateLoginMs = parts.clock.monotonicMs();
       if (remainingMs > 0) this.#resume(hashedKey, () => true);
@@ -107,11 +103,7 @@ export class SimpleTokens {
   /** Ends a token that `userOf` has just accepted. See logouts.ts. */
   async logOut(token: string): Promise<Outcome | MemberError | LogoutObstacle> {
     const key = this.#table.keyOf(token);
-    return key === undefined ? failed("invalid_auth_token") : await this.#logouts.end(key);
-  }
-
-  onLogout(listener: LogoutListener): void {
-    this.#logoutListeners.push(listener);
+    return key === undefined ? failed("invalid_auth_token") : await this.#logouts.end(key, loginIndexOf(token)!);
   }
 
   /** Reads the file. A new or restored cluster begins without tokens. Rejects with DiskError. */
@@ -172,8 +164,9 @@ export class SimpleTokens {
   onInstalled(): void {
     const { auth } = this.#parts.keyspace, hasLogouts = auth.skippedLogoutIndex > this.#checkedLogoutIndex;
     this.#checkedLogoutIndex = auth.skippedLogoutIndex;
-    const isEnded = (token: string): boolean => loginIndexOf(token) !== undefined && this.userOf(token) === undefined;
-    if (hasLogouts && auth.isEnabled) this.#logoutListeners.forEach((listener) => listener(isEnded, "possible"));
+    for (const { token, end } of hasLogouts && auth.isEnabled ? this.openCalls.all() : []) {
+      if (this.userOf(token) === undefined) end?.("possible");
+    }
     void this.fetchAll();
   }
 
@@ -231,7 +224,7 @@ export class SimpleTokens {
 
   #renewOpenCalls(): void {
     if (this.#table.count === 0) return;
-    for (const token of this.ofOpenCalls()) this.userOf(token);
+    for (const { token } of this.openCalls.all()) this.userOf(token);
   }
 
   /** Whether this member would know a valid token whose login has this index. */

@@ -46,7 +46,7 @@ export interface AuthContext {
 /** Simple tokens are not part of the replicated state. Their owner hears of each entry that issues or ends one. */
 export interface TokenListener {
   addLogin(login: AppliedLogin): void;
-  addLogout(endedToken: string): void;
+  addLogout(endedToken: string, loginIndex: number): void;
 }
 
 export interface AppliedLogin extends Pick<AuthContext, "isReplay" | "isWaitedFor">, LoginFields {
@@ -87,11 +87,11 @@ function query<Schema extends DescMessage>(
 /** Every member derives the same token, as etcd does. Without a prefix, the proposer issues a signed one. */
 function readLogin(request: Uint8Array, decode: Decode): AuthOperation {
   const { name, simpleToken } = decode(InternalAuthenticateRequestSchema, request), fields = loginFieldsOf(request);
-  const { user: username = name, secretDigest: prefix = simpleToken, endedToken } = fields;
+  const { user: username = name, secretDigest: prefix = simpleToken, endedToken, loginIndex = 0 } = fields;
   return (auth, { index, isReplay, isWaitedFor, tokens }) => {
     if (endedToken !== undefined) {
       auth.logOut(index);
-      return void tokens?.addLogout(endedToken);
+      return void tokens?.addLogout(endedToken, loginIndex);
     }
     const error = auth.checkLogin(username);
     if (error !== undefined) return error;

@@ -6,12 +6,13 @@
  *     string user = 1002;
  *     string secret_digest = 1003;
  *     string ended_token = 1004;
+ *     double login_index = 1005;
  *
- * An entry with one of the last three leaves etcd's `name` and `simple_token` empty, so those programs see a failed login.
+ * An entry with a user or an ended token leaves etcd's `name` and `simple_token` empty, so those programs see a failed login.
  */
 import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 
-const NUMBER_FIELDS = new Map([[1000, "wallMs"], [1001, "ttlMs"]] as const);
+const NUMBER_FIELDS = new Map([[1000, "wallMs"], [1001, "ttlMs"], [1005, "loginIndex"]] as const);
 const TEXT_FIELDS = new Map([[1002, "user"], [1003, "secretDigest"], [1004, "endedToken"]] as const);
 
 export interface LoginFields {
@@ -24,8 +25,9 @@ export interface LoginFields {
   /** These replace etcd's fields. The digest is that of the token's random part, so the entry is no credential. */
   user?: string;
   secretDigest?: string;
-  /** The entry is a logout. This is the key of the token's row in the token table. */
+  /** The entry is a logout. These are the key of the token's row in the token table, and the index of its login. */
   endedToken?: string;
+  loginIndex?: number;
 }
 
 export function withLoginFields(request: Uint8Array, fields: LoginFields): Uint8Array {

@@ -23,7 +23,8 @@ test("a JWT from another incarnation, another password or a later auth revision 
   const marks = { [leader.running.id.toString(16)]: "00" };
   expect([await putWith({}), await putWith({ binding: undefined })]).toEqual([VALID, VALID]);
   expect(await putWith({ binding: { ...binding, marks } })).toBe(INVALID);
-  expect(await putWith({ binding: { ...binding, marks: {} } })).toBe(INVALID);
+  // A member that has joined later knows no marks.
+  expect(await putWith({ binding: { ...binding, marks: {} } })).toBe(VALID);
   expect(await putWith({ binding: { ...binding, clusterId: "1" } })).toBe(INVALID);
   expect(await putWith({ authRevision: claims.authRevision + 1 })).toContain("revision of auth store is old");
   await at(leader, await logIn()).call(Auth.method.userChangePassword, { name: "ann", password: "new" });

@@ -1,4 +1,4 @@
-import { afterEach, expect, test } from "bun:test";
+import { afterEach, expect, spyOn, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { MessageType } from "../../../src/cluster/raft/mod.ts";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
@@ -10,6 +10,7 @@ import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { Auth as KeelsonAuth } from "../../../src/gen/keelson/v1/auth_pb.ts";
 import { Watch as PageWatch } from "../../../src/gen/keelson/v1/watch_pb.ts";
 import { Lock } from "../../../src/gen/v3lockpb/lock_pb.ts";
+import { OpenCalls } from "../../../src/member/tokens/open_calls.ts";
 import type { ClusterMember } from "../../harness/cluster.ts";
 import { untilEqual } from "../cluster_support.ts";
 import {
@@ -94,7 +95,8 @@ test.each(["lags", "is cut off"])(
 
 test("a logout ends a stream that has outlived its token's row at its member", async () => {
   const token = await start(), stream = await watch(follower, token);
-  follower.running.facade.keepTokensOf();
+  // A paused member does not renew the tokens of its streams either.
+  using _paused = spyOn(OpenCalls.prototype, "all").mockReturnValue([]);
   cluster.isolate(follower);
   await useLongerThanTtl(leader, token);
   expect([await logOut(token), follower.running.facade.usage.tokenCount]).toEqual([VALID, 0]);

@@ -64,7 +64,7 @@ test("a large table is copied in several reads, and the shorter TTL applies to t
 
 function logOut(key: string, index: number): void {
   keyspace.auth.logOut(index);
-  table.addLogout(key);
+  table.addLogout(key, 1);
 }
 
 test("a row that was read before its logout is not taken, even when that logout is forgotten", () => {

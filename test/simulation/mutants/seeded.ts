@@ -172,7 +172,7 @@ const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
   ["start-without-saved-tokens", ["processes"], "tokens/file", "if (bytes === undefined) return;", "return;"],
   ["expire-token-of-open-stream", ["processes"], "tokens/tokens", "() => this.#renewOpenCalls()", "() => {}"],
   ["revive-token-after-skipped-logout", ["processes"], "auth/store", "return this.#skippedLogoutIndex;", "return 0;"],
-  ["keep-stream-after-logout", ["processes"], "tokens/table", "this.onLogout(key)", "void 0"],
+  ["keep-stream-after-logout", ["processes"], "tokens/table", "this.onLogout(key, loginIndex)", "void 0"],
   ["found-over-a-backup", BACKUP, "founding", "if (restorer !== undefined)", "if (false)"],
   ["found-before-reading-the-backup", BACKUP, "founding", "if (unknown.length > 0)", "if (false)"],
   ["found-beyond-the-ordinals", MEMBERSHIP, "founding", "return beyond &&", "return undefined &&"],

@@ -1,0 +1,52 @@
+import { loginIndexOf } from "./names.ts";
+
+/** Closed calls are dropped when there are this many, and then at twice what is left. */
+const PRUNED_AT_MIN = 64;
+
+/** "possible": the logout may be in entries that this member has skipped. */
+export type LogoutCertainty = "applied" | "possible";
+
+export interface TokenUse {
+  readonly token: string;
+  /** Ends the call after a logout. A call without it may finish. */
+  readonly end?: (certainty: LogoutCertainty) => void;
+}
+
+/** A call does not report its end. */
+export interface Closable {
+  readonly isClosed: boolean;
+}
+
+/** The open calls that have shown a simple token, by the index of its login. A logout thus finds its calls among thousands. */
+export class OpenCalls {
+  readonly #byLogin = new Map<number, Map<Closable, TokenUse>>();
+  #count = 0;
+  #pruneAt = PRUNED_AT_MIN;
+
+  /** Ignores any other kind of token. */
+  add(call: Closable, use: TokenUse): void {
+    const index = loginIndexOf(use.token);
+    if (index === undefined) return;
+    if (++this.#count > this.#pruneAt) this.#prune();
+    this.#byLogin.set(index, (this.#byLogin.get(index) ?? new Map<Closable, TokenUse>()).set(call, use));
+  }
+
+  ofLogin(index: number): TokenUse[] {
+    return [...this.#byLogin.get(index) ?? []].flatMap(([call, use]) => call.isClosed ? [] : use);
+  }
+
+  all(): TokenUse[] {
+    this.#prune();
+    return [...this.#byLogin.values()].flatMap((uses) => [...uses.values()]);
+  }
+
+  #prune(): void {
+    this.#count = 0;
+    for (const [index, uses] of this.#byLogin) {
+      for (const call of uses.keys()) if (call.isClosed) uses.delete(call);
+      if (uses.size === 0) this.#byLogin.delete(index);
+      this.#count += uses.size;
+    }
+    this.#pruneAt = Math.max(PRUNED_AT_MIN, 2 * this.#count);
+  }
+}
