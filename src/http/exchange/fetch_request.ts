@@ -5,6 +5,14 @@ import type { HttpRequest } from "./request.ts";
 /** The origin of every URL. The real host may be missing or fit no URL, so routes take it from `c.env`. */
 const URL_ORIGIN = "http://localhost";
 
+/** Filling a `Headers` takes quadratic time: a second for 8,000 names. Routes read it only to choose a format or an encoding. */
+const FETCH_FIELDS_MAX = 256;
+
+/** The header fields for a fetch `Request`. `HttpRequest.headers` has all of them. */
+export function fetchFieldsOf({ headers }: HttpRequest): [string, string][] {
+  return [...headers].slice(0, FETCH_FIELDS_MAX);
+}
+
 export function fetchRequestOf(request: HttpRequest): Request {
   return new LazyRequest(request) as unknown as Request;
 }
@@ -27,7 +35,7 @@ class LazyRequest {
   }
 
   get headers(): Headers {
-    return this.#headers ??= new Headers([...this.#request.headers]);
+    return this.#headers ??= new Headers(fetchFieldsOf(this.#request));
   }
 
   /** Aborted when the request is over. */

@@ -13,6 +13,7 @@
  * Read: outlet, request_body, paths, request, fetch_request, response, plain_responses, serve, outlets.
  */
 
+export { fetchFieldsOf } from "./fetch_request.ts";
 export type { Outlet, OutletListener } from "./outlet.ts";
 export { requestOfHttp1, requestOfHttp2 } from "./outlets.ts";
 export { cleanPath, GATEWAY_PATH, KEYS_PATH } from "./paths.ts";

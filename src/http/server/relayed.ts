@@ -16,7 +16,7 @@ import {
 } from "../../transport/rpc/call/mod.ts";
 import type { FrontRelay, MethodShape } from "../../transport/rpc/relay/mod.ts";
 import { awaitResponse } from "../call/mod.ts";
-import { createApp, type HttpRequest, type Lifetime, wholeResponse } from "../exchange/mod.ts";
+import { createApp, fetchFieldsOf, type HttpRequest, type Lifetime, wholeResponse } from "../exchange/mod.ts";
 import {
   type Central,
   type CentralClient,
@@ -121,11 +121,11 @@ async function ask(
 }
 
 async function askForPage(page: Method, url: string, request: HttpRequest): Promise<Response> {
-  const { path, method, headers } = request;
+  const { path, method } = request;
   try {
     const response = await ask(
       page,
-      { path, url, method, headers: [...headers] } satisfies PageRequest,
+      { path, url, method, headers: fetchFieldsOf(request) } satisfies PageRequest,
       request,
       request,
     );

@@ -147,3 +147,16 @@ function streamOf(chunks: readonly Uint8Array[], end: "open" | "closed"): Readab
     },
   });
 }
+
+test("a route's fetch request has only the first of thousands of header fields", async () => {
+  let counts: number[] = [];
+  const app = createApp().all("*", ({ req, env }) => {
+    counts = [[...req.raw.headers].length, env.headers.size];
+    return new Response(null);
+  });
+  const peer = new RawPeer(makeServer({ application: applicationOf(app) }).server);
+  const fields = Array.from({ length: 1000 }, (_, i): [string, string] => [`x${i}`, ""]);
+  peer.request(1, [...requestFields("/"), ...fields], true);
+  await peer.settled();
+  expect([counts[0], counts[1] >= 1000]).toEqual([256, true]);
+});
