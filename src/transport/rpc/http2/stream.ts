@@ -466,7 +466,8 @@ export class StreamTable {
   /** Thousands of requests may wait on one connection. With the usual window, their first bytes alone would fill the budget. */
   countHeld(size: number): void {
     this.#heldSize += size;
-    if (this.#heldSize <= HTTP2_HELD_SIZE_MAX || this.isNarrow) return;
+    // One large upload is limited by its own window. Narrowing could make that window negative, which httpx cannot handle.
+    if (this.#heldSize <= HTTP2_HELD_SIZE_MAX || this.isNarrow || this.size === 1) return;
     this.windowSlack = HTTP2_STREAM_WINDOW_SIZE - HTTP2_NARROW_WINDOW_SIZE;
     this.#setInitialWindow(HTTP2_NARROW_WINDOW_SIZE);
   }

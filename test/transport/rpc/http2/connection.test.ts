@@ -281,6 +281,19 @@ describe("flow control", () => {
     expect(resetCode(peer.read(), 1)).toBe(ErrorCode.FLOW_CONTROL_ERROR);
   });
 
+  test("does not narrow the window of a single large upload that waits", () => {
+    const { server, exchanges } = makePlain();
+    const peer = new RawPeer(server), chunk = new Uint8Array(16_000);
+    peer.read();
+    peer.request(1, [...requestFields("/"), ["content-length", "1000000"]]);
+    // The stream's window is widened once the application has taken this much.
+    for (let i = 0; i < 5; i++) peer.data(1, chunk);
+    exchanges[0].pause();
+    for (let i = 0; i < 40; i++) peer.data(1, chunk);
+    const frames = peer.read();
+    expect([frames.some(({ type }) => type === FrameType.SETTINGS), resetCode(frames, 1)]).toEqual([false, undefined]);
+  });
+
   test("ends a stream whose client ignores its window", () => {
     const { server, exchanges } = makePlain();
     const peer = new RawPeer(server);
