@@ -77,7 +77,7 @@ export class Administrator {
   /** The user's newest password, or one from before. */
   recallPassword(user: string, random: Random): string {
     const all = this.#passwords.get(user)!;
-    return random.chance(0.7) ? all[all.length - 1] : random.pick(all.slice(-3));
+    return random.chance(0.5) ? all[all.length - 1] : random.pick(all.slice(-3));
   }
 
   #setUp(steps: readonly Step[]): void {
