@@ -18,10 +18,15 @@ export function digestOf(crypto: Crypto, text: string): string {
   return base64(crypto.sha256(utf8(text)).subarray(0, DIGEST_SIZE));
 }
 
+/** It is shorter, so that a row with its index stays about as long. Its 96 bits still exceed those of the secret (frozen). */
+export function secretDigestOf(crypto: Crypto, secret: string): string {
+  return digestOf(crypto, secret).slice(0, 16);
+}
+
 /** The first form of a well-formed token's key. */
 export function hashedKeyOf(crypto: Crypto, token: string): string {
   const dot = token.indexOf(".");
-  return digestOf(crypto, token.slice(0, dot)) + token.slice(dot);
+  return secretDigestOf(crypto, token.slice(0, dot)) + token.slice(dot);
 }
 
 export function isHashedKey(key: string): boolean {

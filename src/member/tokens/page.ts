@@ -3,7 +3,7 @@
  *
  *     CRC-32C of the JSON, 8 hexadecimal digits | JSON of a Page | line feed
  *
- *     5c1e09a7{"history":{...},"ttlMs":300000,"logoutIndex":0,"rows":[["q1Zr0dXo8mJb3TfKx9Aw.12","ann",299400,7]],...}
+ *     5c1e09a7{"history":{...},"ttlMs":300000,"logoutIndex":0,"rows":[["q1Zr0dXo8mJb3TfK.12","ann",299400,7]],...}
  */
 import { concatBytes, latin1, utf8, utf8Text } from "../../base/bytes.ts";
 import { updateCrc32c } from "../../base/crc32c.ts";

@@ -10,7 +10,7 @@ import type { Core, MemberError, Patience } from "../core/mod.ts";
 import { TokenExchange, type TokenExchangeParts } from "./exchange.ts";
 import { TokenFile, type TokenFileParts } from "./file.ts";
 import { type LogoutObstacle, Logouts, type LogoutsParts } from "./logouts.ts";
-import { digestOf, hashedKeyOf, hasKey, loginIndexOf } from "./names.ts";
+import { hashedKeyOf, hasKey, loginIndexOf, secretDigestOf } from "./names.ts";
 import { OpenCalls } from "./open_calls.ts";
 import type { TokenTable } from "./table.ts";
 
@@ -97,7 +97,9 @@ export class SimpleTokens {
   /** Our fields of a login's entry. They lack a `secretDigest` while a peer needs the secret itself. */
   loginFields(user: string, secret: string): LoginFields {
     const { clock, options } = this.#parts, stamp = { wallMs: clock.wallMs(), ttlMs: this.#table.ttlMs };
-    return this.#logouts.hasOlderPeer ? stamp : { ...stamp, user, secretDigest: digestOf(options.crypto, secret) };
+    return this.#logouts.hasOlderPeer
+      ? stamp
+      : { ...stamp, user, secretDigest: secretDigestOf(options.crypto, secret) };
   }
 
   /** Ends a token that `userOf` has just accepted. See logouts.ts. */

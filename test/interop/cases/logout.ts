@@ -43,7 +43,8 @@ export const logout: Case = {
 
     await until(() => textOf(store).includes("authRevision"), "a base of the backup");
     const tokens = [await logIn(), await logIn(), await logIn(), await logIn()];
-    const secrets = tokens.map((token) => token.split(".")[0]), digests = secrets.map(digestOf);
+    const secrets = tokens.map((token) => token.split(".")[0]),
+      digests = secrets.map((secret) => digestOf(secret).slice(0, 16));
     for (const token of tokens) expectEqual("reads with a new token", "200,200,200", await statusesOf(token));
     // Finding the digests shows that the search can read the entries.
     await until(() => textOf(store).includes(digests.at(-1)!), "the logins in the backup");
