@@ -48,7 +48,7 @@ export function exactTimeText(ms: number): string {
 }
 
 function relativeMs(text: string, nowMs: number): number | undefined {
-  const amount = /^(\d.*?) +ago$/i.exec(text)?.[1].toLowerCase();
+  const amount = /^(\d.*?)(?<! ) +ago$/i.exec(text)?.[1].toLowerCase();
   if (amount === undefined) return undefined;
   const [, count, unit = ""] = /^(\d+(?:\.\d+)?) ?(s|[a-z]+?)s?$/.exec(amount) ?? [];
   const ms = parseDuration(amount) ?? (Object.hasOwn(UNIT_MS, unit) ? Number(count) * UNIT_MS[unit] : undefined);

@@ -104,7 +104,7 @@ function readRestoreFrom(settings: Settings): string {
   const [source, own] = (["restore-from", "backup-to"] as const).map((flag) => readBackupUrl(settings, flag));
   // An unset shell variable must not start an empty cluster.
   if (source === "" && settings.isSet("restore-from")) throw new Error("--restore-from is empty: give a backup's URL");
-  if (source === "" || source.replace(/\/+$/, "") !== own.replace(/\/+$/, "")) return source;
+  if (source === "" || source.replace(/(?<!\/)\/+$/, "") !== own.replace(/(?<!\/)\/+$/, "")) return source;
   throw new Error(
     "--restore-from is only read, so it must differ from --backup-to. To restore this cluster's own backup, use " +
       "--restore-if-empty",

@@ -50,7 +50,7 @@ export function backupUrlProblem(address: string): string | undefined {
     ? "Use s3://bucket/folder, azblob://container/folder, or file:///backups with an absolute path."
     : `Did you mean ${pathToFileURL(resolve(address)).href}?`;
   // A password or a SAS token must not reach the log.
-  const shown = address.replace(/\/\/.*@/, "//").replace(/\?.*/s, "?...");
+  const shown = address.replace(/^([^/]*\/\/).*@/s, "$1").replace(/\?.*/s, "?...");
   return `${JSON.stringify(shown)} is not a backup URL\n${advice}`;
 }
 

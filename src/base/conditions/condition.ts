@@ -46,8 +46,8 @@ export function conditionOf(code: ConditionCode, facts: Facts = {}): Condition {
 export function fill(template: string, facts: Facts): string {
   const FACT = /\{(\w+)\}/g;
   const isKnown = (part: string) => [...part.matchAll(FACT)].every(([, name]) => facts[name] !== undefined);
-  return template.replace(/\[(.*?)\]/g, (_, part) => isKnown(part) ? part : "")
-    .replace(/(?<=\{(\w+)\}[a-z ]+)\(s\)/g, (_, name) => facts[name] === 1 ? "" : "s")
+  return template.replace(/\[([^[\]]*)\]/g, (_, part) => isKnown(part) ? part : "")
+    .replace(/(\{(\w+)\}[a-z ]+)\(s\)/g, (_, words, name) => facts[name] === 1 ? words : `${words}s`)
     .replace(FACT, (_, name: string) => {
       const fact = facts[name];
       if (typeof fact !== "number") return [fact].flat().join(", ");

@@ -66,7 +66,7 @@ export function isEtcdText(text: string): boolean {
 
 /** The gRPC proxy of earlier releases dropped the `RetryInfo`. */
 export function saysRetry(text: string): boolean {
-  return /^keelson: .*(?:; |then )retry(?: [a-z ]+)?$/.test(text);
+  return /^keelson: .*(?:; |then )retry(?: [a-z ]{1,80})?$/.test(text);
 }
 
 /** Splits what Go has printed: "rpc error: code = PermissionDenied desc = etcdserver: permission denied". */

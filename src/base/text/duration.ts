@@ -38,7 +38,7 @@ function decimal(nanoseconds: number, unit: number): string {
   const whole = Math.floor(nanoseconds / unit);
   const rest = nanoseconds - whole * unit;
   if (rest === 0) return String(whole);
-  const digits = String(rest).padStart(String(unit).length - 1, "0").replace(/0+$/, "");
+  const digits = String(rest).padStart(String(unit).length - 1, "0").replace(/(?<!0)0+$/, "");
   return `${whole}.${digits}`;
 }
 
@@ -51,7 +51,7 @@ export function parseDuration(text: string): number | undefined {
   if (rest === "") return undefined;
   let nanoseconds = 0;
   while (rest !== "") {
-    const part = /^(\d+\.?\d*|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h|d)/.exec(rest);
+    const part = /^(\d+(?:\.\d*)?|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h|d)/.exec(rest);
     if (part === null) return undefined;
     nanoseconds += Math.floor(Number(part[1]) * NANOSECONDS_PER_UNIT[part[2]]);
     if (nanoseconds >= MAX_NANOSECONDS) return undefined;
@@ -66,7 +66,7 @@ export function durationProblem(text: string): string {
   const invalid = `time: invalid duration ${quoted}`;
   let rest = text.replace(/^[+-]/, "");
   while (rest !== "") {
-    const number = /^(\d+\.?\d*|\.\d+)/.exec(rest);
+    const number = /^(\d+(?:\.\d*)?|\.\d+)/.exec(rest);
     if (number === null) return invalid;
     rest = rest.slice(number[0].length);
     const unit = /^[^.\d]*/.exec(rest)![0];

@@ -19,7 +19,7 @@ export function parseObject(text: string): Record<string, unknown> | undefined {
 export function indentedJson(text: string): string | undefined {
   if (parseJson(text) === undefined) return undefined;
   let shown = "", depth = 0;
-  const parts = text.match(/"(?:[^"\\]|\\.)*"|[[\]{},:]|[^\s[\]{},:"]+/g) ?? [];
+  const parts = text.match(/(?<!\\)"(?:[^"\\]|\\.)*"|[[\]{},:]|[^\s[\]{},:"]+/g) ?? [];
   for (const [at, part] of parts.entries()) {
     const isOpening = part === "{" || part === "[", isClosing = part === "}" || part === "]";
     if (isClosing) depth--;

@@ -73,7 +73,9 @@ function visibleMembers({ members = [] }: Declaration): Declared[] {
 
 function usedBy(declaration: Declaration, types: ReadonlyMap<string, Declaration>): Declaration[] {
   const text = [declaration, ...visibleMembers(declaration)].map(({ text }) => text).join(" ");
-  const names = new Set(text.replace(/\/\*\*.*?\*\/| implements [^\n]*?Disposable\b/gs, "").match(/\b[A-Z]\w+/g));
+  const names = new Set(
+    text.replace(/\/\*\*(?:[^*]|\*(?!\/))*| implements .{0,120}?Disposable\b/g, "").match(/\b[A-Z]\w+/g),
+  );
   return [...names].flatMap((name) => name === declaration.name ? [] : types.get(name) ?? []);
 }
 
@@ -82,7 +84,7 @@ function entryOf(declaration: Declaration, types: ReadonlyMap<string, Declaratio
   const links = usedBy(declaration, types).map(({ name }) => `[${name}](#${name.toLowerCase()})`);
   const list = visibleMembers(declaration).map(({ text, comment }) => {
     const signature = text.replace(/(?:, )?\.\.\.rest: never\[\]|readonly /g, "").replace(/^get (\w+)\(\)/, "$1");
-    return `- \`${signature.replace(/\s+/g, " ")}\`${comment && `\\\n  ${comment.replace(/\s*\n/g, " ")}`}`;
+    return `- \`${signature.replace(/\s+/g, " ")}\`${comment && `\\\n  ${comment.replace(/(?<!\s)\s*\n/g, " ")}`}`;
   });
   return [
     `### ${name}`,

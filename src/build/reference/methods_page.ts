@@ -50,8 +50,10 @@ can ask the server for them.
 /** Paths of methods, and the comments above them. */
 function readMeanings(contract: string): [path: string, meaning: string][] {
   const name = /^package (.+);$/m.exec(contract)?.[1];
-  return [...contract.matchAll(/^service (\w+) \{\n(.*?)^\}/gms)].flatMap(([, service, body]) =>
-    [...body.matchAll(/((?:^ {2}\/\/ .*\n)+) {2}rpc (\w+)\(/gm)].map(([, comment, method]): [string, string] => [
+  return [...contract.matchAll(/^service (\w+) \{\n((?:(?: .*)?\n)*)/gm)].flatMap(([, service, body]) =>
+    [...body.matchAll(/^(?<!^ {2}\/\/ .*\n)((?: {2}\/\/ .*\n)+) {2}rpc (\w+)\(/gm)].map((
+      [, comment, method],
+    ): [string, string] => [
       `/${name}.${service}/${method}`,
       comment.replaceAll(/^ {2}\/\/ /gm, "").trimEnd().replaceAll("\n", " "),
     ])

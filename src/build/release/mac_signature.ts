@@ -97,7 +97,7 @@ export function readLayout(executable: Buffer): Layout {
       layout.signatureAt = executable.readUInt32LE(at + 8);
       layout.signatureSize = executable.readUInt32LE(at + 12);
     } else if (command === LC_SEGMENT_64) {
-      const name = executable.toString("latin1", at + 8, at + 24).replace(/\0+$/, "");
+      const name = executable.toString("latin1", at + 8, at + 24).split("\0")[0];
       if (name === "__TEXT") layout.codeSize = size();
       if (name === "__LINKEDIT") {
         layout.lastSegmentCommand = at;

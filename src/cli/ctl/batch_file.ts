@@ -23,6 +23,6 @@ export function batchLine(words: readonly string[]): string {
   return words.map((word) => {
     if (/[\r\n]/.test(word)) throw new Error("an argument of a batch file cannot contain a line break");
     if (/^[\w./\\:@+-]+$/.test(word)) return word;
-    return `"${word.replace(/\\+(?="|$)/g, "$&$&").replaceAll('"', '""')}"`;
+    return `"${word.replace(/(?<!\\)\\+(?="|$)/g, "$&$&").replaceAll('"', '""')}"`;
   }).join(" ");
 }

@@ -3,7 +3,7 @@
 import { rawBytes, rawText } from "../../base/text/raw_text.ts";
 
 /** As in Go, only ASCII spaces separate words. */
-const WORDS = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\t\n\f\r ][^\t\n\f\r ]*/g;
+const WORDS = /(?<!\\)"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\t\n\f\r ][^\t\n\f\r ]*/g;
 const ESCAPE = /\\(?:x([0-9a-f]{2})|u([0-9a-f]{4})|U([0-9a-f]{8})|([0-7]{3})|([abfnrtv\\"']))/gi;
 const LETTERS: Readonly<Record<string, string>> = {
   a: "\x07",

@@ -94,7 +94,7 @@ function decoded(bytes: Uint8Array): string | undefined {
 function yamlOf(data: object): string {
   const options = { compat: "yaml-1.1", lineWidth: 0, doubleQuotedAsJSON: true } as const;
   const text = stringify(data, options);
-  return / \n|\t\n|\n\n$|[|>]\d|: .*\t/.test(text)
+  return / \n|\t\n|\n\n$|[|>]\d/.test(text) || text.match(/: .*/g)?.some((value) => value.includes("\t"))
     ? stringify(data, { ...options, defaultKeyType: "PLAIN", defaultStringType: "QUOTE_DOUBLE" })
     : text;
 }

@@ -36,7 +36,7 @@ function readFields(type: string): Fields | undefined {
     ) => [line.slice(0, line.indexOf(" ")), line.slice(line.indexOf(" ") + 1)]),
   );
   return types.get(type)?.split(",").reduce((fields, text) => {
-    const [, number, name, code] = /^(\d+)([^=]*)=(.*)$/.exec(text)!;
+    const [, number, name, code] = /^(\d+)(?!\d)([^=]*)=(.*)/.exec(text)!;
     return fields.set(Number(number), { name, code });
   }, new Map<number, Field>());
 }

@@ -14,5 +14,5 @@ export function roundTripLoss(entry: Entry): string | undefined {
 
 /** The significant ones: 1.50, 0.15e1 and 1.5 have the same. */
 function digitsOf(number: string): string {
-  return /[1-9](?:\d*[1-9])?/.exec(number.replace(/e.*|\./gi, ""))?.[0] ?? "";
+  return /[1-9]\d*/.exec(number.replace(/e.*|\./gi, ""))?.[0].replace(/(?<!0)0+$/, "") ?? "";
 }

@@ -9,5 +9,5 @@ export function isBeyondOrdinals(name: string, size: number, names: readonly str
 /** Undefined if the name does not end in a number, or ends in an address, as ip-10-0-0-7 does. */
 export function ordinalOf(name: string): { readonly stem: string; readonly ordinal: number } | undefined {
   const [, stem, ordinal] = /^([^.]*)-(\d+)(?:\.|$)/.exec(name) ?? [];
-  return stem === undefined || /\d+-\d+-\d+$/.test(stem) ? undefined : { stem, ordinal: Number(ordinal) };
+  return stem === undefined || /\d-\d+-\d+$/.test(stem) ? undefined : { stem, ordinal: Number(ordinal) };
 }

@@ -24,7 +24,7 @@ function parseUrl(text: string): MemberUrl {
   if (/[\x00-\x1f\x7f]/.test(text)) {
     throw new Error(`parse ${JSON.stringify(text)}: net/url: invalid control character in URL`);
   }
-  const parts = /^([a-zA-Z][a-zA-Z0-9+.-]*):(?:\/\/([^/?#]*))?([^?#]*)(.*)$/.exec(text);
+  const parts = /^([a-zA-Z][a-zA-Z0-9+.-]*):(?:\/\/([^/?#]*))?([^?#]*)/.exec(text);
   if (parts === null) {
     // "127.0.0.1:2379": what stands before the colon is no scheme, and Go says so before etcd looks at it.
     if (/^[^/?#]*:/.test(text)) {

@@ -31,7 +31,7 @@ const NEEDS: readonly (readonly [pattern: RegExp, needed: string])[] = [
 const ROOT_PASSWORD_VARIABLES: readonly string[] = ["ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE"];
 
 /** Set by the image, and by Kubernetes for each Service whose name begins with "keelson". */
-const OF_THE_PLATFORM = /^KEELSON_(?:IMAGE_ARGS|IMAGE_VOLUME|(?:\w+_)?(?:SERVICE_(?:HOST|PORT\w*)|PORT(?:_\d+_\w+)?))$/;
+const OF_THE_PLATFORM = /^KEELSON_(?:IMAGE_ARGS$|IMAGE_VOLUME$|(?:\w+_)?(?:SERVICE_(?:HOST$|PORT)|PORT(?:$|_\d+_\w)))/;
 
 /** Own flags that also have an `ETCD_` variable, since they were released with it. Frozen. */
 const RELEASED_UNDER_ETCD: ReadonlySet<string> = new Set(

@@ -143,7 +143,7 @@ function setFromFile(flag: Flag, key: string, value: YamlValue, settings: Settin
 function textOf(flag: Flag, key: string, value: YamlValue): string {
   const { kind, unit, choices } = flag;
   if (value.text !== undefined && choices?.includes(value.text)) return value.text;
-  const withUnit = (kind === "duration" || unit !== undefined) && /\d.*[a-z]$/i.test(value.text ?? "")
+  const withUnit = (kind === "duration" || unit !== undefined) && /^\D*\d.*[a-z]$/i.test(value.text ?? "")
     ? value.text
     : undefined;
   const isInteger = kind === "duration" || kind === "uint" || kind === "uint32" || kind === "int";

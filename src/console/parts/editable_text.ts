@@ -10,7 +10,7 @@ const LINE_END = /\r\n?|\n/g;
 /** JSON without whitespace between its tokens. Undefined: `text` is not JSON. */
 function minified(text: string): string | undefined {
   if (parseJson(text) === undefined) return undefined;
-  return text.replace(/("(?:[^"\\]|\\.)*")|\s+/g, "$1");
+  return text.replace(/(?<!\\)("(?:[^"\\]|\\.)*")|\s+/g, "$1");
 }
 
 /** Only such a value is indented for editing, because only for it can that be undone exactly. */

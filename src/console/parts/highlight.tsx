@@ -4,7 +4,7 @@ import type { Format } from "./decode_value.ts";
 /** Longer texts stay plain: each coloured word is an element of the page. */
 const LENGTH_MAX = 60_000;
 
-const JSON_WORDS = /("(?:[^"\\]|\\.)*")(\s*:)?|\b(?:true|false|null)\b|-?\b\d[\d.eE+-]*/g;
+const JSON_WORDS = /(?<!\\)("(?:[^"\\]|\\.)*")(\s*:)?|\b(?:true|false|null)\b|-?\b\d[\d.eE+-]*/g;
 const YAML_WORDS = /^([ \t]*(?:- )*)((?:"[^"\n]*"|[^\s:#"'-][^:\n]*)):(?=\s|$)|(?<=^|\s)#.*$/gm;
 
 /** A text with the names in it set apart. Made of text nodes: whatever stands in a value stays text. */

@@ -129,7 +129,7 @@ function Largest({ prefix }: { readonly prefix: string }) {
       if (!signal.aborted) setProblem(explain(error));
     }
   }, []);
-  const folders = prefix.match(/[^/]*\//g) ?? [];
+  const folders = prefix.match(/[^/]*\//gy) ?? [];
   const largest = response?.uses[0];
   const whole = largest === undefined ? 1 : Number(largest.live_size + largest.history_size) || 1;
   return (

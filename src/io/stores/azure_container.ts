@@ -182,7 +182,7 @@ function openClient(name: string, env: Environment, options: StoragePipelineOpti
   if (url === null || !/^https?:$/.test(url.protocol) || url.search !== "") {
     throw invalid("AZURE_STORAGE_SERVICE_ENDPOINT must start with https:// or http://, and have no query");
   }
-  url.pathname = url.pathname.replace(/\/*$/, `/${name}`);
+  url.pathname = url.pathname.replace(/(?<!\/)\/*$/, `/${name}`);
   if (key) return new ContainerClient(url.href, new StorageSharedKeyCredential(account, key), options);
   url.search = sas?.trim() ?? "";
   if (sas && !url.searchParams.has("sig")) throw invalid("AZURE_STORAGE_SAS_TOKEN has no signature (sig=)");
@@ -216,7 +216,7 @@ function wholeListing({ body }: HttpResponse): string {
     if (/<NextMarker[\s/>]/.test(xml)) return xml;
     throw incomplete("the response has no NextMarker");
   }
-  const mayPass = /<EnumerationResults[\s>]|^\s*(?:<\?xml[^>]*>?\s*)?(?:<\w*)?$/.test(xml);
+  const mayPass = /<EnumerationResults[\s>]|^\s*(?:<\?xml[^>]*>\s*)?(?:<\w*|<\?xml[^>]*)?$/.test(xml);
   if (mayPass) throw incomplete("the response is not a whole EnumerationResults document", "away");
   throw incomplete("the response is from a server that is not an Azure Blob endpoint");
 }

@@ -104,7 +104,7 @@ export class DirectoryObjects implements Objects {
   }
 
   async #names(folder: string): Promise<string[]> {
-    const path = `${this.#root}/${folder}`.replace(/(?<=.)\/+$/, "");
+    const path = `${this.#root}/${folder}`.replace(/(^\/|[^/])\/+$/, "$1");
     if (!await this.#exists(path)) return [];
     // The root of a volume has lost+found, which only root may read.
     return (await this.#disk.list(path)).filter((name) => !name.startsWith(PART_PREFIX) && name !== "lost+found");

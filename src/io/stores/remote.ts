@@ -13,7 +13,7 @@ export interface ListingPage {
 /** Splits `scheme://bucket/folder`. `prefix` precedes each name: "" or a folder with a trailing slash. */
 export function parseAddress(address: string): { bucket: string; prefix: string } {
   const { hostname: bucket, pathname } = new URL(address);
-  const folder = pathname.replace(/^\/+|\/+$/g, "");
+  const folder = pathname.replace(/^\/+|(?<!\/)\/+$/g, "");
   return { bucket, prefix: folder === "" ? "" : `${percentDecoded(folder)}/` };
 }
 

@@ -88,7 +88,7 @@ export function bucketUrl(
 ): string {
   const service = `s3${usesFips ? "-fips" : ""}${usesDualStack ? ".dualstack" : ""}`;
   const { protocol, host, pathname } = endpoint ?? new URL(`https://${service}.${region}.${partitionDomain(region)}`);
-  const path = pathname.replace(/\/*$/, "/");
+  const path = pathname.replace(/(?<!\/)\/*$/, "/");
   // Amazon's wildcard certificate does not cover a name with dots, and other stores rarely have wildcard DNS.
   const isVirtual = addressingStyle === "auto"
     ? endpoint === undefined && /^[a-z0-9-]{3,63}$/.test(bucket)

@@ -20,7 +20,7 @@ export function textIn(xml: string, name: string): string {
 export function parseListingPage(xml: string, prefix: string): ListingPage {
   if (!/<ListBucketResult[\s>]/.test(xml) || !/<\/ListBucketResult>\s*$/.test(xml)) {
     // A connection without a content length may have been cut, and S3 reports some of its failures with status 200.
-    const mayPass = /<ListBucketResult[\s>]|<Error>|^\s*(?:<\?xml[^>]*>?\s*)?(?:<\w*)?$/.test(xml);
+    const mayPass = /<ListBucketResult[\s>]|<Error>|^\s*(?:<\?xml[^>]*>\s*)?(?:<\w*|<\?xml[^>]*)?$/.test(xml);
     if (mayPass) throw incomplete("the response is not a whole ListBucketResult document", "away");
     throw incomplete("the response is from a server that is not an S3 endpoint");
   }
@@ -38,12 +38,12 @@ export function parseListingPage(xml: string, prefix: string): ListingPage {
 }
 
 function elements(xml: string, name: string): string[] {
-  const found = Array.from(
-    xml.matchAll(new RegExp(`<${name}(?:\\s[^>]*)?>(.*?)</${name}>`, "gs")),
-    ([, text]) => text!,
-  );
-  if (found.length !== xml.split(`</${name}>`).length - 1) throw incomplete(`a ${name} element is malformed`);
-  return found;
+  const start = new RegExp(`<${name}(?:\\s[^<>]*)?>(.*)`, "s");
+  return xml.split(`</${name}>`).slice(0, -1).map((part) => {
+    const text = start.exec(part)?.[1];
+    if (text === undefined) throw incomplete(`a ${name} element is malformed`);
+    return text;
+  });
 }
 
 /**

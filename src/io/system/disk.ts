@@ -57,7 +57,7 @@ let hostRoot: boolean | undefined;
 /** Whether this process may write the blocks that are reserved for root. The root of a user namespace may not. */
 function isHostRoot(): boolean {
   return hostRoot ??= process.geteuid?.() === 0 &&
-    (!fs.existsSync("/proc/self/uid_map") || /^\s*0\s+0\s/m.test(fs.readFileSync("/proc/self/uid_map", "utf8")));
+    (!fs.existsSync("/proc/self/uid_map") || /^ *0 +0 /m.test(fs.readFileSync("/proc/self/uid_map", "utf8")));
 }
 
 function openDescriptor(path: string, flags: number): Promise<number> {

@@ -78,14 +78,13 @@ function cgroupLimit(
   controller: string,
   limitsOf: (readHere: Read, isV2: boolean, isOwn: boolean) => number[],
 ): number {
-  const groups = read("/proc/self/cgroup");
+  const groups = [...read("/proc/self/cgroup").matchAll(/^\d+:([^:\n]*):(.*)/gm)];
   let limit = Infinity;
   for (const line of read(MOUNTS_PATH).split("\n")) {
     const [, root, mountPoint, type, options] = /^\S+ \S+ \S+ (\S+) (\S+) .* - (cgroup2?) \S+ (\S+)$/.exec(line) ?? [];
     const isV2 = type === "cgroup2";
     if (!isV2 && !options?.split(",").includes(controller)) continue;
-    const pattern = isV2 ? /^0::(.*)$/m : new RegExp(`^\\d+:(?:[^:\\n]*,)?${controller}(?:,[^:\\n]*)?:(.*)$`, "m");
-    const group = pattern.exec(groups)?.[1];
+    const group = groups.find(([, names]) => names.split(",").includes(isV2 ? "" : controller))?.[2];
     if (group === undefined) continue;
     // A container's mount may show only its own part of the hierarchy.
     const prefix = unescaped(root).replace(/\/?$/, "/");

@@ -193,7 +193,7 @@ const FRAMES_BEFORE_CALLER = 3;
 /** "server/serve.ts:42" of "    at serve (src/server/serve.ts:42:7)". Empty if there is no such frame. */
 export function callerOf(stack: string | undefined): string {
   const frame = stack?.split("\n", FRAMES_BEFORE_CALLER + 1)[FRAMES_BEFORE_CALLER] ?? "";
-  const match = /((?:[^/\s()]+\/)?[^/\s()]+:\d+):\d+\)?$/.exec(frame);
+  const match = /(?<![^/\s()])((?:[^/\s()]+\/)?[^/\s()]+:\d+):\d+\)?$/.exec(frame);
   return match === null ? "" : match[1];
 }
 

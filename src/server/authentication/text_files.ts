@@ -16,7 +16,7 @@ export function decodeText(bytes: Uint8Array): string {
 
 /** The password in a file: its one line. Spaces belong to the password. */
 export function passwordIn(bytes: Uint8Array): string {
-  const password = decodeText(bytes).replace(/[\r\n]+$/, "");
+  const password = decodeText(bytes).replace(/(?<![\r\n])[\r\n]+$/, "");
   if (/[\r\n]/.test(password)) throw new Error("the file has more than one line");
   return checkedPassword(password);
 }

@@ -38,7 +38,7 @@ export interface ResponseHead extends Head {
 
 const TOKEN = /[!#$%&'*+\-.^_`|~0-9A-Za-z]/;
 /** A leading blank would continue the line before (obs-fold). One before the colon means different things to different programs. */
-const FIELD_LINE = new RegExp(`^(${TOKEN.source}+):[ \\t]*(.*[^ \\t])?`);
+const FIELD_LINE = new RegExp(`^(${TOKEN.source}+):[ \\t]*(?![ \\t])(.*[^ \\t])?`);
 const REQUEST_LINE = new RegExp(`^(${TOKEN.source}+) ([^ \\t]+) HTTP/1\\.([01])$`);
 const STATUS_LINE = /^HTTP\/1\.([01]) ([1-9]\d\d)(?: .*)?$/;
 /** The absolute form, which proxies send. Its host takes precedence over the Host field (RFC 9112, section 3.2.2). */

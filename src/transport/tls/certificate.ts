@@ -141,7 +141,7 @@ export function addressText(content: Uint8Array): string {
 /** The one form of an address in which two can be compared. */
 export function normalAddress(text: string): string {
   if (!text.includes(":")) return text;
-  const bare = text.replace(/%.*$/, "");
+  const bare = text.split("%")[0];
   const { hostname } = new URL(`http://[${bare}]`);
   const mapped = /^\[::ffff:([0-9a-f]+):([0-9a-f]+)\]$/.exec(hostname);
   if (mapped === null) return hostname.slice(1, -1);

@@ -69,8 +69,8 @@ function checkUsable(options: SecureContextOptions, path: string): void {
 
 /** Every certificate of a PEM text, in DER. */
 export function certificatesIn(text: string): Uint8Array[] {
-  const blocks = text.matchAll(/-----BEGIN CERTIFICATE-----([\s\S]*?)-----END CERTIFICATE-----/g);
-  return Array.from(blocks, ([, body]) => {
+  const blocks = text.split("-----END CERTIFICATE-----").slice(0, -1);
+  return blocks.flatMap((block) => /-----BEGIN CERTIFICATE-----(.*)/s.exec(block)?.[1] ?? []).map((body) => {
     try {
       return Uint8Array.fromBase64(body.replace(/\s/g, ""));
     } catch {

@@ -22,6 +22,6 @@ export function readRevocationList(file: Uint8Array): ReadonlySet<string> {
 function derOf(file: Uint8Array): Uint8Array {
   if (file[0] === Tag.SEQUENCE) return file;
   const text = new TextDecoder("latin1").decode(file);
-  const body = /-----BEGIN X509 CRL-----([\s\S]*?)-----END X509 CRL-----/.exec(text)?.[1];
+  const body = /-----BEGIN X509 CRL-----([^-]*)-----END X509 CRL-----/.exec(text)?.[1];
   return body === undefined ? file : Uint8Array.fromBase64(body.replace(/\s/g, ""));
 }

@@ -139,7 +139,7 @@ function Replace({ kv }: { readonly kv: KeyValue }) {
 
 /** The name, whose folders lead there. */
 function Path({ name, revision }: { readonly name: string; readonly revision: string }) {
-  const parts = name.match(/[^/]*\/|[^/]+$/g) ?? [];
+  const parts = name.match(/[^/]+\/?|\//g) ?? [];
   let folder = "";
   return (
     <>

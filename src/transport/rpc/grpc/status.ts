@@ -32,7 +32,7 @@ export function encodeMessage(message: string): string {
 function encodeBinary(bytes: Uint8Array): string {
   let text = "";
   for (const byte of bytes) text += String.fromCharCode(byte);
-  return btoa(text).replace(/=+$/, "");
+  return btoa(text).replace(/==?$/, "");
 }
 
 /** By character code: 1 where it is a digit of base64. */
