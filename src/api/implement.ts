@@ -15,6 +15,7 @@ import { PendingResponse } from "./pending_response.ts";
 import { decode, decoderOf, decodeStreamed } from "./request.ts";
 import { encoderOf, fail, type HeaderWriter, replyWithMessage, type ResponseInit } from "./response.ts";
 import type { CallHandler, DeclaredMethod, Service } from "./service.ts";
+import { checkSurplusFields, UNCHECKED_SIZE_MAX } from "./surplus_fields.ts";
 
 interface ServiceParts {
   /**
@@ -60,7 +61,7 @@ function fromMessages(rpc: DescMethod, method: MessageMethod<DescMethod, object>
   type Handlers = MessageHandlers<Message, ResponseInit, object>;
   const { handle, sizeLimit, omitsHeader, ...declaration } = method, kind = rpc.methodKind;
   const decodeInput = decoderOf(rpc.input);
-  const read = readerOf(kind, (bytes) => {
+  const read = readerOf(rpc, (bytes) => {
     if (sizeLimit !== undefined && bytes.length > sizeLimit.sizeMax) throw sizeLimit.error;
     return decodeInput(bytes);
   });
@@ -105,7 +106,7 @@ function fromMessages(rpc: DescMethod, method: MessageMethod<DescMethod, object>
 function fromEncoded(rpc: DescMethod, { decode, method }: EncodedMethod<Kind, object>): ImplementedMethod {
   type Handlers = EncodedHandlers<unknown, object>;
   const { handle, ...declaration } = method, kind = rpc.methodKind;
-  const read = readerOf(kind, decode);
+  const read = readerOf(rpc, decode);
   const handlerWith = (parts: ServiceParts): CallHandler => {
     if (kind === "unary") {
       return {
@@ -135,8 +136,13 @@ function fromEncoded(rpc: DescMethod, { decode, method }: EncodedMethod<Kind, ob
 }
 
 /** grpc-go has different errors for a malformed unary request and a malformed message of a stream. */
-function readerOf<Request>(kind: Kind, decoder: (bytes: Uint8Array) => Request): (bytes: Uint8Array) => Request {
-  return kind === "unary" ? (bytes) => decode(decoder, bytes) : (bytes) => decodeStreamed(decoder, bytes);
+function readerOf<Request>(rpc: DescMethod, decoder: (bytes: Uint8Array) => Request): (bytes: Uint8Array) => Request {
+  const read = (bytes: Uint8Array): Request => {
+    // The first step covers what is decoded at once. The rest of a long list is checked where it is decoded.
+    if (bytes.length > UNCHECKED_SIZE_MAX) checkSurplusFields(rpc.input, bytes).next();
+    return decoder(bytes);
+  };
+  return rpc.methodKind === "unary" ? (bytes) => decode(read, bytes) : (bytes) => decodeStreamed(read, bytes);
 }
 
 function declare<Request>(

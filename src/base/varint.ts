@@ -21,7 +21,7 @@ export class WireError extends Error {
 export const WIRE_VARINT = 0;
 export const WIRE_FIXED64 = 1;
 export const WIRE_BYTES = 2;
-const WIRE_START_GROUP = 3;
+export const WIRE_START_GROUP = 3;
 const WIRE_END_GROUP = 4;
 export const WIRE_FIXED32 = 5;
 

@@ -5,7 +5,6 @@ import { ObserveRequestSchema, Watch } from "../../gen/keelson/v1/watch_pb.ts";
 import { TXN_STEP_OPERATIONS } from "../../state/apply/mod.ts";
 import { ownError } from "../../transport/rpc/call/mod.ts";
 import {
-  countWatchCreates,
   decodeWatchRequest,
   watchCreatesIn,
   type WatchStreamOptions,
@@ -95,11 +94,10 @@ export const browserWatchService = implement(Watch, setUp, {
 interface LazyWatchRequest extends WatchStreamOptions {
   /** Each is encoded as a request of etcd's Watch. */
   readonly creates: Generator<Uint8Array, void>;
-  readonly createCount: number;
 }
 
 function decodeLazily(bytes: Uint8Array): LazyWatchRequest {
-  return { creates: watchCreatesIn(bytes), createCount: countWatchCreates(bytes), ...watchStreamOptionsIn(bytes) };
+  return { creates: watchCreatesIn(bytes), ...watchStreamOptionsIn(bytes) };
 }
 
 function* watchedKeys(creates: Generator<Uint8Array, void>): Generator<AuditedKey> {

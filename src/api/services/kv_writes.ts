@@ -30,6 +30,7 @@ import {
 import { ApiError } from "../errors.ts";
 import type { HostOptions } from "../host.ts";
 import { decode, decoderOf, decodingError } from "../request.ts";
+import { checkSurplusFields, UNCHECKED_SIZE_MAX } from "../surplus_fields.ts";
 import type { Demand, Write, WriteContext } from "../writes/mod.ts";
 import { checkDeleteRange, checkPut, checkTxn } from "./validation.ts";
 
@@ -95,6 +96,7 @@ export const TXN: Write<TxnBeginning, TxnPlan | undefined, TxnContext> = {
 function* assessLongTxn(context: TxnContext): Steps<Demand<TxnPlan | undefined>> {
   let txn: TxnRequest;
   try {
+    if (context.bytes.length > UNCHECKED_SIZE_MAX) yield* checkSurplusFields(TxnRequestSchema, context.bytes);
     txn = yield* decodeTxn(context.bytes);
   } catch (error) {
     // etcd decodes deeper transactions than we do, and then finds that they have too many operations.

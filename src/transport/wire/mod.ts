@@ -34,7 +34,6 @@ export {
 } from "../../gen/fields/etcdserverpb.ts";
 export * from "./txn_request.ts";
 export {
-  countWatchCreates,
   decodeWatchRequest,
   watchCreatesIn,
   type WatchRequest,

@@ -62,28 +62,19 @@ export function* watchCreatesIn(request: Uint8Array): Generator<Uint8Array, void
   }
 }
 
-/** How many there are. */
-export function countWatchCreates(request: Uint8Array): number {
-  const reader = new WireReader(request);
-  let count = 0;
-  for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-    reader.skip(tag);
-    if (tag === BrowserRequestTag.creates) count++;
-  }
-  return count;
-}
-
 export interface WatchStreamOptions {
   /** A view of the request. */
   streamId: Uint8Array;
   frequentHeartbeats: boolean;
+  createCount: number;
 }
 
-/** The fields of a keelson.v1.WatchRequest other than its creates. */
+/** The fields of a keelson.v1.WatchRequest other than its creates, which are only counted. */
 export function watchStreamOptionsIn(request: Uint8Array): WatchStreamOptions {
   const reader = new WireReader(request);
-  const options: WatchStreamOptions = { streamId: EMPTY_BYTES, frequentHeartbeats: false };
+  const options: WatchStreamOptions = { streamId: EMPTY_BYTES, frequentHeartbeats: false, createCount: 0 };
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
+    if (tag === BrowserRequestTag.creates) options.createCount++;
     if (tag === BrowserRequestTag.streamId) options.streamId = reader.view();
     else if (tag === BrowserRequestTag.frequentHeartbeats) options.frequentHeartbeats = reader.bool();
     else reader.skip(tag);

@@ -1,0 +1,39 @@
+/** Limits the fields of a request that carry nothing. A million fit into 2 MiB, and take half a second to decode. */
+import type { DescMessage } from "@bufbuild/protobuf";
+import { JOB_STEP_BUDGET } from "../base/limits.ts";
+import type { Steps } from "../base/steps.ts";
+import { WIRE_BYTES, WIRE_START_GROUP, WireReader } from "../base/varint.ts";
+import { ownError } from "../transport/rpc/call/mod.ts";
+
+/** A field is surplus if it is unknown, or if it repeats and is not in a list of messages. */
+const SURPLUS_FIELDS_MAX = 100_000;
+/** A request of this size needs no check, since a field takes two bytes. */
+export const UNCHECKED_SIZE_MAX = 2 * SURPLUS_FIELDS_MAX;
+
+/** Throws an RpcError or a WireError. It reads in the order of `TxnDecoder`, and pauses only within a list of messages. */
+export function* checkSurplusFields(root: DescMessage, bytes: Uint8Array): Steps<void> {
+  const roots = [new WireReader(bytes)];
+  let surplusCount = 0, itemCount = 0;
+  const walk = ({ fields }: DescMessage, reader: WireReader, isRoot: boolean): "paused" | "done" => {
+    for (let seen = 0, tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
+      const index = fields.findIndex(({ number }) => number === tag >>> 3),
+        field = index < 0 ? undefined : fields[index];
+      const start = reader.position, message = (tag & 7) === WIRE_BYTES ? field?.message : undefined;
+      if (message === undefined) reader.skip(tag);
+      else if (message === root) roots.push(reader.message());
+      else walk(message, reader.message(), false);
+      const isList = field?.fieldKind === "list";
+      // A group and a packed list of enums hold many fields under one tag, so their bytes count.
+      if ((tag & 7) === WIRE_START_GROUP || isList && field.enum) surplusCount += reader.position - start;
+      else if (!(isList && message)) surplusCount += index < 0 ? 1 : seen >> index & 1;
+      else if (isRoot && ++itemCount % JOB_STEP_BUDGET === 0) return "paused";
+      seen |= 1 << index;
+      if (surplusCount <= SURPLUS_FIELDS_MAX) continue;
+      throw ownError("INVALID_REQUEST", {
+        detail: `a request may have ${SURPLUS_FIELDS_MAX} unknown or duplicate fields`,
+      });
+    }
+    return "done";
+  };
+  for (const reader of roots) while (walk(root, reader, true) === "paused") yield;
+}
