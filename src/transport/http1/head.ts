@@ -93,10 +93,18 @@ const statusLines = new LineCache((line) => {
   return { status: Number(status), isVersion10: minor === "0" };
 });
 
-const fieldLines = new LineCache((line): HttpField => {
+function parseField(line: string): HttpField {
   const [, name, value = ""] = FIELD_LINE.exec(line) ?? refuse("malformed header field");
+  return [name.toLowerCase(), value];
+}
+
+/** Interning a new name is slow, so only the first fields of a block get it. */
+const INTERNED_FIELDS_MAX = 64;
+const laterFieldLines = new LineCache(parseField);
+const fieldLines = new LineCache((line): HttpField => {
+  const [name, value] = parseField(line);
   // The runtime interns the name of a property, and then compares it with others by address.
-  return [Object.keys({ [name.toLowerCase()]: 0 })[0], value];
+  return [Object.keys({ [name]: 0 })[0], value];
 });
 
 function refuse(message: string): never {
@@ -123,7 +131,9 @@ class Lines {
   /** All lines up to the empty one. */
   fields(): HttpField[] {
     const bytes = this.#bytes, fields: HttpField[] = [];
-    while (bytes[this.#position] !== CR && bytes[this.#position] !== LF) fields.push(this.next(fieldLines));
+    while (bytes[this.#position] !== CR && bytes[this.#position] !== LF) {
+      fields.push(this.next(fields.length < INTERNED_FIELDS_MAX ? fieldLines : laterFieldLines));
+    }
     return fields;
   }
 }

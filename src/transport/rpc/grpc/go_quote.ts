@@ -13,8 +13,12 @@ const ESCAPES = new Map([
   ["\\", "\\\\"],
 ]);
 
+/** An error quotes only so much of a header value. Clients refuse large trailers, and escaping is slow. */
+export const QUOTED_SIZE_MAX = 2048;
+
 /** Text as Go's %q prints it. `value` has one unit per byte, as header values have. */
 export function goQuote(value: string): string {
+  value = value.slice(0, QUOTED_SIZE_MAX);
   const text = headerText(value);
   let quoted = '"';
   for (const char of text) {

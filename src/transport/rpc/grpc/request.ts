@@ -1,6 +1,6 @@
 import { type CallMetrics, Code, type Metadata, type Method, UNCOUNTED } from "../call/mod.ts";
 import { fieldKind, type HeaderField, type HeaderList, HeaderTemplate } from "../http2/mod.ts";
-import { goQuote, headerText } from "./go_quote.ts";
+import { goQuote, headerText, QUOTED_SIZE_MAX } from "./go_quote.ts";
 import { corruptBase64At } from "./status.ts";
 import { parseTimeout } from "./timeout.ts";
 
@@ -139,7 +139,9 @@ export class GrpcRequest {
 
     const method = methods.get(this.path);
     this.rejection = whyRefused(headers, { hostCount, timeout, corruptField }) ??
-      (method === undefined ? reject(200, Code.UNIMPLEMENTED, unknownPath(this.path, services)) : whyUnread(encoding));
+      (method === undefined
+        ? reject(200, Code.UNIMPLEMENTED, unknownPath(this.path.slice(0, QUOTED_SIZE_MAX), services))
+        : whyUnread(encoding));
     if (this.rejection === undefined) this.method = method;
     this.metrics = method?.metrics ?? UNCOUNTED;
   }

@@ -128,7 +128,8 @@ export class HpackDecoder {
         list.add(this.#entry(this.#readInteger(0x7f)), listSizeMax);
       } else if (byte & 0x40) {
         mayResize = false;
-        const field = sharedField(this.#readLiteral(this.#readInteger(0x3f)));
+        const literal = this.#readLiteral(this.#readInteger(0x3f));
+        const field = list.isTooLarge ? literal : sharedField(literal);
         this.#insert(field);
         leftTableAlone = false;
         list.add(field, listSizeMax);
