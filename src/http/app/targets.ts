@@ -3,8 +3,6 @@ import { cleanPath, type HttpEnvironment, type HttpRequest, KEYS_PATH, redirect,
 
 /** Path and query of a request; a longer one is rejected with 414. */
 const TARGET_SIZE_MAX = 16 * 1024;
-/** Names of header fields; more get 431. Deno takes a second to iterate over 2,000 of them, and quadratically more. */
-const FIELD_NAMES_MAX = "Deno" in globalThis ? 128 : Infinity;
 
 /** Refuses a request that no route should see, and redirects one whose path is not clean. */
 export const checkTarget: MiddlewareHandler<HttpEnvironment> = ({ env }, next) => {
@@ -12,8 +10,7 @@ export const checkTarget: MiddlewareHandler<HttpEnvironment> = ({ env }, next) =
   return response === undefined ? next() : Promise.resolve(response);
 };
 
-function responseTo({ method, target, sentPath, path, headers }: HttpRequest): Response | undefined {
-  if (headers.size > FIELD_NAMES_MAX) return textError(431, "431 Request Header Fields Too Large");
+function responseTo({ method, target, sentPath, path }: HttpRequest): Response | undefined {
   if (target.length > TARGET_SIZE_MAX) return textError(414, "414 URI Too Long");
   if (!target.startsWith("/")) return method === "OPTIONS" ? new Response(null) : textError(400, "400 Bad Request");
   // The redirect of a key's path would name another key.

@@ -5,8 +5,11 @@ import type { HttpRequest } from "./request.ts";
 /** The origin of every URL. The real host may be missing or fit no URL, so routes take it from `c.env`. */
 const URL_ORIGIN = "http://localhost";
 
-/** Filling a `Headers` takes quadratic time: a second for 8,000 names. Routes read it only to choose a format or an encoding. */
-const FETCH_FIELDS_MAX = 256;
+/**
+ * A `Headers` takes quadratic time: a second to fill with 8,000 names on Bun, or to iterate over 2,000 on Deno. Routes read it
+ * only to choose a format or an encoding.
+ */
+const FETCH_FIELDS_MAX = 128;
 
 /** The header fields for a fetch `Request`. `HttpRequest.headers` has all of them. */
 export function fetchFieldsOf({ headers }: HttpRequest): [string, string][] {

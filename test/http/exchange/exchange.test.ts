@@ -158,5 +158,5 @@ test("a route's fetch request has only the first of thousands of header fields",
   const fields = Array.from({ length: 1000 }, (_, i): [string, string] => [`x${i}`, ""]);
   peer.request(1, [...requestFields("/"), ...fields], true);
   await peer.settled();
-  expect([counts[0], counts[1] >= 1000]).toEqual([256, true]);
+  expect([counts[0], counts[1] >= 1000]).toEqual([128, true]);
 });

@@ -6,7 +6,6 @@
  * - HTTP/1 is parsed more strictly. These get 400, although etcd accepts them: folded header lines; a repeated
  *   `Content-Length`, or one beside `Transfer-Encoding`; a space after a chunk's size. An empty `Expect` gets 417.
  * - HTTP/1.0 connections are closed after one response, even with `Connection: keep-alive`.
- * - On Deno, a request with more than 128 header fields gets 431. Native gRPC has no such limit.
  * - A client that closes its sending side gets a response that is ready within 100 ms; etcd cancels the call at once.
  * - An offer to upgrade a POST to a WebSocket is ignored; etcd refuses the request.
  * - Trailers after a gRPC request are ignored; etcd executes the call and closes the connection.

@@ -49,8 +49,8 @@ const ROUTES: readonly (readonly [Protocol, Forms, Port, reference: ServerKind])
   [GRPC_WEB, HTTP2, "client", "subject"],
 ];
 
-/** On Deno these get an error: see test/http/request_forms/form.ts. */
-const REFUSED_ON_DENO = /2,100 fields|tabs around values/;
+/** On Deno these get an error. */
+const REFUSED_ON_DENO = /tabs around values/;
 
 async function compare(context: Context, choice: "alone" | "pairs"): Promise<string> {
   const [etcd, subject] = await Promise.all([start(context, "etcd"), start(context, "subject")]);
