@@ -5,7 +5,7 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import { compressedFlag, type EnvelopedMessage } from "@connectrpc/connect/protocol";
 import type { Reservation } from "../../../transport/admission/mod.ts";
 import { NO_BUFFER_SPACE } from "../../../transport/rpc/call/mod.ts";
-import { type CallContext, readBody, readBytes, RequestRoom } from "../../call/mod.ts";
+import { AT_ONCE_SIZE_MAX, type CallContext, readBody, readBytes, RequestRoom } from "../../call/mod.ts";
 import type { HttpRequest } from "../../exchange/mod.ts";
 import { checkJsonBounds, type JsonLimits } from "../json/mod.ts";
 import { ENVELOPE_HEAD_SIZE, EnvelopeReader, tooLarge } from "./envelopes.ts";
@@ -123,8 +123,10 @@ export class RpcRequest {
     return this.#options.inflater.inflate(data, this.#sizeMax, hold).then((message) => this.#checked(message));
   }
 
-  #checked(message: Uint8Array): Uint8Array {
-    if (this.protocol.isJson) checkJsonBounds(this.descriptor.input, message, this.#options.jsonLimits.valuesMax);
-    return message;
+  #checked(message: Uint8Array): Uint8Array | Promise<Uint8Array> {
+    if (!this.protocol.isJson || message.length <= AT_ONCE_SIZE_MAX) return message;
+    checkJsonBounds(this.descriptor.input, message, this.#options.jsonLimits.valuesMax);
+    // The check has parsed the message, and the library will parse it again. Other clients are served in between.
+    return this.http.pace()?.then(() => message) ?? message;
   }
 }

@@ -5,7 +5,7 @@
 
 import { Buffer } from "node:buffer";
 import { Code, ConnectError } from "@connectrpc/connect";
-import { base64, concatBytes, utf8 } from "../../../base/bytes.ts";
+import { base64, utf8 } from "../../../base/bytes.ts";
 
 export function toText(bytes: Uint8Array): Uint8Array {
   return utf8(base64(bytes));
@@ -20,17 +20,22 @@ export class Base64Reader {
     const text = this.#rest + Buffer.from(chunk).toString("latin1").replace(/[\r\n]/g, "");
     const end = text.length - text.length % 4;
     this.#rest = text.slice(end);
-    return concatBytes(text.slice(0, end).split(/(?<==)(?!=)/).map(decoded));
+    const bytes = Buffer.alloc(end / 4 * 3);
+    let size = 0;
+    for (let start = 0, stop; start < end; start = stop) {
+      // A text ends with the group of four that holds its padding.
+      const padding = text.indexOf("=", start);
+      stop = padding < 0 ? end : Math.min(end, (padding | 3) + 1);
+      const part = text.slice(start, stop);
+      if (!/^[A-Za-z0-9+/]*={0,2}$/.test(part)) throw notBase64();
+      size += bytes.write(part, size, "base64");
+    }
+    return new Uint8Array(bytes.buffer, bytes.byteOffset, size);
   }
 
   end(): void {
     if (this.#rest !== "") throw notBase64();
   }
-}
-
-function decoded(text: string): Uint8Array {
-  if (text.length % 4 !== 0 || !/^[A-Za-z0-9+/]*={0,2}$/.test(text)) throw notBase64();
-  return Buffer.from(text, "base64");
 }
 
 function notBase64(): ConnectError {

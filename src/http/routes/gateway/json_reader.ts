@@ -13,6 +13,11 @@ import { goQuoted, runeCount } from "../json/mod.ts";
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
+/** An error quotes only so many bytes of a token. */
+const QUOTED_SIZE_MAX = 2048;
+/** The encoder moves a message once for each one around it. Beyond a small depth, depth times size is therefore limited. */
+const FREE_DEPTH_MAX = 16, MOVED_SIZE_MAX = 2 ** 30;
+
 /** JSON that is not this message. The text is what protojson says. */
 export class JsonMessageError extends Error {
   constructor(message: string) {
@@ -23,7 +28,7 @@ export class JsonMessageError extends Error {
 
 /** Reads a whole value. Throws JsonMessageError. */
 export function messageFromJson(descriptor: DescMessage, json: Uint8Array): Message {
-  return new Reader(json).message(descriptor);
+  return new Reader(json).message(descriptor, 0);
 }
 
 interface Token {
@@ -58,7 +63,10 @@ class Reader {
     this.#bytes = bytes;
   }
 
-  message(descriptor: DescMessage): Message {
+  message(descriptor: DescMessage, depth: number): Message {
+    if (depth > FREE_DEPTH_MAX && depth * this.#bytes.length > MOVED_SIZE_MAX) {
+      throw new JsonMessageError("exceeded max recursion depth");
+    }
     if (this.#peek() !== 0x7b) throw this.#unexpected();
     this.#position++;
     const names = fieldNames(descriptor);
@@ -90,7 +98,7 @@ class Reader {
         continue;
       }
       if (field.fieldKind === "list") {
-        this.#list(field, message[field.localName] as unknown[]);
+        this.#list(field, message[field.localName] as unknown[], depth);
         continue;
       }
       if (field.fieldKind === "map") throw new Error(`${field}: maps are in no request of the gateway`);
@@ -103,14 +111,14 @@ class Reader {
         }
         oneofs.add(oneof.name);
       }
-      const value = field.fieldKind === "message" ? this.message(field.message) : this.#scalar(field);
+      const value = field.fieldKind === "message" ? this.message(field.message, depth + 1) : this.#scalar(field);
       if (value === ABSENT) continue;
       if (oneof !== undefined) message[oneof.localName] = { case: field.localName, value };
       else message[field.localName] = value;
     }
   }
 
-  #list(field: DescField & { fieldKind: "list" }, list: unknown[]): void {
+  #list(field: DescField & { fieldKind: "list" }, list: unknown[], depth: number): void {
     if (this.#peek() !== 0x5b) throw this.#unexpected();
     this.#position++;
     for (;;) {
@@ -123,7 +131,7 @@ class Reader {
         this.#position++;
         continue;
       }
-      const value = field.listKind === "message" ? this.message(field.message) : this.#scalar(field);
+      const value = field.listKind === "message" ? this.message(field.message, depth + 1) : this.#scalar(field);
       if (value !== ABSENT) list.push(value);
     }
   }
@@ -165,7 +173,7 @@ class Reader {
       const value = field.enum!.values.find((candidate) => candidate.name === token.text);
       return value === undefined ? ABSENT : value.number;
     }
-    const integer = isNumberStart(this.#bytes[token.start]) ? integerOf(this.#raw(token)) : undefined;
+    const integer = isNumberStart(this.#bytes[token.start]) ? integerOf(this.#raw(token, Infinity)) : undefined;
     return integer === undefined || integer < -0x8000_0000n || integer > 0x7fff_ffffn ? INVALID : Number(integer);
   }
 
@@ -173,7 +181,7 @@ class Reader {
     let text: string;
     if (token.text === undefined) {
       if (!isNumberStart(this.#bytes[token.start])) return INVALID;
-      text = this.#raw(token);
+      text = this.#raw(token, Infinity);
     } else {
       const number = numberAtStart(token.text);
       if (number === undefined) return INVALID;
@@ -200,11 +208,10 @@ class Reader {
 
   /** The byte that the next token starts with. */
   #peek(): number {
-    for (;;) {
-      const byte = this.#bytes[this.#position];
-      if (byte !== 0x20 && byte !== 0x0a && byte !== 0x0d && byte !== 0x09) return byte;
-      this.#position++;
-    }
+    const bytes = this.#bytes;
+    let i = this.#position;
+    while (bytes[i] <= 0x20) i++;
+    return bytes[this.#position = i];
   }
 
   /** A name, a scalar, or the opening of an object or an array. */
@@ -224,19 +231,24 @@ class Reader {
   }
 
   #string(): string {
-    const start = this.#position;
-    let i = start + 1;
-    let escapes = false;
-    while (this.#bytes[i] !== 0x22) {
-      if (this.#bytes[i] === 0x5c) {
-        escapes = true;
-        i++;
+    const bytes = this.#bytes, start = this.#position;
+    let i = start + 1, hasEscapes = false;
+    for (; bytes[i] !== 0x22; i++) {
+      if (bytes[i] !== 0x5c) continue;
+      hasEscapes = true;
+      const half = surrogateAt(bytes, i);
+      if (half === undefined) i++;
+      else if (half === "high" && surrogateAt(bytes, i + 6) === "low") i += 11;
+      else {
+        // Invalid UTF-8 before the escape is reported first.
+        this.#text(start, bytes.subarray(start, i));
+        if (i + 12 > bytes.length) throw new JsonMessageError("unexpected EOF");
+        throw this.#syntaxError(start, `invalid escape code ${goQuoted(bytes.subarray(i + 6, i + 12))} in string`);
       }
-      i++;
     }
     this.#position = i + 1;
-    const content = this.#bytes.subarray(start + 1, i);
-    return escapes ? this.#unescaped(start, i) : this.#text(start, content);
+    if (hasEscapes) return JSON.parse(this.#text(start, bytes.subarray(start, i + 1)));
+    return this.#text(start, bytes.subarray(start + 1, i));
   }
 
   #text(start: number, content: Uint8Array): string {
@@ -247,45 +259,8 @@ class Reader {
     }
   }
 
-  #unescaped(start: number, end: number): string {
-    const bytes = this.#bytes;
-    let text = "";
-    let run = start + 1;
-    let i = run;
-    while (i < end) {
-      if (bytes[i] !== 0x5c) {
-        i++;
-        continue;
-      }
-      text += this.#text(start, bytes.subarray(run, i));
-      const escape = String.fromCharCode(bytes[i + 1]);
-      if (escape !== "u") {
-        text += ESCAPES[escape];
-        i += 2;
-      } else {
-        const unit = this.#hexUnit(i);
-        i += 6;
-        if (unit >= 0xd800 && unit <= 0xdfff) {
-          if (i + 6 > bytes.length) throw new JsonMessageError("unexpected EOF");
-          const low = bytes[i] === 0x5c && bytes[i + 1] === 0x75 ? this.#hexUnit(i) : 0;
-          if (unit > 0xdbff || !(low >= 0xdc00 && low <= 0xdfff)) {
-            throw this.#syntaxError(start, `invalid escape code ${goQuoted(bytes.subarray(i, i + 6))} in string`);
-          }
-          text += String.fromCharCode(unit, low);
-          i += 6;
-        } else text += String.fromCharCode(unit);
-      }
-      run = i;
-    }
-    return text + this.#text(start, bytes.subarray(run, end));
-  }
-
-  #hexUnit(offset: number): number {
-    return parseInt(utf8Text(this.#bytes.subarray(offset + 2, offset + 6)), 16);
-  }
-
-  #raw(token: Token): string {
-    return utf8Text(this.#bytes.subarray(token.start, token.end));
+  #raw({ start, end }: Token, sizeMax = QUOTED_SIZE_MAX): string {
+    return utf8Text(this.#bytes.subarray(start, Math.min(end, start + sizeMax)));
   }
 
   #unexpected(): JsonMessageError {
@@ -313,16 +288,12 @@ class Reader {
   }
 }
 
-const ESCAPES: Record<string, string> = {
-  '"': '"',
-  "\\": "\\",
-  "/": "/",
-  b: "\b",
-  f: "\f",
-  n: "\n",
-  r: "\r",
-  t: "\t",
-};
+/** Which half of a surrogate pair is escaped at `offset`: D800 to DBFF, or DC00 to DFFF. */
+function surrogateAt(bytes: Uint8Array, offset: number): "high" | "low" | undefined {
+  if (bytes[offset] !== 0x5c || bytes[offset + 1] !== 0x75 || (bytes[offset + 2] | 0x20) !== 0x64) return undefined;
+  const digit = bytes[offset + 3] | 0x20;
+  return digit < 0x38 ? undefined : digit < 0x63 ? "high" : "low";
+}
 
 function isNumberStart(byte: number): boolean {
   return byte === 0x2d || byte >= 0x30 && byte <= 0x39;
@@ -361,7 +332,7 @@ function integerOf(number: string): bigint | undefined {
     digits = integer + fraction + "0".repeat(exponent - fraction.length);
   } else {
     const point = integer.length + exponent;
-    if (fraction !== "" || point < 0 || /[^0]/.test(integer.slice(point))) return undefined;
+    if (fraction !== "" || point < 0 || point > 20 || /[^0]/.test(integer.slice(point))) return undefined;
     digits = integer.slice(0, point);
   }
   const value = BigInt(digits);
@@ -375,11 +346,19 @@ function withoutLastZeros(digits: string): string {
   return digits.slice(0, end);
 }
 
+/** `replace` would take a second for millions of them. */
+function withoutLineBreaks(text: string): string {
+  const bytes = Buffer.from(text);
+  let size = 0;
+  for (let i = 0; i < bytes.length; i++) if (bytes[i] !== 0x0a && bytes[i] !== 0x0d) bytes[size++] = bytes[i];
+  return bytes.toString("latin1", 0, size);
+}
+
 /** Base64 as Go decodes it: either alphabet, padded or not, line breaks anywhere. Undefined where it is not. */
 function base64Bytes(text: string): Uint8Array | undefined {
   const isPadded = text.length % 4 === 0;
   const isUrl = text.includes("-") || text.includes("_");
-  const compact = /[\r\n]/.test(text) ? text.replace(/[\r\n]/g, "") : text;
+  const compact = /[\r\n]/.test(text) ? withoutLineBreaks(text) : text;
   const unpadded = isPadded ? compact.replace(/={1,2}$/, "") : compact;
   if (!(isUrl ? /^[A-Za-z0-9_-]*$/ : /^[A-Za-z0-9+/]*$/).test(unpadded)) return undefined;
   if (unpadded.length % 4 === 1) return undefined;

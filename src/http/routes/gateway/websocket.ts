@@ -7,7 +7,13 @@ import type { MiddlewareHandler } from "hono";
 import { copyOfText, utf8 } from "../../../base/bytes.ts";
 import type { HttpField } from "../../../io/net.ts";
 import type { RpcError } from "../../../transport/rpc/call/mod.ts";
-import { type HttpApp, type HttpEnvironment, type HttpRequest, serveRequest } from "../../exchange/mod.ts";
+import {
+  type HttpApp,
+  type HttpEnvironment,
+  type HttpRequest,
+  type RequestBody,
+  serveRequest,
+} from "../../exchange/mod.ts";
 import { CloseCode, isWebSocket, Opcode, postOf, upgradeResponse, WebSocketOutlet } from "../websocket/mod.ts";
 import { statusJson } from "./errors.ts";
 
@@ -22,7 +28,8 @@ export function gatewayWebSocket(app: HttpApp): MiddlewareHandler<HttpEnvironmen
     return Promise.resolve(upgradeResponse(request, chosenProtocol(request), (connection) => {
       // No unary request is ever complete here, so only a stream ends this wait.
       connection.awaitsClient = true;
-      return serveRequest(app, postOf(request, fieldsOf(request.headers), connection, new LineOutlet(connection)));
+      const body: RequestBody = { read: (take) => connection.read(take, request) };
+      return serveRequest(app, postOf(request, fieldsOf(request.headers), body, new LineOutlet(connection)));
     }));
   };
 }

@@ -1,7 +1,6 @@
 /** What a request in JSON may hold. The library reads it in one turn, so it is refused before if that would take long. */
 import { type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { parseJson } from "../../../base/text/json_text.ts";
-import { AT_ONCE_SIZE_MAX } from "../../call/mod.ts";
 import { ownError, type RpcError } from "../../../transport/rpc/call/mod.ts";
 
 /** Values that any request in JSON may have. It is parsed in one turn, which takes 30 ms for so many. */
@@ -43,11 +42,11 @@ const decoder = new TextDecoder();
 
 /** Throws an RpcError if `json` exceeds a limit. Other faults are left to the library. */
 export function checkJsonBounds(descriptor: DescMessage, json: Uint8Array, valuesMax: number): void {
-  if (json.length <= AT_ONCE_SIZE_MAX) return;
   // One of these stands before each value. Keys and values are base64, which has none of them.
   let count = 0;
-  for (let i = 0; i < json.length; i++) if (json[i] === COMMA || json[i] === BRACKET || json[i] === BRACE) count++;
-  if (count > valuesMax) throw tooManyValues(valuesMax);
+  for (const byte of [COMMA, BRACKET, BRACE]) {
+    for (let i = -1; (i = json.indexOf(byte, i + 1)) >= 0;) if (++count > valuesMax) throw tooManyValues(valuesMax);
+  }
   const parsed = parseJson(decoder.decode(json));
   if (parsed !== undefined) checkNumbers(descriptor, parsed);
 }
@@ -57,9 +56,10 @@ function checkNumbers(descriptor: DescMessage, parsed: unknown): void {
   const due: [DescMessage, unknown][] = [[descriptor, parsed]];
   for (const [{ fields }, object] of due) {
     if (typeof object !== "object" || object === null) continue;
-    for (const [key, values] of Object.entries(object)) {
+    for (const key in object) {
       const field = fields.find(({ name, jsonName }) => key === name || key === jsonName);
       if (field === undefined || field.scalar === ScalarType.BYTES || field.scalar === ScalarType.STRING) continue;
+      const values: unknown = Reflect.get(object, key);
       for (const value of Array.isArray(values) ? values : [values]) {
         if (field.message !== undefined) due.push([field.message, value]);
         else if (typeof value === "string" && value.length > JSON_NUMBER_SIZE_MAX) {

@@ -3,6 +3,7 @@
  * follows a value is not looked at) and with the texts of its errors.
  */
 
+import { isAscii } from "node:buffer";
 import { tooManyValues } from "./bounds.ts";
 
 /** Nesting of a JSON request (Go's decoder: 10,000), so that reading it cannot exhaust the stack; deeper is malformed. */
@@ -103,12 +104,9 @@ export class JsonValues {
   /** At the end of the input: a last number, or undefined if nothing but space is left. Throws "unexpected EOF". */
   last(): Uint8Array | undefined {
     const value = this.next();
-    if (value !== undefined) return value;
+    if (value !== undefined || this.pendingSize === 0) return value;
     if (this.#endsWithSpace()) return this.#take(this.#position);
-    for (let i = this.#start; i < this.#length; i++) {
-      if (!isSpace(this.#buffer[i])) throw this.#fail("unexpected EOF");
-    }
-    return undefined;
+    throw this.#fail("unexpected EOF");
   }
 
   /** Whether the input is a whole value once a space follows: a number, a string or a word. */
@@ -129,9 +127,7 @@ export class JsonValues {
   }
 
   #take(end: number): Uint8Array {
-    let start = this.#start;
-    while (isSpace(this.#buffer[start])) start++;
-    const value = this.#buffer.subarray(start, end);
+    const value = this.#buffer.subarray(this.#start, end);
     this.#valueCount = 0;
     this.#start = end;
     this.#position = end;
@@ -159,8 +155,10 @@ export class JsonValues {
         if (byte === 0x5d) return this.#afterValue(byte);
         return this.#beginValue(byte);
       case VALUE:
-        if (isSpace(byte)) return false;
-        return this.#beginValue(byte);
+        if (!isSpace(byte)) return this.#beginValue(byte);
+        // Space before a value is dropped as it is read.
+        if (this.#position === this.#start) this.#start++;
+        return false;
       case KEY_OR_CLOSE:
         if (isSpace(byte)) return false;
         if (byte === 0x7d) {
@@ -331,6 +329,7 @@ export function goQuoted(bytes: Uint8Array): string {
 
 /** Runes of UTF-8 text as Go counts them: a byte that is not part of one counts as one. */
 export function runeCount(bytes: Uint8Array): number {
+  if (isAscii(bytes)) return bytes.length;
   let count = 0;
   for (let i = 0; i < bytes.length; count++) i += runeSize(bytes, i) || 1;
   return count;

@@ -1,7 +1,7 @@
 /** Messages in both directions, on an exchange that has been upgraded. */
 
 import type { HttpField } from "../../../io/net.ts";
-import { type MemoryBudget, Reservation } from "../../../transport/admission/mod.ts";
+import { type MemoryBudget, type Pacing, Reservation } from "../../../transport/admission/mod.ts";
 import type { Http1Exchange } from "../../../transport/http1/mod.ts";
 import { CANCELED } from "../../../transport/rpc/call/mod.ts";
 import type { ChunkReader, Outlet, OutletListener, RequestBody } from "../../exchange/mod.ts";
@@ -9,6 +9,8 @@ import { CloseCode, closeFrame, frame, frameHead, type FrameListener, FrameReade
 
 /** What a WebSocket keeps for a stream. */
 const WEBSOCKET_STREAM_COST = 3 * 1024;
+/** A longer message is given to its reader in chunks, so that other clients are served between them. */
+const CHUNK_SIZE_MAX = 64 * 1024;
 
 export class WebSocketConnection implements FrameListener, RequestBody {
   readonly #exchange: Http1Exchange;
@@ -59,9 +61,14 @@ export class WebSocketConnection implements FrameListener, RequestBody {
     return this.#messages.shift();
   }
 
-  /** Each message is a chunk. It never resolves: the end of a socket completes no request. */
-  async read(take: ChunkReader): Promise<void> {
-    for (let message; (message = await this.next()) !== undefined; message = undefined) await take(message);
+  /** Reads the messages as one body. It never resolves: the end of a socket completes no request. */
+  async read(take: ChunkReader, pacing?: Pacing): Promise<void> {
+    for (let message; (message = await this.next()) !== undefined; message = undefined) {
+      for (let at = 0; at < message.length && !this.#reservation.isOver; at += CHUNK_SIZE_MAX) {
+        if (at > 0) await pacing?.pace();
+        await take(message.subarray(at, at + CHUNK_SIZE_MAX));
+      }
+    }
     throw CANCELED;
   }
 

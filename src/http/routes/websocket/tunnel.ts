@@ -105,8 +105,11 @@ class TunnelOutlet extends WebSocketOutlet implements OutletListener {
 function fieldsOf(handshake: HttpRequest, message: Uint8Array | undefined): HttpField[] | undefined {
   if (message === undefined || message.length > HEADERS_SIZE_MAX) return undefined;
   try {
+    // Filling a `Headers` takes quadratic time, so it gets only the known names.
+    const json = JSON.parse(utf8Text(message));
+    const given: [string, string][] = Array.isArray(json) ? json : Object.entries(json);
     return [
-      ...[...new Headers(JSON.parse(utf8Text(message)))].filter(([name]) => PAGE_HEADERS.includes(name)),
+      ...new Headers(given.filter(([name]) => PAGE_HEADERS.includes(name.toLowerCase()))),
       ...[...handshake.headers].filter(([name]) => BROWSER_HEADERS.includes(name)),
     ];
   } catch {
