@@ -1,0 +1,20 @@
+import { expect, test } from "bun:test";
+import { checkSurplusFields } from "../../src/api/surplus_fields.ts";
+import { runThrough } from "../../src/base/steps.ts";
+import { TxnRequestSchema } from "../../src/gen/etcdserverpb/kv_pb.ts";
+import { bytesOf, varint } from "../robustness/inputs/senders.ts";
+
+const field = (tag: string, content: string) => tag + varint(content.length) + content;
+const check = (message: string) => () => runThrough(checkSurplusFields(TxnRequestSchema, bytesOf(message)));
+
+test.each([
+  ["unknown fields", "\x78\0".repeat(100_001)],
+  ["fields in a group", `\x7b${"\x78\0".repeat(100_001)}\x7c`],
+  ["keys in a nested comparison", field("\x12", field("\x22", field("\n", "\x1a\0".repeat(100_002))))],
+])("a request is refused for too many %s", (_, message) => {
+  expect(check(message)).toThrow("100000 unknown or duplicate fields");
+});
+
+test("the messages of a list and their fields are not surplus", () => {
+  expect(check(field("\n", "\x1a\x01a").repeat(100_002))).not.toThrow();
+});
