@@ -1,8 +1,8 @@
 /** Limits the fields of a request that carry nothing. A million fit into 2 MiB, and take half a second to decode. */
-import type { DescMessage } from "@bufbuild/protobuf";
+import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { JOB_STEP_BUDGET } from "../base/limits.ts";
 import type { Steps } from "../base/steps.ts";
-import { WIRE_BYTES, WIRE_START_GROUP, WireReader } from "../base/varint.ts";
+import { WIRE_BYTES, WIRE_FIXED32, WIRE_FIXED64, WIRE_START_GROUP, WIRE_VARINT, WireReader } from "../base/varint.ts";
 import { ownError } from "../transport/rpc/call/mod.ts";
 
 /** A field is surplus if it is unknown, or if it repeats and is not in a list of messages. */
@@ -25,9 +25,11 @@ export function* checkSurplusFields(root: DescMessage, bytes: Uint8Array): Steps
       const isList = field?.fieldKind === "list";
       // A group and a packed list of enums hold many fields under one tag, so their bytes count.
       if ((tag & 7) === WIRE_START_GROUP || isList && field.enum) surplusCount += reader.position - start;
+      // The library ignores wire types, so after a wrong one it may take any of the remaining bytes for a field.
+      else if (field && !isList && (tag & 7) !== wireTypeOf(field)) surplusCount += bytes.length - start;
       else if (!(isList && message)) surplusCount += index < 0 ? 1 : seen >> index & 1;
       else if (isRoot && ++itemCount % JOB_STEP_BUDGET === 0) return "paused";
-      seen |= 1 << index;
+      if (index >= 0) seen |= 1 << index;
       if (surplusCount <= SURPLUS_FIELDS_MAX) continue;
       throw ownError("INVALID_REQUEST", {
         detail: `a request may have ${SURPLUS_FIELDS_MAX} unknown or duplicate fields`,
@@ -36,4 +38,15 @@ export function* checkSurplusFields(root: DescMessage, bytes: Uint8Array): Steps
     return "done";
   };
   for (const reader of roots) while (walk(root, reader, true) === "paused") yield;
+}
+
+export function wireTypeOf({ message, scalar }: DescField): number {
+  if (message !== undefined || scalar === ScalarType.STRING || scalar === ScalarType.BYTES) return WIRE_BYTES;
+  if (scalar === ScalarType.DOUBLE || scalar === ScalarType.FIXED64 || scalar === ScalarType.SFIXED64) {
+    return WIRE_FIXED64;
+  }
+  if (scalar === ScalarType.FLOAT || scalar === ScalarType.FIXED32 || scalar === ScalarType.SFIXED32) {
+    return WIRE_FIXED32;
+  }
+  return WIRE_VARINT;
 }

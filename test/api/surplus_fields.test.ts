@@ -10,6 +10,7 @@ const check = (message: string) => () => runThrough(checkSurplusFields(TxnReques
 test.each([
   ["unknown fields", "\x78\0".repeat(100_001)],
   ["fields in a group", `\x7b${"\x78\0".repeat(100_001)}\x7c`],
+  ["bytes after a wrong wire type", field("\n", `\x18\x04${field("\x1a", "\x78\0".repeat(100_001))}`)],
   ["keys in a nested comparison", field("\x12", field("\x22", field("\n", "\x1a\0".repeat(100_002))))],
 ])("a request is refused for too many %s", (_, message) => {
   expect(check(message)).toThrow("100000 unknown or duplicate fields");

@@ -1,16 +1,9 @@
 /** Which protobuf messages the library may decode. It does so in one step, and takes 0.6 s for two megabytes of tiny fields. */
 
 import { isUtf8 } from "node:buffer";
-import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
-import {
-  varintSize,
-  WIRE_BYTES,
-  WIRE_FIXED32,
-  WIRE_FIXED64,
-  WIRE_VARINT,
-  WireError,
-  WireReader,
-} from "../../../base/varint.ts";
+import { type DescMessage, ScalarType } from "@bufbuild/protobuf";
+import { wireTypeOf } from "../../../api/mod.ts";
+import { varintSize, WIRE_BYTES, WIRE_VARINT, WireError, WireReader } from "../../../base/varint.ts";
 
 /** Each field becomes an object that lasts as long as its call. A transaction of 128 puts has half as many. */
 export const DECODED_FIELDS_MAX = 1024;
@@ -50,15 +43,4 @@ function countFields({ fields }: DescMessage, reader: WireReader, count: number,
     else if (!isUtf8(reader.view())) return Infinity;
   }
   return count;
-}
-
-function wireTypeOf({ message, scalar }: DescField): number {
-  if (message !== undefined || scalar === ScalarType.STRING || scalar === ScalarType.BYTES) return WIRE_BYTES;
-  if (scalar === ScalarType.DOUBLE || scalar === ScalarType.FIXED64 || scalar === ScalarType.SFIXED64) {
-    return WIRE_FIXED64;
-  }
-  if (scalar === ScalarType.FLOAT || scalar === ScalarType.FIXED32 || scalar === ScalarType.SFIXED32) {
-    return WIRE_FIXED32;
-  }
-  return WIRE_VARINT;
 }
