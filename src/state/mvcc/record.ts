@@ -7,8 +7,8 @@
  *     0x0a varint(len) key | 0x10 create_revision | 0x18 mod_revision | 0x20 version | 0x2a varint(len) value | 0x30 lease
  *     a tombstone's KeyValue has the key only
  *
- * Since value and lease come last, a KeyValue without them is a prefix of the stored one: keys_only copies that prefix
- * under a new length. The functions here read bytes that the store wrote or checked, and therefore trust them.
+ * For keys_only, the bytes before and after the value are copied under a new length.
+ * The functions here read bytes that the store wrote or checked, and therefore trust them.
  */
 
 import { varint64Size, varintSize, writeVarint, writeVarint64 } from "../../base/varint.ts";

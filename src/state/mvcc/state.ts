@@ -16,7 +16,6 @@ import {
   type OperationCounts,
   RECORD_EVENT,
   RECORD_FULL,
-  RECORD_KEYS_ONLY,
   type RecordForm,
   type RevisionError,
   type RowObserver,
@@ -103,7 +102,7 @@ export class StoreState {
     const view = this.view;
     view.read(bytes, offset);
     const head = view.headEnd - view.start;
-    return framedSize(form === RECORD_KEYS_ONLY ? head : head + view.end - view.leaseStart);
+    return framedSize(head + view.end - view.leaseStart);
   }
 
   copyRecord(row: number, form: RecordForm, target: Uint8Array, offset: number): number {
@@ -122,7 +121,7 @@ export class StoreState {
     view.read(bytes, start);
     if (form === RECORD_EVENT) return writeDeleteEvent(target, offset, view, chunk.mainAt(position));
     const head = view.headEnd - view.start;
-    const lease = form === RECORD_KEYS_ONLY ? 0 : view.end - view.leaseStart;
+    const lease = view.end - view.leaseStart;
     target[offset] = RangeResponseTag.kvs;
     let at = writeVarint(target, offset + 1, head + lease);
     target.set(bytes.subarray(view.start, view.headEnd), at);

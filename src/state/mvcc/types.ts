@@ -25,13 +25,11 @@ export const NO_ROW = 0;
  */
 /** The KeyValue as it is stored. */
 export const RECORD_FULL = 0;
-/** Without value and lease: keys_only as etcd 3.7 serves it from its index. */
+/** Without the value. Unlike in etcd 3.7, the lease stays. */
 export const RECORD_KEYS_ONLY = 1;
-/** Without value: keys_only when sorted by value. */
-export const RECORD_WITHOUT_VALUE = 2;
 /** For a watch event: a put as it is stored, a tombstone as {key, mod_revision}. */
-export const RECORD_EVENT = 3;
-export type RecordForm = 0 | 1 | 2 | 3;
+export const RECORD_EVENT = 2;
+export type RecordForm = 0 | 1 | 2;
 
 /** Hears of every row that comes or goes. It may read rows, but must not use the index, which its caller is walking. */
 export interface RowObserver {

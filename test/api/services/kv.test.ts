@@ -7,6 +7,7 @@ import {
   RangeRequest_SortTarget as Target,
   type RangeResponse,
 } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Code, RpcError } from "../../../src/transport/rpc/call/call.ts";
 import { startUnary } from "../../../src/transport/rpc/call/local.ts";
 import { TestMember } from "../../harness/member.ts";
@@ -83,6 +84,19 @@ describe("a range", () => {
     await put(server, "a=3", "b=2", "c=1", "d=0");
     const response = await server.call(KV.method.range, request);
     expect(`${texts(response)} of ${response.count}${response.more ? " more" : ""}`).toBe(expected);
+  });
+
+  test("of keys only has their leases, also in a transaction that reads or writes", async () => {
+    const server = await TestMember.start();
+    const { ID: lease } = await server.call(Lease.method.leaseGrant, { TTL: 60n });
+    await server.call(KV.method.put, { key: utf8("a"), value: utf8("1"), lease });
+    const value = { key: utf8("a"), keysOnly: true }, expected = { kvs: [{ value: utf8(""), lease }] };
+    expect(await server.call(KV.method.range, value)).toMatchObject(expected);
+    const read = { request: { case: "requestRange", value } } as const;
+    const write = { request: { case: "requestPut", value: { key: utf8("b") } } } as const;
+    for (const success of [[read], [read, write]]) {
+      expect((await server.call(KV.method.txn, { success })).responses[0].response.value).toMatchObject(expected);
+    }
   });
 
   const ERRORS: [text: string, request: Parameters<TestMember["call"]>[1] & object, error: string][] = [

@@ -34,12 +34,17 @@ const ttlToleranceSeconds = 30
 //   - HashKV at the revision of a compaction still running: steps that ask wait for it (executor.settle).
 //   - A watch's grouping of events into responses, and header.revision of responses that carry events.
 //   - An event's prev_kv on a watcher that did not ask for it: etcd fills in one event object that all watchers share.
+//   - The lease in a keys_only range, which etcd 3.7 omits unless it sorts by value (docs/differences.md).
 func normalise(request proto.Message, answers *[2]answer) {
 	switch q := request.(type) {
 	case *pb.RangeRequest:
 		for i := range answers {
 			if r, ok := answers[i].message.(*pb.RangeResponse); ok {
+				omitLeases(q, r)
 				normaliseSorted(q, r)
+			}
+			if r, ok := answers[i].message.(*pb.RangeStreamResponse); ok {
+				omitLeases(q, r.GetRangeResponse())
 			}
 		}
 	case *pb.TxnRequest:
@@ -99,10 +104,19 @@ func normaliseTxn(request *pb.TxnRequest, response *pb.TxnResponse) {
 			return // A difference, which the comparison will show.
 		}
 		if q := operations[i].GetRequestRange(); q != nil && r.GetResponseRange() != nil {
+			omitLeases(q, r.GetResponseRange())
 			normaliseSorted(q, r.GetResponseRange())
 		}
 		if q := operations[i].GetRequestTxn(); q != nil && r.GetResponseTxn() != nil {
 			normaliseTxn(q, r.GetResponseTxn())
+		}
+	}
+}
+
+func omitLeases(request *pb.RangeRequest, response *pb.RangeResponse) {
+	if request.KeysOnly && request.SortTarget != pb.RangeRequest_VALUE {
+		for _, kv := range response.GetKvs() {
+			kv.Lease = 0
 		}
 	}
 }

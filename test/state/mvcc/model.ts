@@ -99,9 +99,7 @@ export class ModelStore {
     const more = query.limit > 0 && kvs.length > query.limit;
     if (more) kvs = kvs.slice(0, query.limit);
     if (query.keysOnly) {
-      kvs = kvs.map((kv) =>
-        create(KeyValueSchema, { ...kv, value: new Uint8Array(0), lease: query.sortTarget === 4 ? kv.lease : 0n })
-      );
+      kvs = kvs.map((kv) => create(KeyValueSchema, { ...kv, value: new Uint8Array(0) }));
     }
     return { kvs, count, more };
   }

@@ -1,18 +1,10 @@
 /** The result of one range, as the bytes of its records: it measures the rows that a RowSearch finds, and copies them out. */
 
 import { assert } from "../../../base/assert.ts";
-import { SortTarget } from "../../../base/range_request.ts";
 import { RangeResponseTag } from "../../../gen/fields/etcdserverpb.ts";
 import type { Pin } from "../pin.ts";
 import type { StoreState } from "../state.ts";
-import {
-  CompactedError,
-  type RangeQuery,
-  RECORD_FULL,
-  RECORD_KEYS_ONLY,
-  RECORD_WITHOUT_VALUE,
-  type RecordForm,
-} from "../types.ts";
+import { CompactedError, type RangeQuery, RECORD_FULL, RECORD_KEYS_ONLY, type RecordForm } from "../types.ts";
 import { DeferredCopy } from "../values/deferred_copy.ts";
 import type { LoadKind } from "../values/loads.ts";
 import { VALUE_WINDOW_SIZE, ValueWindow } from "../values/value_window.ts";
@@ -69,11 +61,7 @@ export class RangeJob {
     this.#loadKind = query.rangeEnd.length === 0 ? "point" : "scan";
     this.revision = revision;
     this.headerRevision = headerRevision;
-    this.form = !query.keysOnly
-      ? RECORD_FULL
-      : query.sortTarget === SortTarget.VALUE
-      ? RECORD_WITHOUT_VALUE
-      : RECORD_KEYS_ONLY;
+    this.form = query.keysOnly ? RECORD_KEYS_ONLY : RECORD_FULL;
     this.#search = new RowSearch(state, query, this.form, revision, withCount);
     this.#pin = state.pins.add(pinnedRevision);
     state.openRangeCount++;
