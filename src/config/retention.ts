@@ -1,6 +1,7 @@
 /** `--auto-compaction-retention` as its mode reads it. */
 
 import { durationProblem, parseDuration } from "../base/text/duration.ts";
+import { parseInteger } from "../base/text/scalars.ts";
 import type { CompactionRetention } from "../member/mod.ts";
 import { DURATION_FORM } from "../terminal/command_line/mod.ts";
 
@@ -15,7 +16,7 @@ const PERIOD_MS_MIN = 10;
  * with etcd's text if etcd would refuse it too.
  */
 export function parseRetention(mode: "periodic" | "revision", text: string): CompactionRetention | undefined {
-  const isNumber = /^\+?\d+$/.test(text) && BigInt(text) < 1n << 63n;
+  const isNumber = text[0] !== "-" && typeof parseInteger(text, 10, "Int") === "bigint";
   const number = isNumber ? Number(text) : 0;
   const durationMs = isNumber ? number * HOUR_MS : text === "" ? 0 : readDuration(text);
   if (mode === "revision" && text.includes("d")) {

@@ -7,6 +7,7 @@
  * accepts the positions of the newer one.
  */
 import { utf8 } from "../../base/bytes.ts";
+import { parseNatural } from "../../base/text/scalars.ts";
 import { WireWriter } from "../../base/varint.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import { ObserveResponseField } from "../../gen/fields/keelson.v1.ts";
@@ -35,10 +36,10 @@ export class Positions {
 
   /** Undefined for a position that is malformed, or known to be of another cluster. */
   revisionOf(position: string): number | undefined {
-    const [, cluster, marks, revision] = /^(\w{1,16})-([\w.]{0,4096})-([1-9]\d{0,14})$/.exec(position) ?? [];
+    const [, cluster, marks, revision] = /^(\w{1,16})-([\w.]{0,4096})-([1-9]\d*)$/.exec(position) ?? [];
     const contradicts = (mark: string): boolean =>
       !this.#marks.includes(mark) && this.#marks.some((own) => own.slice(0, 4) === mark.slice(0, 4));
-    return cluster === this.#clusterId && !marks.split(".").some(contradicts) ? Number(revision) : undefined;
+    return cluster === this.#clusterId && !marks.split(".").some(contradicts) ? parseNatural(revision) : undefined;
   }
 
   /** The fields of an ObserveResponse that completes `revision`. */

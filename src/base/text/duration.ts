@@ -3,6 +3,8 @@
  * In the program a duration is a number of milliseconds, with a fraction.
  */
 
+import { parseNatural } from "./scalars.ts";
+
 const NANOSECONDS_PER_UNIT: Record<string, number> = {
   ns: 1,
   us: 1e3,
@@ -16,6 +18,8 @@ const NANOSECONDS_PER_UNIT: Record<string, number> = {
 };
 
 const MAX_NANOSECONDS = 2 ** 63;
+/** Go writes at most 25 characters. */
+const DURATION_LENGTH_MAX = 256;
 
 /** Go's `Duration.String`: the largest unit below a second that fits, above it hours, minutes and seconds. */
 export function formatDuration(milliseconds: number): string {
@@ -48,7 +52,7 @@ export function parseDuration(text: string): number | undefined {
   const sign = match[1] === "-" ? -1 : 1;
   let rest = match[2];
   if (rest === "0") return 0;
-  if (rest === "") return undefined;
+  if (rest === "" || text.length > DURATION_LENGTH_MAX) return undefined;
   let nanoseconds = 0;
   while (rest !== "") {
     const part = /^(\d+(?:\.\d*)?|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h|d)/.exec(rest);
@@ -58,6 +62,11 @@ export function parseDuration(text: string): number | undefined {
     rest = rest.slice(part[0].length);
   }
   return sign * nanoseconds / 1e6;
+}
+
+/** Seconds, from a plain number or a duration. Returns 0 for other text. */
+export function parseTtl(text: string): number {
+  return parseNatural(text) ?? (parseDuration(text) ?? 0) / 1000;
 }
 
 /** Why Go refuses a text that `parseDuration` does not read, in the words of its `time` package. */

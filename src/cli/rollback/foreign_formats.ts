@@ -11,6 +11,7 @@
 import { isCollection, isMap, isScalar, isSeq, type Node } from "yaml";
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import { keyText } from "../../base/text/key_text.ts";
+import { parseInteger } from "../../base/text/scalars.ts";
 import type { Stored } from "../../client/rollback/mod.ts";
 import type { Entry, TextReader } from "./text_reader.ts";
 
@@ -93,7 +94,8 @@ function parseEtcdctl(reader: TextReader): Foreign {
 function int64(reader: TextReader, node: Node | undefined, what: string): bigint {
   if (node === undefined) return 0n;
   const text = reader.text(node, what);
-  if (/^-?\d{1,19}$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text)) return BigInt(text);
+  const integer = parseInteger(text, 10, "Int");
+  if (typeof integer === "bigint") return integer;
   throw reader.error(node, `${what} ${text} is not a decimal 64-bit integer`);
 }
 

@@ -1,4 +1,5 @@
 import { concatBytes, uint64Bytes, utf8 } from "../../base/bytes.ts";
+import { parseInteger } from "../../base/text/scalars.ts";
 import { idFromValue, jsonString, jsonStrings, parseWithIds } from "./json.ts";
 
 export interface ClusterMember {
@@ -112,9 +113,8 @@ export function idText(id: bigint): string {
 
 /** Reads an id as Go does: hexadecimal of 64 bits in any case, with or without padding. Undefined: it is none. */
 export function idFromText(text: string): bigint | undefined {
-  if (!/^[0-9a-fA-F]+$/.test(text)) return undefined;
-  const id = BigInt(`0x${text}`);
-  return id === BigInt.asUintN(64, id) ? id : undefined;
+  const id = parseInteger(text, 16, "Uint");
+  return typeof id === "bigint" ? id : undefined;
 }
 
 function firstUint64(digest: Uint8Array): bigint {

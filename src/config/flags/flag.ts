@@ -1,6 +1,7 @@
 /** What a row of the table declares, and how the text of each kind of flag is read. */
 
 import type * as v from "valibot";
+import { parseOrigin } from "../../base/text/header_values.ts";
 import { pastingMistakeIn, withCause } from "../../base/text/pasted.ts";
 import { parseSize } from "../../base/text/size.ts";
 import { DURATION_FORM, parseWithUnit, type Unit, UNIT_FORMS } from "../../terminal/command_line/mod.ts";
@@ -181,13 +182,10 @@ function readSize(text: string): number {
   return size;
 }
 
-/** URLs, and the words that stand for several origins. Unlike in etcd, an origin may lack its port, as in a browser. */
+/** Origins, and the words that stand for several. Any other entry is accepted or refused as in etcd, which reads a URL. */
 export function readOrigins(text: string): string[] {
-  const { words = [], urls } = Object.groupBy(
-    text.split(","),
-    (item) => ["*", "own", "localhost"].includes(item) ? "words" : "urls",
+  const entries = text.split(",").map((entry) => entry.trim());
+  return entries.flatMap((entry) =>
+    ["*", "own", "localhost"].includes(entry) || parseOrigin(entry) ? entry : readUrls(entry)
   );
-  const withPort = (url: string): string =>
-    url.trim().replace(/^http(s?):\/\/(?:\[.*\]|[^:/]+)$/i, (origin, secure) => `${origin}:${secure ? 443 : 80}`);
-  return [...words, ...urls === undefined ? [] : readUrls(urls.map(withPort).join(","))];
 }

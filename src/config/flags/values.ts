@@ -4,6 +4,7 @@
  */
 
 import { parseDuration } from "../../base/text/duration.ts";
+import { parseBool, parseInteger } from "../../base/text/scalars.ts";
 import { parseUrls } from "../../cluster/membership/mod.ts";
 
 /** Why a value was refused, as Go words it: "parse error", "value out of range", ... */
@@ -14,32 +15,16 @@ export class ValueError extends Error {
   }
 }
 
-const TRUE = new Set(["1", "t", "T", "TRUE", "true", "True"]);
-const FALSE = new Set(["0", "f", "F", "FALSE", "false", "False"]);
-
-/** Go's strconv.ParseBool. */
 export function readBool(text: string): boolean {
-  if (TRUE.has(text)) return true;
-  if (FALSE.has(text)) return false;
-  throw new ValueError("parse error");
+  const value = parseBool(text);
+  if (value === undefined) throw new ValueError("parse error");
+  return value;
 }
 
-const DIGITS: [pattern: RegExp, bigintPrefix: string][] = [
-  [/^0[xX](_?[0-9a-fA-F])+$/, "0x"],
-  [/^0[bB](_?[01])+$/, "0b"],
-  [/^0[oO](_?[0-7])+$/, "0o"],
-  [/^0(_?[0-7])+$/, "0o"],
-  [/^(0|[1-9](_?[0-9])*)$/, ""],
-];
-
-/** Go's strconv.ParseUint with base 0: decimal, 0x, 0b, 0o or a leading 0, with underscores between digits. */
-function readMagnitude(text: string): bigint {
-  for (const [pattern, prefix] of DIGITS) {
-    if (!pattern.test(text)) continue;
-    const digits = text.replaceAll("_", "");
-    return BigInt(prefix === "" ? digits : prefix + digits.replace(/^0[xXbBoO]?/, ""));
-  }
-  throw new ValueError("parse error");
+function readInteger(text: string, type: "Int" | "Uint"): bigint {
+  const value = parseInteger(text, 0, type);
+  if (typeof value === "string") throw new ValueError(value === "invalid syntax" ? "parse error" : value);
+  return value;
 }
 
 /**
@@ -47,22 +32,18 @@ function readMagnitude(text: string): bigint {
  * compared, and nothing here counts that far.
  */
 export function readUnsigned(text: string, bits: number): number {
-  const value = readMagnitude(text);
+  const value = readInteger(text, "Uint");
   if (value >= 1n << BigInt(bits)) throw new ValueError("value out of range");
   return clamp(value);
 }
 
 /** A signed integer of 64 bits, clamped as `readUnsigned` clamps. */
 export function readSigned(text: string): number {
-  const negative = text.startsWith("-");
-  const magnitude = readMagnitude(negative || text.startsWith("+") ? text.slice(1) : text);
-  const limit = 1n << 63n;
-  if (negative ? magnitude > limit : magnitude >= limit) throw new ValueError("value out of range");
-  return negative ? -clamp(magnitude) : clamp(magnitude);
+  return clamp(readInteger(text, "Int"));
 }
 
 function clamp(value: bigint): number {
-  return value > BigInt(Number.MAX_SAFE_INTEGER) ? Number.MAX_SAFE_INTEGER : Number(value);
+  return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number(value), Number.MAX_SAFE_INTEGER));
 }
 
 /** Milliseconds. */
@@ -106,12 +87,12 @@ export function readFeatureGates(text: string): Map<string, boolean> {
     const name = (equals < 0 ? part : part.slice(0, equals)).trim();
     if (equals < 0) throw new ValueError(`missing bool value for ${name}`);
     const value = part.slice(equals + 1).trim();
-    if (!TRUE.has(value) && !FALSE.has(value)) {
+    if (parseBool(value) === undefined) {
       throw new ValueError(
         `invalid value of ${name}=${value}, err: strconv.ParseBool: parsing ${JSON.stringify(value)}: invalid syntax`,
       );
     }
-    gates.set(name, TRUE.has(value));
+    gates.set(name, readBool(value));
   }
   for (const name of gates.keys()) {
     if (!Object.hasOwn(FEATURE_GATES, name)) throw new ValueError(`unrecognized feature gate: ${name}`);

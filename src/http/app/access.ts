@@ -14,6 +14,7 @@ import { isIP } from "node:net";
 import { isLoopbackHost } from "../../base/addresses.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { rememberLast } from "../../base/memo.ts";
+import { ORIGIN_LENGTH_MAX, parseOrigin } from "../../base/text/header_values.ts";
 import { hostOfPeer, type HttpField } from "../../io/net.ts";
 import { ownError, type RpcError } from "../../transport/rpc/call/mod.ts";
 import type { HttpRequest } from "../exchange/mod.ts";
@@ -56,7 +57,7 @@ export class AccessControl {
 
   constructor({ cors, hostWhitelist, ownHosts }: AccessOptions) {
     const named = cors.filter((entry) => entry !== OWN && entry !== LOCALHOST && !entry.includes(ALL));
-    this.#origins = new Set(named.map(canonicalOrigin));
+    this.#origins = new Set(named.flatMap((entry) => parseOrigin(entry) ?? []));
     this.#allowsAllOrigins = cors.includes(ALL);
     this.#patterns = cors.flatMap((entry) => entry === LOCALHOST ? LOCAL_ORIGIN : subdomainPattern(entry) ?? []);
     this.unusablePatterns = cors.filter((entry) => entry !== ALL && entry.includes(ALL) && !subdomainPattern(entry));
@@ -96,7 +97,7 @@ This requirement has been added to help prevent "DNS Rebinding" attacks (CVE-201
     if (this.#patterns.some((pattern) => pattern.test(origin))) return true;
     // A proxy may have ended TLS, so this connection does not tell which scheme the browser called. An http:// page is therefore
     // not accepted: anyone on the visitor's network can forge one, and it could then call the https:// site.
-    if (this.#isListedHost(host) && origin.toLowerCase() === canonicalOrigin(`https://${host}`)) return true;
+    if (this.#isListedHost(host) && origin.toLowerCase() === parseOrigin(`https://${host}`)) return true;
     // A page under a foreign name of this server does not count as the server's own, whatever the address.
     return origin.toLowerCase() === `${isSecure ? "https" : "http"}://${host.toLowerCase()}` && this.#isOwnHost(host);
   }
@@ -120,7 +121,7 @@ This requirement has been added to help prevent "DNS Rebinding" attacks (CVE-201
 
   /** A browser sends the canonical form. */
   #isNamed(origin: string): boolean {
-    return this.#origins.has(origin) || this.#origins.size > 0 && this.#origins.has(canonicalOrigin(origin));
+    return this.#origins.has(origin) || this.#origins.size > 0 && this.#origins.has(parseOrigin(origin) ?? "");
   }
 
   readonly #isListedHost = rememberLast((host: string): boolean => this.#hosts.has(hostNameOf(host).toLowerCase()));
@@ -132,26 +133,18 @@ This requirement has been added to help prevent "DNS Rebinding" attacks (CVE-201
 }
 
 export function foreignOriginText(origin: string): string {
-  const name = goQuoted(utf8(origin));
-  return `cross-origin requests from ${name} are not allowed; to allow them, start the server with --cors ${name}`;
+  const name = goQuoted(utf8(origin.slice(0, ORIGIN_LENGTH_MAX)));
+  const advice = parseOrigin(origin) === undefined || origin.includes(ALL)
+    ? "serve the page from an origin of the form SCHEME://HOST, and list that in --cors"
+    : `to allow them, start the server with --cors ${name}`;
+  return `cross-origin requests from ${name} are not allowed; ${advice}`;
 }
 
 /** The origins that "https://*.example.com" stands for: those of its subdomains, at any depth. Undefined for any other entry. */
 function subdomainPattern(entry: string): RegExp | undefined {
-  const [, scheme, domain] = /^(\w+:\/\/)\*(\.[^*]+)$/.exec(entry) ?? [];
-  if (domain === undefined) return undefined;
-  const suffix = canonicalOrigin(`${scheme}a${domain}`).slice(scheme.length + 1);
-  return new RegExp(`^${scheme}[\\w-]+(?:\\.[\\w-]+)*${suffix.replace(/\W/g, "\\$&")}$`, "i");
-}
-
-/** Removes the port if it is the scheme's default: browsers leave it out, while `--cors` may hold it. */
-function canonicalOrigin(origin: string): string {
-  try {
-    const url = new URL(origin);
-    return `${url.protocol}//${url.host}`;
-  } catch {
-    return origin;
-  }
+  const origin = /^[^*]+:\/\/\*\.[^*]+$/.test(entry) ? parseOrigin(entry.replace(ALL, "a")) : undefined;
+  const [scheme, suffix] = origin?.split("://a").map((text) => text.replace(/\W/g, "\\$&")) ?? [];
+  return suffix === undefined ? undefined : new RegExp(`^${scheme}://[\\w-]+(?:\\.[\\w-]+)*${suffix}$`, "i");
 }
 
 /** Removes the port, if there is one. */

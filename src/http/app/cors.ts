@@ -2,6 +2,7 @@
 
 import { cors } from "@connectrpc/connect";
 import type { MiddlewareHandler } from "hono";
+import { listOf } from "../../base/text/header_values.ts";
 import type { Logger } from "../../io/log.ts";
 import type { HttpField } from "../../io/net.ts";
 import { type HttpEnvironment, type HttpRequest, KEYS_PATH, textError } from "../exchange/mod.ts";
@@ -80,8 +81,8 @@ export function corsFields(access: AccessControl, { method, headers }: HttpReque
   if (fields.length === 0) return fields;
   fields.push(...EXPOSED_HEADERS[kind]);
   if (method !== "OPTIONS" && kind !== "etcd") return fields;
-  const asked = headers.get("access-control-request-headers")?.toLowerCase().match(/[^\s,]+/g);
-  const allowed = asked ? [...new Set([...USUAL_HEADERS[kind], ...asked])] : USUAL_HEADERS[kind];
+  const asked = listOf(headers.get("access-control-request-headers")?.toLowerCase());
+  const allowed = asked.length > 0 ? [...new Set([...USUAL_HEADERS[kind], ...asked])] : USUAL_HEADERS[kind];
   fields.push(ETCD_METHODS, ["access-control-allow-headers", allowed.join(", ")]);
   return kind === "etcd" ? fields : [...fields, PREFLIGHT_LIFETIME];
 }

@@ -1,6 +1,7 @@
 /** What a client is told when there is no room for its connection or request: the error, in the form that its route has. */
 
 import { utf8 } from "../../base/bytes.ts";
+import { accepts } from "../../base/text/header_values.ts";
 import type { HttpField } from "../../io/net.ts";
 import { CLIENT_WAIT_MS } from "../../transport/admission/mod.ts";
 import { retryAfterHeader, type RpcError } from "../../transport/rpc/call/mod.ts";
@@ -50,7 +51,7 @@ export function createRefusalApp(error: RpcError, access: AccessControl | undefi
   // With one matching route, Hono responds synchronously.
   return createApp().all("*", ({ env }) => {
     if (env.path === KEYS_PATH) {
-      const isWatch = env.headers.get("accept")?.includes("text/event-stream");
+      const isWatch = accepts(env.headers.get("accept"), "text/event-stream");
       const events: Content = { fields: [["content-type", "text/event-stream"]], body: utf8(endText(error)) };
       return refuse(env, "keys", isWatch ? events : problemContent(error, "GET", UNAVAILABLE));
     }

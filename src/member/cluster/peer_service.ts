@@ -8,6 +8,7 @@ import {
   toBinary,
 } from "@bufbuild/protobuf";
 import { utf8, utf8Text } from "../../base/bytes.ts";
+import { parseInteger } from "../../base/text/scalars.ts";
 import { ETCD_VERSION } from "../../base/version.ts";
 import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "../../gen/etcdserverpb/lease_pb.ts";
 import { LeaseInternalRequestSchema, LeaseInternalResponseSchema } from "../../gen/leasepb/lease_pb.ts";
@@ -197,8 +198,8 @@ export class PeerService {
 
   async #promote(request: PeerRequest): Promise<PeerResponse> {
     const text = pathOf(request).slice(PROMOTE_PATH.length);
-    const id = /^\d+$/.test(text) ? BigInt(text) : undefined;
-    if (id === undefined || id !== BigInt.asUintN(64, id)) {
+    const id = parseInteger(text, 10, "Uint");
+    if (typeof id !== "bigint") {
       return textResponse(404, `member ${text} not found in cluster`);
     }
     const { authorization } = request;

@@ -2,6 +2,7 @@
 
 import { durationProblem, parseDuration } from "../../base/text/duration.ts";
 import { hasRawBytes } from "../../base/text/raw_text.ts";
+import { parseBool, parseInteger } from "../../base/text/scalars.ts";
 import { DURATION_FORM, parseWithUnit, UNIT_FORMS } from "./units.ts";
 
 export type FlagKind = "bool" | "duration" | "int" | "int64" | "uint64" | "string" | "strings";
@@ -38,9 +39,6 @@ export class FlagError extends Error {
 
 export const NOT_UTF8 = "it is not valid UTF-8; only keys and values may hold other bytes";
 
-const TRUE = new Set(["1", "t", "T", "TRUE", "true", "True"]);
-const FALSE = new Set(["0", "f", "F", "FALSE", "false", "False"]);
-
 /** Throws FlagError with the text of the Go function that refuses it. */
 export function readFlagValue(flag: Flag, text: string): FlagValue {
   const { kind, takesBytes } = flag;
@@ -51,8 +49,7 @@ export function readFlagValue(flag: Flag, text: string): FlagValue {
     case "strings":
       return text === "" ? [] : text.split(",");
     case "bool":
-      if (TRUE.has(text)) return true;
-      if (FALSE.has(text)) return false;
+      if (parseBool(text) !== undefined) return parseBool(text)!;
       throw new FlagError(`strconv.ParseBool: parsing ${JSON.stringify(text)}: invalid syntax`);
     case "duration": {
       const milliseconds = parseDuration(text);
@@ -61,32 +58,20 @@ export function readFlagValue(flag: Flag, text: string): FlagValue {
     }
     case "int":
     case "int64":
-      return readInteger(flag, "ParseInt", text, -(1n << 63n), (1n << 63n) - 1n);
+      return readInteger(flag, "Int", text);
     case "uint64":
-      return readInteger(flag, "ParseUint", text, 0n, (1n << 64n) - 1n);
+      return readInteger(flag, "Uint", text);
   }
 }
 
 /** Go's strconv with base 0: decimal, or 0x, 0o, 0b or 0 in front. A flag whose name says size or TTL also takes a unit. */
-function readInteger(
-  { name, isOwn }: Flag,
-  parser: "ParseInt" | "ParseUint",
-  text: string,
-  least: bigint,
-  most: bigint,
-): bigint {
+function readInteger({ name, isOwn }: Flag, type: "Int" | "Uint", text: string): bigint {
+  const value = parseInteger(text, 0, type);
+  if (typeof value === "bigint") return value;
   const unit = /-(?:bytes|size)$/.test(name) ? "bytes" : /(?:^|-)ttl$/.test(name) ? "s" : undefined;
-  const fail = (reason: string): never => {
-    if (isOwn && unit) throw new FlagError(`use ${UNIT_FORMS[unit]}`);
-    throw new FlagError(
-      `strconv.${parser}: parsing ${JSON.stringify(text)}: ${reason}${unit ? `\nUse ${UNIT_FORMS[unit]}.` : ""}`,
-    );
-  };
-  const match = /^([+-]?)(0[xX][0-9a-fA-F]+|0[oO][0-7]+|0[bB][01]+|0[0-7]+|0|[1-9][0-9]*)$/.exec(text);
-  const amount = match === null && unit !== undefined ? parseWithUnit(text, unit) : undefined;
+  const amount = unit && parseWithUnit(text, unit);
   if (amount !== undefined) return BigInt(amount);
-  if (match === null || (match[1] !== "" && parser === "ParseUint")) return fail("invalid syntax");
-  const digits = /^0[0-7]+$/.test(match[2]) ? `0o${match[2].slice(1)}` : match[2];
-  const value = match[1] === "-" ? -BigInt(digits) : BigInt(digits);
-  return value < least || value > most ? fail("value out of range") : value;
+  if (isOwn && unit) throw new FlagError(`use ${UNIT_FORMS[unit]}`);
+  const advice = unit ? `\nUse ${UNIT_FORMS[unit]}.` : "";
+  throw new FlagError(`strconv.Parse${type}: parsing ${JSON.stringify(text)}: ${value}${advice}`);
 }

@@ -6,6 +6,8 @@
  * stream or a cache keeps one token.
  */
 
+import { hasToken } from "../../base/text/header_values.ts";
+import { parseNatural } from "../../base/text/scalars.ts";
 import type { HttpField } from "../../io/net.ts";
 import { CR, LF, MalformedError } from "./head_reader.ts";
 import { LineCache } from "./line_cache.ts";
@@ -174,11 +176,9 @@ function framingOf(headers: readonly HttpField[], isVersion10: boolean): { frami
     return { framing: "chunked", size: 0 };
   }
   if (length === undefined) return NO_BODY;
-  // Fifteen digits are a safe integer.
-  if (!/^0*\d{1,15}$/.test(length)) throw new MalformedError("malformed length of body");
-  return { framing: "length", size: Number(length) };
+  return { framing: "length", size: parseNatural(length) ?? refuse("malformed length of body") };
 }
 
 function isClosing(headers: readonly HttpField[]): boolean {
-  return headers.some((field) => field[0] === "connection" && /(?:^|,)[ \t]*close[ \t]*(?:,|$)/i.test(field[1]));
+  return headers.some((field) => field[0] === "connection" && hasToken(field[1], "close"));
 }

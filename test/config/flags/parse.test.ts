@@ -110,7 +110,7 @@ test("lists of URLs are sets in order of their text; an empty one leaves the def
 
 test("an origin may lack its port, as in the advice for a refused page", () => {
   const origins = parse("--cors=https://the.page,http://[::1],http://a:81").settings.list("cors");
-  expect(origins).toEqual(["http://[::1]:80", "http://a:81", "https://the.page:443"]);
+  expect(origins).toEqual(["https://the.page", "http://[::1]", "http://a:81"]);
 });
 
 test("no secret stands in the arguments that are logged", () => {

@@ -1,7 +1,8 @@
 import { expect, test } from "bun:test";
 import { connect } from "node:http2";
 import { ask, type RawAnswer, RawConnection, startDoors } from "../support.ts";
-import { AccessControl } from "../../../src/http/app/access.ts";
+import { readOrigins } from "../../../src/config/mod.ts";
+import { AccessControl, foreignOriginText } from "../../../src/http/app/access.ts";
 import type { Method } from "../../../src/transport/rpc/call/call.ts";
 
 const METHODS: readonly Method[] = [{
@@ -303,6 +304,7 @@ test.each([
   ["https://*.example.com", "https://other.example/.example.com", false],
   ["https://*.example.com", "https://*.example.com", false],
   ["https://*.example.com", "null", false],
+  ["web+my-app://*.example.com", "web+my-app://a.example.com", true],
 ])("--cors %s serves a page of %s: %p, and never with credentials", async (pattern, origin, isServed) => {
   const server = await startDoors(METHODS, { cors: [pattern] });
   for (const method of ["OPTIONS", "GET"]) {
@@ -355,3 +357,25 @@ test('names the entries of --cors whose "*" can match no origin', () => {
   const cors = ["*", "own", "https://app.example.com", "https://*.example.com:443", ...unusable];
   expect(new AccessControl({ cors, hostWhitelist: [], ownHosts: [] }).unusablePatterns).toEqual(unusable);
 });
+
+test.each([
+  "capacitor://localhost",
+  "chrome-extension://abc",
+  "safari-web-extension://0A-1B",
+  "app://.",
+  "file://",
+  "http://[::1]:81",
+])("the advised flag allows %s, and no other origin", (origin) => {
+  const cors = readOrigins(JSON.parse(foreignOriginText(origin).split("--cors ")[1]));
+  const access = new AccessControl({ cors, hostWhitelist: [], ownHosts: [] });
+  const allows = (origin: string) => access.allowsOrigin(origin, { host: "localhost", isSecure: false });
+  expect([origin, `${origin}1`, `x${origin}`, "null", ""].filter(allows)).toEqual([origin]);
+});
+
+test.each(["null", "https://a/path", "app://a b", "https://", "app://a,b"])(
+  "%s is neither advised nor accepted",
+  (text) => {
+    expect(foreignOriginText(text)).not.toContain('--cors "');
+    expect(() => readOrigins(text)).toThrow();
+  },
+);

@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { utf8 } from "../../../base/bytes.ts";
-import { parseDuration } from "../../../base/text/duration.ts";
+import { parseTtl } from "../../../base/text/duration.ts";
 import { Inspect, type KeyValue, KV } from "../../../client/messages/mod.ts";
 import { SKIP } from "../../../client/mod.ts";
 import { ask } from "../../parts/ask.tsx";
@@ -171,7 +171,7 @@ const NEW_FORMATS = ["Text", "JSON", "YAML"] as const satisfies readonly Format[
 /** In seconds; 0 for none. Undefined for a bad text. */
 function ttlOf(text: string): number | undefined {
   if (text === "") return 0;
-  const seconds = /^\d+$/.test(text) ? Number(text) : (parseDuration(text) ?? 0) / 1000;
+  const seconds = parseTtl(text);
   return seconds > 0 ? seconds : undefined;
 }
 

@@ -6,6 +6,8 @@ import { compressionGzip } from "@connectrpc/connect-node";
 import { compressionNegotiate } from "@connectrpc/connect/protocol";
 import * as connect from "@connectrpc/connect/protocol-connect";
 import * as web from "@connectrpc/connect/protocol-grpc-web";
+import { rememberLast } from "../../../base/memo.ts";
+import { accepts } from "../../../base/text/header_values.ts";
 import { Lease } from "../../../gen/keelson/v1/lease_pb.ts";
 import { Watch } from "../../../gen/keelson/v1/watch_pb.ts";
 import type { HttpField } from "../../../io/net.ts";
@@ -55,6 +57,8 @@ const WEB_TYPES = ["application/grpc-web+proto", "application/grpc-web+json", "a
 
 /** Undefined: no method of this kind is served with this content type. */
 export function protocolOf(type: string | undefined, isStream: boolean): Protocol | undefined {
+  // The library accepts only some spellings of this parameter.
+  type = type?.replace(/(?<=json)\s*;\s*charset=(?:utf-8|"utf-8")$/i, "");
   const webType = web.parseContentType(type ?? null);
   if (webType?.text) return webType.binary ? WEB_TEXT : undefined;
   if (webType !== undefined) return webType.binary ? WEB_PROTO : WEB_JSON;
@@ -64,18 +68,20 @@ export function protocolOf(type: string | undefined, isStream: boolean): Protoco
   return connectType.binary ? UNARY_PROTO : UNARY_JSON;
 }
 
+const acceptsGzip = rememberLast((value: string) => accepts(value, "gzip"));
+
 export function negotiate(protocol: Protocol, headers: ReadonlyMap<string, string>): Negotiated {
   const get = (name: string): string | null => headers.get(name) ?? null;
   const [encoding, accept] = encodingHeaders(protocol);
-  // Plain HTTP clients such as curl may send gzip, but decompress only what they have asked for.
-  const accepted = get(accept) || (protocol.hasEnvelopes ? null : "identity");
-  const { request, response, error } = compressionNegotiate([compressionGzip], get(encoding), accepted, accept);
+  const accepted = get(accept),
+    { request, error } = compressionNegotiate([compressionGzip], get(encoding), null, accept);
   const timeout = protocol.isWeb
     ? web.parseTimeout(get("grpc-timeout"), Infinity)
     : connect.parseTimeout(get("connect-timeout-ms"), Infinity);
   return {
     isRequestGzip: request !== null,
-    isResponseGzip: response !== null,
+    // Plain HTTP clients such as curl may send gzip, but decompress only what they have asked for.
+    isResponseGzip: accepted ? acceptsGzip(accepted) : protocol.hasEnvelopes && request !== null,
     timeoutMs: timeout.timeoutMs,
     error: error ?? timeout.error,
   };

@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { gunzipSync } from "node:zlib";
+import { accepts, listOf } from "../../../base/text/header_values.ts";
 import type { HttpField } from "../../../io/net.ts";
 import { methodNotAllowed, notFound, textError } from "../../exchange/mod.ts";
 
@@ -66,10 +67,10 @@ export class StaticFiles {
       etag: file.tag,
       vary: "accept-encoding",
     });
-    if (headers.get("if-none-match")?.includes(file.tag) === true) {
+    if (listOf(headers.get("if-none-match")).some((tag) => tag === "*" || tag.endsWith(file.tag))) {
       return new Response(null, { status: 304, headers: fields });
     }
-    const isCompressed = /\bgzip\b(?!;\s*q=0(?:\.0+)?(?:\s|,|$))/.test(headers.get("accept-encoding") ?? "");
+    const isCompressed = accepts(headers.get("accept-encoding"), "gzip", "*");
     const body = isCompressed ? file.gzip : gunzipSync(file.gzip);
     if (isCompressed) fields.set("content-encoding", "gzip");
     fields.set("content-length", String(body.length));

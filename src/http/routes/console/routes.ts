@@ -1,5 +1,6 @@
 import { Hono } from "hono";
 import { copyOfText } from "../../../base/bytes.ts";
+import { accepts, withoutParameters } from "../../../base/text/header_values.ts";
 import { type Method, ownError, type RpcError } from "../../../transport/rpc/call/mod.ts";
 import {
   type HttpApp,
@@ -36,7 +37,7 @@ const CONSOLE_PATH = "/console/";
 const API_PATH = "/console/api/";
 
 /** Connect's content types, which a page of another origin cannot send without being asked for its origin first. */
-const CONNECT_TYPE = /^application\/(?:connect\+)?(?:proto|json)(?:;|$)/;
+const CONNECT_TYPE = /^application\/(?:connect\+)?(?:proto|json)$/;
 /** By which a request could say on its own who asks. */
 const CREDENTIALS = ["cookie", "authorization", "token"];
 
@@ -48,7 +49,7 @@ export function consoleRoutes(options: ConsoleRouteOptions): HttpApp {
   const routes = new Hono<HttpEnvironment>();
   // Only for a browser: programs that probe the root get etcd's 404.
   routes.get("/", async ({ env }, next) => {
-    const wantsPage = env.headers.get("accept")?.includes("text/html") === true && isOn();
+    const wantsPage = accepts(env.headers.get("accept"), "text/html") && isOn();
     return wantsPage ? new Response(null, { status: 302, headers: { location: CONSOLE_PATH } }) : await next();
   });
   routes.all("/console", ({ req }) => redirect(req.method, CONSOLE_PATH));
@@ -66,7 +67,7 @@ export function consoleRoutes(options: ConsoleRouteOptions): HttpApp {
   routes.use(`${API_PATH}*`, async ({ env: request }, next) => {
     const { method, path, headers } = request, token = sessions.tokenOf(request);
     if (!paths.has(path)) return notFound();
-    if (method !== "POST" || !CONNECT_TYPE.test(headers.get("content-type") ?? "")) {
+    if (method !== "POST" || !CONNECT_TYPE.test(withoutParameters(headers.get("content-type")))) {
       return connectErrorResponse(request, NO_CONNECT);
     }
     // The session's token takes the place of the request's own credentials.

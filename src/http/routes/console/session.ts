@@ -1,5 +1,6 @@
 import { utf8, utf8Text } from "../../../base/bytes.ts";
 import { LOGIN_NAME_SIZE_MAX } from "../../../base/limits.ts";
+import { cookieOf, withoutParameters } from "../../../base/text/header_values.ts";
 import { parseObject } from "../../../base/text/json_text.ts";
 import { ownError, type RpcError } from "../../../transport/rpc/call/mod.ts";
 import { readBytes, RequestRoom } from "../../call/mod.ts";
@@ -30,15 +31,11 @@ export class Sessions {
 
   /** The token that a request's cookies hold. */
   tokenOf({ headers }: HttpRequest): string | undefined {
-    for (const cookie of (headers.get("cookie") ?? "").split(";")) {
-      const [name, value] = cookie.trim().split("=", 2);
-      if (name === this.#cookie && value !== "") return value;
-    }
-    return undefined;
+    return cookieOf(headers.get("cookie"), this.#cookie);
   }
 
   async respond(request: HttpRequest): Promise<Response> {
-    if (request.headers.get("content-type")?.split(";")[0].trim() !== JSON_TYPE) {
+    if (withoutParameters(request.headers.get("content-type")) !== JSON_TYPE) {
       return connectErrorResponse(
         request,
         ownError("INVALID_REQUEST", { detail: `the content type has to be ${JSON_TYPE}` }),

@@ -1,5 +1,6 @@
 /** HTTP request headers as the metadata of a call: grpc-gateway's default rules. */
 
+import { parseInteger } from "../../../base/text/scalars.ts";
 import { Code, type Metadata, RpcError } from "../../../transport/rpc/call/mod.ts";
 
 const METADATA_PREFIX = "grpc-metadata-";
@@ -32,7 +33,7 @@ export function gatewayContext(headers: ReadonlyMap<string, string>): GatewayCon
 function timeoutOf(header: string | undefined): number {
   if (header === undefined || header === "") return Infinity;
   const match = /^([+-]?[0-9]+)([HMSmun])$/.exec(header);
-  if (match === null || BigInt.asIntN(64, BigInt(match[1])) !== BigInt(match[1])) {
+  if (match === null || typeof parseInteger(match[1], 10, "Int") !== "bigint") {
     throw new RpcError(Code.INVALID_ARGUMENT, `invalid grpc-timeout: ${header}`);
   }
   const timeoutMs = Number(match[1]) * UNIT_MS[match[2]];

@@ -5,6 +5,7 @@
 
 import type { MiddlewareHandler } from "hono";
 import { copyOfText, utf8 } from "../../../base/bytes.ts";
+import { cookieOf } from "../../../base/text/header_values.ts";
 import type { HttpField } from "../../../io/net.ts";
 import type { RpcError } from "../../../transport/rpc/call/mod.ts";
 import {
@@ -53,7 +54,7 @@ function fieldsOf(headers: ReadonlyMap<string, string>): HttpField[] {
   const fields: HttpField[] = [...headers].filter(([name]) => name === "origin" || name === "referer");
   // Not by a pattern: one that is anchored at the end takes seconds for 64 KB of blanks.
   const protocol = headers.get("sec-websocket-protocol") ?? "", at = protocol.toLowerCase().indexOf(TOKEN_PROTOCOL);
-  const token = /(?:^|; *)token=([^;]*)/.exec(headers.get("cookie") ?? "")?.[1] ??
+  const token = cookieOf(headers.get("cookie"), "token") ??
     (at < 0 ? undefined : protocol.slice(at + TOKEN_PROTOCOL.length));
   return token === undefined ? fields : [...fields, ["authorization", copyOfText(`Bearer ${token.trim()}`)]];
 }

@@ -16,7 +16,6 @@ export function entryJson(entry: KeyValue): string {
   return `{${bytesJson("key", entry.key)},${bytesJson("value", entry.value)},${numbersJson(entry)}}`;
 }
 
-/** A range of keys only has no leases either. */
 export function keyJson(entry: KeyValue): string {
   return `{${bytesJson("key", entry.key)},${revisionsJson(entry)}}`;
 }

@@ -6,6 +6,8 @@
  */
 
 import { updateCrc32c } from "../../../base/crc32c.ts";
+import { listOf } from "../../../base/text/header_values.ts";
+import { parseNatural } from "../../../base/text/scalars.ts";
 import type { KeyValue } from "../../../gen/mvccpb/kv_pb.ts";
 import type { HttpRequest } from "../../exchange/mod.ts";
 import { badRequest } from "./errors.ts";
@@ -23,8 +25,8 @@ export function etagOf(clusterId: string, { modRevision, value }: Pick<KeyValue,
 
 /** Undefined for an ETag that this cluster has not made. */
 export function modRevisionOf(clusterId: string, etag: string): bigint | undefined {
-  const [, cluster, revision] = /^"(\w+)-([1-9]\d{0,14})-\w+"$/.exec(etag) ?? [];
-  return cluster === clusterId ? BigInt(revision) : undefined;
+  const [, cluster, revision] = /^"(\w+)-([1-9]\d*)-\w+"$/.exec(etag) ?? [];
+  return cluster === clusterId && parseNatural(revision) ? BigInt(revision) : undefined;
 }
 
 /** Throws an RpcError if a write has a precondition other than these. */
@@ -37,8 +39,10 @@ export function allowConditions({ headers }: HttpRequest, ...supported: Conditio
 export function conditionOf({ headers }: HttpRequest, name: Condition): string[] | "*" | undefined {
   const value = headers.get(name);
   if (value === undefined || value === "*") return value;
-  return value.split(",").map((text) => {
-    const etag = ETAG.exec(text.trim())?.[1];
+  // An empty list is refused, because a write must not lose its condition to an unset variable in a script.
+  const [first = "", ...others] = listOf(value);
+  return [first, ...others].map((text) => {
+    const etag = ETAG.exec(text)?.[1];
     if (etag === undefined) throw badRequest(`the header ${name} must be * or an ETag, with its quotes`);
     const fields = FIELDS.exec(etag)?.[1];
     return fields === undefined ? etag : `"${fields}"`;

@@ -2,8 +2,9 @@
 
 import * as v from "valibot";
 import { bytesFromLatin1, utf8Text } from "../../../base/bytes.ts";
-import { parseDuration } from "../../../base/text/duration.ts";
+import { parseTtl } from "../../../base/text/duration.ts";
 import { fitsPath, urlText } from "../../../base/text/key_text.ts";
+import { parseBool, parseNatural } from "../../../base/text/scalars.ts";
 import { readBytes, RequestRoom } from "../../call/mod.ts";
 import { type HttpRequest, KEYS_PATH } from "../../exchange/mod.ts";
 import { badRequest } from "./errors.ts";
@@ -65,18 +66,18 @@ const BYTES = v.pipe(v.string(), v.transform(bytesFromLatin1));
 const KEY = v.pipe(v.string(), v.nonEmpty("must not be empty"), v.transform(bytesFromLatin1));
 const FLAG = v.optional(v.pipe(
   v.string(),
-  v.regex(/^(?:|true|false|1|0)$/i, "must be true, false or without a value"),
-  v.transform((text) => !/^(?:false|0)$/i.test(text)),
+  v.transform((text) => text === "" || parseBool(text.toLowerCase())),
+  v.boolean("must be true, false or without a value"),
 ));
 const POSITIVE = v.pipe(
   v.string(),
-  v.regex(/^[1-9]\d{0,14}$/, "must be a positive integer"),
-  v.transform((text) => BigInt(text)),
+  v.transform((text) => BigInt(parseNatural(text) ?? 0)),
+  v.minValue(1n, "must be a positive integer"),
 );
 const LIMIT = v.pipe(POSITIVE, v.maxValue(PAGE_LENGTH_MAX, `must be at most ${PAGE_LENGTH_MAX}`));
 const TTL = v.pipe(
   v.string(),
-  v.transform((text) => /^\d+$/.test(text) ? Number(text) : (parseDuration(text) ?? 0) / 1000),
+  v.transform(parseTtl),
   v.check((seconds) => Number.isSafeInteger(seconds) && seconds > 0, "must be whole seconds, such as 30s or 5m"),
 );
 const READ = { revision: v.optional(POSITIVE), serializable: FLAG, watch: FLAG };

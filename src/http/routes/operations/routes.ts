@@ -3,6 +3,7 @@
 import { gzip } from "node:zlib";
 import { promisify } from "node:util";
 import { Hono, type HonoRequest } from "hono";
+import { accepts } from "../../../base/text/header_values.ts";
 import type { Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/log.ts";
 import { CHECK_ROOTS, checkResponse, healthResponse, type ServerStatus } from "./health.ts";
@@ -47,7 +48,7 @@ async function metricsResponse(
   let status: 200 | 500 = 500;
   try {
     const text = await metrics();
-    const isPacked = acceptsGzip(headers.get("accept-encoding") ?? "");
+    const isPacked = accepts(headers.get("accept-encoding"), "gzip", "*");
     const body = isPacked ? await packed(text) : text;
     status = 200;
     return new Response(body, {
@@ -61,12 +62,4 @@ async function metricsResponse(
     statistics.scrapesInFlight--;
     statistics.scraped(status);
   }
-}
-
-/** `header` is an Accept-Encoding: RFC 9110, section 12.5.3. */
-function acceptsGzip(header: string): boolean {
-  return header.split(",").some((part) => {
-    const [name, ...parameters] = part.split(";").map((text) => text.trim().toLowerCase());
-    return (name === "gzip" || name === "*") && !parameters.some((text) => /^q=0(?:\.0*)?$/.test(text));
-  });
 }

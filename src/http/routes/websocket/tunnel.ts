@@ -2,6 +2,7 @@
 
 import type { MiddlewareHandler } from "hono";
 import { utf8, utf8Text } from "../../../base/bytes.ts";
+import { listOf } from "../../../base/text/header_values.ts";
 import { TUNNEL_PROTOCOL, TUNNEL_WINDOW_SIZE } from "../../../base/tunnel.ts";
 import type { Clock } from "../../../io/clock.ts";
 import type { HttpField } from "../../../io/net.ts";
@@ -29,7 +30,8 @@ const MESSAGE_MS_MAX = 60_000;
 /** Accepts a tunnel from any origin, and gives `app` its request. A page can then read a refusal too. */
 export function tunnel(app: HttpApp): MiddlewareHandler<HttpEnvironment> {
   return ({ env: request }, next) => {
-    const isTunnel = isWebSocket(request) && request.headers.get("sec-websocket-protocol") === TUNNEL_PROTOCOL &&
+    const isTunnel = isWebSocket(request) &&
+      listOf(request.headers.get("sec-websocket-protocol")).includes(TUNNEL_PROTOCOL) &&
       PATH.test(request.sentPath);
     if (!isTunnel) return next();
     return Promise.resolve(upgradeResponse(request, TUNNEL_PROTOCOL, (connection) => serve(app, request, connection)));

@@ -1,6 +1,7 @@
 /** The handshake, and the request that a WebSocket carries. */
 
 import { createHash } from "node:crypto";
+import { hasToken } from "../../../base/text/header_values.ts";
 import type { HttpField } from "../../../io/net.ts";
 import { DirectResponse, HttpRequest, type Outlet, type RequestBody, textError } from "../../exchange/mod.ts";
 import { WebSocketConnection } from "./connection.ts";
@@ -10,8 +11,8 @@ const VERSION = "13";
 
 /** Any other offer, such as h2c, is ignored. */
 export function isWebSocket({ method, headers, upgradable }: HttpRequest): boolean {
-  return method === "GET" && upgradable !== undefined && headers.get("upgrade")?.toLowerCase() === "websocket" &&
-    /\bupgrade\b/i.test(headers.get("connection") ?? "");
+  return method === "GET" && upgradable !== undefined && hasToken(headers.get("upgrade"), "websocket") &&
+    hasToken(headers.get("connection"), "upgrade");
 }
 
 /** For a request that `isWebSocket`. It counts in the budget until `serve` is done. */

@@ -3,6 +3,8 @@
  * in a header table is then used by every block that refers to it.
  */
 
+import { parseNatural } from "../../../base/text/scalars.ts";
+
 /** The number of a field name that a reader has registered; 0 for all other names. */
 export type FieldKind = number;
 
@@ -184,7 +186,7 @@ export class HeaderList {
     } else if (kind === CONTENT_TYPE) {
       this.contentType ??= field.value;
     } else if (kind === CONTENT_LENGTH) {
-      const length = /^[0-9]{1,15}$/.test(field.value) ? Number(field.value) : -1;
+      const length = parseNatural(field.value) ?? -1;
       if (length < 0 || (this.contentLength >= 0 && this.contentLength !== length)) this.flaw = "bad content-length";
       this.contentLength = length;
     }
