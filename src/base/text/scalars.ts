@@ -37,3 +37,9 @@ export function parseInteger(
   const value = text[0] === "-" ? -BigInt(literal) : BigInt(literal);
   return BigInt[`as${type}N`](64, value) === value ? value : "value out of range";
 }
+
+/** A lease ID in hexadecimal. etcdctl writes a negative one with a sign, and Keelson as its two's complement. */
+export function leaseIdOf(text: string): bigint | undefined {
+  const id = parseInteger(text, 16, /^[+-]/.test(text) ? "Int" : "Uint");
+  return typeof id === "bigint" ? BigInt.asIntN(64, id) : undefined;
+}

@@ -1,4 +1,4 @@
-import { parseInteger } from "../../base/text/scalars.ts";
+import { leaseIdOf, parseInteger } from "../../base/text/scalars.ts";
 import { badArguments, CommandError, type Invocation } from "../../terminal/command_line/mod.ts";
 
 /** Go's `strconv` for one base. Throws its text, from which `refuse` makes the whole sentence. */
@@ -14,7 +14,7 @@ export function parseDecimal(text: string, refuse: (reason: string) => CommandEr
 
 export function parseLeaseId(text: string, what = "bad lease ID arg"): bigint {
   const refuse = (reason: string) => badArguments(`${what} (${reason}), expecting ID in Hex`);
-  return parse(text, 16, "Int", refuse);
+  return leaseIdOf(text) ?? parse(text, 16, "Int", refuse);
 }
 
 export function parseMemberId(

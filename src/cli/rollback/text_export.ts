@@ -14,6 +14,7 @@
 import { isMap, isScalar, type Node, stringify } from "yaml";
 import { latin1, startsWith, utf8 } from "../../base/bytes.ts";
 import { keyBytes, keyText } from "../../base/text/key_text.ts";
+import { leaseIdOf } from "../../base/text/scalars.ts";
 import { formatSize } from "../../base/text/size.ts";
 import type { Stored } from "../../client/rollback/mod.ts";
 import type { File } from "../../io/disk.ts";
@@ -150,9 +151,10 @@ function storedOf(reader: TextReader, node: Node, what: string): Omit<Stored, "k
   const { text, base64, lease } = reader.fields(node, ["text", "base64", "lease"], rule);
   if ((text === undefined) === (base64 === undefined)) throw reader.error(node, rule);
   const id = lease === undefined ? "0" : reader.text(lease, "a lease");
-  if (!/^[0-9a-f]{1,16}$/i.test(id)) throw reader.error(lease!, `the lease ${id} is not a hexadecimal ID`);
+  const leaseId = leaseIdOf(id);
+  if (leaseId === undefined) throw reader.error(lease!, `the lease ${id} is not a hexadecimal ID`);
   return {
     value: text === undefined ? reader.base64(base64!, what) : utf8(reader.text(text, what)),
-    lease: BigInt.asIntN(64, BigInt(`0x${id}`)),
+    lease: leaseId,
   };
 }

@@ -1,3 +1,4 @@
+import { leaseIdOf } from "../../base/text/scalars.ts";
 import { type KeyValue, KV, Lease, type LeaseTimeToLiveResponse } from "../../client/messages/mod.ts";
 import { prefixRange } from "../../client/mod.ts";
 import { utf8Text } from "../../base/bytes.ts";
@@ -322,12 +323,12 @@ function commandsOf(lease: string, lock: string): Commands {
     };
   }
   if (lease !== "") {
-    const number = BigInt(`0x${/^[0-9a-f]+$/.test(lease) ? lease : "0"}`);
+    const number = leaseIdOf(lease) ?? 0n;
     return {
       keelson: `${keelson()} lease timetolive ${word(lease)} --keys`,
       curl: gateway("lease/timetolive", { ID: String(number), keys: true }),
       typescript: typescript(
-        `const answer = await etcd.call(Lease.timeToLive, { ID: 0x${number.toString(16)}n, keys: true });`,
+        `const answer = await etcd.call(Lease.timeToLive, { ID: ${number}n, keys: true });`,
         "Lease",
       ),
     };

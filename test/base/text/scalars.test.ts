@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { Positions } from "../../../src/api/services/positions.ts";
 import { parseTtl } from "../../../src/base/text/duration.ts";
 import { parseBool, parseInteger } from "../../../src/base/text/scalars.ts";
+import { parseLeaseId } from "../../../src/cli/ctl/numbers.ts";
 import { etagOf, modRevisionOf } from "../../../src/http/routes/keys/etags.ts";
 import { parametersOf } from "../../../src/http/routes/keys/request.ts";
 
@@ -37,4 +38,9 @@ test("an integer that is too long for BigInt is out of range, but leading zeros 
 test("booleans are Go's, and a TTL is a number or a duration of limited length", () => {
   expect(["t", "False", "yes", ""].map(parseBool)).toEqual([true, false, undefined, undefined]);
   expect(["90", "1m30s", "soon", "1s".repeat(129)].map(parseTtl)).toEqual([90, 90, 0, 0]);
+});
+
+test("a negative lease ID is accepted as etcdctl prints it and as Keelson does", () => {
+  expect([parseLeaseId("-000000000000002"), parseLeaseId("fffffffffffffffe")]).toEqual([-2n, -2n]);
+  expect(() => parseLeaseId("10000000000000000")).toThrow("value out of range");
 });
