@@ -10,6 +10,8 @@ import { STATIC_TABLE } from "./static_table.ts";
 
 /** Largest integer in a header block (RFC 7541, section 5.1): larger ones end the connection (COMPRESSION_ERROR). */
 const HPACK_INTEGER_MAX = 0x0fff_ffff;
+/** Literals in one block: twice the fields of the largest header list. Each costs far more time than its two bytes. */
+const HPACK_LITERALS_MAX = 16_384;
 /** Header blocks remembered for a connection, and the size up to which one is; when full all are forgotten. */
 const HPACK_CACHED_BLOCKS_MAX = 64;
 const HPACK_CACHED_BLOCK_SIZE_MAX = 128;
@@ -64,6 +66,7 @@ export class HpackDecoder {
   #source: Uint8Array = scratch;
   #position = 0;
   #end = 0;
+  #literalCount = 0;
   /** Validity of the string just read; set by #readString. */
   #isValid = true;
 
@@ -95,6 +98,7 @@ export class HpackDecoder {
     this.#source = source;
     this.#position = start;
     this.#end = end;
+    this.#literalCount = 0;
     const leftTableAlone = this.#decodeInto(list);
     // An idle connection would keep its last read in memory.
     this.#source = scratch;
@@ -128,8 +132,7 @@ export class HpackDecoder {
         list.add(this.#entry(this.#readInteger(0x7f)), listSizeMax);
       } else if (byte & 0x40) {
         mayResize = false;
-        const literal = this.#readLiteral(this.#readInteger(0x3f));
-        const field = list.isTooLarge ? literal : sharedField(literal);
+        const field = sharedField(this.#readLiteral(this.#readInteger(0x3f)));
         this.#insert(field);
         leftTableAlone = false;
         list.add(field, listSizeMax);
@@ -159,6 +162,7 @@ export class HpackDecoder {
   }
 
   #readLiteral(nameIndex: number): HeaderField {
+    if (++this.#literalCount > HPACK_LITERALS_MAX) throw new HpackError("too many literals");
     let named: HeaderField;
     if (nameIndex > 0) named = this.#entry(nameIndex);
     else {
