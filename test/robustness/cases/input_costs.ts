@@ -1,0 +1,128 @@
+/** What an anonymous request costs the core thread. Only CPU time counts, so a busy machine cannot fail the case. */
+import { writeFileSync } from "node:fs";
+import type { Socket } from "node:net";
+import { join } from "node:path";
+import { mainThreadMicroseconds } from "../../bench/measure.ts";
+import { delay, within } from "../../harness/until.ts";
+import { type Case, check, type Context } from "../context.ts";
+import { head, type Ports, type Sender } from "../inputs/senders.ts";
+import { type Input, INPUTS } from "../inputs/table.ts";
+import { rawSocket } from "../sockets.ts";
+
+const BLOCKED_MS_MAX = 50;
+/** Ten times the size may cost this many times as much. A quadratic cost grows a hundredfold. */
+const GROWTH_MAX = 30;
+/** The kernel updates the CPU time of a running thread only at its ticks, so a smaller cost shows no growth. */
+const NOISE_MS = 20;
+/** Compilation and garbage collection fall on any request, so the cost of an input is the least of these samples. */
+const SAMPLE_COUNT = 5;
+
+interface Subject {
+  readonly frontCount: number;
+  readonly ports: Ports;
+  readonly cpuMs: () => number;
+  /** A connection to the peer port, which the core thread serves itself. */
+  readonly probe: Socket;
+}
+
+interface Cost {
+  readonly name: string;
+  readonly blockedMsMax: number;
+  readonly tenthMs: number;
+  totalMs: number;
+  blockedMs: number;
+}
+
+export const inputCosts: Case = {
+  name: "input_costs",
+  about: "each input that is read before authentication costs linear time, and blocks the core thread only briefly",
+  nightly: "sends thousands of large requests",
+  async run(context) {
+    const subjects = await Promise.all([start(context, 0), start(context, 2)]), costs: Cost[] = [];
+    for (const input of INPUTS) {
+      const small = input.make(input.limit.size / 10), large = input.make(input.limit.size);
+      costs.push(...await Promise.all(subjects.map((subject) => costOf(subject, input, small, large))));
+    }
+    for (const [{ size, refusal }, [{ name, make }]] of Map.groupBy(INPUTS, ({ limit }) => limit)) {
+      if (refusal === undefined) continue;
+      const outcome = await make(1.05 * size)(subjects[0].ports);
+      check(outcome === refusal, `beyond its limit, ${name} got ${outcome} instead of ${refusal}`);
+    }
+    const problems = costs.filter((cost) => !isAcceptable(cost));
+    check(problems.length === 0, `these inputs cost too much:${problems.map(describe).join("")}`);
+    const worst = costs.sort((a, b) => b.blockedMs - a.blockedMs).slice(0, 5);
+    return `${INPUTS.length} inputs; the worst five:${worst.map(describe).join("")}`;
+  },
+};
+
+async function start(context: Context, frontCount: number): Promise<Subject> {
+  const [client, metrics, tls, peer] = Array.from({ length: 4 }, () => context.takePort());
+  const key = join(context.directory, `jwt-${frontCount}.key`);
+  writeFileSync(key, "k".repeat(32));
+  const server = context.server({
+    port: client,
+    wrapper: ["env", `ETCD_FRONT_THREADS=${frontCount}`],
+    flags: [
+      ...["--listen-client-urls", `http://127.0.0.1:${client},https://127.0.0.1:${tls}`, "--auto-tls", "--http-keys"],
+      ...["--listen-metrics-urls", `http://127.0.0.1:${metrics}`, "--listen-peer-urls", `http://127.0.0.1:${peer}`],
+      ...["--cors", "http://localhost"],
+      // The core thread checks tokens with and without front threads, so each member covers one kind.
+      ...["--auth-token", frontCount === 0 ? "simple" : `jwt,sign-method=HS256,priv-key=${key}`],
+    ],
+  });
+  await server.start();
+  await server.call("auth/user/add", { name: "root", password: "root" });
+  await server.call("auth/user/grant", { user: "root", role: "root" });
+  await server.call("auth/enable", {});
+  const probe = await rawSocket(peer);
+  context.onEnd(() => void probe.destroy());
+  return { frontCount, ports: { client, metrics, tls }, probe, cpuMs: () => mainThreadMicroseconds(server.pid) / 1000 };
+}
+
+async function costOf(subject: Subject, input: Input, small: Sender, large: Sender): Promise<Cost> {
+  const name = input.name + (subject.frontCount > 0 ? " (front threads)" : ""), { limit } = input;
+  const { totalMs: tenthMs } = await measure(subject, small), blockedMsMax = limit.blockedMsMax ?? BLOCKED_MS_MAX;
+  const cost = { name, blockedMsMax, tenthMs, totalMs: Infinity, blockedMs: Infinity };
+  // Further samples could only lower a cost that is acceptable already.
+  for (let i = 0; i < SAMPLE_COUNT && !isAcceptable(cost); i++) {
+    const { outcome, totalMs, blockedMs } = await measure(subject, large);
+    check(outcome !== limit.refusal, `${name} was refused within its limit`);
+    cost.totalMs = Math.min(cost.totalMs, totalMs);
+    cost.blockedMs = Math.min(cost.blockedMs, blockedMs);
+  }
+  return cost;
+}
+
+/**
+ * `blockedMs` is the most CPU time that the core thread used while a probe waited. The clock is read after the probe is
+ * sent, and before a look that finds no response, so a delay of this process can only shorten it.
+ */
+async function measure({ ports, cpuMs, probe }: Subject, send: Sender) {
+  const startMs = cpuMs();
+  let isDone = false, blockedMs = 0, sentMs = startMs, isProbing = false;
+  const outcome = within(60_000, send(ports)), done = outcome.catch(() => {}).then(() => isDone = true);
+  while (!isDone || isProbing) {
+    const nowMs = cpuMs();
+    await (isProbing ? delay(1) : Promise.race([done, delay(1)]));
+    await new Promise(setImmediate);
+    check(!probe.destroyed, "the member has closed the connection of the probes");
+    if (isProbing) blockedMs = Math.max(blockedMs, nowMs - sentMs);
+    // Probes follow the CPU time, so that their own cost does not grow on a busy machine.
+    else if (cpuMs() - sentMs > 2) {
+      isProbing = true;
+      probe.once("data", () => isProbing = false).write(head("GET /version", []));
+      sentMs = cpuMs();
+    }
+  }
+  return { outcome: await outcome, totalMs: cpuMs() - startMs, blockedMs };
+}
+
+function isAcceptable({ blockedMsMax, tenthMs, totalMs, blockedMs }: Cost): boolean {
+  return blockedMs <= blockedMsMax && totalMs <= GROWTH_MAX * tenthMs + NOISE_MS;
+}
+
+function describe({ name, tenthMs, totalMs, blockedMs }: Cost): string {
+  return `\n    ${name} blocks for ${blockedMs.toFixed(0)} ms, of ${totalMs.toFixed(0)} ms (${
+    tenthMs.toFixed(1)
+  } ms at a tenth)`;
+}
