@@ -27,7 +27,7 @@ export class Bystander {
   /** `wrapper` runs before its own command, in its process. */
   static async start(context: Context, port: number, wrapper: readonly string[] = []): Promise<Bystander> {
     const bystander = new Bystander(port, wrapper);
-    context.onEnd(() => void bystander.#child.kill("SIGKILL"));
+    context.onEnd(() => bystander.stop());
     await bystander.lap();
     return bystander;
   }
@@ -51,6 +51,10 @@ export class Bystander {
     const longestMs = callsMs.sort((a, b) => a - b).at(-1)!;
     if (longestMs >= CALL_MS_MAX) throw new TooSlow(`the well-behaved client waited ${longestMs.toFixed(0)} ms`, lapMs);
     return callsMs;
+  }
+
+  stop(): void {
+    this.#child.kill("SIGKILL");
   }
 
   /** Like `lap`, for a report. */

@@ -15,7 +15,7 @@
  * 4. A small message reaches the outlet within the handler's call of `send`, without a promise or a web stream.
  * 5. Equal messages are encoded once per format. Each stream is given its own messages, so sharing grants no access.
  * 6. A client that does not read holds back its handler. It keeps one shared encoding, or a few pieces of a large message. They
- *    count in the `UnsentPool`, never as memory in transit, and no other stream waits for them.
+ *    count in the `SparePool`, never as memory in transit, and no other stream waits for them.
  * 7. A stream is admitted or refused when it begins, before anything is read for it. No later stream can take that memory.
  * 8. An open stream keeps nothing of its request but the metadata.
  * 9. Every stream has the headers that keep proxies from buffering or compressing it.
@@ -27,7 +27,7 @@
  * - A page of Observe's state is shared like a small message, even if its one value is large.
  * - Once many streams are in the middle of equal large messages, further ones share a whole encoding (`sharedPieces`).
  *
- * A shared encoding counts once in the `UnsentPool`, however many clients have yet to read it.
+ * A shared encoding counts once in the `SparePool`, however many clients have yet to read it.
  *
  * Read: calls, room, read_body, pieces, gzip; unary_format, unary; stream_format, shared_encoding, shared_pieces, metadata,
  * stream.

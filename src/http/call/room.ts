@@ -1,6 +1,6 @@
 /** How a call over HTTP waits for memory. */
 
-import { BudgetShare, type MemoryBudget, Reservation, type Unsent, Use } from "../../transport/admission/mod.ts";
+import { BudgetShare, type Holding, type MemoryBudget, Reservation, Use } from "../../transport/admission/mod.ts";
 import {
   CALL_EVICTED,
   type LocalMessage,
@@ -89,7 +89,7 @@ export class ConversionRoom extends Reservation {
   }
 
   /** Exchanges this space for `size` unsent bytes of `owner`, which count until the end, so that no call waits for a paused client. */
-  exchange(owner: object, size: number, onStall: () => void): Unsent | undefined {
+  exchange(owner: object, size: number, onStall: () => void): Holding | undefined {
     const unsent = this.#budget.holdUnsent?.(onStall);
     unsent?.keep(owner, size);
     this.give(this.#size);

@@ -3,7 +3,7 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { HttpField } from "../../io/net.ts";
-import { type MemoryBudget, Reservation, Scheduler, type Unsent, Use } from "../../transport/admission/mod.ts";
+import { type Holding, type MemoryBudget, Reservation, Scheduler, Use } from "../../transport/admission/mod.ts";
 import {
   CANCELED,
   gatherMessage,
@@ -299,7 +299,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
   /** The client of a watch may pause in the middle of a message for as long as it likes. */
   async #sendPieces(message: LocalMessage, size: number): Promise<void> {
     const room = this.#room = new ConversionRoom(this.#budget, this.#path);
-    let hasBegun = false, unsent: Unsent | undefined, shared: ArrayBufferLike | undefined;
+    let hasBegun = false, unsent: Holding | undefined, shared: ArrayBufferLike | undefined;
     const onBlocked = (): void => {
       const keptSize = shared?.byteLength ?? STREAMED_MESSAGE_COST + (isPosition(message) ? 0 : size);
       unsent = room.exchange(shared ?? room, keptSize, () => this.#abort());

@@ -5,7 +5,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import type { ByteStream, Network } from "../../io/net.ts";
 import { systemClock } from "../../io/system/mod.ts";
-import { ArrivalQueue, Budget, type BudgetShare, Scheduler } from "../../transport/admission/mod.ts";
+import { ArrivalQueue, Budget, type BudgetShare } from "../../transport/admission/mod.ts";
 import type { Http1Server } from "../../transport/http1/mod.ts";
 import { Code, logFaultsTo, RpcError, tryLater } from "../../transport/rpc/call/mod.ts";
 import { GrpcRouter } from "../../transport/rpc/grpc/mod.ts";
@@ -89,7 +89,7 @@ export function logProblems(budget: Budget, log: Logger): void {
 export class ClientServer {
   /** Shared by all transports. */
   readonly budget: Budget;
-  readonly #early = new EarlyConnections(systemClock);
+  readonly #early: EarlyConnections;
   readonly #stop = new AbortController();
   readonly #certificates: UnusedCertificates;
   #listeners: readonly Listener[] = [];
@@ -100,6 +100,7 @@ export class ClientServer {
   private constructor(budget: Budget, certificates: UnusedCertificates) {
     this.#certificates = certificates;
     this.budget = budget;
+    this.#early = new EarlyConnections(systemClock, budget);
   }
 
   /** Opens every socket; connections wait until `start`. Throws ListenError, with nothing left open. */
@@ -158,7 +159,7 @@ export class ClientServer {
       http1: this.#http1 = createHttp1Server(appOf, budget, clock),
       http2: this.#http2 = new Http2Server({ ...settings.http2, application, clock, budget }),
     };
-    const arrivals = new ArrivalQueue(Scheduler.of(clock));
+    const arrivals = new ArrivalQueue(clock);
     const acceptor: Acceptor = {
       arrivals,
       refuse: connectionRefuser(access, clock),

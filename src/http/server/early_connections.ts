@@ -10,7 +10,7 @@
 import { concatBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { ByteStream, ByteStreamListener, StreamSecurity } from "../../io/net.ts";
-import { Budget, type MemoryBudget } from "../../transport/admission/mod.ts";
+import { Budget, type MemoryBudget, type UnreadInput } from "../../transport/admission/mod.ts";
 import type { Http1Server } from "../../transport/http1/mod.ts";
 import { exchangeApplication, Http2Server } from "../../transport/rpc/http2/mod.ts";
 import { StartingApp, type StartReport } from "../app/mod.ts";
@@ -26,12 +26,15 @@ const RESPONDED_MS = 1000;
 
 export class EarlyConnections implements Acceptor {
   readonly #clock: Clock;
+  readonly #budget: Budget;
   readonly #trials = new Map<MemoryBudget, TrialStream>();
   #report: StartReport | undefined;
   /** Made for the first connection, since most starts have none. */
   #engines: Engines | undefined;
 
-  constructor(clock: Clock) {
+  /** The recorded input counts in `budget`. */
+  constructor(clock: Clock, budget: Budget = new Budget()) {
+    this.#budget = budget;
     this.#clock = clock;
   }
 
@@ -43,7 +46,8 @@ export class EarlyConnections implements Acceptor {
   serve(version: HttpVersion, stream: ByteStream, head: Uint8Array): void {
     if (this.#trials.size >= EARLY_CONNECTIONS_MAX) return stream.destroy();
     const engines = this.#engines ??= this.#createEngines(), share = engines.budget.share(stream.remoteAddress);
-    const trial = new TrialStream(version, stream, () => this.#trials.delete(share));
+    const unread = this.#budget.unreadInputAt(stream.remoteAddress, () => stream.destroy());
+    const trial = new TrialStream(version, stream, unread, () => this.#trials.delete(share));
     this.#trials.set(share, trial);
     engines[version].serve(trial, undefined, share);
     trial.onData(head);
@@ -94,6 +98,7 @@ class TrialStream implements ByteStream, ByteStreamListener {
   readonly stream: ByteStream;
   readonly remoteAddress: string;
   readonly security: StreamSecurity | undefined;
+  readonly #unread: UnreadInput;
   readonly #onClosed: () => void;
   /** Undefined once the engine has given up, or the trial is over. */
   #engine: ByteStreamListener | undefined;
@@ -101,11 +106,12 @@ class TrialStream implements ByteStream, ByteStreamListener {
   /** Undefined after `commit`. */
   #output: Uint8Array[] | undefined = [];
 
-  constructor(version: HttpVersion, stream: ByteStream, onClosed: () => void) {
+  constructor(version: HttpVersion, stream: ByteStream, unread: UnreadInput, onClosed: () => void) {
     this.version = version;
     this.stream = stream;
     this.remoteAddress = stream.remoteAddress;
     this.security = stream.security;
+    this.#unread = unread;
     this.#onClosed = onClosed;
     stream.listen(this);
   }
@@ -120,6 +126,7 @@ class TrialStream implements ByteStream, ByteStreamListener {
   /** Ends the trial, and returns all input. The caller has to listen to `stream`. */
   withdraw(): Uint8Array {
     this.#dismissEngine();
+    this.#unread.set(0);
     this.stream.resume();
     return this.#input;
   }
@@ -135,6 +142,7 @@ class TrialStream implements ByteStream, ByteStreamListener {
   onData(bytes: Uint8Array): void {
     const tried = bytes.subarray(0, Math.max(0, TRIAL_SIZE_MAX - this.#input.length));
     this.#input = concatBytes([this.#input, bytes]);
+    this.#unread.set(this.#input.length);
     if (this.#input.length >= TRIAL_SIZE_MAX) this.stream.pause();
     this.#engine?.onData(tried);
   }
@@ -149,6 +157,7 @@ class TrialStream implements ByteStream, ByteStreamListener {
 
   onClose(): void {
     this.#dismissEngine();
+    this.#unread.set(0);
     this.#onClosed();
   }
 

@@ -110,6 +110,9 @@ const PROTOCOLS: Readonly<Record<Traffic, readonly string[]>> = {
 /** On a gRPC connection, watch events wait behind what the kernel has taken of large responses: 2 ms at 1 Gbit/s. */
 const GRPC_UNSENT_SIZE_MAX = 256 * 1024;
 
+/** A connection whose first read is larger skips the `ArrivalQueue`, because only an engine counts input in the budget. */
+const QUEUED_INPUT_SIZE_MAX = 8 * 1024;
+
 /** Milliseconds for which a connection beyond the limit waits for its request. */
 const REFUSED_WAIT_MS = 500;
 
@@ -232,6 +235,7 @@ export class Listener implements StreamAcceptor {
     const sniffer = new Sniffer(stream, this.traffic, acceptor, () => this.#sniffers.delete(sniffer));
     this.#sniffers.add(sniffer);
     stream.listen(sniffer);
+    if (!this.isSecure) sniffer.paceFirstRead();
   }
 }
 
@@ -242,7 +246,7 @@ class Sniffer implements ByteStreamListener {
   /** The member may start before the first bytes arrive. */
   readonly #acceptor: () => Acceptor;
   readonly #onDone: () => void;
-  readonly #timer: ReturnType<typeof setTimeout>;
+  #timer: ReturnType<typeof setTimeout>;
   #head: Uint8Array = EMPTY_BYTES;
   #leaveQueue: (() => void) | undefined = undefined;
 
@@ -254,6 +258,19 @@ class Sniffer implements ByteStreamListener {
     this.#timer = setTimeout(() => stream.destroy(), HTTP_HEADER_TIMEOUT_MS);
   }
 
+  /**
+   * In a burst, the connection waits before it is read. The runtime would otherwise read thousands of uploads in one iteration,
+   * and serve no other client for seconds. With TLS, the `HandshakeQueue` has that effect.
+   */
+  paceFirstRead(): void {
+    const { arrivals } = this.#acceptor();
+    if (arrivals === undefined || arrivals.isOpen) return arrivals?.noteReading();
+    this.#wait(arrivals, () => {
+      arrivals.noteReading();
+      this.#timer = setTimeout(() => this.stream.destroy(), HTTP_HEADER_TIMEOUT_MS);
+    });
+  }
+
   onData(bytes: Uint8Array): void {
     const head = this.#head.length === 0 ? bytes : concatBytes([this.#head, bytes]);
     const isHttp2 = isPreface(head);
@@ -262,13 +279,19 @@ class Sniffer implements ByteStreamListener {
       return;
     }
     const { arrivals } = this.#acceptor();
-    if (arrivals === undefined || arrivals.isOpen) return this.#handOver(head, isHttp2);
+    const mayWait = this.#leaveQueue === undefined && head.length <= QUEUED_INPUT_SIZE_MAX;
+    if (arrivals === undefined || arrivals.isOpen || !mayWait) return this.#handOver(head, isHttp2);
+    this.#head = head.slice();
+    this.#wait(arrivals, () => this.#handOver(this.#head, isHttp2));
+  }
+
+  /** A connection waits at most once. */
+  #wait(arrivals: ArrivalQueue, proceed: () => void): void {
     clearTimeout(this.#timer);
     this.stream.pause();
-    this.#head = head.slice();
     this.#leaveQueue = arrivals.add(this.stream.remoteAddress, () => {
       this.stream.resume();
-      this.#handOver(this.#head, isHttp2);
+      proceed();
     });
   }
 

@@ -1,6 +1,7 @@
 import type { Job } from "../../base/steps.ts";
+import type { Clock } from "../../io/clock.ts";
 import { clientAddress } from "./client_account.ts";
-import type { Scheduler } from "./scheduler.ts";
+import { Scheduler } from "./scheduler.ts";
 import type { TimeAccount } from "./time_account.ts";
 
 /** Connections that are served and have not had a turn of the scheduler yet. */
@@ -16,14 +17,16 @@ const STEP_COUNT_MAX = 8;
  * No connection waits for the client of another, only for the server.
  */
 export class ArrivalQueue implements Job {
+  readonly #clock: Clock;
   readonly #scheduler: Scheduler;
   readonly #waiting = new Map<string, Set<() => void>>();
   #newestAddress: string | undefined = undefined;
   #beginningCount = 0;
   #isSubmitted = false;
 
-  constructor(scheduler: Scheduler) {
-    this.#scheduler = scheduler;
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#scheduler = Scheduler.of(clock);
   }
 
   /** False: a new connection has to wait, with `add`. */
@@ -39,6 +42,12 @@ export class ArrivalQueue implements Job {
     return () => {
       if (ofAddress.delete(serve) && ofAddress.size === 0) this.#waiting.delete(address);
     };
+  }
+
+  /** A connection is about to be read for the first time. It counts as beginning until the runtime has polled its socket. */
+  noteReading(): void {
+    this.#beginningCount++;
+    this.#clock.defer(this.#onTurn);
   }
 
   /** A connection with this account has begun to be served. On a front thread, it also counts until its turn on the core thread. */

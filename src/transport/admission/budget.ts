@@ -32,7 +32,8 @@ import type { LastingLimit } from "./pools.ts";
 import { msUntil } from "./rate_meter.ts";
 import { type NamedTenant, TenantVote, timeWithin } from "./tenancy.ts";
 import { TimeAccount } from "./time_account.ts";
-import type { Unsent } from "./unsent.ts";
+import type { Holding } from "./spare_pool.ts";
+import { UnreadInput } from "./unread_input.ts";
 import type { WaitQueue } from "./wait_queue.ts";
 
 /** Reservations up to this size do not wait behind large ones. */
@@ -61,8 +62,8 @@ export interface MemoryBudget {
   lastingLimit?(size: number): LastingLimit | undefined;
   /** The same for a guest, which has to pass both checks. Counts the refusal. */
   admitGuestMemory?(size: number, nowMs: number): GuestLimit | undefined;
-  /** As `UnsentPool.hold`, for this client. */
-  holdUnsent?(onStall: () => void): Unsent;
+  /** As `SparePool.hold`, for this client. */
+  holdUnsent?(onStall: () => void): Holding;
   /** Counts and logs that the client did not get memory, or lost it. */
   noteRefusal?(): void;
   /** The scheduler's account for the same client. Undefined: work for it is background work. */
@@ -82,6 +83,11 @@ export class Budget extends Pools {
     address.shareCount++;
     this.newcomers.delete(remoteAddress);
     return new BudgetShare(this, address);
+  }
+
+  /** As `BudgetShare.unreadInput`, for a connection that has no share yet. */
+  unreadInputAt(remoteAddress: string, onEvict: () => void): UnreadInput {
+    return new UnreadInput(() => this.unread.hold(this.address(remoteAddress), onEvict));
   }
 }
 
@@ -129,14 +135,14 @@ export class BudgetShare implements MemoryBudget {
     return this.#used + this.#lasting + this.#transit + this.#overdraft;
   }
 
-  /** What its requests have reserved through `mayBorrow`. */
-  get borrowedSize(): number {
-    return this.#borrowed;
+  /** What its calls have reserved. That covers the input of admitted requests, so this much of it need not count as unread. */
+  get reservedSize(): number {
+    return this.#transit + this.#borrowed + this.#overdraft;
   }
 
   /** Whether it holds memory that other calls may be waiting for. */
   get isInTransit(): boolean {
-    return this.#transit + this.#borrowed + this.#overdraft + this.remoteBodyCount > 0;
+    return this.reservedSize + this.remoteBodyCount > 0;
   }
 
   /** Whether requests of this connection wait for memory while another connection has the overdraft. */
@@ -221,9 +227,14 @@ export class BudgetShare implements MemoryBudget {
     return this.#budget.pooledSize + size <= this.#budget.limit;
   }
 
-  holdUnsent(onStall: () => void): Unsent {
+  holdUnsent(onStall: () => void): Holding {
     const account = this.#address.isOfGuests ? this.#address : this.#tenant ?? this.#client;
     return this.#budget.unsent.hold(account, () => (this.noteRefusal(), onStall()));
+  }
+
+  /** `onEvict` has to drop the input, and refuse the request or connection to which it belongs. */
+  unreadInput(onEvict: () => void): UnreadInput {
+    return new UnreadInput(() => this.#budget.unread.hold(this.#client, () => (this.noteRefusal(), onEvict())));
   }
 
   noteRefusal(): void {

@@ -14,6 +14,7 @@ export class ClientAccount {
   readonly name: string;
   /** It counts the guests at the address `name`. */
   readonly isOfGuests: boolean;
+  readonly isOfUser: boolean;
   /** Connections that have not been closed, and shares of them in the budget. */
   readonly connections: Amount;
   shareCount = 0;
@@ -30,8 +31,9 @@ export class ClientAccount {
   readonly transit: Amount;
   /** The part of `lasting` that is within `allowanceSize` on each connection: see `chargedOf`. */
   readonly exemptLasting: Amount;
-  /** Its bytes in the `UnsentPool`. */
+  /** Its bytes in each `SparePool`. */
   readonly unsent: Amount;
+  readonly unread: Amount;
   readonly requests = new RateMeter();
   readonly time = new TimeAccount();
   /** Of an address: its connections that have no share yet. */
@@ -44,12 +46,14 @@ export class ClientAccount {
   constructor(kind: AccountKind, name: string, tally: Tally | undefined) {
     this.name = name;
     this.isOfGuests = kind === "guests";
+    this.isOfUser = kind === "user";
     this.connections = new Amount(tally, `connections of ${kind} ${name}`, 1);
     this.allowance = new Amount(tally, `allowance bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
     this.shared = new Amount(tally, `shared bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
     this.lasting = new Amount(tally, `lasting bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
     this.exemptLasting = new Amount(tally, `exempt lasting bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
     this.transit = new Amount(tally, `bytes in transit of ${kind} ${name}`, TALLY_UNIT_SIZE);
+    this.unread = new Amount(tally, `unread bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
     this.unsent = new Amount(tally, `unsent bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
   }
 

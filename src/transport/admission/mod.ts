@@ -5,7 +5,8 @@
  *
  * Invariants about memory
  * 1. A client that makes progress is not refused memory in transit (requests, results, conversions): it waits its turn.
- *    The one exception is a burst of requests that can only complete together and exceeds the client's share.
+ *    The exceptions are a burst of requests that can only complete together and exceeds the client's share, and so many
+ *    waiting requests that the input already read of them exceeds its `SparePool`.
  * 2. Waiting cannot deadlock: each stage of a call has one overdraft, and no call waits for an earlier stage.
  * 3. Memory in transit and watchers leave space for their client's small calls, and every client leaves space for others.
  * 4. While calls wait and nothing moves, transports end the transfers of clients that neither read nor send.
@@ -17,7 +18,7 @@
  * Known limits, with the default budget
  * - One client's watchers get half of it (about 250,000), and so do its open calls; those of one connection get 30%. Beyond about
  *   a thousand waiting gRPC requests, a client gets REFUSED_STREAM. One result may exceed the budget by 15 MiB.
- * - The `UnsentPool` is filled by several hundred paused watchers of different responses near 256 KiB, about 2,500 of larger ones
+ * - The unsent pool is filled by several hundred paused watchers of different responses near 256 KiB, about 2,500 of larger ones
  *   that they do not share, or about 8,000 blocked HTTP/2 connections. Slow readers may then be ended too.
  * - A paused gRPC watcher counts among its client's open calls. With front threads, so does an HTTP/2 watcher that pauses in an
  *   unshared response above 256 KiB, and thousands of those can make the member refuse requests.
@@ -28,7 +29,7 @@
  * timeout leaves nothing behind.
  *
  * Requests that a reverse proxy forwards are not independent: while one waits, the proxy may be unable to send the
- * others. So a burst is admitted together (`BudgetShare.mayBorrow`), which leads to the exception in invariant 1.
+ * others. So a burst is admitted together (`BudgetShare.mayBorrow`), which leads to the first exception in invariant 1.
  *
  * In a crowd, each page's stream is admitted before its state is read. Each page makes its own read, with its own
  * permission check, and only the encoding of equal results is shared. The connections of guests form one tenant, and
@@ -39,8 +40,8 @@
  * heavy writes. Background work gets at least one step per iteration. Time is measured, except for applying, which is estimated.
  * Watch fan-out and hashes are charged to no client.
  *
- * Read: client_account (rate_meter), tenancy, guests, newcomers, wait_queue, unsent, pools, budget, reservation, login_attempts,
- * scheduler (time_account), handshake_queue, arrival_queue.
+ * Read: client_account (rate_meter), tenancy, guests, newcomers, wait_queue, spare_pool, unread_input, pools, budget,
+ * reservation, login_attempts, scheduler (time_account), handshake_queue, arrival_queue.
  */
 
 export { ArrivalQueue } from "./arrival_queue.ts";
@@ -54,4 +55,5 @@ export { LoginAttempts } from "./login_attempts.ts";
 export { Reservation, Use } from "./reservation.ts";
 export { type ClientJob, type Pacing, Scheduler } from "./scheduler.ts";
 export { TimeAccount } from "./time_account.ts";
-export type { Unsent } from "./unsent.ts";
+export type { Holding } from "./spare_pool.ts";
+export type { UnreadInput } from "./unread_input.ts";

@@ -10,6 +10,7 @@
  * | - `transitPool` | requests, results and conversions           | 1/2 of what is left  | calls wait    | bursts leave space for the others |
  * | `overdrafts`    | one reservation per stage and thread        | beyond the budget    | calls wait    | waiting calls cannot deadlock     |
  * | `unsent`        | what clients of HTTP streams have not read  | what the pools leave | ends a stream | a paused client delays no call    |
+ * | `unread`        | input that cannot be processed yet          | what `unsent` leaves | evicts input  | it has been read already          |
  *
  * `Use` chooses the row for a reservation, and `Fraction` limits one client's part of the shared pool.
  */
@@ -19,7 +20,7 @@ import { HandshakeSource } from "./handshake_queue.ts";
 import { CONNECTIONS_LEFT_MAX, Fraction, STALL_MS, TALLY_UNIT_SIZE } from "./limits.ts";
 import { Newcomers } from "./newcomers.ts";
 import { RateMeter } from "./rate_meter.ts";
-import { UnsentPool } from "./unsent.ts";
+import { SparePool } from "./spare_pool.ts";
 import { WaitQueue } from "./wait_queue.ts";
 import { Amount, type Tally } from "../../base/tally.ts";
 
@@ -76,7 +77,7 @@ export type LastingLimit = "server" | "share" | "client";
 /** The counters of a budget: the refusals for each limit, then this one, then those of the queues. */
 const PEAK_COUNTER = CLIENT_LIMITS.length;
 const STAGE_COUNT = 4;
-/** A fixed cell of a tally, behind that of the `UnsentPool`. */
+/** A fixed cell of a tally, behind that of the unsent bytes. */
 const LASTING_CELL = 10;
 
 /** An amount with a limit. `hasRoom` decides how much of it one client may take. */
@@ -112,7 +113,8 @@ export class Pools {
   /** The part of `sharedPool` that is lasting. */
   readonly lasting: Amount;
   readonly overdrafts: Amount;
-  readonly unsent: UnsentPool;
+  readonly unsent: SparePool;
+  readonly unread: SparePool;
   /** By the stage of a call: see `Use`. */
   readonly queues: readonly WaitQueue[];
   /** While `sharedPool` holds less, responses need no reservation: see `MemoryBudget.isTight`. */
@@ -149,7 +151,8 @@ export class Pools {
     this.transitPool = new Pool(this.sharedPool.limit * TRANSIT_FRACTION, tally, 3, TALLY_UNIT_SIZE);
     this.lasting = new Amount(tally, LASTING_CELL, TALLY_UNIT_SIZE);
     this.overdrafts = new Amount(tally, 4, TALLY_UNIT_SIZE);
-    this.unsent = new UnsentPool(this, tally);
+    this.unsent = new SparePool("unsent", this, tally);
+    this.unread = new SparePool("unread", this, tally);
     this.queues = Array.from({ length: STAGE_COUNT }, (_, stage) => new WaitQueue(stage, this.#counters, tally));
     this.unreservedSizeMax = Math.min(this.sharedPool.limit, this.limits.clientBytesMax) / 8;
     const { connectionsMax, callsMax, requestsMax, clientConnectionsMax, clientCallsMax, clientRequestsMax } =
@@ -162,7 +165,7 @@ export class Pools {
   }
 
   get used(): number {
-    return this.pooledSize + this.overdrafts.used + this.unsent.size.used;
+    return this.pooledSize + this.overdrafts.used + this.unsent.size.used + this.unread.size.used;
   }
 
   get pooledSize(): number {
@@ -211,6 +214,12 @@ export class Pools {
     return Math.max(...this.queues.map((queue) => queue.pollStuckMs(nowMs))) >= STALL_MS;
   }
 
+  /** Call about once a second: see `SparePool.trim`. */
+  trim(nowMs: number): void {
+    this.unsent.trim(nowMs);
+    this.unread.trim(nowMs);
+  }
+
   /** For BudgetShare, after memory was released. */
   reviewQueues(): void {
     const { queues } = this;
@@ -248,8 +257,8 @@ export class Pools {
   /** The client addresses that hold the most memory, largest first. */
   largestClients(): { readonly address: string; readonly size: number }[] {
     const sizes = new Map<string, number>();
-    for (const { name, allowance, shared } of [...this.#addresses.values(), ...this.#guestAddresses.values()]) {
-      const size = allowance.used + shared.used;
+    for (const { name, allowance, shared, unread } of [...this.#addresses.values(), ...this.#guestAddresses.values()]) {
+      const size = allowance.used + shared.used + unread.used;
       if (size >= CLIENT_METRICS_SIZE_MIN) sizes.set(name, size + (sizes.get(name) ?? 0));
     }
     const found = Array.from(sizes, ([address, size]) => ({ address, size }));

@@ -37,6 +37,11 @@ export class BodyReader {
     return this.#state === "done";
   }
 
+  /** The memory that incomplete trailers take. */
+  get bufferSize(): number {
+    return this.#trailers?.bufferSize ?? 0;
+  }
+
   /** Whether the body ends where the stream ends. */
   get isUntilClose(): boolean {
     return this.#left === Infinity;

@@ -43,6 +43,11 @@ export class HeadReader {
     return this.#lineCount > 0;
   }
 
+  /** The memory that an incomplete block takes. */
+  get bufferSize(): number {
+    return this.#held.length;
+  }
+
   /** What has arrived of an incomplete block. */
   get held(): Uint8Array {
     return this.#held.subarray(0, this.#heldSize);

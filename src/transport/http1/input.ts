@@ -32,6 +32,16 @@ export class Input {
     return this.#rest === undefined;
   }
 
+  /** The memory that the waiting input takes. */
+  get heldSize(): number {
+    return this.#rest === undefined ? 0 : this.#rest.byteOffset + this.#rest.length;
+  }
+
+  /** Drops the waiting input. */
+  clear(): void {
+    this.#rest = undefined;
+  }
+
   /** From `ByteStreamListener.onData`. */
   receive(bytes: Uint8Array): void {
     if (this.#rest !== undefined) this.#rest = concatBytes([this.#rest, bytes]);

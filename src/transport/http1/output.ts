@@ -13,7 +13,7 @@ import { assert } from "../../base/assert.ts";
 import { BufferPool } from "../../base/buffer_pool.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { ByteStream, HttpField } from "../../io/net.ts";
-import type { Unsent } from "../admission/mod.ts";
+import type { Holding } from "../admission/mod.ts";
 import { CR, LF, SPACE } from "./head_reader.ts";
 import { Watchdog } from "./watchdog.ts";
 
@@ -83,13 +83,13 @@ export class Output {
   /** Bytes that the stream has taken. */
   sentSize = 0;
   /** Counts what `share` leaves waiting for a client that may pause. */
-  holdUnsent: (() => Unsent) | undefined = undefined;
+  holdUnsent: (() => Holding) | undefined = undefined;
   readonly #stream: ByteStream;
   readonly #group: OutputGroup;
   readonly #listener: OutputListener;
   #stall: Watchdog | undefined = undefined;
   #stallMs = Infinity;
-  #unsent: Unsent | undefined = undefined;
+  #unsent: Holding | undefined = undefined;
 
   #buffer: Uint8Array | undefined = undefined;
   #size = 0;

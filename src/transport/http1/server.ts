@@ -106,7 +106,7 @@ export class Http1Server implements ConnectionServer {
   #sweep(): void {
     const nowMs = this.clock.monotonicMs(), budget = this.#budget;
     const isStuck = budget?.pollStuck(nowMs) ?? false;
-    budget?.unsent.trim(nowMs);
+    budget?.trim(nowMs);
     const isFull = ++this.#sweepCount % FULL_SWEEP_COUNT === 0 || (budget?.waitingCount ?? 0) > 0;
     for (const connection of isFull ? this.#connections : this.#active) {
       connection.sweep(nowMs, isStuck);

@@ -3,7 +3,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { ByteStream, ByteStreamListener } from "../../io/net.ts";
-import type { BudgetShare, ClientJob, Scheduler } from "../admission/mod.ts";
+import type { BudgetShare, ClientJob, Scheduler, UnreadInput } from "../admission/mod.ts";
 import { BodyReader } from "./body.ts";
 import { type ExchangeConnection, Http1Exchange } from "./exchange.ts";
 import { checkRequestLine, type Framing, parseRequestHead, type RequestHead } from "./head.ts";
@@ -18,6 +18,9 @@ import { statusText } from "./status_text.ts";
 const SHORT_LINGER_MS = 1000;
 /** Bytes of a body that its handler gets in one step. Those of an upgraded connection may hold a message in every few bytes. */
 const BODY_PIECE_SIZE_MAX = 64 * 1024, UPGRADED_PIECE_SIZE_MAX = 1024;
+/** A request that awaits its body counts at least this much as unread input, which covers the state of its suspended handler. */
+const UNFINISHED_REQUEST_COST = 16 * 1024;
+const EVICTED = { status: 429, message: "too many unfinished requests (--max-buffered-bytes); retry later" };
 
 /**
  * Responds to one request. It sets the exchange's listeners before it returns, or pauses it. A response without a
@@ -62,6 +65,9 @@ export class ServerConnection
   /** Its response, once that has begun. A cut "unary until close" would look complete, until all of it has been sent. */
   #response: "unary" | "unary until close" | "stream" | undefined = undefined;
   #isPaused = false;
+  /** The size of the piece at which the handler has paused the body. The handler keeps that piece meanwhile. */
+  #pausedSize = 0;
+  #unread: UnreadInput | undefined = undefined;
   #isContinueAwaited = false;
   #isReusable = true;
   #lingerMs: number;
@@ -162,6 +168,7 @@ export class ServerConnection
   onData(bytes: Uint8Array): void {
     this.#readSize += bytes.length;
     this.#input.receive(bytes);
+    this.#countUnread();
   }
 
   onEnd(): void {
@@ -216,8 +223,8 @@ export class ServerConnection
   // --- The input.
 
   get isReading(): boolean {
-    if (this.#turn === "awaited") return false;
-    return this.#state === "body" ? !this.#isPaused : this.#state !== "response";
+    if (this.#state !== "head" && this.#state !== "body") return this.#state !== "response";
+    return this.#turn !== "awaited" && !this.#isPaused;
   }
 
   take(bytes: Uint8Array, at: number): number {
@@ -230,13 +237,42 @@ export class ServerConnection
       return at;
     } catch (error) {
       if (!(error instanceof MalformedError)) throw error;
+      this.#lingerMs = SHORT_LINGER_MS;
       this.#refuse(error);
       return bytes.length;
     }
   }
 
   onResumed(): void {
+    this.#countUnread();
     this.#reviewEnd();
+  }
+
+  #countUnread(): void {
+    const { share } = this;
+    if (share === undefined) return;
+    let size = this.#input.heldSize + this.#headReader.bufferSize;
+    if (this.#state === "body") {
+      size = this.#isPaused ? size + this.#pausedSize : Math.max(0, size - share.reservedSize);
+      size += this.#body!.bufferSize;
+      const isUnfinished = this.#response === undefined && this.#turn === "none" && !share.isInTransit;
+      if (isUnfinished) size = Math.max(size, UNFINISHED_REQUEST_COST);
+    }
+    if (size > 0) this.#unread ??= share.unreadInput(() => this.#evict());
+    this.#unread?.set(size);
+  }
+
+  /** A complete request may have been executed, so it gets its own response, and only the pipelined ones are lost. */
+  #evict(): void {
+    if (this.#state === "response") this.endReuse();
+    else this.#refuse(EVICTED);
+    this.#dropInput();
+  }
+
+  #dropInput(): void {
+    this.#input.clear();
+    this.#headReader = new HeadReader();
+    this.#unread?.set(0);
   }
 
   /** Each head and each piece of a body needs credit, since a body of one-byte chunks is as much work as a far larger one. */
@@ -298,6 +334,7 @@ export class ServerConnection
     } else {
       this.#expectInput(rules.bodyMs);
       if (size > 0) this.#exchange.deliver(bytes.subarray(body.dataStart, body.dataEnd));
+      if (this.#isPaused) this.#pausedSize = size;
     }
     if (this.#state === "body" && body.isDone && !this.#isPaused) this.#bodyDone();
     else if (this.#exchange === undefined && !this.#isReusable) this.#finish();
@@ -307,12 +344,13 @@ export class ServerConnection
   #bodyDone(): void {
     this.#state = "response";
     this.#deadlineMs = Infinity;
+    this.#countUnread();
     if (this.#exchange === undefined) this.#next();
     else this.#exchange.deliverEnd();
   }
 
   /** Responds with the status of the fault and ends the connection. */
-  #refuse({ status, message }: MalformedError): void {
+  #refuse({ status, message }: Pick<MalformedError, "status" | "message">): void {
     if (this.#exchange?.isResponded) return this.drop();
     const hasResponded = this.#state === "body" && this.#exchange === undefined;
     this.#endExchange()?.lose();
@@ -323,7 +361,6 @@ export class ServerConnection
           `content-length: ${text.length}\r\nconnection: close\r\n\r\n${text}`,
       );
     }
-    this.#lingerMs = SHORT_LINGER_MS;
     this.#finish("linger");
   }
 
@@ -339,6 +376,7 @@ export class ServerConnection
     if (!this.#isPaused) return;
     this.#isPaused = false;
     if (this.#state !== "body") return;
+    this.#countUnread();
     if (this.#body!.isDone) {
       const exchange = this.#exchange;
       queueMicrotask(() => {
@@ -370,6 +408,7 @@ export class ServerConnection
   beginStream(): void {
     const { share } = this;
     this.#response = "stream";
+    this.#countUnread();
     this.output.holdUnsent = share && (() => share.holdUnsent(() => this.drop()));
   }
 
@@ -411,6 +450,7 @@ export class ServerConnection
     output.holdUnsent = this.#body = this.#response = undefined;
     this.#state = "head";
     this.#expectInput(this.#server.rules.idleMs);
+    this.#countUnread();
     this.#input.resume();
     this.#reviewEnd();
   }
@@ -425,6 +465,8 @@ export class ServerConnection
     this.#state = state;
     this.#isPaused = false;
     this.#deadlineMs = Infinity;
+    this.#body = undefined;
+    this.#dropInput();
     this.output.end();
     this.#input.resume();
   }
@@ -436,6 +478,7 @@ export class ServerConnection
   #close(): void {
     if (this.#state === "closed") return;
     this.#state = "closed";
+    this.#dropInput();
     this.output.close();
     this.#endExchange()?.lose();
     this.share?.close();

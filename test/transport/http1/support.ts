@@ -113,11 +113,12 @@ export class ScriptedStream implements ByteStream {
 
 export class ClientPort {
   readonly clock = new SimulatedClock();
-  readonly budget = new Budget();
+  readonly budget: Budget;
   readonly server: Http1Server;
   #count = 0;
 
-  constructor(handler: (exchange: Http1Exchange) => void) {
+  constructor(handler: (exchange: Http1Exchange) => void, budget = new Budget()) {
+    this.budget = budget;
     this.server = new Http1Server({ clock: this.clock, budget: this.budget, rules: CLIENT_RULES, handler });
   }
 

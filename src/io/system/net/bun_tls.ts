@@ -104,12 +104,9 @@ class ServerHandshake implements SocketOwner {
   /** The runtime responds to a record as soon as it is whole, so scheduling is of use only from then on. */
   #gather(bytes: Uint8Array): void {
     this.#head = concatBytes([this.#head, bytes]);
-    if (this.#isQueued) {
-      // An honest client now waits for a response.
-      if (this.#head.length > 2 * RECORD_SIZE_MAX) this.#refuse("", tooMuch());
-      return;
-    }
-    if (!hasWholeRecord(this.#head)) return;
+    // An honest client waits for a response to its hello.
+    if (this.#head.length > 2 * RECORD_SIZE_MAX) return this.#refuse("", tooMuch());
+    if (this.#isQueued || !hasWholeRecord(this.#head)) return;
     this.#isQueued = true;
     // The wait for its turn is not the client's fault, and a client that was dropped for it would only queue again.
     this.#timer?.cancel();

@@ -87,7 +87,7 @@ export class Http2Connection implements ByteStreamListener {
     this.#streams = new StreamTable(this.#writer, this.#turns, this.#budget, shared, socket, this);
     this.#pings = new Pings(this.#writer, clock, shared, shared.probes);
     this.#handler = new FrameHandler(shared, this.#streams, this.#pings, credit, () => this.#finishDrain());
-    this.#reader = new FrameReader(this.#handler, this.#budget, shared.scheduler);
+    this.#reader = new FrameReader(this.#handler, this.#budget, shared.scheduler, () => this.evict());
     this.#stateSinceMs = clock.monotonicMs();
   }
 
@@ -345,6 +345,11 @@ export class Http2Connection implements ByteStreamListener {
     this.#stopStreams();
     this.#writer.goaway(this.#streams.lastId, ErrorCode.NO_ERROR, "");
     this.#endOutput();
+  }
+
+  /** Ends the connection, because there is no space for input that belongs to no single stream. */
+  evict(): void {
+    this.#fail(ErrorCode.ENHANCE_YOUR_CALM, "no buffer space left (--max-buffered-bytes)");
   }
 
   destroy(): void {

@@ -69,7 +69,7 @@ export class FrameHandler {
       "too many resets",
     );
     this.#decoder = new HpackDecoder(DEFAULT_HEADER_TABLE_SIZE, shared.headerListSizeMax);
-    this.#block = new HeaderBlock(streams.budget);
+    this.#block = new HeaderBlock(streams.budget.unreadInput(() => streams.connection.evict()));
   }
 
   /** No more frames will come. */

@@ -1,4 +1,4 @@
-import type { BudgetShare, Scheduler } from "../../admission/mod.ts";
+import type { BudgetShare, Scheduler, UnreadInput } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { ConnectionError } from "./connection_error.ts";
 import type { FrameHandler } from "./frame_handler.ts";
@@ -20,10 +20,12 @@ export class FrameReader {
   #restSize = 0;
   /** Bytes of the buffer of which the rest is a part. */
   #heldSize = 0;
-  #countedSize = 0;
+  readonly #unread: UnreadInput;
   #isStopped = false;
 
-  constructor(handler: FrameHandler, budget: BudgetShare, scheduler: Scheduler) {
+  /** `onEvict` has to end the connection: see `BudgetShare.unreadInput`. */
+  constructor(handler: FrameHandler, budget: BudgetShare, scheduler: Scheduler, onEvict: () => void) {
+    this.#unread = budget.unreadInput(onEvict);
     this.#handler = handler;
     this.#budget = budget;
     this.#scheduler = scheduler;
@@ -114,14 +116,8 @@ export class FrameReader {
     this.#setRest(grown);
   }
 
-  /**
-   * The requests of a burst have reserved the input that waits here. Counting it again would take the space that the burst
-   * leaves for the first bytes of other requests, which would then be refused.
-   */
   #setRest(rest: Uint8Array, heldSize = rest.length): void {
-    const countedSize = Math.max(0, heldSize - this.#budget.borrowedSize);
-    this.#budget.reserve(countedSize - this.#countedSize);
-    this.#countedSize = countedSize;
+    this.#unread.set(heldSize - this.#budget.reservedSize);
     this.#heldSize = heldSize;
     this.#rest = rest;
   }

@@ -1,4 +1,4 @@
-import type { BudgetShare, Unsent } from "../../admission/mod.ts";
+import type { BudgetShare, Holding } from "../../admission/mod.ts";
 import { EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
 import type { Clock } from "../../../io/clock.ts";
 import type { ByteStream, HttpField } from "../../../io/net.ts";
@@ -43,7 +43,7 @@ export class FrameWriter {
   /** What the budget holds for #inFlight, and for #out where it has to wait behind that. */
   #cost = 0;
   /** Counts what the socket keeps instead, if the client may pause. */
-  #unsent: Unsent | undefined = undefined;
+  #unsent: Holding | undefined = undefined;
 
   /** `flush` is called at the end of an event that has written something. */
   constructor(

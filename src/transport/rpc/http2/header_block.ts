@@ -1,4 +1,4 @@
-import type { BudgetShare } from "../../admission/mod.ts";
+import type { UnreadInput } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { ConnectionError } from "./connection_error.ts";
 import { ErrorCode, FRAME_HEADER_SIZE } from "../common/mod.ts";
@@ -16,13 +16,13 @@ export class HeaderBlock {
   /** Flags of its HEADERS frame, and the stream that this one is to depend on. */
   flags = 0;
   dependsOn = 0;
-  readonly #budget: BudgetShare;
+  readonly #unread: UnreadInput;
   #bytes: Uint8Array = EMPTY_BYTES;
   #size = 0;
   #frameCount = 0;
 
-  constructor(budget: BudgetShare) {
-    this.#budget = budget;
+  constructor(unread: UnreadInput) {
+    this.#unread = unread;
   }
 
   begin(streamId: number, flags: number, dependsOn: number): void {
@@ -42,9 +42,7 @@ export class HeaderBlock {
     }
     if (this.#bytes.length < size) {
       const grown = new Uint8Array(Math.max(size, this.#bytes.length * 2));
-      if (!this.#budget.tryReserve(grown.length - this.#bytes.length)) {
-        throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "no buffer space left for a header block");
-      }
+      this.#unread.set(grown.length);
       grown.set(this.#bytes.subarray(0, this.#size));
       this.#bytes = grown;
     }
@@ -61,7 +59,7 @@ export class HeaderBlock {
 
   clear(): void {
     this.streamId = 0;
-    this.#budget.release(this.#bytes.length);
+    this.#unread.set(0);
     this.#bytes = EMPTY_BYTES;
   }
 }

@@ -108,7 +108,7 @@ export class Http2Server implements ConnectionOwner {
     const nowMs = this.#shared.clock.monotonicMs();
     const sweepsStalls = ++this.#tickCount % STALL_SWEEP_TICKS === 0 || this.budget.waitingCount > 0;
     const isStuck = this.budget.pollStuck(nowMs);
-    this.budget.unsent.trim(nowMs);
+    this.budget.trim(nowMs);
     for (const connection of sweepsStalls ? this.#connections : this.#active) {
       connection.tick(nowMs, sweepsStalls, isStuck);
       if (connection.tryRest(nowMs + STALL_SWEEP_TICKS * TICK_MS)) this.#active.delete(connection);

@@ -4,7 +4,7 @@
  * The file is long because a stream and its table refer to each other.
  */
 
-import type { BudgetShare, Scheduler } from "../../admission/mod.ts";
+import type { BudgetShare, Scheduler, UnreadInput } from "../../admission/mod.ts";
 import type { BufferPool } from "../../../base/buffer_pool.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { IdMap } from "../../../base/id_map.ts";
@@ -113,6 +113,8 @@ export class Http2Stream extends SendQueue {
   /** What the handler has not taken yet. */
   #held: Block[] = NOTHING_HELD;
   #heldSize = 0;
+  #unread: UnreadInput | undefined = undefined;
+  #lastTakenSize = 0;
   #isEndHeld = false;
   #isDelivering = false;
   /** What is held is delivered in a later turn. */
@@ -276,6 +278,7 @@ export class Http2Stream extends SendQueue {
   resume(): void {
     if (!this.#isPaused || this.isClosed) return;
     this.#isPaused = false;
+    this.#countUnread();
     if (!this.#isDelivering) this.#deliverHeld();
   }
 
@@ -289,7 +292,8 @@ export class Http2Stream extends SendQueue {
   deliver(source: Uint8Array, start: number, end: number): void {
     const taken = this.#isPaused || this.#held.length > 0 ? start : this.#pass(source, start, end);
     if (this.isClosed) return;
-    if (taken < end && !this.#hold(source, taken, end)) return this.evict();
+    if (taken < end) this.#hold(source, taken, end);
+    if (taken < end || this.#isPaused) this.#countUnread();
     this.refillWindow();
     if (taken < end && !this.#isPaused) this.#deferDelivery();
   }
@@ -323,25 +327,31 @@ export class Http2Stream extends SendQueue {
     this.#isDelivering = true;
     const taken = this.handler!.onData(source, start, end);
     this.#isDelivering = false;
+    this.#lastTakenSize = taken - start;
     return taken;
   }
 
-  #hold(source: Uint8Array, start: number, end: number): boolean {
+  #hold(source: Uint8Array, start: number, end: number): void {
     this.#countHeld(end - start);
     const last = this.#held.at(-1);
     if (last !== undefined && last.room > 0) {
       const part = Math.min(last.room, end - start);
       last.add(source.subarray(start, start + part));
       start += part;
-      if (start === end) return true;
+      if (start === end) return;
     }
     const capacity = last === undefined ? end - start : Math.max(end - start, HTTP2_BLOCK_SIZE);
-    if (!this.budget.tryReserve(capacity)) return false;
     const block = new Block(new Uint8Array(capacity));
     block.add(source.subarray(start, end));
     if (last === undefined) this.#held = [block];
     else this.#held.push(block);
-    return true;
+  }
+
+  /** A handler that has paused the stream may keep the last bytes that it took. */
+  #countUnread(): void {
+    const size = this.#held.reduce((sum, { bytes }) => sum + bytes.length, this.#isPaused ? this.#lastTakenSize : 0);
+    if (size > 0) this.#unread ??= this.#table.budget.unreadInput(() => this.evict());
+    this.#unread?.set(size);
   }
 
   #countHeld(size: number): void {
@@ -362,7 +372,7 @@ export class Http2Stream extends SendQueue {
         return;
       }
       this.#held.shift();
-      this.budget.release(block.bytes.length);
+      this.#countUnread();
       if (this.#held.length > 0 && !this.#table.scheduler.tryRun(this.budget.time)) return this.#deferDelivery();
     }
     this.refillWindow();
@@ -383,7 +393,7 @@ export class Http2Stream extends SendQueue {
 
   /** For the table, once: gives back what the stream holds. */
   release(): void {
-    for (const block of this.#held) this.budget.release(block.bytes.length);
+    this.#unread?.set(0);
     this.#held = NOTHING_HELD;
     if (this.#heldSize > 0) this.#countHeld(-this.#heldSize);
     this.clearQueue();
@@ -395,7 +405,7 @@ export type StreamEnd = "here" | "by_client" | "forgotten";
 
 /** The streams of a connection, with what they share. */
 export class StreamTable {
-  readonly connection: { drain(): void };
+  readonly connection: { drain(): void; evict(): void };
   readonly writer: FrameWriter;
   readonly turns: SendTurns;
   readonly budget: BudgetShare;

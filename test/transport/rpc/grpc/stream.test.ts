@@ -192,11 +192,12 @@ describe("pause", () => {
       opened.pause();
       opened.onCancel((cause) => causes.push(cause.code));
     })], { budget });
-    const id = peer.open("/t.T/Hold");
-    for (let i = 0; i < 4; i++) peer.data(id, new Uint8Array(16_000));
+    const id = peer.open("/t.T/Hold"), newer = peer.open("/t.T/Hold");
+    for (const each of [id, newer]) for (let i = 0; i < 4; i++) peer.data(each, new Uint8Array(16_000));
+    await peer.settled();
     expect(causes).toEqual([Code.RESOURCE_EXHAUSTED]);
     expect(await peer.status(id)).toEqual([8, NO_BUFFER_SPACE.message]);
-    expect(budget.used).toBe(0);
+    expect(budget.unread.size.used).toBe(64_000);
   });
 });
 

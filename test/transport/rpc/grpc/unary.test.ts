@@ -471,7 +471,7 @@ describe("memory", () => {
     const budget = new Budget(2_000_000);
     const { peer, server, clock } = serve([echo], { budget });
     for (let i = 0; i < 200; i++) peer.data(peer.open("/test.Echo/Echo"), Uint8Array.of(0, 0, 0x3f, 0, 0, 1));
-    expect(budget.used).toBe(CALL_COST + 199 * (HTTP2_STREAM_COST + 1) + 0x3f0000);
+    expect(budget.used).toBe(CALL_COST + 199 * HTTP2_STREAM_COST + 0x3f0000);
     expect(await peer.status(peer.call("/test.Echo/Echo", "x"))).toEqual([0, ""]);
     peer.stream.listener!.onClose();
     await clock.settle();

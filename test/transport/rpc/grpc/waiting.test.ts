@@ -246,13 +246,13 @@ test("a client that stalls in a request is refused only once others wait for its
 test("a client that ignores the narrow window is refused in the way that lets it repeat the call", async () => {
   const { budget, peer } = start();
   const part = message(new Uint8Array(MIB)).subarray(0, 16_384);
-  let id = 0;
+  const ids: number[] = [];
   for (let i = 0; i < 400; i++) {
-    id = peer.open(PATH);
+    const id = ids[i] = peer.open(PATH);
     for (let j = 0; j < 3; j++) peer.data(id, part);
     await peer.settled();
   }
-  expect((await peer.answer(id)).reset).toBe(ErrorCode.REFUSED_STREAM);
+  expect((await peer.answer(ids[100])).reset).toBe(ErrorCode.REFUSED_STREAM);
   expect(budget.peak).toBeLessThan(budget.limit);
   peer.stream.listener!.onClose();
 });

@@ -176,8 +176,8 @@ describe("a request", () => {
   test("that is announced costs nothing before it comes", () => {
     const { server } = makePlain();
     const peer = new RawPeer(server);
-    peer.send(frame(FrameType.HEADERS, 5, 1, new Uint8Array(16_384)).subarray(0, 20));
-    expect(server.budget.used).toBe(20);
+    peer.send(frame(FrameType.HEADERS, 5, 1, new Uint8Array(16_384)).subarray(0, 2000));
+    expect(server.budget.used).toBe(2000);
     peer.stream.listener!.onClose();
     expect(server.budget.used).toBe(0);
   });

@@ -1,26 +1,30 @@
 /**
- * Bytes that wait for the clients of streams over HTTP, who may pause for as long as they like. They take what the pools leave
- * of the budget, and count against no call or watcher, so a paused client keeps nothing from the others.
+ * Counts bytes that are in memory before anything can decide to admit them. There are two such pools:
  *
- * Nothing waits for this space: only a write shows whether a socket takes its bytes, so a wait before the write would put
- * clients that read behind those that do not. When the space is exceeded, holders are ended: guests before users, then the stalled
- * ones before the others, and in each group those that have held most for longest.
+ * - "unsent": output for the clients of streams over HTTP, who may pause for as long as they like. Only a write shows whether a
+ *   socket takes its bytes, so a wait before the write would put clients that read behind those that do not.
+ * - "unread": input that waits for memory, for its client's turn, or for the rest of a head or frame. The runtime reads up to
+ *   512 KiB from a socket before the socket can be paused.
+ *
+ * These bytes take what the other pools leave of the budget. They count against no call or watcher, and nothing waits for their
+ * space. When the space is exceeded, holders are evicted: by the rank of their client, then the stalled ones before the others,
+ * and in each group those that have held most for longest.
  */
 import { Amount, type Tally } from "../../base/tally.ts";
 import { chargedOf, type ClientAccount } from "./client_account.ts";
 import { STALL_MS, TALLY_UNIT_SIZE } from "./limits.ts";
 
-/** The part of a limit that is open to unsent bytes however much else is held, and the most that they get of the budget. */
+/** The part of a limit that is open to a pool however much else is held, and the most that it gets of the budget. */
 const LEAST_FRACTION = 1 / 16, MOST_FRACTION = 1 / 2;
 /** The part of an exceeded space that is freed, so that the holders are not sorted for each write. */
 const FREED_FRACTION = 1 / 16;
 /** A thread can end only its own holders. With less than this part of the space, it leaves that to the other threads. */
 const THREAD_FRACTION = 1 / 8;
-/** The fixed cell of a tally, behind those of the queues. */
-const UNSENT_CELL = 9;
+/** The fixed cells of a tally. */
+const CELLS = { unsent: 9, unread: 12 };
 
 /** What one stream or connection keeps for its client. */
-export interface Unsent {
+export interface Holding {
   /** Counts memory until `end`. All holders of one `owner`, such as the buffer of a shared encoding, count it once. */
   keep(owner: object, size: number): void;
   /** The client has read some of it. */
@@ -31,6 +35,7 @@ export interface Unsent {
 interface Pools {
   readonly limit: number;
   readonly pooledSize: number;
+  readonly unsent: SparePool;
   readonly limits: { readonly clientBytesMax: number };
 }
 
@@ -45,15 +50,16 @@ interface Item {
 interface Holder {
   readonly client: ClientAccount;
   readonly items: Item[];
-  readonly onStall: () => void;
+  readonly onEvict: () => void;
   /** The pool's step at which it began, or last made progress. */
   step: number;
   /** The pool's time at that step. */
   movedMs: number;
 }
 
-export class UnsentPool {
+export class SparePool {
   readonly size: Amount;
+  readonly #kind: keyof typeof CELLS;
   readonly #pools: Pools;
   readonly #items = new Map<object, Item>();
   readonly #holders = new Set<Holder>();
@@ -63,14 +69,15 @@ export class UnsentPool {
   #nowMs = 0;
   #isTrimDue = false;
 
-  constructor(pools: Pools, tally: Tally | undefined) {
+  constructor(kind: keyof typeof CELLS, pools: Pools, tally: Tally | undefined) {
+    this.#kind = kind;
     this.#pools = pools;
-    this.size = new Amount(tally, UNSENT_CELL, TALLY_UNIT_SIZE);
+    this.size = new Amount(tally, CELLS[kind], TALLY_UNIT_SIZE);
   }
 
-  /** `onStall` has to drop what is held, and end the stream or connection. It is never called from within `keep`. */
-  hold(client: ClientAccount, onStall: () => void): Unsent {
-    const holder: Holder = { client, items: [], onStall, step: ++this.#step, movedMs: this.#nowMs };
+  /** `onEvict` has to drop what is held, and end the stream or connection. It is never called from within `keep`. */
+  hold(client: ClientAccount, onEvict: () => void): Holding {
+    const holder: Holder = { client, items: [], onEvict, step: ++this.#step, movedMs: this.#nowMs };
     this.#holders.add(holder);
     return {
       keep: (owner, size) => this.#keep(holder, owner, size),
@@ -92,26 +99,32 @@ export class UnsentPool {
     const excess = [...this.#holders].filter(({ client }) => this.#isExceeded(client, 1, overdraft))
       .map((holder) => ({
         holder,
-        isGuest: holder.client.isOfGuests,
+        rank: this.#rankOf(holder.client),
         isStalled: nowMs - holder.movedMs >= STALL_MS,
         cost: partOf(holder) * (this.#step - holder.step),
       }));
-    excess.sort((a, b) =>
-      Number(b.isGuest) - Number(a.isGuest) || Number(b.isStalled) - Number(a.isStalled) || b.cost - a.cost
-    );
+    excess.sort((a, b) => b.rank - a.rank || Number(b.isStalled) - Number(a.isStalled) || b.cost - a.cost);
     for (const { holder } of excess) {
       if (!this.#holders.has(holder) || !this.#isExceeded(holder.client, 1 - FREED_FRACTION, overdraft)) continue;
       this.#end(holder);
-      holder.onStall();
+      holder.onEvict();
     }
+  }
+
+  /** Higher ranks are evicted first. Input may be anonymous, so a user's comes last, unless that user holds most of it. */
+  #rankOf(client: ClientAccount): number {
+    if (this.#kind === "unsent") return Number(client.isOfGuests);
+    return client.unread.used > this.size.used / 2 ? 2 : Number(!client.isOfUser);
   }
 
   /** Whether all clients, or this one, hold more than `fraction` of their space and `overdraft`. */
   #isExceeded(client: ClientAccount, fraction: number, overdraft: number): boolean {
-    const { limit, pooledSize, limits } = this.#pools;
-    const space = Math.min(spaceWithin(limit, pooledSize), MOST_FRACTION * limit);
+    const { limit, pooledSize, limits, unsent } = this.#pools;
+    // Input yields to output, so that uploads cannot end the streams of paused watchers.
+    const takenSize = pooledSize + (this.#kind === "unread" ? unsent.size.used : 0);
+    const space = Math.min(spaceWithin(limit, takenSize), MOST_FRACTION * limit);
     return exceeds(this.size, fraction * space + overdraft) ||
-      exceeds(client.unsent, fraction * spaceWithin(limits.clientBytesMax, chargedOf(client)) + overdraft);
+      exceeds(client[this.#kind], fraction * spaceWithin(limits.clientBytesMax, chargedOf(client)) + overdraft);
   }
 
   #keep(holder: Holder, owner: object, size: number): void {
@@ -139,7 +152,7 @@ export class UnsentPool {
 
   #count({ client }: Item, size: number): void {
     this.size.add(size);
-    client.unsent.add(size);
+    client[this.#kind].add(size);
   }
 }
 

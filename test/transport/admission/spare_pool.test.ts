@@ -57,3 +57,16 @@ test("the operator's limit for each client ends only that client's watchers", ()
   budget.unsent.trim();
   expect([budget.used, other.isEnded]).toEqual([5 * MIB, false]);
 });
+
+test.each(["one address", "many addresses"])("a flood of input from %s evicts only itself", async (source) => {
+  const budget = new Budget(1 << 20), evicted = new Set<string>(), other = budget.share("10.1.0.1:1");
+  if (source === "many addresses") other.setUser("app");
+  other.unreadInput(() => evicted.add("input")).set(100_000);
+  other.holdUnsent(() => evicted.add("output")).keep({}, 500_000);
+  for (let i = 0; i < 100; i++) {
+    budget.share(`10.0.0.${source === "one address" ? 1 : i}:1`).unreadInput(() => evicted.add("flood")).set(20_000);
+    await Promise.resolve();
+  }
+  budget.trim(0);
+  expect([...evicted]).toEqual(["flood"]);
+});

@@ -1,0 +1,23 @@
+import type { Holding } from "./spare_pool.ts";
+
+/** Up to this size, input is part of the fixed cost of its connection or stream, so a small request is never evicted. */
+const UNCOUNTED_SIZE_MAX = 1024;
+
+/** Counts the bytes that one connection or stream has received and cannot process yet. */
+export class UnreadInput {
+  readonly #hold: () => Holding;
+  #holding: Holding | undefined = undefined;
+  #size = 0;
+
+  constructor(hold: () => Holding) {
+    this.#hold = hold;
+  }
+
+  /** Replaces the counted size. The owner must set 0 when it is evicted or closed. */
+  set(size: number): void {
+    if (size === this.#size) return;
+    this.#size = size;
+    this.#holding = this.#holding?.end();
+    if (size > UNCOUNTED_SIZE_MAX) (this.#holding = this.#hold()).keep(this, size);
+  }
+}

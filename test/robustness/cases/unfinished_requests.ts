@@ -1,0 +1,119 @@
+/** Thousands of connections each send a part of a request. The member's memory stays within its limit, and it serves a user. */
+import { Buffer } from "node:buffer";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { Authority } from "../../harness/certificates.ts";
+import { delay, until } from "../../harness/until.ts";
+import { Bystander } from "../bystander_process.ts";
+import { type Case, check, type Context, megabytes } from "../context.ts";
+import { together } from "../sockets.ts";
+
+const BUDGET = 16 << 20;
+/** What docs/sizing.md states for a connection, by protocol. */
+const CONNECTION_SIZES = { http1: 13 << 10, http2: 20_000 }, TLS_SIZE = 7 << 10;
+const CONNECTION_COUNT = 10_000;
+
+const PUT = "PUT /kv/a HTTP/1.1\r\nHost: localhost\r\n", SIZED_PUT = `${PUT}Content-Length: 1000000\r\n\r\n`;
+const LONG_FIELD = `x: ${"a".repeat(60_000)}`, FULL_FRAME = "a".repeat(16_384);
+const PREFACE = `PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n${frame(4, 0, 0, "")}`;
+
+const SHAPES = {
+  "uploads": SIZED_PUT + "a".repeat(200_000),
+  "heads": PUT + LONG_FIELD,
+  "uploads without a body": SIZED_PUT,
+  "trailers": `${PUT}Transfer-Encoding: chunked\r\n\r\n0\r\n${LONG_FIELD}`,
+  "HTTP/2 frames": PREFACE + frame(1, 0, 1, FULL_FRAME).slice(0, -1),
+  "HTTP/2 heads": PREFACE + frame(1, 0, 1, FULL_FRAME) + frame(9, 0, 1, FULL_FRAME).repeat(3),
+  "gRPC uploads": http2Upload("application/grpc"),
+  "Connect uploads": http2Upload("application/proto"),
+};
+type Shape = keyof typeof SHAPES;
+
+export const unfinishedRequests: Case = {
+  name: "unfinished_requests",
+  about: "10,000 unfinished uploads or heads stay within the memory limit, and a user at their address is served",
+  nightly: "opens 30,000 connections",
+  isTimed: true,
+  async run(context) {
+    const rows = [["uploads", "https"], ["heads", "http"], ["gRPC uploads", "http"]] as const, results: string[] = [];
+    for (const [shape, scheme] of rows) results.push(await flood(context, shape, scheme));
+    return results.join("; ");
+  },
+};
+
+export const unfinishedShapes: Case = {
+  name: "unfinished_shapes",
+  about: "the same for every kind of unfinished input, with and without TLS",
+  release: "takes minutes",
+  isTimed: true,
+  async run(context) {
+    const results: string[] = [];
+    for (const scheme of ["http", "https"] as const) {
+      for (const shape of Object.keys(SHAPES) as Shape[]) results.push(await flood(context, shape, scheme));
+    }
+    return results.join("; ");
+  },
+};
+
+async function flood(context: Context, shape: Shape, scheme: "http" | "https"): Promise<string> {
+  const [userPort, port] = [context.takePort(), context.takePort()], isSecure = scheme === "https";
+  const urls = `http://127.0.0.1:${userPort},${scheme}://127.0.0.1:${port}`;
+  const flags = [`--listen-client-urls=${urls}`, `--advertise-client-urls=${urls}`, "--http-keys"];
+  const { certificate, key } = await (await Authority.create("ca")).issue("server", { names: ["127.0.0.1"] });
+  for (const [flag, content] of [["cert-file", certificate], ["key-file", key]]) {
+    writeFileSync(join(context.directory, flag), content);
+    flags.push(`--${flag}=${join(context.directory, flag)}`);
+  }
+  const server = context.server({ port: userPort, flags: [...flags, `--max-buffered-bytes=${BUDGET}`] });
+  await server.start();
+  const bystander = await Bystander.start(context, userPort);
+  server.resetMemoryPeak();
+  const before = server.memory().now, sockets: Bun.Socket[] = [], bytes = Buffer.from(SHAPES[shape], "latin1");
+  const closeAll = () => sockets.splice(0).forEach((socket) => socket.terminate());
+  context.onEnd(closeAll);
+  await together(CONNECTION_COUNT, async () => void sockets.push(await send(port, isSecure, bytes)), 100);
+  await delay(1000);
+  await server.put("a", "a new connection");
+  const longestMs = await bystander.longestMs(), growth = server.memory().peak - before;
+  bystander.stop();
+  const counted = (await server.metrics())["keelson_buffered_peak_bytes"]!;
+  closeAll();
+  await until(async () => (await server.metrics())["keelson_buffered_bytes"]! < 100_000, "the memory is released");
+  await server.stop("SIGKILL");
+
+  const connectionSize = CONNECTION_SIZES[SHAPES[shape].startsWith(PREFACE) ? "http2" : "http1"];
+  const growthMax = BUDGET + CONNECTION_COUNT * (connectionSize + (isSecure ? TLS_SIZE : 0));
+  const result = `${shape} over ${scheme}: grew by ${megabytes(growth)} of ${megabytes(growthMax)}, ` +
+    `counted ${megabytes(counted)}, longest call ${longestMs} ms`;
+  // The growth includes garbage, which varies between runs. Uncounted input would take several times as much.
+  check(growth <= 1.5 * growthMax && counted > BUDGET / 4 && counted < 1.5 * BUDGET, result);
+  return result;
+}
+
+/** Writes as much as the socket takes at once, and keeps the connection open whatever the member responds. */
+function send(port: number, isSecure: boolean, bytes: Uint8Array): Promise<Bun.Socket> {
+  return new Promise((resolve, reject) => {
+    const begin = (socket: Bun.Socket) => (socket.write(bytes), resolve(socket));
+    const socket = { [isSecure ? "handshake" : "open"]: begin, data() {}, end() {}, error() {}, close: resolve };
+    const tls = isSecure && { rejectUnauthorized: false };
+    Bun.connect({ hostname: "127.0.0.1", port, tls, allowHalfOpen: true, socket }).catch(reject);
+  });
+}
+
+function frame(type: number, flags: number, id: number, payload: string): string {
+  return String.fromCharCode(0, payload.length >> 8, payload.length & 255, type, flags, 0, 0, 0, id) + payload;
+}
+
+/** The beginning of a put of about 1 MB, within the stream's window. */
+function http2Upload(contentType: string): string {
+  const fields = [
+    [":method", "POST"],
+    [":scheme", "http"],
+    [":authority", "localhost"],
+    [":path", "/etcdserverpb.KV/Put"],
+    ["content-type", contentType],
+    ["content-length", String(0xf0000 + 5)],
+  ];
+  const block = fields.map((field) => `\0${field.map((text) => String.fromCharCode(text.length) + text).join("")}`);
+  return PREFACE + frame(1, 4, 1, block.join("")) + frame(0, 0, 1, `\0\0\x0f\0\0${FULL_FRAME.slice(5)}`).repeat(3);
+}
