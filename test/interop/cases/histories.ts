@@ -74,7 +74,7 @@ async function shows(cluster: Cluster, codes: Record<number, string>, text: RegE
 export const historiesMixed: Case = {
   name: "histories_mixed",
   about: "`status` of this release and of 0.3.0 show etcd's alarm, and a fork until its member is removed",
-  nightly: NIGHTLY,
+  release: "repeats the cases of forks beside an earlier release",
   needs: [RELEASE_0_3],
   async run(context) {
     const cluster = new Cluster(context, THREE), [m0, m1, m2] = cluster.members;

@@ -21,7 +21,7 @@ export const installedPackage: Case = {
   name: "installed_package",
   about:
     "npm pack's file by npm install: the command, the console, types, and keelson/testing in Node.js, Bun and Deno",
-  nightly: "takes more than a minute",
+  release: "takes more than a minute",
   run: () =>
     outside(async (user) => {
       const project = await user.project("npm", ["install", await user.pack()]);

@@ -26,7 +26,7 @@ export const leaksLong: Case = {
 export const leaksOfRelease: Case = {
   name: "leaks_0_4",
   about: "the search for leaks finds that 0.4.0's error for a large transaction tells whether a private key exists",
-  nightly: "builds an earlier release",
+  release: "repeats the search for leaks with an earlier release",
   needs: [RELEASE_0_4],
   async run(context) {
     const { seed } = context.settings;

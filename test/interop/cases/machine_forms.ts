@@ -64,7 +64,7 @@ function withCommitLimit(context: Context, megabytes: number): string[] {
 export const strictOvercommit: Case = {
   name: "strict_overcommit",
   about: "where reserved memory counts, a member and the tools that lock files work in 900 MB",
-  nightly: "its environment is rare",
+  release: "repeats other cases in a rare environment",
   async run(context) {
     const [program, ...words] = withCommitLimit(context, 900), { flags, client } = memberFlags(context);
     const member = new Program(context, [program, ...words, ...flags, `--data-dir=${context.directory}/data`]);
@@ -87,7 +87,7 @@ export const strictOvercommit: Case = {
 export const deletedDirectory: Case = {
   name: "deleted_directory",
   about: "a command names its deleted working directory, and a member that loses its own can still start its backup",
-  nightly: "its environment is rare",
+  release: "its environment is rare",
   async run(context) {
     const subject = commandOf(context, "subject");
     const script = 'mkdir gone; cd gone; rmdir ../gone; exec "$@" version';

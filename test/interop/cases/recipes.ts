@@ -57,7 +57,7 @@ const FAILOVER = { timeoutMs: 40_000 };
 export const recipes: Case = {
   name: "recipes",
   about: "the manual's Go and Python, with TLS and a user, through a hang, a partition, restarts and lost leases",
-  nightly: "takes two minutes",
+  release: "takes two minutes",
   isTimed: true,
   needs: [PYTHON_CLIENTS],
   async run(context) {

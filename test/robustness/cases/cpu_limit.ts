@@ -14,7 +14,7 @@ type Etcdctl = (command: string, options?: { input?: string; until?: string }) =
 export const cpuLimit: Case = {
   name: "cpu_limit",
   about: "a member with 0.1 CPU serves etcdctl's commands within their default command timeout, also with a password",
-  nightly: "needs a CPU cgroup, and takes a minute",
+  release: "needs a CPU cgroup, and takes a minute",
   isTimed: true,
   needs: [CPU_CGROUP, goProgram("etcdctl")],
   async run(context) {
