@@ -113,13 +113,16 @@ describe.each<[string, () => Shown | Promise<Shown>, string]>([
 
 test("watch streams beyond the guests' limits are few, and end with a status on which clients retry", async () => {
   await start({}, { requestsMax: 40 });
-  for (let i = 0; i < 40; i++) await ask(KV.method.put, {});
   const open = () => server.stream(Watch.method.watch, undefined, withToken("a.b.c"));
-  const streams = Array.from({ length: GRACE_STREAMS_MAX + 5 }, open);
-  await server.clock.settle();
-  expect(streams.filter(({ call }) => !call.isClosed)).toHaveLength(GRACE_STREAMS_MAX);
-  await server.clock.advance(GRACE_MS);
-  for (const stream of streams) await expect(stream.next()).rejects.toMatchObject({ code: Code.UNAVAILABLE });
+  // The second round shows that the streams of the first no longer count.
+  for (let round = 0; round < 2; round++) {
+    for (let i = 0; i < 40; i++) await ask(KV.method.put, {});
+    const streams = Array.from({ length: GRACE_STREAMS_MAX + 5 }, open);
+    await server.clock.settle();
+    expect(streams.filter(({ call }) => !call.isClosed)).toHaveLength(GRACE_STREAMS_MAX);
+    await server.clock.advance(GRACE_MS);
+    for (const stream of streams) await expect(stream.next()).rejects.toMatchObject({ code: Code.UNAVAILABLE });
+  }
 });
 
 test("AuthStatus tells a caller without a credential what it tells root", async () => {

@@ -64,3 +64,12 @@ test("an archiver warns of another cluster exactly while that one would stop a r
   expect(world.archiver.statistics.sharedWith).toEqual([]);
   await world.server.stop();
 });
+
+test("an archiver warns of a clone of its cluster, whose later timeline a restore would choose", async () => {
+  const world = await emptyWorld(), id = world.server.member.clusterId.toString(16);
+  const manifest = `${id}-000002-abcdef/base/${"1".repeat(16)}-${"1".repeat(16)}/base.json`;
+  world.objects.contents.set(manifest, Uint8Array.of(1));
+  await world.pass(200);
+  expect(world.archiver.statistics.sharedWith).toEqual([id]);
+  await world.server.stop();
+});

@@ -100,6 +100,7 @@ test.each([
   ["tls: &tls {Auto-TLS: on}\nPeer-Transport-Security:\n  <<: *tls", "peer-auto-tls", true],
   ["initial-cluster-state: ''", "initial-cluster-state", "new"],
   ["ClientTLSInfo: {CRLFile: revoked.crl}", "client-crl-file", "revoked.crl"],
+  ["PeerTLSInfo: {CRLFile: revoked.crl}", "peer-crl-file", "revoked.crl"],
   ["discovery-config: {client: {auth: {username: u}}}", "discovery-user", "u"],
 ])("%j is read as etcd reads it", (text, flag, value) => {
   expect(read(text).settings.value(flag)).toBe(value);

@@ -134,6 +134,21 @@ test("a snapshot ends the streams of the tokens that were logged out in it, and 
   await expectEverywhere(token, INVALID);
 });
 
+test("a logout is repeated if a change of leader and a snapshot hide whether it was applied", async () => {
+  const token = await start(3, SHORT_LOG), third = cluster.others(leader)[1];
+  await at(follower, token).call(KV.method.put, { key: KEY });
+  let lostCount = 0;
+  cluster.network.filter = ({ type }) => type !== MessageType.PROPOSAL || lostCount++ > 0;
+  const { result } = at(follower, token).begin(KeelsonAuth.method.logout, {});
+  await cluster.until(() => lostCount > 0, 1000);
+  cluster.network.filter = ({ type, to }) => to !== follower.running.id || type === MessageType.HEARTBEAT;
+  await outrunLog();
+  await cluster.clockUntilSettled((settle) => leader.running.moveLeader(third.running.id, settle));
+  cluster.network.filter = () => true;
+  expect([await cluster.wait(result), cluster.network.snapshotCount]).toEqual(["done", 1]);
+  await expectEverywhere(token, INVALID);
+});
+
 test("an old token file revives no token that was logged out before the last checkpoint", async () => {
   const token = await start(1);
   await cluster.clock.advance(2000);
@@ -149,6 +164,8 @@ test("an old token file revives no token that was logged out before the last che
 
 test("the other tokens survive a logout, a checkpoint and the kill of all members", async () => {
   const token = await start(), other = await logIn();
+  // The token files are written before the logout, so only the logout makes them outdated.
+  await cluster.clock.advance(2000);
   await logOut(token);
   await cluster.wait(Promise.all(cluster.machines.map(({ running }) => running.defragment())));
   cluster.machines.forEach(kill);

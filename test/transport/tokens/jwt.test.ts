@@ -55,6 +55,12 @@ describe("a token", () => {
     },
   );
 
+  test("carries its binding to another member, which also remembers it", async () => {
+    const binding = { user: "digest" }, verifier = open("HS256");
+    const token = await open("HS256").sign("ann", 7, binding);
+    expect([await verifier.verify(token), verifier.known(token)]).toMatchObject([{ binding }, { binding }]);
+  });
+
   test("is known once it was verified, and ends in time", async () => {
     const clock = new SimulatedClock();
     const tokens = open("ES256", clock);
