@@ -19,7 +19,8 @@ test("dials to a dead machine that are given up do not accumulate descriptors, o
   try {
     while (await opensWithin(300)) continue;
     const countBefore = descriptorCount();
-    for (let i = 0; i < 20; i++) expect(await opensWithin(5)).toBe(false);
+    // If this process has paused, a dial may have timed out before the server's queue was full.
+    for (let givenUpCount = 0; givenUpCount < 20;) if (!await opensWithin(5)) givenUpCount++;
     expect(descriptorCount() - countBefore).toBeLessThan(5);
     const program = `import { connect } from ${JSON.stringify(import.meta.resolve("../../src/client/grpc/mod.ts"))};
       await using etcd = connect(["127.0.0.1:${server.port}", "127.0.0.1:${server.port}"]);

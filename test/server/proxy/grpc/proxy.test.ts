@@ -37,7 +37,8 @@ async function nextValues(client: Client, key: string, count: number, fromRevisi
 }
 
 test("puts, reads, transactions, leases and locks work as with a member", async () => {
-  const etcd = proxy.connect();
+  // An idle client would open a stream for heartbeats, and a later test waits for an empty budget.
+  await using etcd = proxy.connect();
   await etcd.put("kv/a", "1");
   expect((await etcd.get("kv/a"))?.text()).toBe("1");
   const txn = await etcd.txn().when(version("kv/a").is(1)).do((t) => t.put("kv/b", "2").get("kv/a")).commit();

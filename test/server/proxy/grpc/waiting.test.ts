@@ -86,7 +86,10 @@ function unread(path: string, request: Uint8Array) {
 test("the gets of a client that does not read hold nothing in the member, and nothing once it leaves", async () => {
   const { transport } = unread(KV.range.path, KV.range.request.encode({ key }));
   await until(() => proxy.doors.budget.waitingCount > COUNT / 2 && member.budget.used === 0);
-  await proxy.connect().put("small", "served");
+  const other = proxy.connect();
+  await other.put("small", "served");
+  // An idle client would open a stream for heartbeats, and a later test waits for an empty budget.
+  await other.close();
   transport.close();
   await expectNoRefusal();
 });
