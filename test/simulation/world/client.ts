@@ -13,6 +13,8 @@ import type { World } from "./world.ts";
 
 /** Between two operations, on average. */
 const THINK_MS = 420;
+/** A token survives faults, so a client that logged in only when it had to would seldom do so during one. */
+const EARLY_LOGIN_CHANCE = 0.15;
 
 /** Answers that say for certain that nothing was done, and never will be. */
 const DEFINITE: ReadonlySet<Code> = new Set([
@@ -70,7 +72,9 @@ export class Client {
     const world = this.#world;
     const process = this.#chooseProcess(request);
     if (process === undefined) return this.#pause();
-    if (this.#login?.isDue) return this.#login.renew(process, () => this.#pause());
+    if (this.#login !== undefined && (this.#login.isDue || this.#random.chance(EARLY_LOGIN_CHANCE))) {
+      return this.#login.renew(process, () => this.#pause());
+    }
     // Users may not compact.
     const isAsRoot = this.#login !== undefined && request.kind === "compact";
     const operation: Operation = {
