@@ -121,7 +121,8 @@ This requirement has been added to help prevent "DNS Rebinding" attacks (CVE-201
 
   /** A browser sends the canonical form. */
   #isNamed(origin: string): boolean {
-    return this.#origins.has(origin) || this.#origins.size > 0 && this.#origins.has(parseOrigin(origin) ?? "");
+    return this.#origins.has(origin) ||
+      this.#origins.size > 0 && this.#origins.has(parseOrigin(origin.replace(/\/$/, "")) ?? "");
   }
 
   readonly #isListedHost = rememberLast((host: string): boolean => this.#hosts.has(hostNameOf(host).toLowerCase()));

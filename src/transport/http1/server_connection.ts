@@ -358,6 +358,7 @@ export class ServerConnection
       const title = `${status} ${statusText(status)}`, text = `${title}: ${message}\n`;
       this.output.text(
         `HTTP/1.1 ${title}\r\ncontent-type: text/plain; charset=utf-8\r\n` +
+          (status === EVICTED.status ? "retry-after: 1\r\n" : "") +
           `content-length: ${text.length}\r\nconnection: close\r\n\r\n${text}`,
       );
     }

@@ -227,7 +227,7 @@ function* targets(): Iterable<Input> {
 // --- Bodies.
 
 function* json(): Iterable<Input> {
-  const long = repeated('{"key":"«AAAA»"}', '{"key":"«\\n»"}', '{"limit":«1»}');
+  const long = repeated('{"key":"«AAAA»"}', '{"key":"«\\n»"}', '{"limit":«1»}', '{"key":"«\xff»"}');
   const many: Shapes = {
     "empty operations": (count) => `{"success":[${"{},".repeat(count / 2)}{}]}`,
     "comparisons": (count) => `{"compare":[${'{"version":"1"},'.repeat(count / 2)}1]}`,
@@ -328,6 +328,17 @@ function* webSockets(): Iterable<Input> {
   yield* rows("WebSocket", { size: JSON_SIZE.size, refusal: "closed" }, {
     "one message": (size) => frame(0x81, fill(" ", size)),
   }, watch);
+  yield* rows(
+    "body of a tunnel",
+    { size: 4_000_000 },
+    repeated("«AA==»"),
+    (body) =>
+      webSocket(
+        "/keelson.v1.Watch/Watch",
+        frame(0x81, '{"content-type":"application/grpc-web-text"}') + frame(0x82, body),
+        [["sec-websocket-protocol", TUNNEL_PROTOCOL]],
+      ),
+  );
   // The number of frames has no limit. This size is that of several reads.
   yield* rows("WebSocket", { size: 600_000 }, {
     "fragments": (size) => frame(1, "") + fill(frame(0, " "), size) + frame(0x80, ""),

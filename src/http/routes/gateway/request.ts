@@ -58,8 +58,8 @@ export async function forwardMessages(
         await Scheduler.of(clock).pace(call.budget.time);
       }
       reservation.give(heldSize);
-      heldSize = source.pendingSize;
-      if (chunk === undefined || call.isClosed || heldSize > STREAMED_JSON_SIZE_MAX) return stop();
+      heldSize = source.shrink();
+      if (chunk === undefined || call.isClosed || source.pendingSize > STREAMED_JSON_SIZE_MAX) return stop();
       if (!reservation.tryHold(heldSize)) throw NO_BUFFER_SPACE;
     } catch (reason) {
       if (!isMalformedJson(reason)) call.cancel(statusOfFault(reason));

@@ -1,4 +1,5 @@
 /** What a request in JSON may hold. The library reads it in one turn, so it is refused before if that would take long. */
+import { isUtf8 } from "node:buffer";
 import { type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { parseJson } from "../../../base/text/json_text.ts";
 import { ownError, type RpcError } from "../../../transport/rpc/call/mod.ts";
@@ -42,6 +43,8 @@ const decoder = new TextDecoder();
 
 /** Throws an RpcError if `json` exceeds a limit. Other faults are left to the library. */
 export function checkJsonBounds(descriptor: DescMessage, json: Uint8Array, valuesMax: number): void {
+  // The runtime takes seconds to replace megabytes of invalid sequences.
+  if (!isUtf8(json)) throw ownError("INVALID_REQUEST", { detail: "the JSON is not valid UTF-8" });
   // One of these stands before each value. Keys and values are base64, which has none of them.
   let count = 0;
   for (const byte of [COMMA, BRACKET, BRACE]) {

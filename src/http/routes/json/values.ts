@@ -70,6 +70,17 @@ export class JsonValues {
     return this.#length - this.#start;
   }
 
+  /** Frees a buffer that an earlier value has left mostly empty, and returns the memory that is still held. */
+  shrink(): number {
+    if (this.#buffer.length > 2 * this.pendingSize) {
+      this.#buffer = this.#buffer.slice(this.#start, this.#length);
+      this.#length -= this.#start;
+      this.#position -= this.#start;
+      this.#start = 0;
+    }
+    return this.#buffer.length;
+  }
+
   /** Adds input. Values taken before are valid no longer. */
   feed(chunk: Uint8Array): void {
     const pending = this.#length - this.#start;

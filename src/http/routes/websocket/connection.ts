@@ -64,12 +64,18 @@ export class WebSocketConnection implements FrameListener, RequestBody {
   /** Reads the messages as one body. It never resolves: the end of a socket completes no request. */
   async read(take: ChunkReader, pacing?: Pacing): Promise<void> {
     for (let message; (message = await this.next()) !== undefined; message = undefined) {
-      for (let at = 0; at < message.length && !this.#reservation.isOver; at += CHUNK_SIZE_MAX) {
-        if (at > 0) await pacing?.pace();
-        await take(message.subarray(at, at + CHUNK_SIZE_MAX));
-      }
+      await this.pass(message, take, pacing);
     }
     throw CANCELED;
+  }
+
+  /** Gives `take` a message in chunks, as a socket would, so that a large one blocks no other client. Rejects once the socket is closed. */
+  async pass(message: Uint8Array, take: ChunkReader, pacing?: Pacing): Promise<void> {
+    for (let at = 0; at < message.length; at += CHUNK_SIZE_MAX) {
+      if (at > 0) await pacing?.pace();
+      if (this.#reservation.isOver) throw CANCELED;
+      await take(message.subarray(at, at + CHUNK_SIZE_MAX));
+    }
   }
 
   /** Bytes that the message being sent still lacks. */

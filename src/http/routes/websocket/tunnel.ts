@@ -42,8 +42,13 @@ async function serve(app: HttpApp, handshake: HttpRequest, connection: WebSocket
   const fields = fieldsOf(handshake, await receive(connection, handshake.clock));
   const message = fields && await receive(connection, handshake.clock);
   if (fields === undefined || message === undefined) return connection.close(CloseCode.PROTOCOL_ERROR);
-  const body = { read: async (take: ChunkReader) => await take(message) };
-  await serveRequest(app, postOf(handshake, fields, body, new TunnelOutlet(connection)));
+  const outlet = new TunnelOutlet(connection);
+  // The message counts in the budget until the next one is read.
+  const body = {
+    read: (take: ChunkReader) =>
+      connection.pass(message, take, handshake).finally(() => void outlet.takeAcknowledgements()),
+  };
+  await serveRequest(app, postOf(handshake, fields, body, outlet));
 }
 
 /** Undefined: the client has left, or was too slow, which closes the connection. */
@@ -55,11 +60,6 @@ function receive(connection: WebSocketConnection, clock: Clock): Promise<Uint8Ar
 class TunnelOutlet extends WebSocketOutlet implements OutletListener {
   #listener: OutletListener | undefined = undefined;
   #unacknowledgedSize = 0;
-
-  constructor(connection: WebSocketConnection) {
-    super(connection);
-    void this.#takeAcknowledgements();
-  }
 
   override listen(listener: OutletListener): void {
     this.#listener = listener;
@@ -93,7 +93,7 @@ class TunnelOutlet extends WebSocketOutlet implements OutletListener {
   }
 
   /** Also while the window is open: a socket that is not read shows no ping and no close. */
-  async #takeAcknowledgements(): Promise<void> {
+  async takeAcknowledgements(): Promise<void> {
     while (await this.connection.next() !== undefined) {
       if (this.#isWindowOpen) continue;
       this.#unacknowledgedSize = 0;
