@@ -123,8 +123,10 @@ export class SparePool {
     // Input yields to output, so that uploads cannot end the streams of paused watchers.
     const takenSize = pooledSize + (this.#kind === "unread" ? unsent.size.used : 0);
     const space = Math.min(spaceWithin(limit, takenSize), MOST_FRACTION * limit);
-    return exceeds(this.size, fraction * space + overdraft) ||
-      exceeds(client[this.#kind], fraction * spaceWithin(limits.clientBytesMax, chargedOf(client)) + overdraft);
+    if (exceeds(this.size, fraction * space + overdraft)) return true;
+    // Requests wait because their client is at its own limit, so that limit cannot also apply to their input.
+    return this.#kind === "unsent" &&
+      exceeds(client.unsent, fraction * spaceWithin(limits.clientBytesMax, chargedOf(client)) + overdraft);
   }
 
   #keep(holder: Holder, owner: object, size: number): void {

@@ -70,3 +70,10 @@ test.each(["one address", "many addresses"])("a flood of input from %s evicts on
   budget.trim(0);
   expect([...evicted]).toEqual(["flood"]);
 });
+
+test("the input of waiting requests may exceed their client's own limit", () => {
+  const budget = new Budget(16 << 20, { clientBytesMax: 1 << 20 });
+  for (let i = 0; i < 20; i++) budget.share("10.0.0.1:1").unreadInput(() => {}).set(200_000);
+  budget.trim(0);
+  expect(budget.used).toBe(4_000_000);
+});

@@ -87,7 +87,7 @@ export class Http2Connection implements ByteStreamListener {
     this.#streams = new StreamTable(this.#writer, this.#turns, this.#budget, shared, socket, this);
     this.#pings = new Pings(this.#writer, clock, shared, shared.probes);
     this.#handler = new FrameHandler(shared, this.#streams, this.#pings, credit, () => this.#finishDrain());
-    this.#reader = new FrameReader(this.#handler, this.#budget, shared.scheduler, () => this.#shedInput());
+    this.#reader = new FrameReader(this.#handler, this.#budget, shared.scheduler, () => this.evict());
     this.#stateSinceMs = clock.monotonicMs();
   }
 
@@ -345,17 +345,6 @@ export class Http2Connection implements ByteStreamListener {
     this.#stopStreams();
     this.#writer.goaway(this.#streams.lastId, ErrorCode.NO_ERROR, "");
     this.#endOutput();
-  }
-
-  /** Processes the frames that wait, and refuses their new calls. Closing the connection would also fail those in progress. */
-  #shedInput(): void {
-    const reader = this.#reader;
-    if (!reader.isDeferred) return this.evict();
-    this.#handler.refusesStreams = true;
-    this.#read(undefined);
-    this.#handler.refusesStreams = false;
-    // The job that was submitted for this input still runs, and resumes the socket.
-    reader.isDeferred = true;
   }
 
   /** Ends the connection, because there is no space for input that belongs to no single stream. */

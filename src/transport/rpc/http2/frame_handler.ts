@@ -48,8 +48,6 @@ export class FrameHandler {
   readonly #resetCredit: CreditBucket;
   readonly #onDrainResponse: () => void;
   readonly #decoder: HpackDecoder;
-  /** New streams are refused, in the way that lets their client repeat them. */
-  refusesStreams = false;
   readonly #block: HeaderBlock;
   #receiveWindow: number;
   #consumedSize = 0;
@@ -212,9 +210,7 @@ export class FrameHandler {
     if (isEnd && headers.contentLength > 0) return this.#refuse(id, isEnd, ErrorCode.PROTOCOL_ERROR);
     // Most header lists are small and shared. A large or new one costs the client more.
     const cost = Math.max(HTTP2_STREAM_COST, headers.size) + headers.ownFieldCount * HTTP2_FIELD_COST;
-    if (
-      this.refusesStreams || streams.size >= this.#shared.concurrentStreamsMax || !streams.budget.tryBeginCall(cost)
-    ) {
+    if (streams.size >= this.#shared.concurrentStreamsMax || !streams.budget.tryBeginCall(cost)) {
       return this.#refuse(id, isEnd, ErrorCode.REFUSED_STREAM);
     }
     this.#credit.regain(HTTP2_CONTROL_CREDIT_PER_CALL);

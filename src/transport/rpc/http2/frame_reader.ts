@@ -117,8 +117,7 @@ export class FrameReader {
   }
 
   #setRest(rest: Uint8Array, heldSize = rest.length): void {
-    // An eviction leaves at most a part of one frame, which counts again once its client has had a turn to complete it.
-    this.#unread.set(this.#handler.refusesStreams ? 0 : heldSize - this.#budget.reservedSize);
+    this.#unread.set(heldSize - this.#budget.reservedSize);
     this.#heldSize = heldSize;
     this.#rest = rest;
   }
@@ -135,7 +134,7 @@ export class FrameReader {
       position = next;
       // The clock is read once for the two frames of a request.
       if (type === FrameType.HEADERS && position + 3 < end && bytes[position + 3] === FrameType.DATA) continue;
-      if (position < end && this.#scheduler.isTimeUp() && !this.#handler.refusesStreams) {
+      if (position < end && this.#scheduler.isTimeUp()) {
         this.isDeferred = true;
         break;
       }

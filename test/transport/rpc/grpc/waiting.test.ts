@@ -1,7 +1,7 @@
 /** Requests for which there is no room wait behind flow control. */
 import { gzipSync } from "node:zlib";
-import { expect, spyOn, test } from "bun:test";
-import { Budget, Reservation, Scheduler, STALL_MS, Use } from "../../../../src/transport/admission/mod.ts";
+import { expect, test } from "bun:test";
+import { Budget, Reservation, STALL_MS, Use } from "../../../../src/transport/admission/mod.ts";
 import { Code, type Method, type UnaryCall } from "../../../../src/transport/rpc/call/mod.ts";
 import { ErrorCode, Flag, FrameType, Setting } from "../../../../src/transport/rpc/common/mod.ts";
 import { HTTP2_STREAM_WINDOW_SIZE } from "../../../../src/transport/rpc/http2/mod.ts";
@@ -255,24 +255,6 @@ test("a client that ignores the narrow window is refused in the way that lets it
   expect((await peer.answer(ids[100])).reset).toBe(ErrorCode.REFUSED_STREAM);
   expect(budget.peak).toBeLessThan(budget.limit);
   peer.stream.listener!.onClose();
-});
-
-test("when frames that await their turn are evicted, their calls are refused and the connection stays open", async () => {
-  const { budget, peer } = start(), tryRead = spyOn(Scheduler.prototype, "tryRead").mockReturnValue(false);
-  const id = peer.open(PATH);
-  peer.data(id, message(new Uint8Array(10_000)));
-  tryRead.mockRestore();
-  const others = ["a", "b", "c"].map((user) => {
-    const share = budget.share("10.0.0.9:1"), input = share.unreadInput(() => {});
-    share.setUser(user);
-    input.set(budget.limit);
-    return input;
-  });
-  budget.trim(0);
-  for (const input of others) input.set(0);
-  const frames = await peer.settled();
-  expect(frames.filter(({ type }) => type === FrameType.GOAWAY)).toEqual([]);
-  expect(frames.find(({ type }) => type === FrameType.RST_STREAM)?.payload[3]).toBe(ErrorCode.REFUSED_STREAM);
 });
 
 test("each frame of a large request is acknowledged, so a client with Nagle's algorithm never waits", async () => {

@@ -7,7 +7,7 @@ test.each([[0, 300_000], [100_000, 300_000], [1_000_000, 1_000_000]])(
   (borrowedSize, usedSize) => {
     const budget = new Budget(), share = budget.share("10.0.0.1:1");
     // Input that is only kept reaches neither a handler nor the scheduler.
-    const reader = new FrameReader({} as never, share, undefined as never, () => {});
+    const reader = new FrameReader(undefined as never, share, undefined as never, () => {});
     share.addBorrowed(borrowedSize);
     reader.keep(new Uint8Array(300_000), 0);
     expect(budget.used).toBe(usedSize);
