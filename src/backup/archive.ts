@@ -1,14 +1,29 @@
 /** The root of an archive: its timelines, and the check that it is opened with the key that it was written with. */
 
 import { BackupError, DamagedObjectError, NoBackupError, unlessDamaged } from "./error.ts";
-import { encodeJson, FORMAT, readJson } from "./format.ts";
-import { ARCHIVE_NAME, isManifestName, parseTimelineName } from "./names.ts";
+import { encodeJson, FORMAT, type Manifest, readJson } from "./format.ts";
+import {
+  ARCHIVE_NAME,
+  entryPointerName,
+  isManifestName,
+  parseTimelineName,
+  TIMELINE_POINTERS,
+  timelinePointerName,
+} from "./names.ts";
+import { readPointer, storePointer } from "./pointers.ts";
 import { type ArchiveParts, Timeline } from "./timeline.ts";
+
+/** Pointers to timelines are never removed, so only the newest ones are read. */
+const RECENT_TIMELINES_COUNT = 16;
 
 export class Archive {
   readonly parts: ArchiveParts;
   /** The folder of a timeline that is known to have a complete base. */
   #complete = "";
+  /** The folders that pointers name, unless they are known to have been removed. */
+  readonly #pointed = new Set<string>();
+  /** The number of the last pointer to a timeline that was read. */
+  #pointerCount: number | undefined;
 
   constructor(parts: ArchiveParts) {
     this.parts = parts;
@@ -36,10 +51,39 @@ export class Archive {
 
   /** The timelines of one cluster or of all, in the order in which they began within each cluster. */
   async timelines(cluster?: string): Promise<Timeline[]> {
-    return (await this.parts.objects.folders("")).sort()
+    await this.#readPointers();
+    const listed = new Set(await this.parts.objects.folders("")), found: Timeline[] = [];
+    const candidates = [...listed.union(this.#pointed)].sort()
       .flatMap((folder) => parseTimelineName(folder) ?? [])
       .filter((name) => cluster === undefined || name.cluster === cluster)
       .map((name) => new Timeline(this.parts, name));
+    for (const timeline of candidates) {
+      if (listed.has(timeline.name.folder) || await timeline.firstBase() !== undefined) found.push(timeline);
+      else this.#pointed.delete(timeline.name.folder);
+    }
+    return found;
+  }
+
+  /** Stores the pointers by which a timeline with a complete base is found without a listing, unless they exist. */
+  async register({ name: { folder } }: Timeline, base: Manifest): Promise<void> {
+    const { objects } = this.parts;
+    await storePointer(objects, entryPointerName(folder, 0), base);
+    let count = await this.#readPointers();
+    // Another archiver may take the same number.
+    while (!this.#pointed.has(folder) && !await storePointer(objects, timelinePointerName(++count), base)) {
+      await this.#readPointers();
+    }
+  }
+
+  /** Reads the new pointers to timelines, and returns the last number. A short listing only makes the search begin earlier. */
+  async #readPointers(): Promise<number> {
+    const { objects } = this.parts;
+    let count = this.#pointerCount ??
+      Math.max(0, (await objects.list(TIMELINE_POINTERS)).length - RECENT_TIMELINES_COUNT);
+    for (let base; (base = await readPointer(objects, timelinePointerName(count + 1))) !== undefined; count++) {
+      this.#pointed.add(base.name.split("/")[0]);
+    }
+    return this.#pointerCount = count;
   }
 
   /** The newest timeline that an archiver could continue, and how many objects of incomplete bases newer ones have. */
@@ -48,7 +92,9 @@ export class Archive {
     for (const timeline of (await this.timelines(cluster)).toReversed()) {
       if (timeline.isFormat1) break;
       const objects = timeline.name.folder === this.#complete ? [] : await timeline.list("base/");
-      if (objects.some(({ name }) => isManifestName(name))) this.#complete = timeline.name.folder;
+      if (this.#pointed.has(timeline.name.folder) || objects.some(({ name }) => isManifestName(name))) {
+        this.#complete = timeline.name.folder;
+      }
       if (timeline.name.folder === this.#complete) return { timeline, uploadedCount };
       uploadedCount += objects.length;
     }

@@ -9,7 +9,8 @@
 import { BackupError, unlessDamaged } from "./error.ts";
 import { CHUNK_ENTRIES_MAX, CHUNK_SIZE, type ChunkHead, type Manifest, type Note } from "./format.ts";
 import type { RecordingObjects } from "./timeline.ts";
-import { pathFrom, type Stretch } from "./walk.ts";
+import { pathFrom } from "./names.ts";
+import type { Stretch } from "./walk.ts";
 
 /** etcd reads its revision and its applied index one after the other, so a note can be off by this many revisions. */
 const REVISION_SKEW = 1;

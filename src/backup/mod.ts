@@ -9,8 +9,9 @@
  * 3. A restore returns a state that the cluster had at the requested moment, or says what is available.
  * 4. An archiver may exit at any moment, and start anywhere: what it must remember is in the archive.
  * 5. The member's disk comes first: the backup accepts a gap rather than use the reserve.
+ * 6. The end of a timeline, and the newest timeline, are known from pointers, and never from a listing alone.
  *
- * The archive: names, link, format, timeline, archive, format1, error.
+ * The archive: names, link, format, pointers, timeline, archive, format1, error.
  * `LogFollower` treats an entry as committed when a later hard state says so, or when the member has applied it in the entry's own
  * term. Entries carry no time, so `Observer` polls the member with a linearizable read, and vouches only for the times that it saw.
  * Objects are linked by a digest of the last client request, whose ID is unique. The archiver continues a timeline only if the WAL

@@ -2,20 +2,24 @@
  * The names of an archive's objects (frozen).
  *
  *     archive.json                                   {"format":2}, or 1 if an earlier release created the archive
+ *     timelines/<count>.json                         points to the first base of the archive's <count>th timeline
  *     <cluster>-<number>-<random>/                   one timeline
  *         base/<index>-<ms>/<digest>.zst             pieces of the database after entry <index>
  *         base/<index>-<ms>/base.json                its manifest; written last, so it marks the base complete
  *         log/<last>-<first>-<digest>[-b].log        a chunk; -b: its head lists breaks
  *         log/<last>-alive-<count>-<digest>.json     a heartbeat: the cluster was idle after entry <last>
+ *         entries/<index>.json                       points to a chunk that has this entry; for 0, to the first base
  *         verified/<index>.json                      `verify` replayed the log up to this base, and got the same state
  *     <cluster>/                                     format 1, never written any more
  *         base/<index>/..., log/<first>-<last>.log, verified/<index>.json
  *
- * Two writers never choose one name for different contents, so nothing depends on conditional writes. Log objects sort by
- * their last entry, so listing what follows an entry costs the same however large the archive is.
+ * A pointer is {"name":…,"size":…}. Except for pointers, two writers never choose one name for different contents, so no data
+ * depends on conditional writes. Log objects sort by their last entry,
+ * so listing what follows an entry costs the same however large the archive is.
  */
 
 export const ARCHIVE_NAME = "archive.json";
+export const TIMELINE_POINTERS = "timelines/";
 const MANIFEST_NAME = "base.json";
 
 const INDEX_DIGITS = 16;
@@ -83,6 +87,14 @@ export function parseHeartbeatName(name: string): HeartbeatName | undefined {
   return match === null ? undefined : { name, last: Number(match[1]), count: Number(match[2]) };
 }
 
+export function entryPointerName(timeline: string, index: number): string {
+  return `${timeline}/entries/${indexText(index)}.json`;
+}
+
+export function timelinePointerName(count: number): string {
+  return `${TIMELINE_POINTERS}${indexText(count)}.json`;
+}
+
 export function manifestName(timeline: string, index: number, ms: number): string {
   return `${timeline}/base/${indexText(index)}-${indexText(ms)}/${MANIFEST_NAME}`;
 }
@@ -100,4 +112,22 @@ export function folderOf(name: string): string {
 
 export function isManifestName(name: string): boolean {
   return name.endsWith(`/${MANIFEST_NAME}`);
+}
+
+/** The fewest chunks that continue from entry `index`, judging by their names. `chunks` are sorted by their first entry. */
+export function pathFrom(chunks: readonly ChunkName[], index: number): ChunkName[] {
+  const path: ChunkName[] = [];
+  let best: ChunkName | undefined;
+  let last = index;
+  for (const chunk of chunks) {
+    if (chunk.first > last + 1) {
+      if (best === undefined || chunk.first > best.last + 1) break;
+      path.push(best);
+      last = best.last;
+      best = undefined;
+    }
+    if (chunk.last > (best?.last ?? last)) best = chunk;
+  }
+  if (best !== undefined) path.push(best);
+  return path;
 }

@@ -6,9 +6,8 @@ import { MissingObjectError, unlessDamaged } from "./error.ts";
 import { type Break, type ChunkHead, endOf, type Manifest, type Note } from "./format.ts";
 import { separateRecordings } from "./format1.ts";
 import type { ChainPosition } from "./link.ts";
-import type { ChunkName, HeartbeatName } from "./names.ts";
+import { type ChunkName, type HeartbeatName, pathFrom } from "./names.ts";
 import type { RecordingObjects, Timeline } from "./timeline.ts";
-import { pathFrom } from "./walk.ts";
 
 /** A period in which every moment can be restored. */
 export interface Span {
@@ -55,15 +54,15 @@ export async function readRecordings(archive: Archive, cluster?: string): Promis
 /** Empty for a timeline whose first base was never completed. */
 export async function readTimeline(timeline: Timeline): Promise<Recording[]> {
   const damage = new Set<string>();
-  // Only listed objects are read, so a missing one has just been removed.
+  // A missing object may just have expired. If the log needs it, `lastIndex` shows that.
   const onDamage = (error: Error): void => void (error instanceof MissingObjectError || damage.add(error.message));
   const bases = await timeline.bases(onDamage);
-  const { chunks, heartbeats } = await timeline.log();
+  const { chunks, heartbeats, unlisted } = await timeline.log(0, bases.map(({ index }) => index));
   if (bases.length + chunks.length + damage.size === 0) return [];
   const whole: RecordingObjects = { timeline, id: timeline.name.id, bases, chunks, isMixed: false };
   const found: Recording[] = [];
   for (const objects of timeline.isFormat1 ? await separateRecordings(whole) : [whole]) {
-    const described = await describe(objects, heartbeats, onDamage);
+    const described = await describe(objects, heartbeats, new Set(unlisted.map(({ name }) => name)), onDamage);
     const lastIndex = objects.chunks.reduce(
       (highest, { last }) => Math.max(highest, last),
       Math.max(objects.bases.at(-1)?.index ?? 0, heartbeats.at(-1)?.last ?? 0),
@@ -76,6 +75,7 @@ export async function readTimeline(timeline: Timeline): Promise<Recording[]> {
 async function describe(
   { timeline, bases, chunks: listed }: RecordingObjects,
   heartbeats: readonly HeartbeatName[],
+  unlisted: ReadonlySet<string>,
   onDamage: (error: Error) => void,
 ): Promise<Pick<Recording, "spans" | "end">> {
   const breaks: Break[] = [];
@@ -86,7 +86,9 @@ async function describe(
     return head;
   };
   for (const chunk of listed) {
-    if (chunk.hasBreaks || chunk.size === 0) breaks.push(...(await readHead(chunk))?.breaks ?? []);
+    if (chunk.hasBreaks || chunk.size === 0 || unlisted.has(chunk.name)) {
+      breaks.push(...(await readHead(chunk))?.breaks ?? []);
+    }
   }
   const chunks = listed.filter((chunk) => !unreadable.has(chunk));
   const spans: Span[] = [];

@@ -3,7 +3,7 @@
 import { equalBytes, hex } from "../base/bytes.ts";
 import type { Logger } from "../io/log.ts";
 import { type Objects, ObjectsError, type StoredObject } from "../io/objects.ts";
-import { MissingObjectError, unlessDamaged } from "./error.ts";
+import { DamagedObjectError, MissingObjectError, unlessDamaged } from "./error.ts";
 import {
   type Chunk,
   CHUNK_ENTRIES_MAX,
@@ -23,14 +23,17 @@ import {
 } from "./format.ts";
 import {
   type ChunkName,
+  entryPointerName,
   folderOf,
   type HeartbeatName,
   indexText,
   isManifestName,
   parseChunkName,
   parseHeartbeatName,
+  pathFrom,
   type TimelineName,
 } from "./names.ts";
+import { pointedChunk, readPointer } from "./pointers.ts";
 
 export interface ArchiveParts extends Tools {
   readonly objects: Objects;
@@ -74,7 +77,7 @@ export class Timeline {
   }
 
   /** All objects in one of its folders, or in all of them. */
-  list(part: "base/" | "log/" | "verified/" | ""): Promise<StoredObject[]> {
+  list(part: "base/" | "log/" | "entries/" | "verified/" | ""): Promise<StoredObject[]> {
     return this.parts.objects.list(`${this.name.folder}/${part}`);
   }
 
@@ -85,30 +88,76 @@ export class Timeline {
       const manifest = isManifestName(name) ? await unlessDamaged(this.readManifest(name), onDamage) : undefined;
       if (manifest !== undefined) found.push(manifest);
     }
-    return found;
+    const first = found.length === 0 ? await this.firstBase() : undefined;
+    if (first === undefined) return found;
+    const manifest = await unlessDamaged(this.readManifest(first.name));
+    if (manifest !== undefined) return [manifest];
+    onDamage?.(
+      new DamagedObjectError(`${this.name.folder}/base`, "a base was stored, but the store lists no intact one"),
+    );
+    return [];
   }
 
-  /** The chunks with entries after `index`, and the heartbeats from `index` on. */
-  async log(index = 0): Promise<LogListing> {
+  /** The manifest with which the timeline began, which may have expired. Undefined if no pointer proves that the timeline exists. */
+  firstBase(): Promise<StoredObject | undefined> {
+    return readPointer(this.parts.objects, entryPointerName(this.name.folder, 0));
+  }
+
+  /** Reports an object that a listing has omitted, although it was stored before that listing began. */
+  warnOfUnlisted(name: string): void {
+    this.parts.log.warn(
+      "the object store does not list an object that it has; if the bucket is versioned, remove its delete markers",
+      { "object": name },
+    );
+  }
+
+  /**
+   * The chunks with entries after `index`, and the heartbeats from `index` on. Where the listed log that follows one of `baseIndexes`
+   * ends, pointers add the chunks that the listing lacks. Those are `unlisted`, and may have been deleted.
+   */
+  async log(
+    index = 0,
+    baseIndexes: readonly number[] = [index],
+  ): Promise<LogListing & { readonly unlisted: ChunkName[] }> {
+    const { objects } = this.parts, { folder } = this.name, found = new Map<string, StoredObject>();
+    const unlisted: ChunkName[] = [];
+    const listFrom = async (from: number): Promise<ChunkName[]> => {
+      const listed = await objects.list(`${folder}/log/`, `${folder}/log/${indexText(from)}`);
+      for (const object of listed) found.set(object.name, object);
+      return listingOf(listed).chunks;
+    };
     // Names of format 1 begin with the first entry.
-    const from = this.isFormat1 ? Math.max(0, index - CHUNK_ENTRIES_MAX) : index;
-    const found = await this.logAfter(`${this.name.folder}/log/${indexText(from)}`);
-    return { ...found, chunks: found.chunks.filter(({ last }) => last > index) };
+    let listed = await listFrom(this.isFormat1 ? Math.max(0, index - CHUNK_ENTRIES_MAX) : index), end = -1;
+    for (const baseIndex of this.isFormat1 ? [] : baseIndexes) {
+      if (baseIndex <= end) continue;
+      for (end = baseIndex;;) {
+        const last = pathFrom(listed, end).at(-1);
+        end = last?.last ?? end;
+        const next = await this.#chunkAfter(end, last?.first);
+        if (next === undefined) break;
+        unlisted.push(next);
+        found.set(next.name, next);
+        listed = await listFrom(end = next.last);
+      }
+    }
+    const all = listingOf([...found.values()]);
+    return { ...all, unlisted, chunks: all.chunks.filter(({ last }) => last > index) };
   }
 
-  /** The log objects whose names sort after `after`. */
-  async logAfter(after: string): Promise<LogListing> {
-    const found = await this.parts.objects.list(`${this.name.folder}/log/`, after);
-    const chunks: ChunkName[] = [];
-    const heartbeats: HeartbeatName[] = [];
-    for (const { name, size } of found) {
-      const chunk = parseChunkName(name, size);
-      const heartbeat = chunk === undefined ? parseHeartbeatName(name) : undefined;
-      if (chunk !== undefined) chunks.push(chunk);
-      if (heartbeat !== undefined) heartbeats.push(heartbeat);
+  /** `lastFirst`: where the last known chunk begins. A failed upload may have left that chunk, and then no pointer follows it. */
+  async #chunkAfter(end: number, lastFirst = Infinity): Promise<ChunkName | undefined> {
+    const read = (index: number) => pointedChunk(this.parts.objects, this.name.folder, index);
+    for (let index = lastFirst; index <= end;) {
+      const chunk = await read(index);
+      if (chunk !== undefined && chunk.last > end) return chunk;
+      index = (chunk?.last ?? end) + 1;
     }
-    const lastName = [chunks.at(-1)?.name ?? "", heartbeats.at(-1)?.name ?? ""].sort()[1];
-    return { chunks: chunks.sort((a, b) => a.first - b.first), heartbeats, lastName };
+    return await read(end + 1);
+  }
+
+  /** The log objects that the store lists after the name `after`. */
+  async logAfter(after: string): Promise<LogListing> {
+    return listingOf(await this.parts.objects.list(`${this.name.folder}/log/`, after));
   }
 
   /** Like every read here, rejects with DamagedObjectError if the object is missing or fails its checks. */
@@ -171,4 +220,17 @@ export class Timeline {
     if (data === undefined) throw new MissingObjectError(name);
     return data;
   }
+}
+
+function listingOf(found: readonly StoredObject[]): LogListing {
+  const chunks: ChunkName[] = [];
+  const heartbeats: HeartbeatName[] = [];
+  for (const { name, size } of found.toSorted((a, b) => a.name < b.name ? -1 : 1)) {
+    const chunk = parseChunkName(name, size);
+    const heartbeat = chunk === undefined ? parseHeartbeatName(name) : undefined;
+    if (chunk !== undefined) chunks.push(chunk);
+    if (heartbeat !== undefined) heartbeats.push(heartbeat);
+  }
+  const lastName = [chunks.at(-1)?.name ?? "", heartbeats.at(-1)?.name ?? ""].sort()[1];
+  return { chunks: chunks.sort((a, b) => a.first - b.first), heartbeats, lastName };
 }

@@ -69,10 +69,13 @@ export async function verifyRecording(
   return problems.size === 0;
 }
 
-/** The archiver first removes a base's manifest, or the end of the log after a timeline's last base. */
+/** Retention first removes a base's manifest. Of a whole timeline it removes the pointers, and then the log from its end. */
 async function isExpiring({ timeline, chunks }: Recording, base: Manifest): Promise<boolean> {
-  const listed = new Set((await timeline.list("")).map(({ name }) => name));
-  return !listed.has(base.name) || chunks.slice(-1).some(({ name, last }) => last > base.index && !listed.has(name));
+  const isGone = (name: string) => unlessDamaged(timeline.parts.objects.read(name, 1).then((data) => !data));
+  if (await isGone(base.name)) return true;
+  const last = chunks.at(-1);
+  return last !== undefined && last.last > base.index && await isGone(last.name) === true &&
+    await timeline.firstBase() === undefined;
 }
 
 function agrees(base: Manifest, digest: StateDigest, replayed: StateDigest, report: Report): boolean {

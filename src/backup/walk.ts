@@ -4,7 +4,7 @@ import type { Entry } from "../cluster/raft/mod.ts";
 import { DamagedObjectError, isDamage } from "./error.ts";
 import { type Chunk, endOf, type Note, startOf } from "./format.ts";
 import { type ChainPosition, compareRecordings, positionAfter } from "./link.ts";
-import type { ChunkName } from "./names.ts";
+import { type ChunkName, pathFrom } from "./names.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** Chunks that are requested ahead of the one being applied. */
@@ -65,22 +65,4 @@ export async function* walkLog(
 /** The position of entry `index`, which is in the chunk or right before it. */
 export function positionIn(timeline: Timeline, { head, entries }: Chunk, index: number): ChainPosition {
   return positionAfter(timeline.parts.crypto, startOf(head), entries.slice(0, index - head.first + 1));
-}
-
-/** The fewest chunks that continue from entry `index`, judging by their names. `chunks` are sorted by their first entry. */
-export function pathFrom(chunks: readonly ChunkName[], index: number): ChunkName[] {
-  const path: ChunkName[] = [];
-  let best: ChunkName | undefined;
-  let last = index;
-  for (const chunk of chunks) {
-    if (chunk.first > last + 1) {
-      if (best === undefined || chunk.first > best.last + 1) break;
-      path.push(best);
-      last = best.last;
-      best = undefined;
-    }
-    if (chunk.last > (best?.last ?? last)) best = chunk;
-  }
-  if (best !== undefined) path.push(best);
-  return path;
 }

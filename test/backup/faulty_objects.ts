@@ -17,6 +17,8 @@ export class FaultyObjects implements Objects {
   replaces = false;
   /** Writes are refused, as with read-only credentials. */
   isReadOnly = false;
+  /** Listings omit these names, without an error. */
+  isUnlisted = (_name: string): boolean => false;
   requestCount = 0;
   /** Names that all listings together have returned. */
   listedCount = 0;
@@ -45,7 +47,7 @@ export class FaultyObjects implements Objects {
     return this.#ask(() => {
       const found: StoredObject[] = [];
       for (const [name, { length }] of this.contents) {
-        if (name.startsWith(prefix) && name > after) found.push({ name, size: length });
+        if (name.startsWith(prefix) && name > after && !this.isUnlisted(name)) found.push({ name, size: length });
       }
       this.listedCount += found.length;
       return found.sort((a, b) => a.name < b.name ? -1 : 1);
@@ -54,7 +56,7 @@ export class FaultyObjects implements Objects {
 
   folders(prefix: string): Promise<string[]> {
     return this.#ask(() => {
-      const below = [...this.contents.keys()].filter((name) => name.startsWith(prefix));
+      const below = [...this.contents.keys()].filter((name) => name.startsWith(prefix) && !this.isUnlisted(name));
       const parts = below.map((name) => name.slice(prefix.length).split("/")).filter(({ length }) => length > 1);
       return [...new Set(parts.map(([first]) => first))];
     });

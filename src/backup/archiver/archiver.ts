@@ -17,7 +17,8 @@ import { Archive } from "../archive.ts";
 import { Detour } from "./detour.ts";
 import { BackupError, isDamage } from "../error.ts";
 import type { Origin } from "../format.ts";
-import { parseManifestName, timelineName } from "../names.ts";
+import { parseManifestName, pathFrom, timelineName } from "../names.ts";
+import { pointTo } from "../pointers.ts";
 import {
   type BaseParts,
   completeBase,
@@ -75,7 +76,7 @@ export interface ArchiverMetrics {
   readonly firstMs: number;
   /** The newest moment that can be restored. */
   readonly restorableMs: number;
-  /** Age of the oldest applied entry that is not stored. */
+  /** Age of the oldest applied entry that is not stored, or for how long the newest restorable time has been overdue. */
   readonly lagMs: number;
   readonly lagSize: number;
   readonly baseMs: number;
@@ -95,6 +96,10 @@ export class Archiver {
   readonly #clockOffsetMs: number;
   #standby: Standby;
   #isOnDuty = false;
+  /** Another archiver is stuck. This one stays on duty, and stores its next chunk at once, so that the other one yields. */
+  #isOvertaking = false;
+  /** The newest restorable time, and since when this archiver has failed to advance it, on the monotonic clock. */
+  #restorable = { ms: 0, sinceMs: Infinity };
   #writer: Writer | undefined;
   /** The last writer, until there is another one or its timeline is found unusable. */
   #previous: Writer | undefined;
@@ -128,13 +133,17 @@ export class Archiver {
 
   get statistics(): ArchiverMetrics {
     const end = this.#isOnDuty ? (this.#writer ?? this.#previous)?.end : undefined;
-    const run = this.#observer.last?.run;
+    const run = this.#observer.last?.run, { clock, intervalMs } = this.#options;
+    const unstoredMs = run?.notes.ageAfter(end === undefined ? 0 : run.holdIndex) ?? 0;
+    // Even an idle cluster gets a heartbeat at each check.
+    const stillMs = clock.monotonicMs() - this.#restorable.sinceMs,
+      isOverdue = stillMs > intervalMs + 2 * this.#checkMs;
     return {
       isOnDuty: this.#isOnDuty,
       timeline: end?.timeline.name.id ?? "",
       firstMs: end === undefined ? 0 : this.#survey.firstMs,
       restorableMs: end?.vouched.note[2] ?? 0,
-      lagMs: this.#isOnDuty && run !== undefined ? run.notes.ageAfter(end === undefined ? 0 : run.holdIndex) : 0,
+      lagMs: this.#isOnDuty ? Math.max(unstoredMs, isOverdue ? stillMs : 0) : 0,
       lagSize: this.#writer?.pendingSize ?? 0,
       baseMs: end?.base.ms ?? 0,
       verifiedMs: end === undefined ? 0 : this.#survey.verifiedMs,
@@ -149,6 +158,7 @@ export class Archiver {
 
   /** Polls the member without touching the store. Call it every second while a round is running or waiting to be retried. */
   async observe(): Promise<void> {
+    this.#reviewLag();
     await this.#observer.observe();
   }
 
@@ -157,7 +167,7 @@ export class Archiver {
     try {
       await this.#withDetours(() => this.#work());
     } finally {
-      this.#warnOfLag();
+      this.#reviewLag();
     }
   }
 
@@ -195,11 +205,15 @@ export class Archiver {
     // A copy of the database that a killed archiver left would occupy the disk until the next base.
     if (this.#observer.last === undefined) await this.#options.disk.remove(copyPathOf(this.#options));
     const seen = await this.#observer.observe().catch(async (error) => {
-      await this.#drain();
+      await this.#drain().catch((reason) => {
+        // Another archiver has taken over, so this one no longer reports a lag.
+        if (reason instanceof Detour && reason.kind === "shared") this.#isOnDuty = false;
+        throw reason;
+      });
       throw error;
     });
     if (this.#writer?.run !== seen.run) await this.#retire();
-    const isWanted = seen.status.isLeader || this.#writer !== undefined;
+    const isWanted = seen.status.isLeader || this.#writer !== undefined || this.#isOvertaking;
     if (isWanted) this.#standby = this.#newStandby();
     else this.#isOnDuty = false;
     this.#isOnDuty = isWanted || await this.#standby.isNeeded(seen);
@@ -207,7 +221,9 @@ export class Archiver {
     const writer = this.#writer ??= await this.#begin(seen);
     const { status, run } = this.#observer.last!;
     if (run !== writer.run) return;
-    await writer.storeLog(appliedOf(status), this.#options.intervalMs);
+    await writer.storeLog(appliedOf(status), this.#isOvertaking ? 0 : this.#options.intervalMs);
+    if (this.#isOvertaking) await writer.storeHeartbeat();
+    this.#isOvertaking = false;
     await this.#check(writer);
     await this.#considerBase(writer);
     await this.#surveyTimeline(writer.end.timeline);
@@ -229,7 +245,10 @@ export class Archiver {
         }
         const writer = this.#writer;
         await this.#closeWriter();
-        if (writer !== undefined && detour.kind !== "shared") this.#abandon(writer.end.timeline, detour);
+        this.#isOvertaking = detour.kind === "stuck";
+        if (writer !== undefined && detour.kind !== "shared" && detour.kind !== "stuck") {
+          this.#abandon(writer.end.timeline, detour);
+        }
         if (count === DETOURS_MAX) return detour;
       }
     }
@@ -336,6 +355,7 @@ export class Archiver {
       const latest = endsLater && waitMs !== undefined
         ? await this.#observer.observe(waitMs)
         : { ...seen, status: { ...seen.status, isCurrent: false } };
+      if (previous === undefined) await this.#archive.register(timeline, found.end.base);
       const writer = await resume(this.#options, found, latest);
       if (previous === undefined) this.#survey.atMs = this.#checkedMs = -Infinity;
       this.#options.log.info("continuing the backup", { "timeline": id, "entry": found.end.position.index });
@@ -378,6 +398,7 @@ export class Archiver {
     this.#random = undefined;
     await completeBase(this.#options, timeline, base);
     this.#begunMs.push(clock.monotonicMs());
+    await this.#archive.register(timeline, base);
     this.#abandoned = undefined;
     this.#newestFolder = timeline.name.folder;
     this.#lateSinceMs = Infinity;
@@ -430,6 +451,9 @@ export class Archiver {
       if (seen.run === writer.run && manifest.name.startsWith(`${timeline.name.folder}/`)) {
         // Until the log has come this far, it would look as if entries were missing before the base.
         if (manifest.current[0] > position.index) return;
+        // A reader begins at the entry after the base, which may be in the middle of a chunk.
+        const [chunk] = pathFrom((await timeline.log(base.index)).chunks, manifest.index);
+        if (chunk !== undefined) await pointTo(this.#options.objects, timeline.name.folder, manifest.index + 1, chunk);
         await completeBase(this.#options, timeline, manifest);
         writer.setBase(manifest);
         this.#survey.atMs = -Infinity;
@@ -478,10 +502,11 @@ export class Archiver {
     return new Standby({ clock, entropy, intervalMs, archive: this.#archive, heartbeatMs: this.#checkMs });
   }
 
-  #warnOfLag(): void {
+  #reviewLag(): void {
     const { clock, log } = this.#options;
+    const nowMs = clock.monotonicMs(), ms = this.statistics.restorableMs;
+    if (ms !== this.#restorable.ms) this.#restorable = { ms, sinceMs: ms === 0 ? Infinity : nowMs };
     const { lagMs } = this.statistics;
-    const nowMs = clock.monotonicMs();
     if (lagMs < BACKUP_LAG_WARNING_MS || nowMs - this.#warnedMs < BACKUP_LAG_WARNING_MS) return;
     this.#warnedMs = nowMs;
     log.warn("the backup is behind", { "lag": formatDuration(lagMs), "archive": this.#archive.address });

@@ -11,7 +11,8 @@ import { LogCursor } from "../log_cursor.ts";
 import type { Seen } from "./observer.ts";
 import type { MemberStatus } from "./source.ts";
 import type { Timeline } from "../timeline.ts";
-import { pathFrom } from "../walk.ts";
+import { type ChunkName, pathFrom } from "../names.ts";
+import { pointTo } from "../pointers.ts";
 import { type TimelineEnd, Writer } from "./writer.ts";
 
 /** Chunks at the end of a timeline that are compared with the WAL. */
@@ -23,13 +24,16 @@ export interface FoundEnd {
   readonly end: TimelineEnd;
   /** Where other recent chunks end, in order. A copy of the cluster may have stored one of them. */
   readonly others: readonly ChainPosition[];
+  /** The last chunks on the way to the end. Their archiver may have exited before it stored their pointers. */
+  readonly lastChunks: readonly ChunkName[];
 }
 
 /** `sinceIndex`: chunks after this entry are unchecked. Rejects with Detour, and with the error of a damaged object. */
 export async function findEnd(timeline: Timeline, sinceIndex: number): Promise<FoundEnd> {
   const base = (await timeline.bases()).at(-1);
   if (base === undefined) throw new Detour("damage", `timeline ${timeline.name.id} has no readable base`);
-  const { chunks, heartbeats, lastName } = await timeline.log(base.index);
+  const { chunks, heartbeats, lastName, unlisted } = await timeline.log(base.index);
+  for (const chunk of unlisted) await timeline.readHead(chunk);
   const path = pathFrom(chunks, base.index);
   const last = path.at(-1);
   const index = last?.last ?? base.index;
@@ -56,13 +60,13 @@ export async function findEnd(timeline: Timeline, sinceIndex: number): Promise<F
     heartbeat: beat,
     lastName,
   };
-  return { end, others };
+  return { end, others, lastChunks: path.slice(-2) };
 }
 
 /** A writer at the end of the timeline. `seen` must be newer than `end`. Rejects with Detour. */
-export async function resume(parts: WalParts, { end, others }: FoundEnd, seen: Seen): Promise<Writer> {
+export async function resume(parts: WalParts, { end, others, lastChunks }: FoundEnd, seen: Seen): Promise<Writer> {
   const { status, run } = seen;
-  const { position, timeline: { name: { id } } } = end;
+  const { position, timeline: { name: { id, folder }, parts: { objects } } } = end;
   if (status.isCurrent && status.appliedIndex < position.index) {
     throw new Detour("diverged", `the cluster is at entry ${status.appliedIndex}, timeline ${id} at ${position.index}`);
   }
@@ -80,6 +84,7 @@ export async function resume(parts: WalParts, { end, others }: FoundEnd, seen: S
         throw new Detour("gap", `the WAL no longer has entry ${expected.index}, where timeline ${id} ends`);
       }
     }
+    for (const chunk of lastChunks) await pointTo(objects, folder, chunk.first, chunk);
     return new Writer(run, cursor, end);
   } catch (error) {
     await cursor.close();

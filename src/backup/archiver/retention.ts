@@ -10,7 +10,7 @@ import { timeText } from "../../base/text/time_text.ts";
 import type { StoredObject } from "../../io/objects.ts";
 import type { Archive } from "../archive.ts";
 import { readTimeline } from "../recording.ts";
-import { folderOf, indexText, isManifestName, parseChunkName, parseHeartbeatName } from "../names.ts";
+import { entryPointerName, folderOf, indexText, isManifestName, parseChunkName, parseHeartbeatName } from "../names.ts";
 import type { Timeline } from "../timeline.ts";
 
 /** Call it after a base of `live` was stored and read back. Rejects with ObjectsError and DamagedObjectError. */
@@ -26,7 +26,9 @@ async function trim(timeline: Timeline, cutoffMs: number): Promise<void> {
   if (first === undefined || first === bases[0]) return;
   for (const piece of first.pieces) await timeline.readPiece(piece);
   const verified = `${timeline.name.folder}/verified/${indexText(first.index)}`;
+  const [begun, expired] = [0, first.index].map((index) => entryPointerName(timeline.name.folder, index));
   const count = await removeAll(timeline, [
+    ...(await timeline.list("entries/")).filter(({ name }) => name > begun && name <= expired),
     ...(await timeline.list("base/")).filter(({ name }) => name < folderOf(first.name)),
     ...(await timeline.list("verified/")).filter(({ name }) => name < verified),
     ...(await timeline.list("log/")).filter(({ name, size }) =>
@@ -71,7 +73,11 @@ async function expire(timeline: Timeline, cutoffMs: number): Promise<void> {
   if (recordings.some(({ spans }) => spans.some(({ to }) => to[2] > cutoffMs))) return;
   // This may take hours. The newest base goes last and its log from the end, so what is left can always be restored.
   const older = (await timeline.list("base/")).filter(({ name }) => isManifestName(name)).slice(0, -1);
-  const count = await removeAll(timeline, [...older, ...(await timeline.list("log/")).toReversed()]) +
+  const count = await removeAll(timeline, [
+    ...older,
+    ...await timeline.list("entries/"),
+    ...(await timeline.list("log/")).toReversed(),
+  ]) +
     await removeAll(timeline, await timeline.list(""));
   if (count > 0) {
     timeline.parts.log.info("removed an expired timeline", { "timeline": timeline.name.folder, "objects": count });

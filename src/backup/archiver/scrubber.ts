@@ -5,9 +5,8 @@
 
 import { DamagedObjectError } from "../error.ts";
 import type { Manifest } from "../format.ts";
-import { folderOf } from "../names.ts";
+import { folderOf, pathFrom } from "../names.ts";
 import type { Timeline } from "../timeline.ts";
-import { pathFrom } from "../walk.ts";
 
 /** One check reads at most this many objects, and on average this many bytes. */
 const READS_MAX = 8;
@@ -54,6 +53,11 @@ export class Scrubber {
     const timeline = this.#timeline;
     const { name, pieces } = this.base;
     const sizes = new Map((await timeline.parts.objects.list(folderOf(name))).map(({ name, size }) => [name, size]));
+    for (const { name: unlisted, size } of [this.base, ...pieces].filter(({ name }) => !sizes.has(name))) {
+      if (await timeline.parts.objects.read(unlisted, 1) === undefined) break;
+      timeline.warnOfUnlisted(unlisted);
+      sizes.set(unlisted, size);
+    }
     return [
       readOf(name, sizes.get(name), () => timeline.readManifest(name)),
       ...pieces.map((piece) => readOf(piece.name, sizes.get(piece.name), () => timeline.readPiece(piece))),
@@ -62,7 +66,11 @@ export class Scrubber {
 
   async #listLog(lastIndex: number): Promise<Read[]> {
     const timeline = this.#timeline;
-    const path = pathFrom((await timeline.log(this.base.index)).chunks, this.base.index);
+    const { chunks, unlisted } = await timeline.log(this.base.index), path = pathFrom(chunks, this.base.index);
+    for (const chunk of unlisted.filter(({ last }) => last <= lastIndex).slice(0, READS_MAX)) {
+      await timeline.readHead(chunk);
+      timeline.warnOfUnlisted(chunk.name);
+    }
     const reached = path.at(-1)?.last ?? this.base.index;
     if (reached < lastIndex) {
       throw new DamagedObjectError(`${timeline.name.folder}/log`, `entry ${reached + 1} is missing`);

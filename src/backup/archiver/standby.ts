@@ -1,4 +1,4 @@
-/** An archiver next to a follower watches the end of the archive, and takes over if it stops moving. */
+/** An archiver next to a follower watches the end of the archive, and takes over if that stands still or falls behind. */
 
 import type { Clock } from "../../io/clock.ts";
 import type { Entropy } from "../../io/entropy.ts";
@@ -26,9 +26,10 @@ export class Standby {
   readonly #end = new TimelineEnd();
   #uploadedCount = 0;
   #lookedMs = -Infinity;
-  /** Since when the archive has not changed, and since when it has also lacked entries. */
+  /** Since when the archive has not changed, and since when it has been unable to restore entry `#awaitedIndex`. */
   #stillMs = Infinity;
   #behindMs = Infinity;
+  #awaitedIndex = 0;
 
   constructor(parts: StandbyParts) {
     this.#parts = parts;
@@ -39,10 +40,13 @@ export class Standby {
     const { clock, intervalMs, heartbeatMs } = this.#parts;
     const nowMs = clock.monotonicMs();
     if (nowMs - this.#lookedMs >= this.#lookMs) {
-      if (await this.#look(run.cluster)) this.#stillMs = this.#behindMs = Infinity;
+      await this.#look(run.cluster);
       this.#lookedMs = nowMs;
       this.#stillMs = Math.min(this.#stillMs, nowMs);
-      if (status.appliedIndex > this.#end.index) this.#behindMs = Math.min(this.#behindMs, nowMs);
+      if (this.#behindMs === Infinity && status.appliedIndex > this.#end.restorableIndex) {
+        this.#behindMs = nowMs;
+        this.#awaitedIndex = status.appliedIndex;
+      }
       run.holdIndex = this.#end.index;
       // The end of a timeline with a higher index than the member's may be another log's.
       if (this.#end.index <= status.appliedIndex) run.notes.dropTo(this.#end.index);
@@ -50,12 +54,14 @@ export class Standby {
     return this.#lookedMs - TAKEOVER_MS >= Math.min(this.#behindMs + intervalMs, this.#stillMs + heartbeatMs);
   }
 
-  /** Two requests, however large the archive is. Returns whether it has changed. */
-  async #look(cluster: string): Promise<boolean> {
+  /** Resets the waits that the archive's progress has ended. It takes a few requests, however large the archive is. */
+  async #look(cluster: string): Promise<void> {
     const { timeline, uploadedCount } = await this.#parts.archive.newestTimeline(cluster);
-    const before = `${this.#end.folder} ${this.#end.lastName} ${this.#uploadedCount}`;
+    const { folder, lastName } = this.#end;
     if (timeline !== undefined) await this.#end.follow(timeline);
+    const hasBaseGrown = uploadedCount !== this.#uploadedCount || folder !== this.#end.folder;
     this.#uploadedCount = uploadedCount;
-    return before !== `${this.#end.folder} ${this.#end.lastName} ${this.#uploadedCount}`;
+    if (hasBaseGrown || lastName !== this.#end.lastName) this.#stillMs = Infinity;
+    if (hasBaseGrown || this.#end.restorableIndex >= this.#awaitedIndex) this.#behindMs = Infinity;
   }
 }

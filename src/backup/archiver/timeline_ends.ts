@@ -1,5 +1,6 @@
-/** Watches timelines that other archivers write. It compares names of objects, so no clock of another machine matters. */
+/** Watches timelines that other archivers write. It compares names and indexes, so no clock of another machine matters. */
 
+import { unlessDamaged } from "../error.ts";
 import { parseManifestName } from "../names.ts";
 import type { Timeline } from "../timeline.ts";
 
@@ -9,17 +10,21 @@ export class TimelineEnd {
   lastName = "";
   /** The last entry. */
   index = 0;
+  /** The entry of the newest restorable time. Chunks alone do not advance it: their archiver must also have observed the member. */
+  restorableIndex = 0;
 
-  /** One request, however large the timeline is, unless it is another one than before. */
+  /** At most two requests, however large the timeline is, unless it is another one than before. */
   async follow(timeline: Timeline): Promise<void> {
     if (timeline.name.folder !== this.folder) {
       const bases = (await timeline.list("base/")).flatMap(({ name }) => parseManifestName(name) ?? []);
-      this.index = bases.at(-1)?.index ?? 0;
+      this.index = this.restorableIndex = bases.at(-1)?.index ?? 0;
       this.lastName = "";
       this.folder = timeline.name.folder;
     }
     const found = await (this.lastName === "" ? timeline.log(this.index) : timeline.logAfter(this.lastName));
     this.lastName = found.lastName || this.lastName;
     this.index = found.chunks.reduce((index, { last }) => Math.max(index, last), this.index);
+    const chunk = found.chunks.at(-1), head = chunk && await unlessDamaged(timeline.readHead(chunk));
+    this.restorableIndex = Math.max(this.restorableIndex, head?.current[0] ?? 0, found.heartbeats.at(-1)?.last ?? 0);
   }
 }

@@ -16,7 +16,9 @@ import {
 } from "../format.ts";
 import { type ChainPosition, positionAfter } from "../link.ts";
 import type { LogCursor } from "../log_cursor.ts";
-import { type HeartbeatName, indexText } from "../names.ts";
+import { type HeartbeatName, indexText, parseChunkName } from "../names.ts";
+import { pointTo } from "../pointers.ts";
+import { unlessDamaged } from "../error.ts";
 import type { Vouched } from "./notes.ts";
 import type { MemberRun } from "./observer.ts";
 import type { Timeline } from "../timeline.ts";
@@ -91,15 +93,20 @@ export class Writer {
   async storeLog(applied: WalPosition | undefined, delayMs: number): Promise<void> {
     const { notes } = this.run;
     const startIndex = this.#readIndex;
+    let lastIndex = applied?.index;
     for (let isChecked = false;; isChecked = true) {
       await this.#read(applied);
       if (applied === undefined) notes.addCommitted(this.#readIndex);
+      // A member that has restarted appends to the same WAL, so only what that holds now is stored.
+      if (!this.#isFull) lastIndex ??= this.#readIndex;
       const count = this.#dueCount(delayMs);
       if (count === 0) break;
-      if (!isChecked) await this.#requireNoOtherChunks();
+      // A writer that keeps storing entries without observing its member also yields to another archiver's heartbeat.
+      const isStuck = applied === undefined && this.#end.vouched.note[0] < this.#end.position.index;
+      if (!isChecked) await (isStuck ? this.requireEnd() : this.#requireNoOtherChunks());
       await this.#storeChunk(count);
       // Under load there is always more. The caller has other duties, and comes back.
-      if (applied !== undefined && this.#end.position.index >= applied.index) break;
+      if (lastIndex !== undefined && this.#end.position.index >= lastIndex) break;
     }
     if (this.#isForced && this.#entries.length === 0) {
       throw new Detour("forced", `entry ${this.#readIndex + 1} was written by --force-new-cluster`);
@@ -131,9 +138,13 @@ export class Writer {
     const { chunks, heartbeats } = await timeline.logAfter(lastName.slice(0, -1));
     const names = [...chunks, ...heartbeats].map(({ name }) => name);
     const other = names.find((name) => name !== lastName && !this.#own.has(name));
-    if (other !== undefined) throw new Detour("shared", `another archiver has stored ${other}`);
-    if (lastName !== "" && !names.includes(lastName)) throw new Detour("shared", `${lastName} is missing`);
     await this.#requireNoOtherChunks();
+    if (other !== undefined) throw new Detour("shared", `another archiver has stored ${other}`);
+    if (lastName === "" || names.includes(lastName)) return;
+    if (await timeline.parts.objects.read(lastName, 1) === undefined) {
+      throw new Detour("shared", `${lastName} is missing`);
+    }
+    timeline.warnOfUnlisted(lastName);
   }
 
   close(): Promise<void> {
@@ -212,7 +223,9 @@ export class Writer {
     assert((change.position?.index ?? Infinity) > this.#end.position.index, "a chunk extends its timeline");
     this.#own.add(object.name);
     await timeline.store(object);
-    if (change.heartbeat !== undefined) this.#own.delete(object.name);
+    const chunk = parseChunkName(object.name, object.data.length);
+    if (chunk === undefined) this.#own.delete(object.name);
+    else await pointTo(timeline.parts.objects, timeline.name.folder, chunk.first, chunk);
     this.#end = { ...this.#end, ...change, lastName: object.name };
     this.run.holdIndex = this.#end.position.index;
     this.run.notes.dropTo(this.#end.position.index);
@@ -224,8 +237,12 @@ export class Writer {
   async #requireNoOtherChunks(): Promise<void> {
     const { timeline, position } = this.#end;
     const { chunks } = await timeline.logAfter(`${timeline.name.folder}/log/${indexText(this.#checkedIndex + 1)}`);
-    const other = chunks.find(({ name }) => !this.#own.has(name));
-    if (other !== undefined) throw new Detour("shared", `another archiver has stored ${other.name}`);
+    const other = chunks.findLast(({ name }) => !this.#own.has(name));
+    if (other !== undefined) {
+      const head = await unlessDamaged(timeline.readHead(other)),
+        isStuck = head !== undefined && head.current[0] < head.first;
+      throw new Detour(isStuck ? "stuck" : "shared", `another archiver has stored ${other.name}`);
+    }
     this.#checkedIndex = position.index;
     // A chunk whose response was lost may reach beyond the end.
     const later = chunks.filter(({ last }) => last > position.index).map(({ name }) => name);

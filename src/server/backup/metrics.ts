@@ -10,7 +10,7 @@ export function backupMetrics(statistics: ArchiverMetrics, failureCount: number)
     ),
     gauge(
       "keelson_backup_lag_seconds",
-      "Age of the oldest applied entry that is not in the backup; 0 if another member stores it.",
+      "Age of the oldest applied entry that is not in the backup, or of the newest restorable time if that stands still; 0 if another member stores it.",
       statistics.lagMs / 1000,
     ),
     gauge("keelson_backup_lag_bytes", "Bytes of WAL that were read but are not in the backup yet.", statistics.lagSize),

@@ -280,3 +280,21 @@ test("what idle archivers ask of the store does not grow with the archive", asyn
   };
   expect(await costOf(80)).toEqual(await costOf(10));
 });
+
+test("an archiver that stores chunks but cannot observe its member reports a lag, and a follower's replaces it", async () => {
+  const world = await BackupWorld.start(21), { clock } = world.server, source = world.source();
+  let isBlind = false;
+  const status = (ms: number) => isBlind ? Promise.reject(new Error("permission denied")) : source.status(ms);
+  world.archiver = world.makeArchiver({ source: { ...source, status } });
+  const follower = world.makeArchiver({ source: world.source(() => false), workDirectory: "data/other" });
+  await world.pass(5, 1);
+  isBlind = true;
+  for (let second = 1; second <= 120; second++) {
+    await world.pass(1, 1);
+    await clock.run(follower.round());
+    if (second === 50) expect(world.archiver.statistics.lagMs).toBeGreaterThanOrEqual(45_000);
+  }
+  expect(world.wallMs - follower.statistics.restorableMs).toBeLessThan(6000);
+  await world.restore({ kind: "time", ms: world.wallMs - 6000 });
+  expect(world.archiver.statistics.lagMs).toBe(0);
+});

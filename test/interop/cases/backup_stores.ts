@@ -6,6 +6,7 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { AwsClient } from "aws4fetch";
+import { heartbeatName } from "../../../src/backup/names.ts";
 import type { Objects } from "../../../src/io/objects.ts";
 import { AzureObjects, S3Objects } from "../../../src/io/stores/mod.ts";
 import { Authority } from "../../harness/certificates.ts";
@@ -27,13 +28,15 @@ const WRITER = { AWS_ACCESS_KEY_ID: "writer", AWS_SECRET_ACCESS_KEY: "writer-sec
 const READER = { AWS_ACCESS_KEY_ID: "reader", AWS_SECRET_ACCESS_KEY: "reader-secret" };
 /** More than S3 lists per page. */
 const MANY = 1100;
+/** This also turns versioning on. */
+const OBJECT_LOCK = { "x-amz-bucket-object-lock-enabled": "true" };
 const WAITING = { timeoutMs: 90_000, pollMs: 300 };
 
 type Environment = Record<string, string>;
 
 export const backupSeaweedfs: Case = {
   name: "backup_seaweedfs",
-  about: "backup, read-only verify and restore with SeaweedFS",
+  about: "backup, read-only verify and restore with SeaweedFS, Object Lock, and delete markers that cut its listings",
   release: TIER_REASON,
   needs: [WEED],
   async run(context) {
@@ -66,12 +69,28 @@ export const backupSeaweedfs: Case = {
     const environment = { ...WRITER, AWS_ENDPOINT_URL: `http://127.0.0.1:${port}` };
     const admin = new AwsClient({ accessKeyId: "writer", secretAccessKey: "writer-secret", service: "s3" });
     await until(
-      async () => (await admin.fetch(`${environment.AWS_ENDPOINT_URL}/bucket`, { method: "PUT" })).ok,
+      async () =>
+        (await admin.fetch(`${environment.AWS_ENDPOINT_URL}/bucket`, { method: "PUT", headers: OBJECT_LOCK })).ok,
       "a bucket",
       WAITING,
     );
     await checkStore(new S3Objects("s3://bucket/the contract+", environment));
     await checkBackup(context, environment, { ...environment, ...READER });
+
+    // These are the delete markers that the heartbeats of 18 idle hours leave.
+    const objects = new S3Objects(`s3://bucket/${FOLDER}`, environment), [timeline] = await objects.folders("");
+    const { length } = await objects.list(`${timeline}/log/`);
+    for (let count = 0; count < MANY; count++) {
+      const name = `${timeline}/log/${heartbeatName(1, count, "0".repeat(16))}`;
+      await objects.create(name, new Uint8Array(1));
+      await objects.remove(name);
+    }
+    const from = [`--from=${objects.address}`, `--backup-key-file=${join(context.directory, "backup.key")}`];
+    for (const command of [["verify"], ["restore", "--dry-run"]]) {
+      const { stdout } = await context.keelson(["backup", ...command, ...from], { environment });
+      if (!stdout.includes("revision 13 ")) throw new Error(`${command[0]} misses the last write: ${stdout}`);
+    }
+    return `the store lists ${(await objects.list(`${timeline}/log/`)).length} of ${length} log objects`;
   },
 };
 

@@ -28,6 +28,10 @@ export class Cloud {
   readonly objectWriters = new Set<Computer>();
   /** The share of requests to the object store that fail, before or after they took effect. */
   storeFailureRate = 0;
+  /** What each of its requests takes beyond the usual time. */
+  storeDelayMs = 0;
+  /** Its listings end early, lack the newest objects, or come in any order. None of them says so. */
+  listingFault: "short" | "stale" | "reordered" | undefined = undefined;
   /** DNS names that stand for several computers, such as a headless service. */
   readonly services = new Map<string, () => readonly Computer[]>();
   readonly #nodes = Array.from({ length: NODE_COUNT }, (_, i) => `n${i + 1}`);

@@ -1,6 +1,7 @@
 /** The object store behind every s3:// URL, as one process reaches it. */
 
 import { type Objects, ObjectsError, type StoredObject } from "../../../src/io/objects.ts";
+import { selectListed } from "../../../src/io/stores/remote.ts";
 import { current } from "./current.ts";
 
 export class SimulatedObjects implements Objects {
@@ -25,11 +26,14 @@ export class SimulatedObjects implements Objects {
     return this.#request(() => this.#all.get(this.#urlOf(name))?.slice(0, sizeMax));
   }
 
-  list(prefix: string, after = "", countMax = Infinity): Promise<StoredObject[]> {
-    return this.#request(() =>
-      this.#names(prefix).filter((name) => name > after).slice(0, countMax)
-        .map((name) => ({ name, size: this.#all.get(this.#urlOf(name))!.length }))
+  async list(prefix: string, after = "", countMax = Infinity): Promise<StoredObject[]> {
+    const objects = await this.#request(() =>
+      this.#names(prefix).map((name) => ({ name, size: this.#all.get(this.#urlOf(name))!.length }))
     );
+    async function* pages() {
+      yield { objects, commonPrefixes: [], nextToken: undefined };
+    }
+    return await selectListed(pages(), "", after, countMax, false);
   }
 
   folders(prefix: string): Promise<string[]> {
@@ -48,14 +52,18 @@ export class SimulatedObjects implements Objects {
   }
 
   #names(prefix: string): string[] {
-    const start = this.#urlOf(prefix);
-    return [...this.#all.keys()].filter((url) => url.startsWith(start)).sort()
-      .map((url) => url.slice(this.address.length + 1));
+    const { random, computer: { cloud: { listingFault } } } = this.#process, start = this.#urlOf(prefix);
+    const urls = [...this.#all.keys()].slice(0, listingFault === "stale" ? -random.within(1, 20) : undefined);
+    const names = urls.filter((url) => url.startsWith(start)).sort().map((url) => url.slice(this.address.length + 1));
+    if (listingFault === "short") return names.slice(0, random.below(names.length + 1));
+    if (listingFault !== "reordered") return names;
+    return Array.from([...names], () => names.splice(random.below(names.length), 1)[0]);
   }
 
   async #request<Result>(execute: () => Result): Promise<Result> {
     const { time, random, computer: { cloud } } = this.#process;
-    const travel = (): Promise<void> => new Promise((resolve) => time.run(random.between(2, 20), resolve));
+    const travel = (): Promise<void> =>
+      new Promise((resolve) => time.run(random.between(2, 20) + cloud.storeDelayMs / 2, resolve));
     await travel();
     const isFailing = random.chance(cloud.storeFailureRate);
     if (isFailing && (cloud.storeFailureRate === 1 || random.chance(0.5))) throw new ObjectsError("away", "503");

@@ -44,7 +44,7 @@ export class Archive {
   async sync(): Promise<void> {
     await this.write();
     const { objects } = this.#rig.site.cloud, { token } = this.writes.at(-1)!;
-    const isStored = () => Promise.resolve(tokensIn([...objects.values()].slice(-4)).has(token));
+    const isStored = () => Promise.resolve(tokensIn([...objects.values()].slice(-8)).has(token));
     await this.#rig.eventually("the upload of a write", CATCH_UP_MS, isStored);
   }
 
@@ -78,11 +78,10 @@ export class Archive {
       objects.set(url.replace(URL, COPY_URL), objects.get(url)!);
       return url.replace(URL, COPY_URL);
     });
-    const url = random.pick(urls.filter((url) => /\/(base|log)\//.test(url))), bytes = objects.get(url)!.slice();
+    const url = random.pick(urls.filter((url) => /\/(base|log|entries|timelines)\//.test(url))),
+      bytes = objects.get(url)!.slice();
     bytes[random.below(bytes.length)] ^= 1;
-    // A backup without its last chunk is an intact backup of an earlier time.
-    const isLast = url === urls.findLast((url) => url.endsWith(".log"));
-    const damaged = random.pick([bytes, new Uint8Array(), ...isLast ? [] : [undefined]]);
+    const damaged = random.pick([bytes, new Uint8Array(), undefined]);
     site.tell(() => `${url} is damaged, and has ${damaged?.length} bytes`);
     if (damaged === undefined) objects.delete(url);
     else objects.set(url, damaged);

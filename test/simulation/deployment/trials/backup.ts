@@ -1,10 +1,11 @@
 /** docs/backup.md#times and #verify-and-monitor: what a backup restores after each disturbance. */
 
-import type { Process } from "../../os/mod.ts";
+import { KV } from "../../../../src/client/messages/mod.ts";
+import { type Process, startCommand } from "../../os/mod.ts";
 import { DATA_DIRECTORY } from "../machine.ts";
 import { AMPLE_SIZE } from "../setup.ts";
 import { Archive, URL } from "./archive.ts";
-import { type Member, type Rig, times } from "./rig.ts";
+import { type Member, putOf, type Rig, times } from "./rig.ts";
 import { isLeader } from "./small_members.ts";
 
 /** A restored state may be a second older than its time, and a poll takes a moment. */
@@ -105,6 +106,50 @@ export async function revertedMember(rig: Rig): Promise<void> {
   rig.checkRange("the timelines", archive.timelineCount, 2, 2);
   const { code, stdout } = await site.run(["backup", "verify", "--from", URL]);
   rig.check(code === 0, `verify fails: ${stdout}`);
+}
+
+/** docs/object-stores.md#listings: a restore has every stored write, also of a newer timeline, whatever the store lists. */
+export async function faultyListings(rig: Rig): Promise<void> {
+  const { site, random } = rig, archive = new Archive(rig), faults = ["short", "stale", "reordered"] as const;
+  await archive.start({ "backup-interval": "1s" });
+  const [member] = rig.members, volume = member.computer.snapshot(), keptCount = archive.writes.length;
+  site.cloud.listingFault = random.pick(faults);
+  await archive.sync();
+  if (random.chance(0.5)) await rig.restart(member);
+  else {
+    archive.writes.length = keptCount;
+    rig.relaunchOn(member, volume);
+    await rig.awaitService(member);
+  }
+  for (let count = random.within(2, 6); count > 0; count--) await archive.sync();
+  await rig.stop(member, "SIGTERM");
+  for (const fault of faults) {
+    site.cloud.listingFault = fault;
+    const found = await archive.restore([]), count = archive.writes.length;
+    rig.check(found === count, `of ${count} writes, a restore with ${fault} listings gives ${found}`);
+  }
+  site.cloud.listingFault = undefined;
+}
+
+/** `backup run` outlives restarts of its member, which writes more often than the store responds. Recent times stay restorable. */
+export async function busySidecar(rig: Rig): Promise<void> {
+  const { site, random } = rig, archive = new Archive(rig);
+  site.cloud.objects.clear();
+  site.cloud.storeDelayMs = random.between(60, 150);
+  await rig.start({});
+  const [member] = rig.members, { computer } = member;
+  const flags = [`--to=${URL}`, `--data-dir=${DATA_DIRECTORY}`, `--endpoints=${computer.address}:2379`];
+  startCommand(computer, ["backup", "run", ...flags, "--backup-interval=1s"]);
+  await archive.syncTimeline();
+  let isBusy = true;
+  const load = site.until(10 * RESTART_MS, 50, () => member.admin.call(KV.put, putOf("load", 10)).then(() => !isBusy));
+  await rig.restart(member);
+  await site.sleep(RESTART_MS / 2);
+  const found = await archive.restore(["--to-time", "6s ago"]);
+  rig.check(found === archive.writes.length, `after a restart, the restore of a recent time gives ${found}`);
+  isBusy = false;
+  await load;
+  site.cloud.storeDelayMs = 0;
 }
 
 class Disturbances {

@@ -13,7 +13,7 @@ import type { Feature } from "../setup.ts";
 import type { Site } from "../site.ts";
 import { autopilot, omittedPod, slowLearner, unstartedLearner } from "./autopilot.ts";
 import { backlog } from "./backlog.ts";
-import { damagedBackup, disturbedBackup, lastWrites, revertedMember } from "./backup.ts";
+import { busySidecar, damagedBackup, disturbedBackup, faultyListings, lastWrites, revertedMember } from "./backup.ts";
 import { buffers, stalledNeighbor } from "./buffers.ts";
 import { clientLimits } from "./client_limits.ts";
 import { fairShares } from "./fair_shares.ts";
@@ -75,6 +75,8 @@ const TRIALS: readonly Trial[] = [
   { name: "reverted follower", needs: "old-disks", share: 0.3, run: revertedFollower },
   { name: "reverted quorum", needs: "old-disks", share: 0.3, run: revertedQuorum },
   { name: "logins", needs: "processes", share: 0.4, run: logins },
+  { name: "faulty listings", needs: "backup", share: 0.3, run: faultyListings },
+  { name: "busy sidecar", needs: "backup", share: 0.2, run: busySidecar },
 ];
 
 export async function runTrials(site: Site, random: Random): Promise<void> {

@@ -1,0 +1,58 @@
+/**
+ * Evidence that does not depend on listings, which a store may cut short without an error. A pointer is a small object that names
+ * another one. Its own name is predictable (see names.ts), so one read shows whether a timeline or the archive continues.
+ *
+ * A pointer is stored after its target, is removed before it, and never changes. Releases up to 0.6.0 store none.
+ */
+
+import * as v from "valibot";
+import type { Objects, StoredObject } from "../io/objects.ts";
+import { DamagedObjectError, unlessDamaged } from "./error.ts";
+import { encodeJson, readJson } from "./format.ts";
+import { type ChunkName, chunkName, entryPointerName, parseChunkName } from "./names.ts";
+
+const PointerSchema = v.object({ name: v.string(), size: v.number() });
+
+/** False: a pointer of that name exists, and stays as it is. */
+export function storePointer(objects: Objects, pointer: string, { name, size }: StoredObject): Promise<boolean> {
+  return objects.create(pointer, encodeJson({ name, size }));
+}
+
+/** Undefined if there is no such pointer. A damaged one still proves that something was stored, so it returns its own name. */
+export async function readPointer(objects: Objects, pointer: string): Promise<StoredObject | undefined> {
+  let damaged: StoredObject | undefined;
+  const read = objects.read(pointer).then((data) => {
+    const target = data && readJson(pointer, data);
+    if (target === undefined || v.is(PointerSchema, target)) return target;
+    throw new DamagedObjectError(pointer, "it names no object");
+  });
+  return await unlessDamaged(read, () => damaged = { name: pointer, size: 0 }) ?? damaged;
+}
+
+/** The chunk that has entry `index`. A damaged pointer gives a chunk that does not exist, so the entry counts as missing. */
+export async function pointedChunk(objects: Objects, folder: string, index: number): Promise<ChunkName | undefined> {
+  const target = await readPointer(objects, entryPointerName(folder, index));
+  if (target === undefined) return undefined;
+  const chunk = parseChunkName(target.name, target.size);
+  if (chunk !== undefined && chunk.first <= index && index <= chunk.last) return chunk;
+  return {
+    name: `${folder}/log/${chunkName(index, index, "0".repeat(16), false)}`,
+    first: index,
+    last: index,
+    size: 0,
+    hasBreaks: false,
+  };
+}
+
+/**
+ * Makes the pointers from entry `index` on lead to the end of `chunk`. Two archivers may cut the same entries into different chunks.
+ * The entry after the shorter chunk then points to the longer one, so that a reader reaches the end from either.
+ */
+export async function pointTo(objects: Objects, folder: string, index: number, chunk: ChunkName): Promise<void> {
+  while (!await storePointer(objects, entryPointerName(folder, index), chunk)) {
+    const other = await pointedChunk(objects, folder, index);
+    if (other === undefined || other.last === chunk.last) return;
+    index = Math.min(other.last, chunk.last) + 1;
+    if (other.last > chunk.last) chunk = other;
+  }
+}

@@ -1,0 +1,80 @@
+import { expect, test } from "bun:test";
+import { verifyRecording } from "../../src/backup/mod.ts";
+import { chunkName, parseChunkName } from "../../src/backup/names.ts";
+import { pointedChunk, pointTo } from "../../src/backup/pointers.ts";
+import { RecordingLog } from "../harness/recording_log.ts";
+import { SimulatedRandom } from "../harness/simulated_disk.ts";
+import { FaultyObjects } from "./faulty_objects.ts";
+import { BackupWorld } from "./support.ts";
+
+test.each([1, 2, 3])("a restore has everything, whatever the store omits from its listings (seed %d)", async (seed) => {
+  const world = await BackupWorld.start(seed, { baseIntervalMs: 15_000 }), { objects, random } = world;
+  objects.isLocked = true;
+  objects.failureRate = 0.08;
+  for (let i = 0; i < 4; i++) {
+    await world.pass(10, 1);
+    world.startArchiver();
+  }
+  objects.failureRate = 0;
+  await world.archive(true);
+  for (const end of ["", ...world.names("/log/")]) {
+    objects.isUnlisted = (name) => name > end;
+    await world.expectNewest();
+    objects.isUnlisted = () => random.chance(0.5);
+    await world.expectNewest();
+  }
+});
+
+test("a timeline that is not listed is still the newest, until its folder is deleted", async () => {
+  const world = await BackupWorld.start(4), { objects } = world;
+  await world.pass(9, 1);
+  objects.contents.delete(world.names(".zst")[0]);
+  await world.pass(30, 1);
+  await world.archive(true);
+  objects.isUnlisted = (name) => name.includes("-000002-");
+  await world.expectNewest();
+  objects.contents.delete(world.names("base.json").at(-1)!);
+  await expect(world.restore({ kind: "newest" })).rejects.toThrow("the store lists no intact one");
+  for (const name of world.names("-000002-")) objects.contents.delete(name);
+  expect((await world.recordings()).length).toBe(1);
+});
+
+test.each(["intact", "damaged"])(
+  "a lost last chunk fails a restore and verify, if its pointer is %s",
+  async (pointer) => {
+    const world = await BackupWorld.start(5), { contents } = world.objects;
+    await world.pass(9, 1);
+    await world.archive(true);
+    if (pointer === "damaged") contents.set(world.names("/entries/").at(-1)!, new Uint8Array(3));
+    await world.expectNewest();
+    for (const name of [world.names(".log").at(-1)!, ...world.names("-alive-")]) contents.delete(name);
+    await expect(world.restore({ kind: "newest" })).rejects.toThrow("is missing or damaged");
+    const [recording] = await world.recordings();
+    expect(await world.server.clock.run(verifyRecording(recording, world.loadParts, () => {}))).toBe(false);
+  },
+);
+
+test("an archiver reports a store that does not list what it wrote, and continues its timeline", async () => {
+  const log = new RecordingLog(), world = await BackupWorld.start(6, { log });
+  await world.pass(20, 1);
+  expect(JSON.stringify(log)).not.toContain("does not list");
+  world.objects.isUnlisted = (name) => name.includes("/log/");
+  await world.pass(20, 1);
+  expect(JSON.stringify(log)).toContain("does not list");
+  world.startArchiver();
+  await world.pass(5, 1);
+  await world.archive(true);
+  expect([world.failures, (await world.recordings()).length]).toEqual([[], 1]);
+  await world.expectNewest();
+});
+
+test.each([[20, 25], [25, 20]])(
+  "after chunks that end at %d and %d, pointers lead to the later end",
+  async (one, other) => {
+    const objects = new FaultyObjects(new SimulatedRandom(1));
+    for (const last of [one, other]) {
+      await pointTo(objects, "t", 11, parseChunkName(`t/log/${chunkName(11, last, "a".repeat(16), false)}`, 1)!);
+    }
+    expect((await pointedChunk(objects, "t", 21))?.last).toBe(25);
+  },
+);
