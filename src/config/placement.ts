@@ -48,7 +48,7 @@ export async function placeMember(settings: Settings, machineOf: () => Machine =
   const name = settings.isSet("name") ? settings.string("name") : nameOf(own, isListed, machine);
   // A name that was found out may change with the machine, and the data must be found all the same.
   const isNameFixed = settings.isSet("name") ||
-    (address !== undefined && (isListed || isLoopbackHost(host)) && !existsSync(DEFAULT_DATA_DIRECTORY));
+    (address !== undefined && (isListed || isLoopbackHost(host)) && !settings.isSet("data-dir") && !keepsDefault(name));
   const clientPort = Number(urlsIn(settings, "listen-client-urls").find(({ port }) => port)?.port ?? own.port - 1);
   const defaults = {
     "name": name,
@@ -61,6 +61,13 @@ export async function placeMember(settings: Settings, machineOf: () => Machine =
   for (const [flag, text] of Object.entries(defaults)) {
     if (!settings.isSet(flag)) settings.set(FLAGS.find(({ name }) => name === flag)!, text, "derived");
   }
+}
+
+/** A member that began in the default directory stays there. One with its own ignores what a plain `keelson` has left. */
+function keepsDefault(name: string): boolean {
+  if (!existsSync(`${name}.etcd`)) return existsSync(DEFAULT_DATA_DIRECTORY);
+  if (!existsSync(`${DEFAULT_DATA_DIRECTORY}/autopilot.json`)) return false;
+  throw new Error(`${name}.etcd and ${DEFAULT_DATA_DIRECTORY} may both be this member's: choose one with --data-dir`);
 }
 
 function urlsIn(settings: Settings, flag: string): ReturnType<typeof parseUrls> {

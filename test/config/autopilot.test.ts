@@ -1,4 +1,8 @@
 import { expect, test } from "bun:test";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import process from "node:process";
 import { type Config, makeConfig, parseArguments, readEnvironment, Settings } from "../../src/config/mod.ts";
 import { readFileSettings } from "../../src/config/flags/file.ts";
 import { type Machine, placeMember, UnplacedError } from "../../src/config/placement.ts";
@@ -115,4 +119,20 @@ test("the variables begin with KEELSON_, and the configuration file takes a list
   readFileSettings("cluster-peers: [db1, db2]\ncluster-size: 1\n", settings);
   await placeMember(settings, () => MACHINE);
   expect(makeConfig(settings)).toMatchObject({ name: "db2", autopilot: { size: 1 } });
+});
+
+test.each([
+  ["default.etcd", "", "default.etcd"],
+  ["db2.etcd default.etcd/member", "", "db2.etcd"],
+  ["db2.etcd default.etcd/autopilot.json", "", expect.stringContaining("choose one with --data-dir")],
+  ["db2.etcd default.etcd/autopilot.json", "--data-dir default.etcd", "default.etcd"],
+])("a member never switches its data directory: %s %s", async (paths, flags, expected) => {
+  const before = process.cwd(), folder = mkdtempSync(join(tmpdir(), "keelson-placement-"));
+  for (const path of paths.split(" ")) mkdirSync(join(folder, path), { recursive: true });
+  process.chdir(folder);
+  const found = await configOf(`--cluster-peers db1,db2,db3 --cluster-address db2 ${flags}`)
+    .then(({ dataDir }) => dataDir, String);
+  process.chdir(before);
+  rmSync(folder, { recursive: true });
+  expect(found).toEqual(expected);
 });
