@@ -37,6 +37,9 @@ export async function importFile(invocation: Invocation): Promise<number> {
           "--prefix renames keys: with --prefix /app/, color becomes /app/color. Add it only if the file's keys lack it.",
       );
     }
+    if (foreign?.keys.length === 0 && !flags.boolean("prune")) {
+      throw badArguments(`${path} (${foreign.name}) has no keys\nCheck the command that wrote it.`);
+    }
     const prefix = newPrefix ?? head.prefix;
     // Consul's keys lack the leading slash, so "/" is no sign of an unset variable here.
     const hasFullNames = foreign !== undefined && !flags.boolean("prune") && ["", "/"].includes(latin1(prefix));

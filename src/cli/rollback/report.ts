@@ -48,7 +48,7 @@ export function noChangeText(
   { sourceCount, unchanged, reserved, alreadyDone, conflicts, heldSkipped }: Summary,
 ): string {
   return heldSkipped + sourceCount + unchanged + reserved + alreadyDone + conflicts === 0
-    ? "Nothing to change: no key has this prefix, now or in that state.\n"
+    ? "Nothing to change: no key has this prefix in the source.\n"
     : "Nothing to change.\n";
 }
 

@@ -103,7 +103,10 @@ function yamlOf(data: object): string {
 /** UTF-8, or UTF-16 with a byte order mark, as PowerShell writes it. Rejects with CommandError and DiskError. */
 export async function readText(file: File): Promise<string> {
   const size = await file.size();
-  if (size > TEXT_SIZE_MAX) throw new CommandError(ExitCode.ERROR, `${file.path} is too large: ${TOO_LARGE}`);
+  const remedy = "Split it by prefix, or use `keelson export` with a name such as keys.export, which has no limit.";
+  if (size > TEXT_SIZE_MAX) {
+    throw new CommandError(ExitCode.ERROR, `${file.path} is too large: ${TOO_LARGE}\n${remedy}`);
+  }
   const bytes = new Uint8Array(size);
   for (let done = 0, count = 1; done < size && count > 0; done += count) {
     count = await file.read(bytes.subarray(done), done);

@@ -129,7 +129,8 @@ export async function* baseState(
 
 /** Counts the pairs that need no change. */
 function isToChange({ key, before, after }: Change, options: PlanOptions, summary: Summary): boolean {
-  const isEqual = isSame(before, after) || (after === undefined && options.keepsOtherKeys === true);
+  if (after === undefined && options.keepsOtherKeys) return false;
+  const isEqual = isSame(before, after);
   if (!isManaged(options.prefix, key)) {
     if (!isEqual) summary.reserved++;
     return false;

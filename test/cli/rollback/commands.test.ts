@@ -194,6 +194,16 @@ test.each([
   expect((await run(line, path, "--force")).code).toBe(0);
 });
 
+test("an import counts only the file's keys, and refuses a dump that is empty or too large", async () => {
+  for (const key of ["/n/a", "/n/b", "/n/c"]) await etcd.put(key, "1");
+  expect((await run("import --yes", fileWith('{"/n/a": "1", "/n/c": "1"}'))).out).toContain(" 2 unchanged");
+  for (const [contents, text] of [['{"header":{"revision":4}}', "has no keys"], ["{".padEnd(16_000_001), "Split it"]]) {
+    const { code, error } = await run("import --yes", fileWith(contents));
+    expect(code).not.toBe(0);
+    expect(error).toContain(text);
+  }
+});
+
 test("Consul's keys may get a leading slash, but not their own folder again", async () => {
   const path = fileWith('[{"key":"app/a","flags":0,"value":"MQ=="},{"key":"web/a","flags":0,"value":""}]');
   await etcd.put("/app/a", "old");
