@@ -13,7 +13,6 @@ import {
   readRecordings,
   type Recording,
   type Replayed,
-  stateAt,
   summarizeTimelines,
   type Target,
 } from "../../backup/mod.ts";
@@ -22,6 +21,7 @@ import { ObjectsError } from "../../io/objects.ts";
 import { systemCompression } from "../../io/stores/mod.ts";
 import { systemCrypto, systemDisk } from "../../io/system/mod.ts";
 import { OldRequestError } from "../../state/apply/mod.ts";
+import { FIRST_REVISION } from "../../state/mvcc/mod.ts";
 import {
   CommandError,
   type Console,
@@ -97,33 +97,33 @@ export async function selectedRecordings(
   throw new CommandError(ExitCode.ERROR, `${address} holds no timeline ${JSON.stringify(wanted)}\nIt has ${ids}.`);
 }
 
-export interface StateRequest {
-  readonly archive: Archive;
-  readonly selected: readonly Recording[];
-  readonly target: Target;
-  readonly parts: LoadParts;
-  onProgress(index: number): void;
+/** Whether the operator has chosen the state, which may then be an empty one. */
+export function isChosenBy(flags: FlagValues, target: Target): boolean {
+  return target.kind !== "newest" || flags.isSet("cluster") || flags.isSet("timeline");
 }
 
 /**
- * The state that the flags select. If they select none, it is the newest state of the cluster that `--restore-if-empty` would
- * restore. Rejects with a CommandError if that state is empty although the backup has data, as after a start on a wiped disk.
+ * Chooses the state of every restore, by a command or by a member. `read` replays one of the recordings that it is given. Rejects
+ * with BackupError if the newest state is empty although `selected` has data, as after a start on a wiped disk.
  */
-export async function selectedState(flags: FlagValues, request: StateRequest): Promise<Replayed> {
-  const { archive, selected, target, parts, onProgress } = request;
-  if (target.kind !== "newest" || flags.isSet("cluster") || flags.isSet("timeline")) {
-    return await stateAt(selected, target, parts, onProgress);
-  }
-  const ends = await backupEnds(archive);
-  const found = await stateAt(currentRecordings(selected, ends.timelines), target, parts, onProgress);
-  if (found.state.revision > 1 || ends.revision <= 1) return found;
+export async function chooseState<Found extends Pick<Replayed, "state">>(
+  { selected, isChosen, ends }: { selected: readonly Recording[]; isChosen: boolean; ends: BackupEnds },
+  read: (recordings: readonly Recording[]) => Promise<Found>,
+): Promise<Found> {
+  if (isChosen) return await read(selected);
+  const timelines = ends.timelines.filter(({ id, history }) =>
+    selected.some(({ timeline: { name } }) => name.id === id && name.cluster === history.clusterId)
+  );
+  const found = await read(currentRecordings(selected, timelines));
+  const hasData = ({ revision }: { revision: number }): boolean => revision > FIRST_REVISION;
+  if (hasData(found.state) || !timelines.some(hasData)) return found;
   await found.state.close();
   const choices = selected.flatMap(({ id, timeline, end }) =>
     end === undefined ? [] : `  --cluster ${timeline.name.cluster} --timeline ${id}   (up to revision ${end.revision})`
   );
-  throw new CommandError(
-    ExitCode.ERROR,
-    `the newest timeline has never held a key, but another one has\nAdd one of these:\n${choices.join("\n")}`,
+  throw new BackupError(
+    "the newest timeline has never held a key, but another one has\n" +
+      `Give one of these to \`keelson backup restore\`, \`export\` or \`rollback\`:\n${choices.join("\n")}`,
   );
 }
 

@@ -1,14 +1,22 @@
 /** `backup restore`: the state of a moment, as a data directory or a snapshot file. */
 
 import { randomUUID } from "node:crypto";
-import { BackupError, caveatOf, incarnationOf, parseMoment, type Replayed, type Target } from "../../backup/mod.ts";
+import {
+  BackupError,
+  caveatOf,
+  incarnationOf,
+  parseMoment,
+  type Replayed,
+  stateAt,
+  type Target,
+} from "../../backup/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { CommandError, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { writeStateDirectory, writeStateFile } from "../utl/mod.ts";
-import { asCommandError, backupEnds, loadParts, selectedRecordings, selectedState } from "./clusters.ts";
+import { asCommandError, backupEnds, chooseState, isChosenBy, loadParts, selectedRecordings } from "./clusters.ts";
 import { recordRestoredFrom } from "./lineage.ts";
 
 export async function restoreBackup(invocation: Invocation): Promise<number> {
@@ -27,14 +35,17 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
   let found: Replayed | undefined;
   try {
     const { archive, selected } = await selectedRecordings(invocation);
-    const ends = await backupEnds(archive);
+    const ends = await backupEnds(archive), request = { selected, isChosen: isChosenBy(flags, target), ends };
     const parts = await loadParts(flags, console);
     const readState = async (progress: FileProgress) => {
       const onProgress = (index: number): void => {
         progress.check();
         line.show(() => `restoring: entry ${index}`);
       };
-      found = await selectedState(flags, { archive, selected, target, parts: { ...parts, progress }, onProgress });
+      found = await chooseState(
+        request,
+        (recordings) => stateAt(recordings, target, { ...parts, progress }, onProgress),
+      );
       line.clear();
       return found.state.buckets();
     };

@@ -108,7 +108,7 @@ async function recoverFrom(
   invocation: Invocation,
 ): Promise<number> {
   const { flags, console } = invocation;
-  const { backupEnds, recordingsIn, loadParts } = await archives();
+  const { backupEnds, chooseState, recordingsIn, loadParts } = await archives();
   const cluster = idText(stopped.clusterId), opened = await archiveOf(invocation);
   const { history, supersededBy } = await recordOf(dataDirectory, stopped);
   await warnOfOmitted(opened, history, console);
@@ -117,14 +117,14 @@ async function recoverFrom(
   // For any other member, an archive without its cluster is taken for a wrong URL.
   const read = isHeld || isJustRecovered ? readRecordings : recordingsIn;
   // The operator of a held member gives up the other side, so its timelines only tell which revisions were used.
-  const recordings = (opened === undefined ? [] : await read(opened, cluster))
+  const selected = (opened === undefined ? [] : await read(opened, cluster))
     .filter((timeline) => !isHeld || !hasForked(timeline, stopped.log));
-  const archive = recordings.length === 0 ? undefined : {
-    recordings,
-    walDirectory: walDirectory || join(dataDirectory, "member", "wal"),
-    appliedMs: stopped.timed?.ms,
-  };
-  const completed = await completeLog(stopped, archive, await loadParts(flags, console));
+  const survivor = { walDirectory: walDirectory || join(dataDirectory, "member", "wal"), appliedMs: stopped.timed?.ms };
+  const ends = await backupEnds(opened), parts = await loadParts(flags, console);
+  const completed = await chooseState(
+    { selected, isChosen: false, ends },
+    (recordings) => completeLog(stopped, recordings.length === 0 ? undefined : { ...survivor, recordings }, parts),
+  );
   const { state, members, archivedCount, archiveEnd: archived } = completed;
   const self = ownEntry(stopped, members);
   const others = members.filter(({ id, isLearner }) => id !== self.id && !isLearner)
@@ -143,7 +143,7 @@ async function recoverFrom(
   // The last entries of the WAL may change the membership, and the others may have committed them.
   const isComplete = !isOutdated && [members, state.members].every((list) => isInEveryQuorum(self, list));
   const hasArchive = opened !== undefined;
-  const ends = await backupEnds(opened), newest = Math.max(state.revision, ends.revision);
+  const newest = Math.max(state.revision, ends.revision);
   console.out(
     describe({ stopped, self, others, reachable, hasArchive, archived, archivedCount, state, newest, isComplete }),
   );

@@ -1,6 +1,6 @@
 /** A state from a backup or a snapshot. Its large values stay on the disk until a page needs them. */
 
-import { caveatOf, type Target } from "../../backup/mod.ts";
+import { caveatOf, stateAt, type Target } from "../../backup/mod.ts";
 import { successor } from "../../base/bytes.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { abortError, prefixRange } from "../../client/mod.ts";
@@ -32,13 +32,14 @@ export interface Origin {
 
 export async function backupOrigin(invocation: Invocation, prefix: Uint8Array, target: Target): Promise<Origin> {
   const { flags, console } = invocation;
-  const { asCommandError, loadParts, selectedRecordings, selectedState } = await archives();
+  const { asCommandError, backupEnds, chooseState, isChosenBy, loadParts, selectedRecordings } = await archives();
   const line = new LiveLine(console);
   try {
     const { archive, selected } = await selectedRecordings(invocation);
     const parts = await loadParts(flags, console);
     const onProgress = (index: number) => line.show(() => `reading the backup: entry ${index}`);
-    const found = await selectedState(flags, { archive, selected, target, parts, onProgress });
+    const request = { selected, isChosen: isChosenBy(flags, target), ends: await backupEnds(archive) };
+    const found = await chooseState(request, (recordings) => stateAt(recordings, target, parts, onProgress));
     const { state, recording, ms } = found;
     const given = ["from", "backup-key-file", "work-dir"].filter((name) => flags.isSet(name));
     return {

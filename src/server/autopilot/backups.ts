@@ -153,8 +153,8 @@ export async function restoreBackup(config: Config, { token, founders }: Plan, s
   if (stagedWal !== undefined) await disk.removeDirectory(stagedWal);
   await disk.makeDirectory(staging);
   const { output, problem } = await run([
-    ...["restore", ...source.flags, "--cluster", timeline.history.clusterId, "--timeline", timeline.id],
-    ...["--data-dir", `${staging}/data`, "--work-dir", staging],
+    // Naming the timeline would count as an operator's choice, and so turn off the command's guards.
+    ...["restore", ...source.flags, "--data-dir", `${staging}/data`, "--work-dir", staging],
     ...["--name", own.name, "--initial-cluster", `${own.name}=${own.peerUrl}`, "--initial-cluster-token", token],
     ...["--initial-advertise-peer-urls", own.peerUrl, ...stagedWal === undefined ? [] : ["--wal-dir", stagedWal]],
   ], 0);
