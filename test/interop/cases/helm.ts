@@ -15,6 +15,7 @@ import { until } from "../../harness/until.ts";
 import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
 import type { Case, Context } from "../context.ts";
 import { keepWriting, startClient, WRITER } from "../helm/client.ts";
+import { driftOf } from "../helm/drift.ts";
 import { type PodObject, serviceHost } from "../helm/kubelet.ts";
 import { blocksOf } from "../helm/manual.ts";
 import { entryPoint } from "../helm/pods.ts";
@@ -229,6 +230,8 @@ export const helmChart: Case = {
     await release.expectRefusal({ backup: { verifySchedule: "@daily" } }, /need backup.url/);
 
     for (const kind of ["ServiceMonitor", "PrometheusRule"]) await defineWithoutSchema(release, kind);
+    const offline = { insecure: true, replicas: 0, offline: { args: ["recover"] } };
+    for (const values of [EVERY_OPTION, {}, offline]) deepStrictEqual(await driftOf(release, values), []);
     await release.apply(EVERY_OPTION);
     await expectAlerts(release);
     await expectPullSecrets(release);

@@ -80,9 +80,10 @@ spec:
         {{- range .Values.extraArgs }}
         - {{ quote . }}
         {{- end }}
+      # A reference is atomic, so it states its defaults. Otherwise the stored object would differ from this one.
       env:
         - name: POD_NAME
-          valueFrom: { fieldRef: { fieldPath: metadata.name } }
+          valueFrom: { fieldRef: { apiVersion: v1, fieldPath: metadata.name } }
         {{- if not .Values.insecure }}
         # A variable, so that commands run by `kubectl exec` use it too.
         - name: KEELSON_SECRET_FILE
@@ -91,7 +92,7 @@ spec:
         {{- if not ((.Values.resources).limits).memory }}
         # Without a limit the member sees the node's memory, but a pod that exceeds its request may be evicted.
         - name: KEELSON_FRONT_THREADS_AUTO_BYTES
-          valueFrom: { resourceFieldRef: { resource: requests.memory } }
+          valueFrom: { resourceFieldRef: { resource: requests.memory, divisor: "1" } }
         {{- end }}
         {{- with .Values.extraEnv }}
         {{- toYaml . | nindent 8 }}

@@ -30,14 +30,17 @@ spec:
   selector:
     matchLabels: {{- include "keelson.selector" . | nindent 6 }}
   template: {{- include "keelson.pod" . | nindent 4 }}
+  # This list is atomic, so it states the defaults that the API server would add: volumeMode and status.
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
       metadata: { name: data }
       spec:
         accessModes: [ReadWriteOnce]
+        volumeMode: Filesystem
         {{- with .Values.persistence.storageClass }}
         storageClassName: {{ quote . }}
         {{- end }}
         resources:
           requests: { storage: {{ quote .Values.persistence.size }} }
+      status: { phase: Pending }
