@@ -45,6 +45,7 @@ volumes:
   keelson2:
   keelson3:
 
+# Change this file only in place. A running container does not see a file that replaces it, as after `mv` or `sed -i`.
 secrets:
   keelson:
     file: ${KEELSON_SECRET_FILE:-./secret}

@@ -61,7 +61,7 @@ persistence:
   size: 8Gi
   # Unset: the cluster's default.
   storageClass: ""
-  # The data directory, relative to the volume's root.
+  # The data directory, relative to the volume's root. Change it only to restore an earlier state (docs/kubernetes.md).
   directory: keelson
 
 backup:

@@ -81,7 +81,7 @@ const rotation: Event = {
       // Clients may read a certificate and a key that do not belong together.
       life.site.errors.allow();
       life.application.abandon();
-      const steps = { "keelson secret new >> secret": old + next, "tac secret": next + old, "sed -i 2d secret": next };
+      const steps = { "keelson secret new >> secret": old + next, "tac secret": next + old, "sed 2d secret": next };
       for (const [command, secrets] of Object.entries(steps)) {
         life.story.command("all", `${command}  # then the clients get new certificates`);
         writeFileSync(`${path}.new`, secrets, { mode: 0o600 });

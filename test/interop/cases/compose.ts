@@ -1,10 +1,11 @@
-import { match, strictEqual } from "node:assert/strict";
+import { match, notStrictEqual, strictEqual } from "node:assert/strict";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import type { CommandResult } from "../../robustness/pods/pod.ts";
 import { fromConda, PROJECT_DIRECTORY, ROOT_USER } from "../../runner/mod.ts";
-import type { Case } from "../context.ts";
+import type { Case, Context } from "../context.ts";
+import { blocksOf } from "../helm/manual.ts";
 import { entryPoint, IMAGE_USER, makeVolume, placeFile, startNetwork } from "../helm/pods.ts";
 import { SLOW } from "../kubernetes/api_server.ts";
 
@@ -23,12 +24,12 @@ interface Container {
   readonly name: string;
   keelson(...args: string[]): Promise<CommandResult>;
   isHealthy(): Promise<boolean>;
+  log(): string;
 }
 
 export const compose: Case = {
   name: "compose",
-  about:
-    "docker-compose accepts deploy/compose.yaml, and its commands, run in network namespaces, form a healthy cluster",
+  about: "the services of deploy/compose.yaml, run in namespaces, form a cluster and follow a rotation of the secret",
   release: "installs docker-compose",
   needs: [COMPOSE, ROOT_USER],
   async run(context) {
@@ -63,7 +64,12 @@ export const compose: Case = {
       const options = { environment, user: IMAGE_USER };
       void pod.start([program, ...words, ...command], options);
       const keelson = (...args: string[]) => pod.exec([program, ...words, ...args], options);
-      members.push({ name, keelson, isHealthy: async () => (await keelson(...healthcheck.test.slice(2))).code === 0 });
+      members.push({
+        name,
+        keelson,
+        log: () => pod.log(),
+        isHealthy: async () => (await keelson(...healthcheck.test.slice(2))).code === 0,
+      });
     }
     strictEqual(members.length, 3);
     for (const { name, isHealthy } of members) await until(isHealthy, `${name} is healthy`, SLOW);
@@ -71,5 +77,34 @@ export const compose: Case = {
     strictEqual((await members[2]!.keelson("get", "greeting", "--print-value-only")).output, "hello\n");
     match((await members[1]!.keelson("auth", "status")).output, /Status: true/);
     await until(async () => (await members[1]!.keelson("status")).code === 0, "status reports no problem", SLOW);
+
+    placeFile(context.directory, "leaked", secret, 0o400, 0);
+    const client = await network.createPod({ name: "client" });
+    const putWith = async (file: string, name: string) => {
+      const flags = [`--secret-file=${join(context.directory, file)}`, `--endpoints=https://${name}:2379`];
+      // The member must be the one that refuses, so the client accepts any certificate.
+      return (await client.exec([program, ...words, "put", "a", "b", "--insecure-skip-tls-verify", ...flags])).code;
+    };
+    strictEqual(await putWith("leaked", members[0].name), 0);
+    await rotateSecret(context, members);
+    for (const { name, isHealthy } of members) {
+      await until(isHealthy, `${name} is healthy after the rotation`, SLOW);
+      strictEqual(await putWith("secret", name), 0);
+      notStrictEqual(await putWith("leaked", name), 0, `${name} accepts the old secret`);
+    }
   },
 };
+
+/** Runs the manual's steps on the host's file. The first command of each step is the one that changes the file. */
+async function rotateSecret({ directory, settings }: Context, members: readonly Container[]): Promise<void> {
+  for (const step of blocksOf("Rotate the secret", "sh")[0].split("\n\n")) {
+    const [command] = step.split("\n");
+    const offsets = members.map(({ log }) => log().length);
+    await executeOrThrow("bash", ["-ec", `keelson() { ${settings.subject} "$@"; }; cd ${directory}; ${command}`]);
+    await until(
+      () => members.every(({ log }, index) => log().includes("loaded the changed secret file", offsets[index])),
+      `all members load the file after: ${command}`,
+      SLOW,
+    );
+  }
+}

@@ -1,13 +1,20 @@
 /** The recipes of docs/kubernetes.md for backups and applications, with the manual's own values and commands. */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { parse } from "yaml";
+import { CREDENTIALS, S3Server } from "../../io/stores/s3_server.ts";
 import { ACCOUNT, AZURITE, startAzurite } from "../azurite.ts";
 import type { Case } from "../context.ts";
 import { startClient } from "../helm/client.ts";
+import { claimPath } from "../helm/kubelet.ts";
 import { blocksOf } from "../helm/manual.ts";
 import { CORE, NAME, TIER_REASON } from "../helm/release.ts";
 import { POD_NEEDS, Worker } from "../helm/worker.ts";
+
+/** A backup cannot restore the present, so a case asks for a time that is this long ago. */
+const BACKUP_LAG_MS = 5000;
 
 export const helmBackup: Case = {
   name: "helm_backup",
@@ -71,6 +78,59 @@ export const helmBackup: Case = {
     for (const ordinal of [0, 1, 2]) await worker.loseVolume(ordinal);
     worker.isUnschedulable = () => false;
     await expectKeys();
+  },
+};
+
+export const helmRestore: Case = {
+  name: "helm_restore",
+  about: "after a mistaken delete, the documented steps restore a time onto intact volumes, and keep the old data",
+  timeoutMs: 1_800_000,
+  release: TIER_REASON,
+  needs: POD_NEEDS,
+  async run(context) {
+    const worker = await Worker.start(context);
+    const { release, network } = worker.node;
+    using store = await S3Server.start();
+    const { port } = new URL(store.url);
+    worker.forward(Number(port));
+    const stringData = { ...CREDENTIALS, AWS_ENDPOINT_URL: `http://${network.gateway}:${port}` };
+    await release.send("POST", `${CORE}/secrets`, { metadata: { name: "store" }, stringData });
+    const backup = { url: "s3://bucket/prod", credentialsSecret: "store", restoreIfEmpty: true };
+    const from = `--from=${backup.url}`;
+    /** Returns a time at which the backup has this revision. */
+    const timeOf = async (revision: number): Promise<string> => {
+      let time = "";
+      await worker.runUntil(`the backup has a time for revision ${revision}`, async () => {
+        time = new Date(Date.now() - BACKUP_LAG_MS).toISOString();
+        const plan = await worker.members[0].keelson("backup", "restore", "--dry-run", `--to-time=${time}`, from);
+        return plan.code === 0 && Number(/revision (\d+)/.exec(plan.output)?.[1]) === revision;
+      });
+      return time;
+    };
+    const restore = async (time: string, directory: string, expected: string): Promise<void> => {
+      const script = blocksOf("Restore an earlier state", "bash").join("");
+      await release.shell(script.replace("2026-12-25T14:30:00Z", time).replace("restored-1", directory));
+      await worker.settle(3);
+      for (const pod of worker.members) {
+        strictEqual((await pod.keelson("get", "key/", "--prefix", "--print-value-only")).output, expected);
+      }
+    };
+
+    await release.apply({ backup, extraArgs: ["--backup-interval=1s"] });
+    await worker.settle(3);
+    strictEqual((await worker.members[0].keelson("put", "key/1", "early")).code, 0);
+    const before = await timeOf(2);
+    strictEqual((await worker.members[0].keelson("del", "key/1")).code, 0);
+    strictEqual((await worker.members[0].keelson("put", "key/2", "after the mistake")).code, 0);
+    const after = await timeOf(4);
+
+    await restore(before, "restored-1", "early\n");
+    for (const ordinal of [0, 1, 2]) {
+      const wal = join(claimPath(context, `${NAME}-${ordinal}`), "keelson/member/wal");
+      const hasLastWrite = (name: string) => readFileSync(join(wal, name)).includes("after the mistake");
+      ok(readdirSync(wal).some(hasLastWrite), `volume ${ordinal} has lost its old data`);
+    }
+    await restore(after, "restored-2", "after the mistake\n");
   },
 };
 
