@@ -61,7 +61,7 @@ function fromMessages(rpc: DescMethod, method: MessageMethod<DescMethod, object>
   type Handlers = MessageHandlers<Message, ResponseInit, object>;
   const { handle, sizeLimit, omitsHeader, ...declaration } = method, kind = rpc.methodKind;
   const decodeInput = decoderOf(rpc.input);
-  const read = readerOf(rpc, (bytes) => {
+  const read = readerOf(rpc, "at once", (bytes) => {
     if (sizeLimit !== undefined && bytes.length > sizeLimit.sizeMax) throw sizeLimit.error;
     return decodeInput(bytes);
   });
@@ -106,7 +106,7 @@ function fromMessages(rpc: DescMethod, method: MessageMethod<DescMethod, object>
 function fromEncoded(rpc: DescMethod, { decode, method }: EncodedMethod<Kind, object>): ImplementedMethod {
   type Handlers = EncodedHandlers<unknown, object>;
   const { handle, ...declaration } = method, kind = rpc.methodKind;
-  const read = readerOf(rpc, decode);
+  const read = readerOf(rpc, "in steps", decode);
   const handlerWith = (parts: ServiceParts): CallHandler => {
     if (kind === "unary") {
       return {
@@ -136,10 +136,14 @@ function fromEncoded(rpc: DescMethod, { decode, method }: EncodedMethod<Kind, ob
 }
 
 /** grpc-go has different errors for a malformed unary request and a malformed message of a stream. */
-function readerOf<Request>(rpc: DescMethod, decoder: (bytes: Uint8Array) => Request): (bytes: Uint8Array) => Request {
+function readerOf<Request>(
+  rpc: DescMethod,
+  decoding: "in steps" | "at once",
+  decoder: (bytes: Uint8Array) => Request,
+): (bytes: Uint8Array) => Request {
   const read = (bytes: Uint8Array): Request => {
-    // The first step covers what is decoded at once. The rest of a long list is checked where it is decoded.
-    if (bytes.length > UNCHECKED_SIZE_MAX) checkSurplusFields(rpc.input, bytes).next();
+    // The first step covers what is decoded at once. A long transaction is checked again before its later steps.
+    if (bytes.length > UNCHECKED_SIZE_MAX) checkSurplusFields(rpc.input, bytes, decoding).next();
     return decoder(bytes);
   };
   return rpc.methodKind === "unary" ? (bytes) => decode(read, bytes) : (bytes) => decodeStreamed(read, bytes);

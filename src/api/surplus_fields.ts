@@ -10,8 +10,15 @@ const SURPLUS_FIELDS_MAX = 100_000;
 /** A request of this size needs no check, since a field takes two bytes. */
 export const UNCHECKED_SIZE_MAX = 2 * SURPLUS_FIELDS_MAX;
 
-/** Throws an RpcError or a WireError. It reads in the order of `TxnDecoder`, and pauses only within a list of messages. */
-export function* checkSurplusFields(root: DescMessage, bytes: Uint8Array): Steps<void> {
+/**
+ * Throws an RpcError or a WireError. If the request is decoded in steps, this reads in the order of `TxnDecoder`, and pauses within a
+ * list of messages. If it is decoded at once, the items of such lists count too, and this never pauses.
+ */
+export function* checkSurplusFields(
+  root: DescMessage,
+  bytes: Uint8Array,
+  decoding: "in steps" | "at once",
+): Steps<void> {
   const roots = [new WireReader(bytes)];
   let surplusCount = 0, itemCount = 0;
   const walk = ({ fields }: DescMessage, reader: WireReader, isRoot: boolean): "paused" | "done" => {
@@ -26,8 +33,9 @@ export function* checkSurplusFields(root: DescMessage, bytes: Uint8Array): Steps
       // A group and a packed list of enums hold many fields under one tag, so their bytes count.
       if ((tag & 7) === WIRE_START_GROUP || isList && field.enum) surplusCount += reader.position - start;
       // The library ignores wire types, so after a wrong one it may take any of the remaining bytes for a field.
-      else if (field && !isList && (tag & 7) !== wireTypeOf(field)) surplusCount += bytes.length - start;
-      else if (!(isList && message)) surplusCount += index < 0 ? 1 : seen >> index & 1;
+      else if (field && (tag & 7) !== wireTypeOf(field) && !(isList && (tag & 7) === WIRE_BYTES)) {
+        surplusCount += bytes.length - start;
+      } else if (!(isList && message) || decoding === "at once") surplusCount += index < 0 ? 1 : seen >> index & 1;
       else if (isRoot && ++itemCount % JOB_STEP_BUDGET === 0) return "paused";
       if (index >= 0) seen |= 1 << index;
       if (surplusCount <= SURPLUS_FIELDS_MAX) continue;

@@ -162,7 +162,7 @@ const PARSERS: Record<string, Parser> = {
   "surplus fields": {
     samples: [TXN],
     refusals: [WireError],
-    whole: (bytes) => runThrough(checkSurplusFields(TxnRequestSchema, bytes)),
+    whole: (bytes) => runThrough(checkSurplusFields(TxnRequestSchema, bytes, "in steps")),
   },
   "a watch request": {
     samples: ["\n\x07\n\x01a\x2a\x02\0\x01\x12\x02\x08\x01\x1a\0"],

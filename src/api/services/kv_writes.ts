@@ -96,7 +96,9 @@ export const TXN: Write<TxnBeginning, TxnPlan | undefined, TxnContext> = {
 function* assessLongTxn(context: TxnContext): Steps<Demand<TxnPlan | undefined>> {
   let txn: TxnRequest;
   try {
-    if (context.bytes.length > UNCHECKED_SIZE_MAX) yield* checkSurplusFields(TxnRequestSchema, context.bytes);
+    if (context.bytes.length > UNCHECKED_SIZE_MAX) {
+      yield* checkSurplusFields(TxnRequestSchema, context.bytes, "in steps");
+    }
     txn = yield* decodeTxn(context.bytes);
   } catch (error) {
     // etcd decodes deeper transactions than we do, and then finds that they have too many operations.
