@@ -22,7 +22,8 @@
  */
 export type { ArchivedTimeline } from "../cluster/autopilot/mod.ts";
 export { Archive } from "./archive.ts";
-export { Archiver, type ArchiverMetrics, type ArchiverOptions } from "./archiver/archiver.ts";
+export { Archiver, type ArchiverOptions } from "./archiver/archiver.ts";
+export type { ArchiverMetrics } from "./archiver/metrics.ts";
 export { currentRecordings } from "./choice.ts";
 export type { LoadParts } from "./database_file.ts";
 export { BackupError, DamagedObjectError, NoBackupError } from "./error.ts";

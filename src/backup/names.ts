@@ -9,6 +9,7 @@
  *         log/<last>-<first>-<digest>[-b].log        a chunk; -b: its head lists breaks
  *         log/<last>-alive-<count>-<digest>.json     a heartbeat: the cluster was idle after entry <last>
  *         entries/<index>.json                       points to a chunk that has this entry; for 0, to the first base
+ *         entries/base-<index>-<ms>.json             points to the next base, and outlasts both
  *         verified/<index>.json                      `verify` replayed the log up to this base, and got the same state
  *     <cluster>/                                     format 1, never written any more
  *         base/<index>/..., log/<first>-<last>.log, verified/<index>.json
@@ -89,6 +90,11 @@ export function parseHeartbeatName(name: string): HeartbeatName | undefined {
 
 export function entryPointerName(timeline: string, index: number): string {
   return `${timeline}/entries/${indexText(index)}.json`;
+}
+
+export function basePointerName(manifest: string): string {
+  const [timeline, , base] = manifest.split("/");
+  return `${timeline}/entries/base-${base}.json`;
 }
 
 export function timelinePointerName(count: number): string {

@@ -2,14 +2,14 @@
  * Evidence that does not depend on listings, which a store may cut short without an error. A pointer is a small object that names
  * another one. Its own name is predictable (see names.ts), so one read shows whether a timeline or the archive continues.
  *
- * A pointer is stored after its target, is removed before it, and never changes. Releases up to 0.6.0 store none.
+ * A pointer never changes. One to a chunk is stored after that chunk, and removed before it. Releases up to 0.6.0 store none.
  */
 
 import * as v from "valibot";
 import type { Objects, StoredObject } from "../io/objects.ts";
 import { DamagedObjectError, unlessDamaged } from "./error.ts";
 import { encodeJson, readJson } from "./format.ts";
-import { type ChunkName, chunkName, entryPointerName, parseChunkName } from "./names.ts";
+import { basePointerName, type ChunkName, chunkName, entryPointerName, parseChunkName } from "./names.ts";
 
 const PointerSchema = v.object({ name: v.string(), size: v.number() });
 
@@ -27,6 +27,13 @@ export async function readPointer(objects: Objects, pointer: string): Promise<St
     throw new DamagedObjectError(pointer, "it names no object");
   });
   return await unlessDamaged(read, () => damaged = { name: pointer, size: 0 }) ?? damaged;
+}
+
+/** The name of this manifest, and those of the later bases, of which the first ones may have expired. */
+export async function basesFrom(objects: Objects, manifest: string): Promise<string[]> {
+  const names = new Set([manifest]);
+  for (const name of names) names.add((await readPointer(objects, basePointerName(name)))?.name ?? name);
+  return [...names];
 }
 
 /** The chunk that has entry `index`. A damaged pointer gives a chunk that does not exist, so the entry counts as missing. */

@@ -33,7 +33,7 @@ import {
   pathFrom,
   type TimelineName,
 } from "./names.ts";
-import { pointedChunk, readPointer } from "./pointers.ts";
+import { basesFrom, pointedChunk, readPointer } from "./pointers.ts";
 
 export interface ArchiveParts extends Tools {
   readonly objects: Objects;
@@ -90,12 +90,13 @@ export class Timeline {
     }
     const first = found.length === 0 ? await this.firstBase() : undefined;
     if (first === undefined) return found;
-    const manifest = await unlessDamaged(this.readManifest(first.name));
-    if (manifest !== undefined) return [manifest];
-    onDamage?.(
-      new DamagedObjectError(`${this.name.folder}/base`, "a base was stored, but the store lists no intact one"),
-    );
-    return [];
+    for (const name of await basesFrom(this.parts.objects, first.name)) {
+      const manifest = await unlessDamaged(this.readManifest(name));
+      if (manifest !== undefined) found.push(manifest);
+    }
+    const fault = "a base was stored, but the store lists no intact one";
+    if (found.length === 0) onDamage?.(new DamagedObjectError(`${this.name.folder}/base`, fault));
+    return found.sort((a, b) => a.index - b.index);
   }
 
   /** The manifest with which the timeline began, which may have expired. Undefined if no pointer proves that the timeline exists. */

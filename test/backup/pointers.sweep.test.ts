@@ -78,3 +78,14 @@ test.each([[20, 25], [25, 20]])(
     expect((await pointedChunk(objects, "t", 21))?.last).toBe(25);
   },
 );
+
+test("after the first bases have expired, a restore still needs no listing", async () => {
+  const world = await BackupWorld.start(7, { baseIntervalMs: 5000, retentionMs: 10_000 });
+  await world.pass(1, 1);
+  const [first] = world.names("base.json");
+  await world.pass(50, 1);
+  await world.archive(true);
+  expect(world.names("base.json")).not.toContain(first);
+  world.objects.isUnlisted = () => true;
+  await world.expectNewest();
+});

@@ -17,11 +17,11 @@ import { Archive } from "../archive.ts";
 import { Detour } from "./detour.ts";
 import { BackupError, isDamage } from "../error.ts";
 import type { Origin } from "../format.ts";
-import { parseManifestName, pathFrom, timelineName } from "../names.ts";
-import { pointTo } from "../pointers.ts";
+import { parseManifestName, timelineName } from "../names.ts";
 import {
   type BaseParts,
   completeBase,
+  completeLaterBase,
   copyPathOf,
   DECISION_MS,
   type NewBase,
@@ -31,6 +31,7 @@ import {
 import { Observer, type ObserverParts, type Seen } from "./observer.ts";
 import { appliedOf, findEnd, openCursor, resume } from "./resume.ts";
 import { removeExpired } from "./retention.ts";
+import type { ArchiverMetrics } from "./metrics.ts";
 import { Rivals } from "./rivals.ts";
 import { Scrubber } from "./scrubber.ts";
 import { Standby } from "./standby.ts";
@@ -64,26 +65,6 @@ export interface ArchiverOptions extends ArchiveParts, ObserverParts, Pick<BaseP
   readonly restoredFrom: () => Promise<string>;
   /** The incarnation that the member's data directory records under that cluster ID. Default: none is known. */
   readonly recordedIncarnation?: (cluster: string) => Promise<Origin["history"]>;
-}
-
-/** What operators see. Times are in milliseconds since 1970; 0 means never. */
-export interface ArchiverMetrics {
-  /** Whether this archiver does the work. */
-  readonly isOnDuty: boolean;
-  /** The ID of the timeline that it writes; empty if there is none. */
-  readonly timeline: string;
-  /** The oldest base of that timeline. */
-  readonly firstMs: number;
-  /** The newest moment that can be restored. */
-  readonly restorableMs: number;
-  /** Age of the oldest applied entry that is not stored, or for how long the newest restorable time has been overdue. */
-  readonly lagMs: number;
-  readonly lagSize: number;
-  readonly baseMs: number;
-  /** The newest base that `verify` has proven. */
-  readonly verifiedMs: number;
-  /** The IDs of the clusters in the backup that keep empty members from restoring this timeline. */
-  readonly sharedWith: readonly string[];
 }
 
 export class Archiver {
@@ -205,7 +186,7 @@ export class Archiver {
     // A copy of the database that a killed archiver left would occupy the disk until the next base.
     if (this.#observer.last === undefined) await this.#options.disk.remove(copyPathOf(this.#options));
     const seen = await this.#observer.observe().catch(async (error) => {
-      await this.#drain().catch((reason) => {
+      await this.#drain().then(() => this.#writer?.requireEnd()).catch((reason) => {
         // Another archiver has taken over, so this one no longer reports a lag.
         if (reason instanceof Detour && reason.kind === "shared") this.#isOnDuty = false;
         throw reason;
@@ -451,10 +432,7 @@ export class Archiver {
       if (seen.run === writer.run && manifest.name.startsWith(`${timeline.name.folder}/`)) {
         // Until the log has come this far, it would look as if entries were missing before the base.
         if (manifest.current[0] > position.index) return;
-        // A reader begins at the entry after the base, which may be in the middle of a chunk.
-        const [chunk] = pathFrom((await timeline.log(base.index)).chunks, manifest.index);
-        if (chunk !== undefined) await pointTo(this.#options.objects, timeline.name.folder, manifest.index + 1, chunk);
-        await completeBase(this.#options, timeline, manifest);
+        await completeLaterBase(this.#options, timeline, base, manifest);
         writer.setBase(manifest);
         this.#survey.atMs = -Infinity;
         this.#removeExpired(timeline);

@@ -7,7 +7,8 @@ import { readFacts, storePieces } from "../database_file.ts";
 import { BackupError } from "../error.ts";
 import { encodeManifest, type Manifest, type Origin } from "../format.ts";
 import { NO_LINK } from "../link.ts";
-import { folderOf, manifestName } from "../names.ts";
+import { basePointerName, folderOf, manifestName, pathFrom } from "../names.ts";
+import { basesFrom, pointTo, storePointer } from "../pointers.ts";
 import type { Observer, ObserverParts, Seen } from "./observer.ts";
 import { appliedOf, openCursor, type WalParts } from "./resume.ts";
 import { baseReserve } from "./space.ts";
@@ -74,6 +75,23 @@ export async function uploadBase(
 export async function completeBase({ log }: BaseParts, timeline: Timeline, manifest: Manifest): Promise<void> {
   await timeline.store(encodeManifest(timeline.parts.crypto, manifest));
   log.info("stored a base", { "revision": manifest.revision, "entry": manifest.index, "size": manifest.size });
+}
+
+/** As `completeBase`, with the pointers that lead from `previous` to the new base, and from that into the log. */
+export async function completeLaterBase(
+  parts: BaseParts,
+  timeline: Timeline,
+  previous: Manifest,
+  manifest: Manifest,
+): Promise<void> {
+  const { objects } = timeline.parts;
+  // A reader begins at the entry after the base, which may be in the middle of a chunk.
+  const [chunk] = pathFrom((await timeline.log(previous.index)).chunks, manifest.index);
+  if (chunk !== undefined) await pointTo(objects, timeline.name.folder, manifest.index + 1, chunk);
+  // This pointer comes first, so that a crash cannot leave a base outside the chain. Readers skip a manifest that is missing.
+  const names = await basesFrom(objects, previous.name);
+  if (!names.includes(manifest.name)) await storePointer(objects, basePointerName(names.at(-1)!), manifest);
+  await completeBase(parts, timeline, manifest);
 }
 
 export function copyPathOf({ workDirectory }: BaseParts): string {

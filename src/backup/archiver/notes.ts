@@ -32,6 +32,11 @@ export interface Vouched {
   readonly note: Note;
   /** Undefined if another process observed it. */
   readonly epoch: number | undefined;
+  /**
+   * The note of the last stored entry, if that lies beyond `note`. A restore sees the stored times of those entries, which may be
+   * far later than this process has observed, so the observations of them must not count.
+   */
+  readonly stored?: Note;
 }
 
 /** The observations of one run of one member. */
@@ -102,10 +107,10 @@ export class Notes {
   /** Continues the account from `start` through the observations up to entry `last`. */
   account(start: Vouched, last: number): { vouched: Vouched; breaks: Break[] } {
     const breaks: Break[] = [];
-    let { note: from, epoch } = start;
+    let { note: from, epoch, stored } = start;
     for (const seen of this.#notes) {
       if (seen.index > last) break;
-      if (!seen.isCurrent || seen.index < from[0] || seen.epoch < (epoch ?? 0)) continue;
+      if (!seen.isCurrent || seen.index < (stored ?? from)[0] || seen.epoch < (epoch ?? 0)) continue;
       const isSame = seen.index === from[0];
       // This process saw the entry too, but not for as long as the one that stored it.
       if (isSame && epoch === undefined && seen.untilMs < from[2] && seen !== this.#notes.at(-1)) continue;
@@ -114,11 +119,14 @@ export class Notes {
         : seen.epoch !== epoch;
       const to: Note = [seen.index, seen.revision, seen.ms];
       if (hasJumped) breaks.push({ kind: "clock", from, to });
-      else if (!isSame && seen.ms - from[2] > TIME_PRECISION_MS) breaks.push({ kind: "pause", from, to });
+      else if (!isSame && Math.max(seen.ms, stored?.[2] ?? 0) - from[2] > TIME_PRECISION_MS) {
+        breaks.push({ kind: "pause", from, to });
+      }
       from = [seen.index, seen.revision, hasJumped ? seen.untilMs : Math.max(seen.untilMs, from[2])];
       epoch = seen.epoch;
+      stored = undefined;
     }
-    return { vouched: { note: from, epoch }, breaks };
+    return { vouched: { note: from, epoch, stored }, breaks };
   }
 
   /** Entries up to `index` are stored. The last observation of them stays, because it may still be extended. */

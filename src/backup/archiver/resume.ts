@@ -48,6 +48,7 @@ export async function findEnd(timeline: Timeline, sinceIndex: number): Promise<F
   const others: ChainPosition[] = [];
   for (const chunk of recent) others.push(endOf(await timeline.readHead(chunk)));
   const position = head === undefined ? { index, term: base.term, link: base.link } : endOf(head);
+  const note = (heartbeat ?? head ?? base).current;
   const end: TimelineEnd = {
     timeline,
     base,
@@ -55,7 +56,7 @@ export async function findEnd(timeline: Timeline, sinceIndex: number): Promise<F
     position,
     ranges: endRangesAt(head?.ranges ?? base.ranges ?? [], position),
     revision: head?.notes.at(-1)?.[1] ?? base.revision,
-    vouched: { note: (heartbeat ?? head ?? base).current, epoch: undefined },
+    vouched: { note, epoch: undefined, stored: note[0] < index ? head?.notes.at(-1) : undefined },
     breaks: heartbeat?.breaks ?? [],
     heartbeat: beat,
     lastName,

@@ -101,7 +101,8 @@ export class S3Objects implements Objects {
     if (this.#listsInKeyOrder !== undefined) return this.#listsInKeyOrder;
     const firstKey = async (query?: S3Request["query"]): Promise<string | undefined> =>
       (await this.#pages(folder, query, { "max-keys": "1" }).next()).value?.objects[0]?.name;
-    if (await firstKey() === undefined) return false;
+    // Delete markers can make a folder look empty. Seeking may get past them, and cannot return less.
+    if (await firstKey() === undefined) return true;
     const end = `${this.#prefix}${folder}~`;
     const key = await firstKey({ "start-after": end });
     return this.#listsInKeyOrder = key === undefined || key > end;

@@ -298,3 +298,19 @@ test("an archiver that stores chunks but cannot observe its member reports a lag
   await world.restore({ kind: "time", ms: world.wallMs - 6000 });
   expect(world.archiver.statistics.lagMs).toBe(0);
 });
+
+test("a time whose entries were stored late, with those of the member's earlier run, is refused", async () => {
+  const world = await BackupWorld.start(22), { clock } = world.server;
+  await world.pass(8, 1);
+  await world.stopMember();
+  await world.startMember();
+  // The store is silent, so the archiver only polls.
+  for (let second = 0; second < 20; second++) {
+    await world.write();
+    await clock.advance(1000);
+    await clock.run(world.archiver.observe());
+  }
+  const ms = world.wallMs - 10_000;
+  await world.pass(8, 1);
+  await expect(world.restore({ kind: "time", ms })).rejects.toThrow("--to-revision");
+});
