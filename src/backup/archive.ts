@@ -64,15 +64,16 @@ export class Archive {
     return found;
   }
 
-  /** Stores the pointers by which a timeline with a complete base is found without a listing, unless they exist. */
-  async register({ name: { folder } }: Timeline, base: Manifest): Promise<void> {
+  /** Stores the pointers by which a timeline with a complete base is found without a listing, unless they exist. True: it had none. */
+  async register({ name: { folder } }: Timeline, base: Manifest): Promise<boolean> {
     const { objects } = this.parts;
-    await storePointer(objects, entryPointerName(folder, 0), base);
+    const isNew = await storePointer(objects, entryPointerName(folder, 0), base);
     let count = await this.#readPointers();
     // Another archiver may take the same number.
     while (!this.#pointed.has(folder) && !await storePointer(objects, timelinePointerName(++count), base)) {
       await this.#readPointers();
     }
+    return isNew;
   }
 
   /** Reads the new pointers to timelines, and returns the last number. A short listing only makes the search begin earlier. */

@@ -83,20 +83,20 @@ export class Timeline {
 
   /** The complete bases, oldest first. Damaged manifests are reported and skipped. */
   async bases(onDamage?: (error: Error) => void): Promise<Manifest[]> {
-    const found: Manifest[] = [];
-    for (const { name } of await this.list("base/")) {
-      const manifest = isManifestName(name) ? await unlessDamaged(this.readManifest(name), onDamage) : undefined;
-      if (manifest !== undefined) found.push(manifest);
-    }
-    const first = found.length === 0 ? await this.firstBase() : undefined;
-    if (first === undefined) return found;
-    for (const name of await basesFrom(this.parts.objects, first.name)) {
-      const manifest = await unlessDamaged(this.readManifest(name));
+    const first = await this.firstBase(), found: Manifest[] = [];
+    const listed = (await this.list("base/")).map(({ name }) => name).filter(isManifestName);
+    const newest = [first?.name ?? "", ...listed].filter(isManifestName).sort().at(-1);
+    const pointed = first === undefined || newest === undefined ? [] : await basesFrom(this.parts.objects, newest);
+    for (const name of [...new Set([...listed, ...pointed])].sort()) {
+      // A pointer outlasts its base, so only a listed manifest has to be readable.
+      const manifest = await unlessDamaged(this.readManifest(name), listed.includes(name) ? onDamage : undefined);
       if (manifest !== undefined) found.push(manifest);
     }
     const fault = "a base was stored, but the store lists no intact one";
-    if (found.length === 0) onDamage?.(new DamagedObjectError(`${this.name.folder}/base`, fault));
-    return found.sort((a, b) => a.index - b.index);
+    if (first !== undefined && found.length === 0) {
+      onDamage?.(new DamagedObjectError(`${this.name.folder}/base`, fault));
+    }
+    return found;
   }
 
   /** The manifest with which the timeline began, which may have expired. Undefined if no pointer proves that the timeline exists. */
@@ -131,6 +131,8 @@ export class Timeline {
     let listed = await listFrom(this.isFormat1 ? Math.max(0, index - CHUNK_ENTRIES_MAX) : index), end = -1;
     for (const baseIndex of this.isFormat1 ? [] : baseIndexes) {
       if (baseIndex <= end) continue;
+      // A listing that begins later may get past what has cut the first one short, also where there are no pointers.
+      if (baseIndex > index && pathFrom(listed, baseIndex).length === 0) listed = await listFrom(baseIndex);
       for (end = baseIndex;;) {
         const last = pathFrom(listed, end).at(-1);
         end = last?.last ?? end;

@@ -79,13 +79,28 @@ test.each([[20, 25], [25, 20]])(
   },
 );
 
-test("after the first bases have expired, a restore still needs no listing", async () => {
+test("old bases expire, and a restore finds the later ones, without any listing", async () => {
   const world = await BackupWorld.start(7, { baseIntervalMs: 5000, retentionMs: 10_000 });
   await world.pass(1, 1);
   const [first] = world.names("base.json");
+  await world.pass(4, 1);
+  const [chunk] = world.names(".log");
+  world.objects.isUnlisted = () => true;
   await world.pass(50, 1);
   await world.archive(true);
   expect(world.names("base.json")).not.toContain(first);
-  world.objects.isUnlisted = () => true;
+  expect(world.names(".log")).not.toContain(chunk);
+  await world.expectNewest();
+});
+
+test("a timeline that began without pointers gets a base at once, which is found although only the old one is listed", async () => {
+  const world = await BackupWorld.start(8), { objects } = world;
+  await world.pass(20, 1);
+  for (const name of [...world.names("/entries/"), ...world.names("timelines/")]) objects.contents.delete(name);
+  const [old] = world.names("base.json");
+  world.startArchiver();
+  await world.pass(10, 1);
+  await world.archive(true);
+  objects.isUnlisted = (name) => name > old;
   await world.expectNewest();
 });

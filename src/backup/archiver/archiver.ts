@@ -98,6 +98,8 @@ export class Archiver {
   /** The upload of a base, or retention, running next to the log. */
   #background: Promise<void> | undefined;
   #uploaded: NewBase | undefined;
+  /** An earlier release has stored the log after this base without pointers, so a new base is due at once. */
+  #unpointedBase = "";
   #nextBaseMs = -Infinity;
   #warnedMs = -Infinity;
 
@@ -336,7 +338,9 @@ export class Archiver {
       const latest = endsLater && waitMs !== undefined
         ? await this.#observer.observe(waitMs)
         : { ...seen, status: { ...seen.status, isCurrent: false } };
-      if (previous === undefined) await this.#archive.register(timeline, found.end.base);
+      if (previous === undefined && await this.#archive.register(timeline, found.end.base)) {
+        this.#unpointedBase = found.end.base.name;
+      }
       const writer = await resume(this.#options, found, latest);
       if (previous === undefined) this.#survey.atMs = this.#checkedMs = -Infinity;
       this.#options.log.info("continuing the backup", { "timeline": id, "entry": found.end.position.index });
@@ -440,7 +444,7 @@ export class Archiver {
       this.#uploaded = undefined;
       return;
     }
-    const isOld = Math.abs(clock.wallMs() - base.ms) >= baseIntervalMs;
+    const isOld = Math.abs(clock.wallMs() - base.ms) >= baseIntervalMs || base.name === this.#unpointedBase;
     const isLogLarge = logSize > Math.max(baseLogSize, base.size);
     const seen = this.#observer.last!;
     if (!(isOld || isLogLarge) || seen.run !== writer.run || clock.monotonicMs() < this.#nextBaseMs) return;

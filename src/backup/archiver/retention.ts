@@ -27,7 +27,12 @@ async function trim(timeline: Timeline, cutoffMs: number): Promise<void> {
   for (const piece of first.pieces) await timeline.readPiece(piece);
   const verified = `${timeline.name.folder}/verified/${indexText(first.index)}`;
   const [begun, expired] = [0, first.index].map((index) => entryPointerName(timeline.name.folder, index));
+  // Listings may omit objects, so they only add to what the manifests and pointers name.
+  const older = bases.slice(0, bases.indexOf(first));
+  const chunks = (await timeline.log(bases[0].index)).chunks.filter(({ last }) => last <= first.index);
   const count = await removeAll(timeline, [
+    ...older.flatMap((base) => [base, ...base.pieces]),
+    ...chunks.flatMap((chunk) => [{ name: entryPointerName(timeline.name.folder, chunk.first) }, chunk]),
     ...(await timeline.list("entries/")).filter(({ name }) => name > begun && name <= expired),
     ...(await timeline.list("base/")).filter(({ name }) => name < folderOf(first.name)),
     ...(await timeline.list("verified/")).filter(({ name }) => name < verified),
@@ -85,8 +90,12 @@ async function expire(timeline: Timeline, cutoffMs: number): Promise<void> {
 }
 
 /** Manifests go first, so that an interruption leaves no base that only looks complete. */
-async function removeAll({ parts: { objects } }: Timeline, found: readonly StoredObject[]): Promise<number> {
-  for (const { name } of found) if (isManifestName(name)) await objects.remove(name);
-  for (const { name } of found) if (!isManifestName(name)) await objects.remove(name);
-  return found.length;
+async function removeAll(
+  { parts: { objects } }: Timeline,
+  found: readonly Pick<StoredObject, "name">[],
+): Promise<number> {
+  const names = new Set(found.map(({ name }) => name));
+  for (const name of names) if (isManifestName(name)) await objects.remove(name);
+  for (const name of names) if (!isManifestName(name)) await objects.remove(name);
+  return names.size;
 }

@@ -158,7 +158,9 @@ export async function restoreBackup(config: Config, { token, founders }: Plan, s
     ...["--name", own.name, "--initial-cluster", `${own.name}=${own.peerUrl}`, "--initial-cluster-token", token],
     ...["--initial-advertise-peer-urls", own.peerUrl, ...stagedWal === undefined ? [] : ["--wal-dir", stagedWal]],
   ], 0);
-  if (problem !== undefined) throw failure(problem);
+  if (problem !== undefined) {
+    throw failure(`${problem}\nTo restore by hand, first stop all members and move their data directories away.`);
+  }
   for (const name of ["backup", "member"]) {
     if (await disk.stat(`${staging}/data/${name}`) === undefined) continue;
     const target = `${dataDir}/${name}`;
