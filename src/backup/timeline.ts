@@ -107,7 +107,7 @@ export class Timeline {
   /** Reports an object that a listing has omitted, although it was stored before that listing began. */
   warnOfUnlisted(name: string): void {
     this.parts.log.warn(
-      "the object store does not list an object that it has; if the bucket is versioned, remove its delete markers",
+      "the object store does not list an object that it has; if the bucket is versioned, let the backup's noncurrent versions and then their delete markers expire",
       { "object": name },
     );
   }

@@ -77,13 +77,19 @@ async function expire(timeline: Timeline, cutoffMs: number): Promise<void> {
   const recordings = await readTimeline(timeline);
   if (recordings.some(({ spans }) => spans.some(({ to }) => to[2] > cutoffMs))) return;
   // This may take hours. The newest base goes last and its log from the end, so what is left can always be restored.
-  const older = (await timeline.list("base/")).filter(({ name }) => isManifestName(name)).slice(0, -1);
+  const bases = recordings.flatMap(({ bases }) => bases), chunks = recordings.flatMap(({ chunks }) => chunks);
+  const pointers = [0, ...chunks.map(({ first }) => first)].map((index) => ({
+    name: entryPointerName(timeline.name.folder, index),
+  }));
+  const log = [...chunks, ...await timeline.list("log/")].sort((a, b) => a.name < b.name ? 1 : -1);
+  const hasPointers = await timeline.firstBase() !== undefined;
   const count = await removeAll(timeline, [
-    ...older,
+    ...bases.slice(0, -1),
+    ...hasPointers ? pointers : [],
     ...await timeline.list("entries/"),
-    ...(await timeline.list("log/")).toReversed(),
+    ...log,
   ]) +
-    await removeAll(timeline, await timeline.list(""));
+    await removeAll(timeline, [...bases.flatMap((base) => [base, ...base.pieces]), ...await timeline.list("")]);
   if (count > 0) {
     timeline.parts.log.info("removed an expired timeline", { "timeline": timeline.name.folder, "objects": count });
   }

@@ -1,4 +1,4 @@
-/** An archiver next to a follower watches the end of the archive, and takes over if that stands still or falls behind. */
+/** An archiver next to a follower watches the end of the archive, and takes over if that stands still. */
 
 import type { Clock } from "../../io/clock.ts";
 import type { Entropy } from "../../io/entropy.ts";
@@ -26,10 +26,9 @@ export class Standby {
   readonly #end = new TimelineEnd();
   #uploadedCount = 0;
   #lookedMs = -Infinity;
-  /** Since when the archive has not changed, and since when it has been unable to restore entry `#awaitedIndex`. */
+  /** Since when the archive has not changed, and since when it has lacked entries without making a later time restorable. */
   #stillMs = Infinity;
   #behindMs = Infinity;
-  #awaitedIndex = 0;
 
   constructor(parts: StandbyParts) {
     this.#parts = parts;
@@ -43,10 +42,7 @@ export class Standby {
       await this.#look(run.cluster);
       this.#lookedMs = nowMs;
       this.#stillMs = Math.min(this.#stillMs, nowMs);
-      if (this.#behindMs === Infinity && status.appliedIndex > this.#end.restorableIndex) {
-        this.#behindMs = nowMs;
-        this.#awaitedIndex = status.appliedIndex;
-      }
+      if (status.appliedIndex > this.#end.restorableIndex) this.#behindMs = Math.min(this.#behindMs, nowMs);
       run.holdIndex = this.#end.index;
       // The end of a timeline with a higher index than the member's may be another log's.
       if (this.#end.index <= status.appliedIndex) run.notes.dropTo(this.#end.index);
@@ -57,11 +53,12 @@ export class Standby {
   /** Resets the waits that the archive's progress has ended. It takes a few requests, however large the archive is. */
   async #look(cluster: string): Promise<void> {
     const { timeline, uploadedCount } = await this.#parts.archive.newestTimeline(cluster);
-    const { folder, lastName } = this.#end;
+    const { folder, lastName, restorableIndex } = this.#end;
     if (timeline !== undefined) await this.#end.follow(timeline);
     const hasBaseGrown = uploadedCount !== this.#uploadedCount || folder !== this.#end.folder;
     this.#uploadedCount = uploadedCount;
     if (hasBaseGrown || lastName !== this.#end.lastName) this.#stillMs = Infinity;
-    if (hasBaseGrown || this.#end.restorableIndex >= this.#awaitedIndex) this.#behindMs = Infinity;
+    // An archiver that works off a backlog is not replaced, since another one would only upload the same entries again.
+    if (hasBaseGrown || this.#end.restorableIndex > restorableIndex) this.#behindMs = Infinity;
   }
 }

@@ -314,3 +314,14 @@ test("a time whose entries were stored late, with those of the member's earlier 
   await world.pass(8, 1);
   await expect(world.restore({ kind: "time", ms })).rejects.toThrow("--to-revision");
 });
+
+test("a follower's archiver leaves the work to one that is far behind, but advances", async () => {
+  const world = await BackupWorld.start(23), { clock } = world.server, source = world.source(() => false);
+  const status = async (ms: number) => ({ ...await source.status(ms), appliedIndex: 1e6 });
+  const follower = world.makeArchiver({ source: { ...source, status }, workDirectory: "data/other" });
+  for (let second = 0; second < 100; second++) {
+    await world.pass(1, 1);
+    await clock.run(follower.round());
+    expect(follower.statistics.isOnDuty).toBe(false);
+  }
+});
