@@ -1,4 +1,4 @@
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { utf8 } from "../../../base/bytes.ts";
 import { parseTtl } from "../../../base/text/duration.ts";
 import { Inspect, type KeyValue, KV } from "../../../client/messages/mod.ts";
@@ -195,7 +195,8 @@ export function NewKey({ folder }: { readonly folder: string }) {
   const [problem, setProblem] = useState("");
   const editor = useRef<Editor | undefined>(undefined);
   const keep = (text: string) => text === "" ? dropDraft(findDraft()) : keepDraft({ name, text, format, ttl });
-  useEffect(() => keep(editor.current?.text() ?? text), [name, format, ttl]);
+  // An ordinary effect waits for the next frame, and never runs if the user leaves before that.
+  useLayoutEffect(() => keep(editor.current?.text() ?? text), [name, format, ttl]);
   const save = () => confirmSave(format === "Text" ? undefined : editor.current?.problem(format), write);
   const write = async () => {
     try {
