@@ -6,6 +6,7 @@ import { expect, test } from "bun:test";
 import { gzipSync } from "node:zlib";
 import { ConnectError } from "@connectrpc/connect";
 import { checkSurplusFields } from "../../src/api/surplus_fields.ts";
+import { Budget } from "../../src/transport/admission/mod.ts";
 import { runThrough } from "../../src/base/steps.ts";
 import { WireError } from "../../src/base/varint.ts";
 import { AuthenticateRequestSchema } from "../../src/gen/etcdserverpb/auth_pb.ts";
@@ -94,7 +95,7 @@ const PARSERS: Record<string, Parser> = {
       const frames: unknown[] = [];
       const take = (bytes: Uint8Array, start: number, size: number, ...header: number[]) =>
         frames.push([header, bytes.slice(start, start + size)]);
-      const parts = [{ take }, { borrowedSize: 0, reserve() {} }, { isTimeUp: () => false }];
+      const parts = [{ take }, new Budget().share("10.0.0.1:1"), { isTimeUp: () => false }];
       const reader = new Http2FrameReader(...parts as unknown as ConstructorParameters<typeof Http2FrameReader>);
       for (const chunk of chunks) reader.read(chunk);
       return frames;
