@@ -172,8 +172,10 @@ function linuxLibc(
   symbols: Library<keyof typeof LINUX_SYMBOLS>,
   readNumber: (address: unknown) => number,
 ): Libc {
-  const error = () => readNumber(symbols.__errno_location());
+  const errnoAddress = symbols.__errno_location(), error = () => readNumber(errnoAddress);
   const outcome = (result: unknown) => result === 0 ? 0 : error();
+  // At the first call of a function, the runtime allocates and may make system calls of its own, which would overwrite errno.
+  outcome(-1);
   const optionValue = new Int32Array(1), optionBytes = new Uint8Array(optionValue.buffer);
   const setOption = (fd: number, level: number, option: number, value: number): number => {
     optionValue[0] = value;
