@@ -1,6 +1,6 @@
 /**
- * One running member: where the pure core meets disk, clock and peers. Proposals and reads come in from the api, go round
- * one loop, and are served from it.
+ * One running member, which connects the pure core to the disk, the clock and the peers. Proposals and reads arrive
+ * from `api`, and a single loop serves them. A turn is one iteration of that loop.
  *
  * It knows nothing of calls, wire formats of responses, or command-line flags.
  *
@@ -11,11 +11,11 @@
  * 4. The database is never behind a snapshot that the log has a record of, and no segment is purged that a restart from
  *    the database needs.
  * 5. No turn lasts longer than a few milliseconds: entries stop at TURN_MS_MAX, and jobs run in the scheduler.
- * 6. What says that something is durable here (an acknowledgement, a vote, asking for votes) leaves after its append;
- *    everything else leaves at once, so that heartbeats and reads do not wait for the disk.
- * 7. A received database is safe before raft hears of its snapshot. While it is read nothing is applied, and the state that
- *    it replaces serves reads that need no newer one; then it takes over within one turn.
- * 8. A leader decides by its clock only in its own log: what it proposes for leases is never passed on to another leader.
+ * 6. A message that promises durability (an acknowledgement, a vote, a vote request) is sent after its WAL append. All
+ *    other messages are sent at once, so that heartbeats and reads do not wait for the disk.
+ * 7. A received database is durable before Raft is given its snapshot. While the database is loading, nothing is
+ *    applied, and the old state serves the reads that need no newer one. The new state then takes over in one turn.
+ * 8. A leader's lease proposals depend on its own clock, so they are never forwarded to another leader.
  * 9. Data that is known to differ from the majority's is never disclosed: to no client, no backup, no member that asks for a hash
  *    or a database. It counts as right again only once it was compared with a majority of the others, and is durable.
  * 10. A write is proposed again only if its earlier attempt is known to have had no effect, so none is applied twice.

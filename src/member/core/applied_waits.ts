@@ -1,4 +1,4 @@
-/** Requests that wait at once for this member to apply what is committed; more are told that it took too long. */
+/** Maximum requests that may wait for this member to apply committed entries. Further ones fail as timed out. */
 export const APPLIED_WAITS_MAX = 4096;
 
 interface Wait {
@@ -11,7 +11,7 @@ interface Wait {
 export class AppliedWaits {
   #waits: Wait[] = [];
 
-  /** Settles once `index` is applied: at once where it is, with false where it was not in time. */
+  /** Calls `settle` with true once `index` is applied, which may be at once, or with false on a timeout. */
   add(index: number, appliedIndex: number, nowMs: number, settle: (isApplied: boolean) => void): void {
     if (index <= appliedIndex) settle(true);
     else if (this.#waits.length >= APPLIED_WAITS_MAX) settle(false);

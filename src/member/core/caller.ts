@@ -15,14 +15,15 @@ export interface Caller {
   readonly usernames?: readonly string[];
   /** Set if the caller is unidentified: the error of its requests, by which its client knows to log in. */
   readonly refusal?: AuthError;
-  /** It gains nothing while authentication is disabled. */
+  /** If true, permissions restrict this caller even while authentication is disabled. */
   readonly isConfined?: boolean;
   /**
-   * Through its groups a caller may be several users, but it makes each request as one: the first that `may` make it, or
-   * else the first of all. That user's permissions must still be checked. Without `may`: the user of the last request.
+   * Returns the user for a request. Through its groups a caller may map to several users. The first user that satisfies
+   * `may` is chosen, or else the first of all, so permissions must still be checked. Without `may`, it returns the user
+   * of the last request.
    */
   identify(may?: (requester: Requester) => boolean): Requester | AuthError;
-  /** The same user for the rest of one call, even if the token ends meanwhile. That user's permissions still apply. */
+  /** Returns a caller that stays the same user for one call, even if the token expires. Permissions still apply. */
   pin?(): Caller;
 }
 
@@ -31,19 +32,22 @@ export function isRestricted(auth: AuthStore, caller: Caller): boolean {
   return auth.isEnabled || caller.isConfined === true;
 }
 
-/** The caller has a trusted certificate that names no user. It may still ask for the cluster's members and health. */
+/**
+ * Whether the caller has a trusted certificate that names no user. It may still ask for the cluster's members and
+ * health.
+ */
 export function isNameless({ proof, refusal }: Caller): boolean {
   return proof === "certificate" && refusal !== undefined;
 }
 
-/** Every user that the caller may act as. For showing and charging; a request needs one user. */
+/** Returns every user that the caller may act as, for display and accounting. A request runs as a single user. */
 export function usersOf(caller: Caller): Requester[] | AuthError {
   const users: Requester[] = [], first = caller.identify((user) => (users.push(user), false));
   if (typeof first === "string") return first;
   return users.length > 0 ? users : [first];
 }
 
-/** The same for all callers that act as the same users; empty for none. Callers that only share a group differ in it. */
+/** Returns a name made of all the caller's users, or "" if it has none. Sharing one group does not make names equal. */
 export function clientNameOf(caller: Caller): string {
   const users = usersOf(caller);
   return typeof users === "string" ? "" : users.map(({ username }) => username).join(", ");
@@ -61,7 +65,7 @@ export function permittedSpans(auth: AuthStore, caller: Caller, kind: "read" | "
 /** A value that changes whenever the caller may have lost a permission. A long read is checked again if it differs at its end. */
 export function accessVersion(auth: AuthStore, caller: Caller): unknown {
   if (!isRestricted(auth, caller)) return 0;
-  // Any change ends such a token, as in etcd.
+  // Any change of users or roles invalidates a JWT, as in etcd.
   if (caller.proof === "jwt") return auth.revision;
   if (caller.usernames !== undefined) return caller.usernames.map((name) => auth.lossRevisionOf(name)).join();
   const requester = caller.identify();
@@ -83,7 +87,7 @@ export function* repeatWhileOutdated<T>(
   }
 }
 
-/** "guest" is "none" while a guest role is set. */
+/** The kind of a caller's credential. A caller without one is "guest" if a guest role is set, and otherwise "none". */
 export type Proof = "none" | "guest" | "simple token" | "jwt" | "oidc" | "certificate";
 
 /** The caller where none is needed: while authentication is disabled, and in methods that are open to all. */
@@ -125,15 +129,18 @@ export class ReplaceableCaller implements Caller {
 /** How long the client of a call is willing to wait. */
 export type Patience = Pick<Call, "isClosed"> & Partial<Pick<Call, "deadlineMs" | "origin">>;
 
-/** That of the member's own requests, and of those from peers: the request timeout applies. */
+/** The patience of the member's own requests and of requests from peers: only the request timeout applies. */
 export const NO_DEADLINE: Patience = { isClosed: false };
 
-/** The call has a deadline that has not passed. It may then wait beyond the request timeout, wherever waiting can help. */
+/**
+ * Whether the call has a deadline that has not passed. It may then wait beyond the request timeout, wherever waiting
+ * can help.
+ */
 export function isPatient({ isClosed, deadlineMs = Infinity }: Patience): boolean {
   return deadlineMs !== Infinity && !isClosed;
 }
 
-/** The client has gone, or its deadline has passed. */
+/** Whether the client has gone, or its deadline has passed. */
 export function isAbandoned({ isClosed, origin }: Patience): boolean {
   return isClosed || origin?.isClosed === true;
 }

@@ -11,8 +11,8 @@
  *
  *     | reserve: runtime, Raft log, backlog | state: what cannot be evicted, then the value cache |
  *
- * The state's part also leaves space to delete every key, since each delete adds a tombstone to memory. That lowers it
- * only if the keys are long and have little history: by up to a quarter.
+ * The state's part also leaves space to delete every key, since each delete adds a tombstone to memory. That lowers the
+ * limit for keys only if the keys are long and have little history: by up to a quarter.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -25,29 +25,41 @@ import {
 import { SEGMENT_SIZE } from "../../storage/wal/mod.ts";
 import type { MemberOptions } from "./options.ts";
 
-/** The memory reserve under load, and what of it an idle member needs. Neither takes more than half of the limit. */
+/** The memory reserved under load, and the part that an idle member needs. Both are capped at half of the limit. */
 const RESERVE_SIZE = 300e6;
 const RUNTIME_SIZE = 100e6;
-/** The rest of the state's part is for the cache, and for the copies that a rewrite and a compaction make. */
+/**
+ * Unevictable data may take this share of the state's memory. The rest is for the value cache, and for the copies that
+ * a rewrite and a compaction make.
+ */
 const UNEVICTABLE_SHARE = 2 / 3;
 const UNEVICTABLE_PEAK_FACTOR = 1.25;
 const CACHE_SHARE_MIN = 1 / 16;
-/** Twice what a bulk load leaves in memory while checkpoints work, or this share of a smaller limit. */
+/**
+ * The default of `backlogSizeMax`: twice what a bulk load keeps in memory while checkpoints work, but at most
+ * BACKLOG_SHARE_MAX of the memory limit.
+ */
 const BACKLOG_SIZE = 256 << 20;
 const BACKLOG_SHARE_MAX = 1 / 8;
 /** Applied entries that stay in memory for followers take this share of the limit, within these sizes. */
 const LOG_MEMORY = { share: 1 / 16, sizeMin: 8 << 20, sizeMax: 64 << 20 };
 /** Estimates may be wrong by this share, and a level ends only this far below its threshold. */
 export const MARGIN = 0.05;
-/** What a limit leaves for the writes that arrive until the member has acted on it. */
+/** The share of a limit that is kept as headroom for writes that arrive before the member has reacted. */
 const SLACK = 0.1;
-/** A compaction drops this share of the history that fits. A rewrite has to free half as much of what it writes. */
+/**
+ * An automatic compaction drops this share of the history that fits. Near a limit, a rewrite is due only if it frees at
+ * least half this share of the bytes that it writes.
+ */
 const BATCH_SHARE = 1 / 8;
-/** Of a small disk, at most this share is left for the WAL's growth. */
+/** At most this share of a disk is set aside for the WAL's growth, which matters on small disks. */
 const WAL_GROWTH_SHARE_MAX = 1 / 4;
 /** Dead bytes that are not worth a rewrite while no limit is near. */
 const DEAD_SIZE_MIN = 1 << 20;
-/** Parts of the quota: from which space is reserved for tenants, their shares are enforced, and all of them are refused. */
+/**
+ * Levels of quota usage. From the first, space is reserved for tenants. From the second, their shares are enforced.
+ * From the third, all tenants are refused.
+ */
 export const SHARE_RESERVE_RATIO = 0.3;
 export const SHARE_START_RATIO = 0.85;
 export const SHARE_END_RATIO = 0.97;
@@ -57,24 +69,24 @@ export type Level = typeof Level[keyof typeof Level];
 
 export interface FileSizes {
   readonly size: number;
-  /** What an append would add, and the file after a rewrite, about. */
+  /** Estimates of the bytes that an append would add, and of the file's size after a rewrite. */
   readonly pendingSize: number;
   readonly freshSize: number;
   /** The retained rows and the leases. Unlike the quota, this counts tombstones. */
   readonly usedSize: number;
   readonly quotaSize: number;
-  /** What database files can take on their disk: its free space, the present files, and the index file. */
+  /** The disk space available to database files: the free space, plus the current files and the index file. */
   readonly capacity: number;
   /** See storage/free_space.ts. */
   readonly reserveSize: number;
-  /** What the WAL may take of the capacity while a rewrite runs; 0 if it has a disk of its own. */
+  /** Bytes of `capacity` that the WAL may take while a rewrite runs; 0 if it has a disk of its own. */
   readonly walGrowthSize: number;
 }
 
 export interface MemorySizes {
   readonly limit: number;
   readonly unevictableSize: number;
-  /** What deleting every key would add to that. */
+  /** Bytes that deleting every key would add to `unevictableSize`. */
   readonly tombstonesSize: number;
 }
 
@@ -87,9 +99,9 @@ export interface CapacityState {
 
 export const INITIAL_STATE: CapacityState = { disk: Level.OK, memory: Level.OK, exhaustedSize: Infinity };
 
-/** What the sizes alone do not tell about the disk. */
+/** Facts about the disk that its sizes do not show. */
 export interface DiskEvidence {
-  /** They count rows that a running compaction has yet to remove, so the disk is no fuller than before. */
+  /** The sizes include rows that a running compaction has yet to remove, so they must not raise the disk's level. */
   readonly isInflated?: boolean;
   /** The member waits for a snapshot that did not fit, so it can take nothing from its leader. */
   readonly lacksSnapshot?: boolean;
@@ -105,7 +117,8 @@ export function assess(
   const isLow = capacity < neededCapacity(file);
   const lacksRewrite = !fitsRewrite(file) || capacity < DISK_SIZE_FACTOR * usedSize;
   assert(isLow || !lacksRewrite, "a disk is low before it is full");
-  // A rewrite gives the reserve back, if it fits now and will fit again. That is an estimate, so a full disk awaits it.
+  // Using the reserve is harmless if a rewrite, which frees it, fits now and will fit again. That is only an estimate,
+  // so a disk that is already full stays full until the rewrite has happened.
   const isFull = before.disk >= Level.FULL
     ? lacksReserve(file) && (lacksRewrite || isRewriteDue(file))
     : freeSize < reserveSize && lacksRewrite;
@@ -116,7 +129,7 @@ export function assess(
   const isPast = (ratio: number, level: Level): boolean =>
     memory.unevictableSize >= (ratio - (before.memory >= level ? MARGIN : 0)) * sizeMax;
   const exhaustedSize = before.memory >= Level.FULL ? before.exhaustedSize : totalSize + SLACK * sizeMax;
-  // Whatever it takes until then must still load after every key has been deleted.
+  // The data accepted before memory is exhausted must still be loadable after every key has been deleted.
   const loadableSize = Math.min((1 + SLACK) * stateSize(memory.limit), stateSize(memory.limit, RUNTIME_SIZE));
   const isExhausted = totalSize >= Math.min(exhaustedSize, loadableSize);
   return {
@@ -151,14 +164,15 @@ export function loadableSizeMax(options: MemberOptions): number {
   return stateSize(memoryLimitOf(options), RUNTIME_SIZE);
 }
 
-/** A memory limit with which a member accepts puts beside so much that cannot be evicted. */
+/** Returns a memory limit with which a member that holds `unevictableSize` bytes still accepts puts. */
 export function neededMemory(unevictableSize: number): number {
   return RESERVE_SIZE + 2 * unevictableSize;
 }
 
 /**
- * What the value cache may take beside `otherSize` bytes of state. One delete can add all tombstones before it shrinks.
- * Half of a small limit is less than a busy leader needs besides its state, so there the cache leaves it two thirds.
+ * Returns the limit of the value cache, given `otherSize` bytes of other state. It leaves space for all tombstones,
+ * since one delete can add them before the cache shrinks. With a small memory limit, a busy leader needs more than half
+ * of it outside the state, so the cache leaves two thirds free.
  */
 export function cacheSizeMax(options: MemberOptions, otherSize: number, tombstonesSize: number): number {
   const limit = memoryLimitOf(options), sizeMax = Math.max(limit - RESERVE_SIZE, UNEVICTABLE_SHARE * stateSize(limit));
@@ -174,12 +188,15 @@ export function backlogSizeMax(options: MemberOptions): number {
   return options.backlogSizeMax ?? Math.min(size, memoryLimitOf(options) * BACKLOG_SHARE_MAX);
 }
 
-/** Older entries leave memory even before their count is reached. */
+/** Returns the memory limit for applied Raft entries. It applies in addition to the limit on their count. */
 export function logMemorySizeMax(options: MemberOptions): number {
   return Math.max(LOG_MEMORY.sizeMin, Math.min(LOG_MEMORY.sizeMax, LOG_MEMORY.share * memoryLimitOf(options)));
 }
 
-/** Entries that stay in memory for the receiver of a snapshot, like a backlog. Beyond its size, another one is cheaper. */
+/**
+ * Returns the memory limit for entries kept for a peer that is receiving a snapshot. Once the entries are larger than
+ * the snapshot, sending another snapshot is cheaper.
+ */
 export function heldLogSizeMax(options: MemberOptions, snapshotSize: number): number {
   return Math.min(Math.max(BACKLOG_SIZE, snapshotSize), memoryLimitOf(options) * BACKLOG_SHARE_MAX);
 }
@@ -194,7 +211,7 @@ function freeSizeAfterAppend({ size, pendingSize, capacity }: FileSizes): number
   return capacity - size - pendingSize;
 }
 
-/** Whether an append leaves less than a full disk needs to accept puts again. */
+/** Whether an append would leave less free space than a member with a full disk needs to accept puts again. */
 export function lacksReserve(sizes: FileSizes): boolean {
   return freeSizeAfterAppend(sizes) < withMargin(sizes.reserveSize);
 }
@@ -213,14 +230,14 @@ export function walGrowthCount(walsMax: number): number {
   return Math.max(walsMax - 1, Math.floor(BACKLOG_SIZE / SEGMENT_SIZE));
 }
 
-/** The capacity that a rewrite can count on. One that runs out of space may have been the last that fitted. */
+/** Returns the capacity minus the WAL's growth. It is cautious: after a failed rewrite, no later one may ever fit. */
 export function rewriteCapacity({ capacity, walGrowthSize }: FileSizes): number {
   return Math.max(capacity - walGrowthSize, (1 - WAL_GROWTH_SHARE_MAX) * capacity);
 }
 
 /**
- * Appending leaves compacted rows in the file, and only a rewrite frees them. It is due when half of the file is dead, so
- * that it copies no more than has died; and near a limit, where the data may be copied 16 times for that.
+ * Appending leaves compacted rows in the file, and only a rewrite frees them. A rewrite is due when half of the file is
+ * dead, so that it copies no more than it frees. Near a limit it is due sooner, and may copy 16 times what it frees.
  */
 export function isRewriteDue(sizes: FileSizes): boolean {
   const { size, pendingSize, freshSize } = sizes;
@@ -229,17 +246,20 @@ export function isRewriteDue(sizes: FileSizes): boolean {
   return deadSize >= BATCH_SHARE / 2 * Math.max(freshSize, DEAD_SIZE_MIN) && isNearLimit(sizes);
 }
 
-/** Beyond half of the capacity, the new file might not fit beside the old one. */
+/** Whether the file nears `fileSizeMax`, or exceeds half of the capacity, beyond which a rewrite might not fit. */
 export function isNearLimit(sizes: FileSizes): boolean {
   return sizes.size + sizes.pendingSize > Math.min((1 - SLACK) * fileSizeMax(sizes), rewriteCapacity(sizes) / 2);
 }
 
-/** etcd's quota and alerts count the file. It stays below 80% of the quota up to 60% of data, and below 100% up to 75%. */
+/**
+ * Returns the largest acceptable file size, since etcd's quota and alerts count the file. The file stays below 80% of
+ * the quota while the data is below 60%, and below 100% while the data is below 75%.
+ */
 function fileSizeMax({ usedSize, quotaSize }: FileSizes): number {
   return Math.max(QUOTA_WARNING_RATIO * quotaSize, usedSize / QUOTA_COMPATIBLE_RATIO);
 }
 
-/** Whether an append would break that promise. */
+/** Whether an append would grow the file beyond `fileSizeMax` while the data is below 75% of the quota. */
 export function exceedsQuota(sizes: FileSizes): boolean {
   const { size, pendingSize, usedSize, quotaSize } = sizes;
   return usedSize < QUOTA_COMPATIBLE_RATIO * quotaSize && withMargin(size + pendingSize) > fileSizeMax(sizes);
@@ -250,7 +270,10 @@ export function fitsBesideRewrite(sizes: FileSizes): boolean {
   return sizes.size + withMargin(sizes.pendingSize + sizes.freshSize) <= rewriteCapacity(sizes);
 }
 
-/** The backlog whose WAL would take the space that a due rewrite needs. Segments come whole, so it gets only half. */
+/**
+ * Returns the largest backlog whose WAL leaves space for a due rewrite. The WAL grows by whole segments, so the backlog
+ * gets only half of the spare space.
+ */
 export function rewriteBacklogSize(sizes: FileSizes): number {
   const spareSize = sizes.capacity - sizes.size - sizes.freshSize;
   return sizes.walGrowthSize > 0 && spareSize > 0 && isRewriteDue(sizes) ? spareSize / 2 : Infinity;
@@ -258,31 +281,43 @@ export function rewriteBacklogSize(sizes: FileSizes): number {
 
 // --- tenants
 
-/** The space that tenants share. Where keys outside all namespaces fill the cluster, they still get half of what is left. */
+/**
+ * The space that tenants share. Where keys outside all namespaces fill the cluster, tenants still get half of what is
+ * left.
+ */
 export function tenantsSpace(quotaSize: number, outsideSize: number): number {
   return Math.max(SHARE_START_RATIO * quotaSize - outsideSize, (SHARE_END_RATIO * quotaSize - outsideSize) / 2, 0);
 }
 
-/** What the tenants' byte limits can claim of it. The rest is divided equally, so a small tenant has a history too. */
+/**
+ * Returns the part of the tenants' space that is assigned by their byte limits. The rest is divided equally, so that a
+ * small tenant can keep some history too.
+ */
 export function claimableSize(space: number): number {
   return (1 - SLACK) * space;
 }
 
-/** The excess over its share at which a tenant is refused: the largest at the start, and any from halfway to the end. */
+/**
+ * Returns how far a tenant may exceed its share before it is refused. The result falls from `excessMax` at
+ * SHARE_START_RATIO to zero halfway to SHARE_END_RATIO.
+ */
 export function refusedExcess(excessMax: number, usedRatio: number): number {
   return excessMax * (1 - 2 * (usedRatio - SHARE_START_RATIO) / (SHARE_END_RATIO - SHARE_START_RATIO));
 }
 
 // --- compaction
 
-/** A resource as a compaction sees it. */
+/** The usage of a resource that compaction can free: quota, disk or memory. */
 export interface Use {
   readonly used: number;
   /** Ascending: the values of `used` at which writes begin to fail. */
   readonly limits: readonly number[];
 }
 
-/** In retained bytes, up to those whose rewrite is sure to fit. Beyond that, up to those whose rewrite may still fit. */
+/**
+ * Returns disk usage in retained bytes. The limit is the most data whose rewrite is sure to fit. Once that is exceeded,
+ * a second limit is the most data whose rewrite may still fit.
+ */
 export function diskUse(sizes: FileSizes): Use {
   const { freshSize, usedSize, capacity } = sizes;
   const limitOf = (space: number): number =>
@@ -299,20 +334,24 @@ export function memoryUse(memory: MemorySizes): Use {
   return { used: memory.unevictableSize, limits: [(1 - MARGIN) * unevictableSizeMax(memory)] };
 }
 
-/** Whether a resource is so full that it is compacted for regularly. */
+/** Whether a resource is so full that it regularly triggers compactions. */
 export function isTight(use: Use): boolean {
   return use.used >= (1 - BATCH_SHARE - MARGIN) * triggerOf(use, 0);
 }
 
-/** History is compacted from 75% on, or from halfway between the live keys and the next limit, so that some is always kept. */
+/**
+ * Returns the usage that triggers a compaction: 75% of the last limit, or halfway between the live keys and the next
+ * limit if that is higher, so that some history is always kept.
+ */
 export function triggerOf({ limits }: Use, liveSize: number): number {
   const last = limits.at(-1)!, limit = limits.find((size) => size > liveSize) ?? last;
   return Math.max(QUOTA_COMPATIBLE_RATIO * last, (Math.min(liveSize, limit) + limit) / 2);
 }
 
 /**
- * What a compaction should free now; 0 if none is due, or if even the live keys exceed the resource. Until writes are about
- * to fail, the live keys count with their `peakSize` in the retained history, or a mistaken delete would compact itself away.
+ * Returns the bytes that a compaction should free; 0 if none is due, or if even the live keys exceed the resource.
+ * Until writes are about to fail, the live keys count with their `peakSize` in the retained history. Otherwise a
+ * mistaken delete would trigger the compaction of the history that could undo it.
  */
 export function sizeToReclaim(use: Use, liveSize: number, peakSize: number, isAwaited: boolean): number {
   assert(peakSize >= liveSize, "the present is part of the retained history");

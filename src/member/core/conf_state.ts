@@ -1,7 +1,7 @@
 import type { Membership } from "../../cluster/membership/mod.ts";
 import { type ConfState, EMPTY_CONF_STATE } from "../../cluster/raft/mod.ts";
 
-/** The configuration that a membership works under, as etcd derives it. */
+/** Derives the Raft configuration from the membership, as etcd does. */
 export function confStateOf(membership: Membership): ConfState {
   const members = membership.list();
   return {

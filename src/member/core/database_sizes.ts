@@ -4,7 +4,7 @@ import type { Quota } from "../../state/keyspace/mod.ts";
 
 /** The two sizes of the database that etcd reports, in bytes. */
 export interface DatabaseSizes {
-  /** The file, or what is in use where that is more: the file grows only with a checkpoint. */
+  /** The file's size, or the data's size if that is larger, since the file grows only at a checkpoint. */
   readonly total: number;
   /** Bytes that the quota counts. */
   readonly inUse: number;
@@ -14,7 +14,7 @@ export function databaseSizes(fileSize: number, { used, grossSize }: Quota): Dat
   return { total: Math.max(fileSize, grossSize), inUse: used };
 }
 
-/** The fields by which etcd's log tells of them. */
+/** Returns the sizes as log fields, under etcd's names. */
 export function sizeFields({ total, inUse }: DatabaseSizes): LogFields {
   return {
     "current-db-size-bytes": total,

@@ -3,22 +3,22 @@ import type { TurnClock } from "./turn_clock.ts";
 
 /** Where the time of a request went, in milliseconds. A read has only the last two. */
 export type Phases = {
-  /** Until this member's log had it: waiting for a turn, for a leader, for the write before. */
+  /** The wait before the WAL write began: for a turn of the loop, for a leader, and for the previous write. */
   readonly queue: number;
-  /** Written to the log, and synced. */
+  /** The time to write and sync the WAL. */
   readonly disk: number;
-  /** Until a quorum had it too. A read: until the leader was confirmed, and this member had caught up. */
+  /** The wait for a quorum. For a read, the wait until the leader was confirmed and this member had caught up. */
   readonly raft: number;
-  /** Waiting for the entries before it, and applied. A read: executed. */
+  /** The time to apply the entry, including the wait for earlier entries. For a read, its execution time. */
   readonly apply: number;
 };
 
-/** Turns that are remembered: those of the last second, however busy it was. */
+/** The number of turns whose times are kept, enough for the last second of a busy member. */
 const TIMES_MAX = 1024;
 
 /**
- * When the newest entries were written, committed and applied: so that the log can tell why a response took long. One time
- * stands for all entries of a turn, so that a request costs nothing.
+ * Records when recent entries were written, committed and applied, so that the server log can explain a slow response.
+ * All entries of a turn share one timestamp, so there is no cost per request.
  */
 export class EntryTimeline {
   readonly #clock: Clock;
@@ -28,16 +28,16 @@ export class EntryTimeline {
   readonly #committed = new IndexTimes();
   /** The entry whose request is being served; 0: none. */
   servedIndex = 0;
-  /** When the state was new enough for the read that is being served; NaN: none is. */
+  /** When the state was new enough for the read that is being served; NaN if no read is being served. */
   readStartMs = NaN;
 
-  /** The beginning of the turn is exact enough for what happens in it, and has been read already. */
+  /** Events within a turn use the turn's start time, which is exact enough and saves reading the clock. */
   constructor(clock: Clock, turn: Pick<TurnClock, "startMs">) {
     this.#clock = clock;
     this.#turn = turn;
   }
 
-  /** The log is being given entries up to `index`. */
+  /** Records that the WAL write of the entries up to `index` has begun. */
   onWriteBegun(index: number): void {
     this.#begun.add(index, this.#turn.startMs);
   }
@@ -50,7 +50,7 @@ export class EntryTimeline {
     this.#committed.add(index, this.#turn.startMs);
   }
 
-  /** Of the request that is being served, and that came at `sinceMs`; undefined for one that neither wrote nor read keys. */
+  /** Returns the phases of the current request, which arrived at `sinceMs`; undefined if it accessed no keys. */
   phases(sinceMs: number): Phases | undefined {
     const { readStartMs } = this;
     if (!Number.isNaN(readStartMs)) {

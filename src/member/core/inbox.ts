@@ -5,7 +5,7 @@ import { type Message, MessageType } from "../../cluster/raft/mod.ts";
 export const INBOX_MESSAGES_MAX = 4096;
 export const INBOX_SIZE_MAX = 64 * 1024 * 1024;
 
-/** The fate of a snapshot that was sent to a member. */
+/** The outcome of a snapshot that was sent to a member. */
 export interface SnapshotReport {
   readonly id: bigint;
   readonly hasArrived: boolean;
@@ -18,7 +18,7 @@ export interface SnapshotReport {
 export class Inbox {
   readonly #messages = new RingBuffer<Message>();
   #size = 0;
-  /** Messages that found it full. */
+  /** The number of messages dropped because the inbox was full. */
   droppedCount = 0;
   readonly #unreachable = new Set<bigint>();
   readonly #gone = new Set<bigint>();
@@ -31,7 +31,7 @@ export class Inbox {
 
   add(message: Message): void {
     const isFull = this.#messages.size >= INBOX_MESSAGES_MAX || this.#size >= INBOX_SIZE_MAX;
-    // A snapshot owns a database on the disk, and the disk limits their number.
+    // A snapshot message is never dropped, since it owns a received database file. Disk space limits their number.
     if (isFull && message.type !== MessageType.SNAPSHOT) {
       this.droppedCount++;
       return;
@@ -47,7 +47,7 @@ export class Inbox {
     return message;
   }
 
-  /** There are only as many members. */
+  /** Needs no limit, because the set has at most one entry per member. */
   addUnreachable(id: bigint): void {
     this.#unreachable.add(id);
   }
@@ -56,7 +56,7 @@ export class Inbox {
     return takeAll(this.#unreachable);
   }
 
-  /** Likewise. */
+  /** Needs no limit, because the set has at most one entry per member. */
   addGone(id: bigint): void {
     this.#gone.add(id);
   }
@@ -65,7 +65,7 @@ export class Inbox {
     return takeAll(this.#gone);
   }
 
-  /** As many as snapshots were being sent. */
+  /** Needs no limit, because there is one report per snapshot that was being sent. */
   addSnapshotReport(report: SnapshotReport): void {
     this.#snapshotReports.push(report);
   }

@@ -4,7 +4,7 @@ import type { Job } from "../../base/steps.ts";
 export interface JobsParts {
   readonly scheduler: Scheduler;
   readonly isStopped: () => boolean;
-  /** A step may have queued events for watchers, or made an entry ready to apply. */
+  /** Called after each step, which may have queued events for watchers, or made an entry ready to apply. */
   readonly onStep: () => void;
   readonly onFault: (error: Error) => void;
 }
@@ -23,7 +23,7 @@ export class Jobs {
     return this.#runningCount > 0;
   }
 
-  /** Without an account it is background work. */
+  /** Schedules a job, and charges its time to `account`. A job without an account is background work. */
   add(job: Job, account?: TimeAccount): void {
     const { scheduler, isStopped, onStep, onFault } = this.#parts;
     this.#runningCount++;

@@ -1,4 +1,4 @@
-/** What the leader reports of a lease, in seconds. */
+/** A lease's TTLs as the leader reports them, in seconds. */
 export interface LeaseTime {
   /** The time that is left. Where there is no such lease, it is 0 for a renewal and negative for a query. */
   readonly ttl: number;

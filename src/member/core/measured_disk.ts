@@ -5,8 +5,8 @@ import { forwardedDisk, forwardedFile } from "../../io/disk_forward.ts";
 import type { Statistics } from "./statistics.ts";
 
 /**
- * The same disk, with the durations of what is done to the database and to snapshot files. The log measures itself. The
- * promises handed out are the disk's own, so that nothing happens later for being measured.
+ * Wraps a disk to time the writes and syncs of the database and snapshot files. The WAL times itself. The wrapper
+ * returns the disk's own promises, so that measuring delays nothing.
  */
 export function measuredDisk(disk: Disk, clock: Clock, statistics: Statistics): Disk {
   const open = (path: string, options?: OpenOptions): Promise<File> => {
@@ -22,7 +22,7 @@ interface FileHistograms {
   readonly writeSeconds?: Histogram;
 }
 
-/** By the names that files of the snapshot directory have while they are written. */
+/** Selects the histograms by the name that a file in the snapshot directory has while it is written. */
 function histogramsFor(path: string, statistics: Statistics): FileHistograms | undefined {
   const name = path.slice(path.lastIndexOf("/") + 1);
   const isNew = name.startsWith("tmp-");

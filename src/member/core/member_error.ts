@@ -7,13 +7,13 @@ export type MemberError =
   | "timeout"
   /** The request came during an election and may have been lost with the previous leader. */
   | "timeout_leader_failure"
-  /** This member has not been in touch with the leader, or with a quorum, all the time. */
+  /** This member lost contact with the leader, or with a quorum, at some time during the request. */
   | "timeout_connection_lost"
-  /** There was no leader all the time that would have taken it. */
+  /** No leader accepted the proposal before the timeout. */
   | "not_taken"
   | "stopped"
   | "too_many_requests"
-  /** A put, while the disk has no space for its checkpoint. */
+  /** A put was refused because the disk has no space for its checkpoint. */
   | "disk_full"
   | "memory_full"
   /** This member has space, but too many others do not. */
@@ -21,7 +21,7 @@ export type MemberError =
   | "revisions_exhausted"
   | "request_too_large";
 
-/** How etcd puts these errors where they reach people (clients get them with a code). */
+/** The error messages, in etcd's wording where etcd has the error. Clients also get a status code. */
 export const MEMBER_ERROR_TEXTS: Readonly<Record<MemberError, string>> = {
   no_leader: "etcdserver: no leader",
   leader_changed: "etcdserver: leader changed",

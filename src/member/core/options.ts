@@ -17,13 +17,15 @@ export type CompactionRetention =
   | { readonly mode: "revision"; readonly revisions: number };
 
 export interface CorruptionOptions {
-  /** Compare before anything is served. */
+  /** Whether the member compares its hash with its peers' before it serves clients. */
   readonly checksAtStart: boolean;
   /** Milliseconds between comparisons of everything; 0: never. */
   readonly intervalMs: number;
   /** Milliseconds between comparisons of compaction hashes; 0: never. */
   readonly compactionIntervalMs: number;
-  /** Compactions that differ raise CORRUPT where no member repairs itself: all writes stop then. Default: true. */
+  /**
+   * Whether differing compaction hashes raise CORRUPT, stopping all writes, if no member self-repairs. Default: true.
+   */
   readonly alarmsAtCompactions?: boolean;
   /** A member in quarantine rebuilds its data from the others. Default: true. */
   readonly repairsItself?: boolean;
@@ -35,30 +37,30 @@ export interface InitialMember {
   readonly peerUrls: readonly string[];
 }
 
-/** A cluster that is there already, as its members told: this member is one of them. */
+/** An existing cluster that includes this member, as reported by its peers. */
 export interface ExistingCluster {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   readonly members: readonly ClusterMember[];
 }
 
-/** How a member without a log comes to its cluster: it begins with it, or joins it. */
+/** Whether a member without a WAL bootstraps a new cluster or joins an existing one. */
 export type ClusterOrigin = { readonly initial: readonly InitialMember[] } | { readonly existing: ExistingCluster };
 
-/** How users prove who they are. */
+/** Options for authentication. */
 export interface AccessOptions {
-  /** Hashes their passwords, at a cost: 10 by default, as etcd's. */
+  /** The password hasher and its bcrypt cost. The default cost is 10, as in etcd. */
   readonly passwords: PasswordHasher;
   readonly bcryptCost?: number;
   /** How long an unused simple token lives. Default: etcd's 300 s. */
   readonly tokenTtlMs?: number;
-  /** Users get tokens that are signed. Default: simple ones, which all members remember. */
+  /** Issues JWTs to users. Default: simple tokens, which all members store. */
   readonly signedTokens?: SignedTokens;
-  /** Tokens of an identity provider count as well. Default: there is none. */
+  /** Verifies the tokens of an OIDC provider. Default: such tokens are not accepted. */
   readonly providerTokens?: ProviderTokens;
   /** The user that a client's certificate, in DER, names; undefined: none. Default: no certificate names a user. */
   readonly certificateUser?: (certificate: Uint8Array) => string | undefined;
-  /** Watchers continue without the right to them, as etcd's do. Default: they end with it. */
+  /** Whether watchers continue after losing their permission, as in etcd. Default: they are canceled. */
   readonly keepsWatches?: boolean;
   /** Callers without a credential may read and watch what this role may read. Default: none may. */
   readonly guestRole?: string;
@@ -86,18 +88,18 @@ export interface MemberOptions extends AccessOptions {
   readonly clientUrls: readonly string[];
   readonly clusterToken: string;
 
-  /** The way to other members. Default: none, this member is alone for ever. */
+  /** The transport to peers. Default: none, so the member can never have peers. */
   readonly transport?: Transport;
   /**
-   * Called once where the log holds nothing yet: among the members of a new cluster, this one is found by its name. A
-   * rejection ends the start. Default: this member begins a cluster of its own.
+   * Called once if the WAL is empty. In a new cluster, this member is identified by its name. A rejection ends the
+   * start. Default: this member begins a cluster of its own.
    */
   readonly origin?: () => Promise<ClusterOrigin>;
   /** Awaited once the data is open, before any peer is contacted and any election is held. A rejection ends the start. */
   readonly admit?: (data: OpenedData) => Promise<void>;
   /** Whether this member gives up uncommitted entries and all other members, and continues alone. */
   readonly forcesNewCluster?: boolean;
-  /** Ask before an election whether it could be won. Default: true, as etcd's. */
+  /** Enables Raft's PreVote phase. Default: true, as in etcd. */
   readonly preVote?: boolean;
   /** A member that finds the others at its start does not wait a whole election timeout. Default: true, as etcd's. */
   readonly advancesInitialElection?: boolean;
@@ -110,15 +112,15 @@ export interface MemberOptions extends AccessOptions {
   readonly electionTicks: number;
   /** Applied entries that stay in memory for followers to catch up from. */
   readonly snapshotCatchUpEntries: number;
-  /** Entries applied between two checkpoints, at least; how much more depends on what they wrote. */
+  /** The number of applied entries after which a checkpoint is considered. See checkpoint/schedule.ts. */
   readonly snapshotCount: number;
-  /** Bytes of log after which that many entries are worth a checkpoint. Default: 16 MiB. */
+  /** The WAL growth, in bytes, at which `snapshotCount` entries trigger a checkpoint. Default: 16 MiB. */
   readonly checkpointLogSize?: number;
   /** Bytes of revisions from which the database has an index file. Default: INDEXED_SIZE_MIN. */
   readonly indexedSizeMin?: number;
   /** Bytes of memory that the store takes at a time. Default: SLAB_SIZE. */
   readonly slabSize?: number;
-  /** Segments of the log, and snapshot files, that are kept; 0: all. */
+  /** How many WAL segments and snapshot files are kept; 0 keeps all. */
   readonly walsMax: number;
   readonly snapshotsMax: number;
   /** Largest encoded request that may enter the log, in bytes. */
@@ -129,7 +131,7 @@ export interface MemberOptions extends AccessOptions {
   readonly compactionBatchLimit: number;
   readonly compactionSleepMs: number;
 
-  /** Milliseconds between records in the log of what is left of long leases; the same on all members. Default: never. */
+  /** The interval at which long leases' remaining TTLs are checkpointed; the same on all members. Default: never. */
   readonly leaseCheckpointIntervalMs?: number;
   /** How the members are compared with one another. Default: they are not. */
   readonly corruptionChecks?: CorruptionOptions;
@@ -144,32 +146,34 @@ export interface MemberOptions extends AccessOptions {
   readonly quotaAutoCompaction?: boolean;
   /** History that automatic compaction keeps. Default: it is off. */
   readonly compactionRetention?: CompactionRetention;
-  /** Bytes that a start must be able to free for it to write the database file again; 0, the default: it never does. */
+  /** The database is defragmented at startup if that frees this many bytes. With 0, the default, it never is. */
   readonly bootstrapDefragThresholdSize?: number;
-  /** Time between looks at a running downgrade; 0: never. Default: etcd's 5 s. */
+  /** The interval between checks of a running downgrade; 0 disables them. Default: 5 s, as in etcd. */
   readonly downgradeCheckMs?: number;
 
-  /** What people are shown of the process. Default: nothing is known of it. */
+  /** Supplies the process's statistics and conditions for status reports. Default: none are reported. */
   readonly processStatistics?: () => ProcessStatistics;
   readonly processConditions?: () => readonly Condition[];
-  /** For advice: `keelson recover` with this member's directories and backup. */
+  /** The `keelson recover` command line for this member's directories and backup, shown in advice to operators. */
   readonly recoverCommand?: string;
 
   /** The member cannot continue (a failed append, a broken invariant): nothing more may be acknowledged. */
   readonly onFatal: (reason: Error) => void;
-  /** The read of a value has failed. `Member.start` sets this: its files are opened before the part that reacts exists. */
+  /**
+   * Called when the read of a value fails. `Member.start` sets it, since files are opened before the handler exists.
+   */
   readonly onValueDamage?: (damage: ValueDamage) => void;
   /** All values stay in memory, so that no read ever waits for the disk. Default: false. */
   readonly keepsOldValues?: boolean;
   /** Bytes that the process may use: see capacity_model.ts. It may change, and is called often. Default: no limit. */
   readonly memoryLimit?: () => number;
-  /** Bytes of memory for values that the database file has. Default: no limit; only large outdated values leave. */
+  /** The size of the value cache, in bytes. Default: no limit, and only large outdated values are evicted. */
   readonly valueCacheSize?: number;
   /** See `backlogSizeMax`. */
   readonly backlogSizeMax?: number;
 }
 
-/** How long etcd waits for a proposal or a leader: 5 s, and two elections on top. */
+/** How long etcd waits for a proposal or a leader: 5 s plus two election timeouts. */
 export function requestTimeoutMs(options: MemberOptions): number {
   return 5000 + 2 * options.electionTicks * options.tickMs;
 }

@@ -13,11 +13,11 @@ export interface PendingReadsParts {
   readonly log: Logger;
   readonly statistics: Statistics;
   readonly nextId: () => RequestId;
-  /** Asks the leader for the index at which a read with this context is linearizable. It may get lost. */
+  /** Sends a ReadIndex request with this context to the leader. The request may get lost. */
   readonly readIndex: (context: Uint8Array) => void;
 }
 
-/** A round without a response is asked for again after this long (etcd's value). */
+/** A ReadIndex request without a response is repeated after this time (etcd's value). */
 const RETRY_MS = 500;
 
 interface Waiting {
@@ -31,7 +31,7 @@ interface Waiting {
 /** Reads that share one request to the leader. */
 interface Round {
   readonly reads: Waiting[];
-  /** Sequences of the contexts sent for it: a response to any of them will do. */
+  /** The sequence numbers of this round's ReadIndex requests. A response to any of them confirms the round. */
   readonly asked: number[];
   askedMs: number;
   /** The leader that was asked. */
@@ -50,7 +50,7 @@ interface Confirmed {
  */
 export class PendingReads {
   readonly #parts: PendingReadsParts;
-  /** All of these in the order of arrival, the oldest first. */
+  /** Reads move from `#waiting` through `#round` to `#confirmed`. Each keeps the order of arrival. */
   #confirmed: Confirmed[] = [];
   #round: Round | undefined;
   #waiting: Waiting[] = [];
@@ -64,7 +64,7 @@ export class PendingReads {
     this.#add({ read, sinceMs: nowMs, call, needsState: true });
   }
 
-  /** The same, but `read` is called once the round is confirmed, however many entries are still to be applied. */
+  /** Like `add`, but `read` is called once the round is confirmed, however many entries are still to be applied. */
   addQuorumCheck(read: Read, nowMs: number): void {
     this.#add({ read, sinceMs: nowMs, call: NO_DEADLINE, needsState: false });
   }
@@ -101,12 +101,12 @@ export class PendingReads {
     this.#send(this.#round, nowMs);
   }
 
-  /** The request may have come too early: asks again, with a fresh context. */
+  /** Repeats the round's ReadIndex request with a new context, in case the leader was not ready for the first. */
   askAgain(nowMs: number): void {
     if (this.#round !== undefined) this.#send(this.#round, nowMs);
   }
 
-  /** A response of raft. One that comes too late, or twice, says nothing. */
+  /** Handles a ReadIndex response. A late or duplicate response is only counted. */
   confirm({ context, index }: ReadState): void {
     const round = this.#round;
     if (round === undefined || !round.asked.includes(sequenceOf(context))) {
@@ -118,7 +118,7 @@ export class PendingReads {
     this.#settle(round.reads.filter(({ needsState }) => !needsState), undefined);
   }
 
-  /** Lets those go ahead that see everything once `appliedIndex` is applied. */
+  /** Releases the confirmed reads whose read index is at most `appliedIndex`. */
   release(appliedIndex: number): void {
     while (this.#confirmed.length > 0 && this.#confirmed[0].index <= appliedIndex) {
       this.#settle(this.#confirmed.shift()!.reads, undefined);
@@ -181,7 +181,7 @@ export class PendingReads {
   }
 }
 
-/** 8 bytes, big-endian, as etcd's (frozen: the leader hands them back). */
+/** Encodes a request ID as a ReadIndex context: 8 bytes, big-endian, as in etcd (frozen: the leader echoes them). */
 function contextOf({ member, sequence }: RequestId): Uint8Array {
   const context = new Uint8Array(8);
   const view = new DataView(context.buffer);
@@ -191,7 +191,10 @@ function contextOf({ member, sequence }: RequestId): Uint8Array {
   return context;
 }
 
-/** -1: not one of ours. (The response comes to the member that asked, so that its own part need not be compared.) */
+/**
+ * Returns a context's sequence number, or -1 for another format. The member bits need no check, because a response goes
+ * only to the member that asked.
+ */
 function sequenceOf(context: Uint8Array): number {
   if (context.length !== 8) return -1;
   const view = new DataView(context.buffer, context.byteOffset);

@@ -1,14 +1,14 @@
 import type { Histogram } from "../../base/histogram.ts";
 
-/** Of the archiver beside a member. Times are in milliseconds since 1970; 0: never. */
+/** The metrics of this member's backup archiver. Times are in milliseconds since 1970; 0: never. */
 export interface BackupMetrics {
-  /** Whether it does the work; in a cluster one does. */
+  /** Whether this archiver is the one in the cluster that writes the backup. */
   readonly isOnDuty: boolean;
   /** The URL of the object store. */
   readonly location: string;
   /** The ID of the timeline that it writes; empty if there is none. */
   readonly timeline: string;
-  /** The oldest base of that timeline, and the newest moment that can be restored. */
+  /** The time of the timeline's oldest base snapshot, and the latest time that can be restored. */
   readonly firstMs: number;
   readonly restorableMs: number;
   /** Age of the oldest change that is not stored. */
@@ -24,7 +24,7 @@ export interface AutopilotEvent {
   readonly isRefusal: boolean;
 }
 
-/** What a member cannot know of itself: the process that it runs in, and the clients that it serves. */
+/** Statistics of the process and its clients, which are collected outside the member. */
 export interface ProcessStatistics {
   /** Bytes of memory, and seconds of CPU time since the start. */
   readonly memorySize: number;
@@ -36,13 +36,13 @@ export interface ProcessStatistics {
   /** Bytes of requests and responses since the start. */
   readonly receivedSize: number;
   readonly sentSize: number;
-  /** When the first certificate ends, in milliseconds since 1970; 0: there is none. */
+  /** The earliest expiry of any certificate, in milliseconds since 1970; 0 if there is no certificate. */
   readonly certificateEndMs: number;
   /** The round-trip times to each peer. Default: not measured. */
   readonly peerLatencies?: readonly { readonly memberId: bigint; readonly seconds: Histogram }[];
   /** Undefined: this member has no archiver. */
   readonly backup?: BackupMetrics;
-  /** The oldest first. Undefined: this member has no autopilot. */
+  /** The autopilot's events, oldest first; undefined if this member has no autopilot. */
   readonly autopilotEvents?: readonly AutopilotEvent[];
 }
 

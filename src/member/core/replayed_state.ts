@@ -25,9 +25,9 @@ export interface ReplayedStateParts {
   readonly nowMs: () => number;
 }
 
-/** A state that no caller is served from yet, and the committed entries that bring it forward. */
+/** Replays committed entries onto a state that is not serving clients yet. */
 export class ReplayedState {
-  /** The newest compaction, of the log or else of the database that the state began with: the caller has to continue with it. */
+  /** The newest unfinished compaction, from the replayed entries or else the database. The caller must finish it. */
   compaction: CompactionJob | undefined;
   readonly #parts: ReplayedStateParts;
   readonly #applier: Applier;
@@ -42,15 +42,15 @@ export class ReplayedState {
   }
 
   /**
-   * Executes the next entry, as every member has done. Throws OldRequestError for what no version since 3.5 writes. It blocks
-   * if the entry needs a value from the disk.
+   * Executes the next entry, as every member has done. Throws OldRequestError for a request that no version since 3.5
+   * writes. It blocks if the entry needs a value from the disk.
    */
   apply(entry: Entry): void {
     if (entry.type !== EntryType.NORMAL) this.#applyConfChange(entry);
     else if (entry.data.length > 0) this.#finishRequest(entry, finished(this.#beginRequest(entry)));
   }
 
-  /** The same without blocking, for a member that is running. */
+  /** Like `apply`, but awaits disk reads instead of blocking. A running member uses this form. */
   async applyAfterReads(entry: Entry): Promise<void> {
     if (entry.type !== EntryType.NORMAL || entry.data.length === 0) return this.apply(entry);
     const steps = this.#beginRequest(entry);
@@ -89,15 +89,16 @@ export class ReplayedState {
   #finishRequest({ index, data }: Entry, { error, compaction }: Outcome): void {
     if (error === "invalid_request") logPassedOver(this.#parts.log, index, readEntry(data).operation);
     if (compaction === undefined) return;
-    // Only the WAL's newest is left for later, so that a long WAL does not need the memory of all its history. The database's
-    // own may wait with it: a job first executes those before it. Nothing is pinned during a replay, so a job never waits.
+    // Only the WAL's newest compaction is deferred, so that a long WAL does not keep all its history in memory. The
+    // database's compaction can be deferred too, since a job first executes earlier ones. Nothing is pinned during a
+    // replay, so a job never waits.
     if (this.#hasCompacted) this.finishCompaction();
     this.#hasCompacted = true;
     this.compaction = compaction;
   }
 }
 
-/** A malformed entry has no effect on any member. */
+/** Returns undefined if `read` finds the entry malformed. Such an entry has no effect on any member. */
 function unlessMalformed<T>(read: () => T): T | undefined {
   try {
     return read();

@@ -12,7 +12,7 @@ export interface AppliedEntry {
 export interface ReplicaParts {
   readonly keyspace: Keyspace;
   readonly membership: Membership;
-  /** The last entry that they hold. */
+  /** The last entry applied to the keyspace and the membership. */
   readonly applied: AppliedEntry;
 }
 
@@ -26,7 +26,7 @@ export interface ReplicaParts {
  */
 export type ReplicaPhase = "whole" | "applying" | "broken" | "installing";
 
-/** A caller that waits to copy something of the state. */
+/** A caller that waits to copy part of the state. */
 interface Capture {
   readonly take: () => void;
   readonly giveUp: (reason: WriteGivenUp) => void;
@@ -45,7 +45,7 @@ export class Replica {
   #phase: ReplicaPhase = "whole";
   #waiting: (() => void)[] = [];
   #captures: Capture[] = [];
-  /** While a snapshot is being installed. */
+  /** Set while a snapshot is being installed. */
   #installation: (PromiseWithResolvers<void> & { readonly replacesBroken: boolean }) | undefined;
 
   constructor({ keyspace, membership, applied }: ReplicaParts) {
@@ -64,7 +64,7 @@ export class Replica {
     return this.#phase === "broken" || this.#installation?.replacesBroken === true;
   }
 
-  /** The last entry that the state holds; while the next one is being applied, some of that is in it too. */
+  /** The last fully applied entry. In the phase "applying", the state also holds part of the next entry. */
   get applied(): AppliedEntry {
     return { index: this.#appliedIndex, term: this.#appliedTerm };
   }
@@ -85,8 +85,8 @@ export class Replica {
   }
 
   /**
-   * Copies something of the whole state, at once or after the entry at hand. Rejects when a snapshot is installed first: that
-   * may have to wait for the caller. It also rejects if the state is broken.
+   * Runs `take` on the whole state, at once or after the current entry. Rejects if a snapshot install begins first,
+   * because the install may have to wait for the caller. It also rejects if the state is broken.
    */
   capture<T>(take: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
@@ -109,13 +109,13 @@ export class Replica {
     return this.#installation?.promise ?? Promise.resolve();
   }
 
-  /** The next entry is applied in steps. */
+  /** Marks the start of an entry that is applied in several steps. */
   beginSteps(): void {
     assert(this.#phase === "whole", "entries are applied one after the other");
     this.#phase = "applying";
   }
 
-  /** An entry is applied, in one step or in several. */
+  /** Records that an entry has been applied, in one step or in several. */
   advance({ index, term }: AppliedEntry): void {
     assert(this.#phase !== "installing", "nothing is applied to a state that is about to be replaced");
     assert(index === this.#appliedIndex + 1, "every entry is applied once, in order");
@@ -123,14 +123,14 @@ export class Replica {
     this.#appliedTerm = term;
   }
 
-  /** The entry that is being applied in steps cannot be completed. */
+  /** Marks the state as broken, because the entry that is being applied in steps cannot be completed. */
   failSteps(): void {
     assert(this.#phase === "applying", "an entry was being applied in steps");
     this.#phase = "broken";
     this.dropCaptures(new StateBroken());
   }
 
-  /** The callers that waited for the entry's result have it. Now those that waited for its end take their turn. */
+  /** Resumes the callers that wait for a whole state. Call it after the entry's result has been delivered. */
   endSteps(): void {
     assert(this.#phase === "applying", "an entry was being applied in steps");
     this.#becomeWhole();
@@ -149,7 +149,7 @@ export class Replica {
     this.dropCaptures(new StateReplaced());
   }
 
-  /** The state is what the snapshot at `applied` held. The keyspace and membership given are of no use afterwards. */
+  /** Replaces the state by the snapshot at `applied`. The given keyspace and membership must not be used afterwards. */
   install({ keyspace, membership, applied }: ReplicaParts): void {
     assert(this.#phase === "installing", "only a snapshot replaces the state");
     assert(applied.index >= this.#appliedIndex, "the state never goes back");
@@ -162,7 +162,7 @@ export class Replica {
     this.#becomeWhole();
   }
 
-  /** The member stops: what is half done stays so. */
+  /** Rejects the waiting captures and `whenInstalled` when the member stops. Half-done work is not completed. */
   stop(): void {
     const reason = new WriteGivenUp("the member is being stopped");
     this.dropCaptures(reason);

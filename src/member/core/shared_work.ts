@@ -1,4 +1,4 @@
-/** Gets the result, whatever it consists of. */
+/** A callback that receives a result of any type. */
 type AnySettle = (...result: never[]) => void;
 
 interface Asker<Settle> {
@@ -10,9 +10,9 @@ interface Asker<Settle> {
 export type Begin<Settle> = (done: Settle, isCancelled: () => boolean) => void;
 
 /**
- * Work in proportion to all that is stored, which any client may ask for: done one after the other, and once for all who ask
- * for the same before it begins. A client may ask thousands of times in a second. All at once they would each hold a buffer
- * and a pin, none would ever end, and they would continue long after their client has left.
+ * Runs work that any client may request and whose cost grows with all stored data. One job runs at a time, and callers
+ * that request the same job before it begins share it. A client may send thousands of requests per second. Run
+ * concurrently, each would hold a buffer and a pin, none would finish, and they would long outlive their client.
  */
 export class SharedWork<Settle extends AnySettle> {
   readonly #waiting = new Map<number, { begin: Begin<Settle>; askers: Asker<Settle>[] }>();
@@ -28,7 +28,7 @@ export class SharedWork<Settle extends AnySettle> {
 
   #run(): void {
     if (this.#isBusy) return;
-    // Some of it ends at once, thus a loop and no recursion.
+    // Work may finish synchronously, so this loops instead of recursing.
     for (const [key, { begin, askers }] of this.#waiting) {
       this.#waiting.delete(key);
       const isCancelled = () => askers.every(({ isGone }) => isGone());

@@ -1,7 +1,7 @@
 import { exponentialBounds, Histogram } from "../../base/histogram.ts";
 import type { WalObserver } from "../../storage/wal/mod.ts";
 
-/** Seconds of what the disk does, and of requests. */
+/** Histogram buckets, in seconds. */
 const DISK_SECONDS = exponentialBounds(0.001, 2, 14);
 const REQUEST_SECONDS = exponentialBounds(0.001, 2, 14);
 const APPLY_SECONDS = exponentialBounds(0.0001, 2, 20);
@@ -23,7 +23,7 @@ export class OperationTimes {
     seconds.observe(durationMs / 1000);
   }
 
-  /** Those that succeeded; undefined: there was none. */
+  /** Returns the durations of an operation's successes, or undefined if there were none. */
   of(operation: number): Histogram | undefined {
     return this.#succeeded.get(operation);
   }
@@ -34,67 +34,67 @@ export class OperationTimes {
   }
 }
 
-/** In place of a RaftOperation: a transaction that only reads. It never becomes an entry. */
+/** A pseudo RaftOperation for a read-only transaction, which never becomes an entry. */
 export const READ_ONLY_TXN = -1;
 
 /** Counters of a member's own work for the metrics, with etcd's buckets. All start at zero with the process. */
 export class Statistics implements WalObserver {
-  /** From a request's arrival at this member to its outcome, reads included. */
+  /** The time from a request's arrival at this member to its outcome, reads included. */
   readonly requestSeconds = new OperationTimes(REQUEST_SECONDS);
-  /** From an entry's first step in the state machine to its last. */
+  /** The time from an entry's first step in the state machine to its last. */
   readonly applySeconds = new OperationTimes(APPLY_SECONDS);
   slowApplyCount = 0;
-  /** Reading keys, without the wait for a state that is new enough. */
+  /** The time to read keys, excluding the wait for a state that is new enough. */
   readonly rangeSeconds = new Histogram(APPLY_SECONDS);
   readonly failedRangeSeconds = new Histogram(APPLY_SECONDS);
-  /** Proposals that got no outcome in time; requests to the leader that failed, and those that got a response late or not at all. */
+  /** Counts of proposals that timed out, of failed ReadIndex requests, and of late or missing ReadIndex responses. */
   failedProposalCount = 0;
   failedReadIndexCount = 0;
   slowReadIndexCount = 0;
   /** Proposals that were made again, because the earlier attempt is known to have had no effect. */
   repeatedProposalCount = 0;
 
-  /** Durable writes to the log. */
+  /** The latency of durable WAL writes. */
   readonly walWriteSeconds = new Histogram(DISK_SECONDS);
   /** One operation writes and syncs, so this is the same histogram. Without fsync it stays empty, as etcd's does. */
   readonly walSyncSeconds: Histogram;
   walWrittenSize = 0;
-  /** Writes to the database file, and waits for them to be durable. */
+  /** The latency of writes and syncs of the database file. */
   readonly databaseWriteSeconds = new Histogram(DISK_SECONDS);
   readonly databaseSyncSeconds = new Histogram(DISK_SECONDS);
-  /** The small files that say where a snapshot stands. */
+  /** The time to sync and to save a `.snap` file, which records a snapshot's position. */
   readonly snapshotSyncSeconds = new Histogram(DISK_SECONDS);
   readonly snapshotSaveSeconds = new Histogram(DISK_SECONDS);
-  /** Databases that came from the leader. */
+  /** The time to sync and to save a database received from the leader. */
   readonly receivedSyncSeconds = new Histogram(DISK_SECONDS);
   readonly receivedSaveSeconds = new Histogram(exponentialBounds(0.1, 2, 10));
-  /** For how long a caller read the database: a client that saves it, or another member. */
+  /** How long a client or a peer took to read a snapshot of the database. */
   readonly databaseReadSeconds = new Histogram(exponentialBounds(0.01, 2, 17));
 
   /** Milliseconds of one step of a compaction, in which nothing else runs. */
   readonly compactionPauseMs = new Histogram(exponentialBounds(1, 2, 13));
-  /** The longest of them, for each compaction. */
+  /** The longest step of each compaction. */
   readonly compactionLongestPauseMs = new Histogram(exponentialBounds(0.5, 2, 14));
   /** Milliseconds from the compaction's entry to its last deletion. */
   readonly compactionTotalMs = new Histogram(exponentialBounds(100, 2, 14));
   /** Revisions removed by finished compactions. */
   compactedCount = 0;
-  /** Wall-clock milliseconds of the last finished one; 0 if none. */
+  /** When the last compaction finished, in wall-clock milliseconds; 0 if none has. */
   lastCompactionMs = 0;
-  /** Seconds taken by a checksum over everything, and over the revisions. */
+  /** The durations of Hash and of HashKV. */
   readonly hashSeconds = new Histogram(exponentialBounds(0.01, 2, 15));
   readonly hashKvSeconds = new Histogram(exponentialBounds(0.01, 2, 15));
-  /** Seconds taken to write the database again, and how many such passes are under way. */
+  /** The durations of defragmentations, and the number in progress. */
   readonly defragmentSeconds = new Histogram(exponentialBounds(0.1, 2, 13));
   defragmentingCount = 0;
 
-  /** How often another leader was heard of, or the same one again. */
+  /** How often this member saw a new leader, or regained the previous one. */
   leaderChangeCount = 0;
   /** How often this leader was so late that heartbeats were missed. */
   lateHeartbeatCount = 0;
   /** The commit index in a leader's last append or snapshot. It may lie beyond this member's log. */
   announcedCommitIndex = 0;
-  /** Learners that this leader made voters of, and why it did not with others. */
+  /** The number of learners that this leader promoted, and the number of failed promotions by reason. */
   promotionCount = 0;
   readonly failedPromotions = new Map<string, number>();
 
@@ -108,7 +108,7 @@ export class Statistics implements WalObserver {
   /** Seconds for which leases were granted. */
   readonly leaseTtls = new Histogram(exponentialBounds(1, 2, 24));
 
-  /** How often the disk did not finish a write to the log in time, and how often this leader handed over for it. */
+  /** How often a WAL write stalled, and how often this member transferred leadership because of its disk. */
   diskStallCount = 0;
   diskHandOverCount = 0;
 

@@ -4,7 +4,7 @@ import type { Clock } from "../../io/clock.ts";
 /** Milliseconds after which a turn of the member's loop stops taking up more work and lets others run. */
 export const TURN_MS_MAX = 3;
 
-/** How long the turn at hand takes, and how long it may. */
+/** Measures the current turn of the loop against its time limit. */
 export class TurnClock {
   /** Durations of all turns, from 0.1 ms up. */
   readonly seconds = new Histogram(exponentialBounds(0.0001, 2, 14));

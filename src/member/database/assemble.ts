@@ -18,7 +18,7 @@ export interface DatabaseLinks
     Pick<SnapshotInstallParts, "beforeInstall"> {
   readonly wal: Wal;
   readonly checkpoint: CheckpointState;
-  /** A snapshot has replaced the state, in which a compaction may be scheduled. */
+  /** Called after a snapshot has replaced the state, with the new state's unfinished compaction, if any. */
   readonly onInstalled: (compaction: CompactionJob | undefined) => void;
 }
 

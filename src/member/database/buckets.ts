@@ -14,8 +14,8 @@
  *   meta             consistent_index, term, confState, storageVersion              8 bytes, 8 bytes, JSON, "3.7.0"
  *                    scheduledCompactRev, finishedCompactRev                        a revision
  *
- * A capture is taken between two entries and holds all that later entries change in place. Revisions stay where they are:
- * the cursor over them reads the store, step by step, under a pin.
+ * A capture is taken between two entries, and copies everything that later entries change in place. Revisions are not
+ * copied: a cursor reads them from the MVCC store in steps, while a pin protects them from compaction.
  */
 
 import { EMPTY_BYTES, uint64Bytes, utf8 } from "../../base/bytes.ts";
@@ -56,15 +56,15 @@ export const BUCKETS: readonly string[] = Object.values(Bucket);
 
 /** The state between two entries. */
 export interface CapturedState {
-  /** Index of the last entry in it. */
+  /** The index of the last applied entry. */
   readonly index: number;
   readonly term: number;
   readonly revision: number;
-  /** Rows of the history below this belong to it. */
+  /** The state includes the MVCC store's rows below this row number. */
   readonly endRow: number;
   readonly compactRevision: number;
   readonly confState: ConfState;
-  /** Empty: 3.5, which says none. */
+  /** Empty for etcd 3.5, which records no storage version. */
   readonly storageVersion: string;
   readonly leases: LeaseSnapshot;
   /** All buckets but `key`, `lease` and `meta`. */
@@ -109,7 +109,7 @@ export function captureState({ keyspace, membership, confState, index, term }: C
 export function metaRows(state: CapturedState, finishedCompactRevision: number): BoltRow[] {
   const { index, term, confState, storageVersion, compactRevision } = state;
   const rows: BoltRow[] = [row(MetaKey.CONF_STATE, confStateJson(confState))];
-  // etcd takes an index of zero for one that it has not read yet.
+  // An index of zero is omitted, because to etcd zero means that it has not read the index yet.
   if (index > 0) {
     rows.push({ key: utf8(MetaKey.CONSISTENT_INDEX), value: uint64Bytes(index) });
     rows.push({ key: utf8(MetaKey.TERM), value: uint64Bytes(term) });
@@ -125,7 +125,7 @@ export function metaRows(state: CapturedState, finishedCompactRevision: number):
   return rows;
 }
 
-/** The buckets that are written whole each time. `leases` is ready. */
+/** Returns all buckets except `key`. They are written whole each time. `leases.prepare` must have finished. */
 export function otherBuckets(
   state: CapturedState,
   leases: LeaseRows,
@@ -138,7 +138,7 @@ export function otherBuckets(
   ];
 }
 
-/** Revisions of a captured state: all that a compaction at the state's leaves, or those behind one that a file has. */
+/** The `key` bucket of a captured state: either all uncompacted revisions, or only those that a file lacks. */
 export class KeyBucket implements BucketSource {
   readonly name = utf8(Bucket.KEY);
   readonly #open: () => RevisionCursor;
@@ -148,14 +148,14 @@ export class KeyBucket implements BucketSource {
     this.#open = open;
   }
 
-  /** The caller pins the state's compact revision. */
+  /** Returns all revisions that the state's compaction keeps. The caller must pin the state's compact revision. */
   static whole(store: Store, { endRow, compactRevision }: CapturedState): KeyBucket {
     return new KeyBucket(() => store.openRevisions(0, endRow, compactRevision));
   }
 
   /**
-   * Also what the state's compaction removes, as a compaction in the file must find it: the caller retains all behind
-   * `afterRevision`.
+   * Returns all revisions after `afterRevision`, including compacted ones, because loading the file repeats the
+   * compaction and needs them. The caller must keep these revisions in the store.
    */
   static behind(afterRevision: number, store: Store, { endRow }: CapturedState): KeyBucket {
     return new KeyBucket(() => store.openRevisions(afterRevision, endRow, 0));
@@ -165,7 +165,7 @@ export class KeyBucket implements BucketSource {
     return this.#cursor = this.#open();
   }
 
-  /** A writer that calls this calls `release` in the end. */
+  /** Loads the evicted values of the next rows. The caller must call `release` when it is done. */
   prepare(size: number): Promise<void> | undefined {
     return this.#cursor!.prepare(size);
   }
@@ -175,7 +175,7 @@ export class KeyBucket implements BucketSource {
     this.#cursor?.release();
   }
 
-  /** Where in the file its rows are, once it is written. */
+  /** The positions of the rows in the file, once the bucket has been written. */
   get locations(): ValueLocations {
     return this.#cursor!.locations;
   }
@@ -186,7 +186,7 @@ export class KeyBucket implements BucketSource {
   }
 }
 
-/** The version of the schema goes with the version of the cluster; empty for 3.5 and before, which do not say it. */
+/** Derives the storage version from the cluster version. It is empty for 3.5 and earlier, which record none. */
 export function storageVersionOf(clusterVersion: string): string {
   const [major, minor] = clusterVersion.split(".").map(Number);
   return major > 3 || (major === 3 && minor >= 6) ? `${major}.${minor}.0` : "";
@@ -200,7 +200,7 @@ function row(key: string, value: string): BoltRow {
   return { key: utf8(key), value: utf8(value) };
 }
 
-/** Ids exceed what JSON.stringify can write. */
+/** Builds the JSON by hand, because JSON.stringify cannot write 64-bit IDs. */
 function confStateJson({ voters, learners, votersOutgoing, learnersNext, autoLeave }: ConfState): string {
   const parts: string[] = [];
   const lists = { voters, learners, voters_outgoing: votersOutgoing, learners_next: learnersNext };

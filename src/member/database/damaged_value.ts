@@ -8,7 +8,7 @@ export function shownKey(key: Uint8Array): string {
   return utf8Text(key.subarray(0, SHOWN_KEY_SIZE_MAX)) + (key.length > SHOWN_KEY_SIZE_MAX ? "..." : "");
 }
 
-/** For operators only: a client may have no permission to know the key. */
+/** Describes a damaged value. Show the text only to operators: a client may lack permission to see the key. */
 export function damagedValueText(
   { key, main, position, reason }: Pick<ValueDamage, "key" | "main" | "position" | "reason">,
 ): string {

@@ -1,9 +1,9 @@
 /**
- * The database when a member starts: created empty for a new one, else read into the state.
+ * Creates an empty database for a new member, or loads the existing database at startup.
  *
- * Which one counts is decided as in etcd: S is the newest snapshot record that the log commits, A the last entry that the
- * database holds. A >= S is normal: the database is written before the record. A < S means that a database was received
- * for S and has not taken its place yet.
+ * The file to load is chosen as in etcd: S is the newest snapshot record that the log commits, A the last entry that
+ * the database holds. A >= S is normal: the database is written before the record. A < S means that a database was
+ * received for S and has not taken its place yet.
  */
 
 import type { Keyspace } from "../../state/keyspace/mod.ts";
@@ -143,7 +143,7 @@ function mismatch({ database }: DataDirectory, index: number, snapshotIndex: num
   );
 }
 
-/** A file that cannot be checked is said to be so; one whose checksums are damaged themselves is not served. */
+/** Warns if the file has no checksums or a damaged meta page. Throws if the checksums themselves are damaged. */
 function tellChecksums({ log }: MemberOptions, { file, checksums, damage }: BoltDatabase): void {
   if (checksums === "absent") {
     log.warn(
@@ -155,7 +155,7 @@ function tellChecksums({ log }: MemberOptions, { file, checksums, damage }: Bolt
   } else if (checksums === "damaged") {
     throw new DataDirectoryError(`${damage?.message ?? file.path}; the file was left as it is: ${REMEDY}`);
   } else if (damage !== undefined) {
-    // Its other meta page is in order, and not behind what the log needs.
+    // The other meta page is intact, and its state is as new as the WAL requires.
     log.warn("the database has a damaged meta page; it will be rewritten", { "error": damage.message });
   }
 }
@@ -169,7 +169,7 @@ function checkVersion(path: string, { storageVersion }: DatabaseMeta): void {
   );
 }
 
-/** Runs what reads or writes a database; what is wrong with it, or with the disk, is reported with its remedy. */
+/** Runs `action` on the database, and turns damage and disk errors into a DataDirectoryError with advice. */
 async function read<T>(path: string, action: () => Promise<T>): Promise<T> {
   try {
     return await action();
@@ -192,7 +192,7 @@ async function read<T>(path: string, action: () => Promise<T>): Promise<T> {
   }
 }
 
-/** The state is what the database holds. */
+/** Describes the database file. The keyspace and membership must hold exactly the file's state. */
 export function checkpointState(
   { keyspace: { store }, membership }: DatabaseTarget,
   { index, term, storageVersion, finishedCompactRevision }: DatabaseMeta,

@@ -19,7 +19,7 @@ export function valueFileOf(database: Database, options: MemberOptions): ValueFi
   return options.keepsOldValues ? undefined : heldValueFile(database.hold(), database.path, options);
 }
 
-/** Any database file as a value file. */
+/** Wraps an open database file, so that the MVCC store can read evicted values from it. */
 export function heldValueFile(held: HeldFile, path: string, options: MemberOptions): ValueFile {
   const { onFatal, onValueDamage } = options;
   return {
@@ -32,7 +32,7 @@ export function heldValueFile(held: HeldFile, path: string, options: MemberOptio
       try {
         return held.readCached(target, position) === target.length;
       } catch {
-        // The read that follows reports it.
+        // The caller falls back to a regular read, which reports the error.
         return false;
       }
     },
@@ -43,7 +43,7 @@ export function heldValueFile(held: HeldFile, path: string, options: MemberOptio
       onValueDamage?.(damage);
       return new DamagedValueError(`${path}: ${damagedValueText(damage)}`, LOST_VALUE_ADVICE);
     },
-    // Nothing was written through it, so nothing is lost if it cannot be closed.
+    // Nothing was written through this handle, so nothing is lost if it cannot be closed.
     release: () => void held.release().catch(() => {}),
   };
 }
@@ -61,7 +61,7 @@ export interface EvictionParts extends Pick<Core, "options" | "replica" | "runJo
 export class Eviction {
   readonly #parts: EvictionParts;
   #store: Store;
-  /** Stores that a snapshot or a repair has replaced, in the order in which they are looked at next. */
+  /** Stores that a snapshot or a repair has replaced, ordered by the time of the next attempt to close them. */
   readonly #replaced: { readonly tryToClose: () => boolean; readonly lookMs: number }[] = [];
   #isRunning = false;
   /** The store's revision at the last tick and at the one before. Synced watchers have had the events up to the latter. */
@@ -71,11 +71,14 @@ export class Eviction {
   constructor(parts: EvictionParts) {
     this.#parts = parts;
     this.#store = parts.replica.keyspace.store;
-    // The replay at the start may have blocked, but no client or peer was waiting for the main loop yet.
+    // Blocking reads during the startup replay do not count, since no client or peer was waiting yet.
     this.#store.valueCounts.blockingReads = 0;
   }
 
-  /** A checkpoint has made rows durable at these locations: in a new file as after this compaction, or else behind the others. */
+  /**
+   * Tells the store where a checkpoint has written rows, so that their values can be evicted. A rewrite has produced a
+   * new file, compacted up to `compactRevision`. Otherwise the rows were appended.
+   */
   onWritten(locations: ValueLocations, isRewrite: boolean, compactRevision: number): void {
     const { options, database, replica: { keyspace: { store } } } = this.#parts;
     if (isRewrite || !store.hasFile) {
@@ -108,7 +111,7 @@ export class Eviction {
     if (!tryToClose()) this.#replaced.push({ tryToClose, lookMs: nowMs + PIN_LOOK_INTERVAL_MS });
   }
 
-  /** Bytes to leave to the state of a snapshot that is being loaded. It is taken to be like the present one. */
+  /** Returns the memory to reserve for a snapshot that is loading, assumed to be as large as the current state. */
   #incomingSize(): number {
     const { replica, options: { valueCacheSize = Infinity } } = this.#parts;
     const store = this.#store;

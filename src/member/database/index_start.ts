@@ -33,8 +33,9 @@ export async function describes(state: IndexedState, indexed: IndexedDatabase): 
 }
 
 /**
- * Undefined if it gave no row. `store` is empty, and its value file is `database`. No fault of the index file makes it
- * reject. Compacted rows cannot be removed before its end, so it ends early if they might not fit in `sizeMax` bytes.
+ * Restores rows into `store`, which must be empty and have `database` as its value file. Returns undefined if no row
+ * was restored. A faulty index file never causes a rejection. Compacted rows can be removed only after the restore, so
+ * it stops early if the rows might not fit in `sizeMax` bytes.
  */
 export async function restoreFromIndex(
   index: IndexFile,

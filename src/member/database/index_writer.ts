@@ -35,7 +35,10 @@ const INDEXED_SIZE_MIN = 64 << 20;
  * values not much larger than their keys the index would repeat the database's writes, and a start would be no faster.
  */
 const INDEX_SHARE_MAX = 0.25;
-/** That estimate passes over all rows, so after a refusal it is repeated only when the database has grown by this factor. */
+/**
+ * Estimating the index's size scans all rows. If the index was too large, the estimate is repeated only after the
+ * database has grown by this factor.
+ */
 const INDEX_ESTIMATE_GROWTH = 1.25;
 /** After a failure the index is not written for this long. */
 const INDEX_RETRY_MS = 60_000;
@@ -53,8 +56,8 @@ export class IndexWriter {
   }
 
   /**
-   * The database now is `file`. The caller pins the state's compact revision until this resolves. By then no index of a
-   * replaced database is left, unless the disk has failed.
+   * Updates the index to match `file`, the current database. The caller pins the state's compact revision until this
+   * resolves. By then no index of a replaced database is left, unless the disk has failed.
    */
   async update(store: Store, file: WrittenFile, pace: WritePace): Promise<void> {
     try {
@@ -64,9 +67,9 @@ export class IndexWriter {
     }
   }
 
-  /** The same for the file of a rewrite, in the next index. Rejects with what `pace` throws. */
+  /** Like `update`, but writes `nextIndex` for the new file of a rewrite. Rejects with what `pace` throws. */
   async prepare(store: Store, file: WrittenFile, pace: WritePace): Promise<void> {
-    // A turn may write a checkpoint, whose failure is not one of the index.
+    // `pace.turn` may wait for a checkpoint. Its errors must not be reported as failures of the index.
     let failure: unknown;
     const turn = (): Promise<void> => pace.turn().catch((error) => Promise.reject(failure = error));
     try {
@@ -78,7 +81,7 @@ export class IndexWriter {
     }
   }
 
-  /** The rewritten file has become the database. */
+  /** Replaces the index by the prepared one. Call it once the rewritten file has become the database. */
   async adoptPrepared(): Promise<void> {
     const { index, nextIndex } = this.#directory;
     if (nextIndex.state === undefined) return;
@@ -90,7 +93,7 @@ export class IndexWriter {
     await this.#directory.nextIndex.remove().catch((error) => this.#tellFailure(error));
   }
 
-  /** Throws what is not a failure of the disk. */
+  /** Logs a disk error and delays the next attempt. Rethrows any other error. */
   #tellFailure(error: unknown): void {
     if (!(error instanceof DiskError)) throw error;
     this.#retryAtMs = this.#options.clock.monotonicMs() + INDEX_RETRY_MS;
@@ -101,7 +104,8 @@ export class IndexWriter {
   }
 
   async #update(index: IndexFile, store: Store, file: WrittenFile, pace: WritePace): Promise<void> {
-    // Taken before the first wait, because nothing else keeps compactions from removing these rows any more.
+    // The pin is taken before the first await, because nothing else keeps compactions from removing these rows any
+    // more.
     const pin = index.state === undefined ? undefined : store.retainBehind(index.state.revision);
     await this.#updatePinned(index, store, file, pace, pin).finally(() => pin?.release());
   }
@@ -141,7 +145,8 @@ export class IndexWriter {
     this.#refusedSize = size > INDEX_SHARE_MAX * storedSize ? storedSize : 0;
     if (this.#refusedSize > 0) return;
     await requireSpace(disk, this.#directory.path, size);
-    // A start that finds this index without the rewrite's file takes the rewrite for complete, and drops the old index.
+    // The name of the rewrite's file must be durable first. A start that finds this index without that file assumes
+    // that the rewrite completed, and drops the old index.
     if (index === this.#directory.nextIndex) await disk.syncDirectory(this.#directory.snapshots.path);
     await write(index, state, open(store.openRevisions(0, endRow, compactRevision), new RowNumbers()), pace);
   }

@@ -26,7 +26,7 @@ export class LeaseRows {
     this.#order = new Int32Array(snapshot.count);
   }
 
-  /** Works for about `budget` leases; true when the rows are in order. */
+  /** Does one step of about `budget` leases. Returns true once the rows are sorted. */
   prepare(budget: number): boolean {
     if (this.#sort !== undefined) return this.#sort.step(budget);
     const leases = this.#leases;

@@ -4,8 +4,8 @@
  *
  * It knows nothing of peers or leadership.
  *
- * - An append adds new revisions and rewrites the small buckets. It never touches pages of the old state, so a snapshot for a
- *   client is a view of the open file.
+ * - A checkpoint either appends to the file or rewrites it. An append adds new revisions and rewrites the small
+ *   buckets. It never touches pages of the old state, so a snapshot for a client is a view of the open file.
  * - Compacted rows stay in the file, and loading repeats the compaction, as in etcd. No row may be missing between others: without
  *   a tombstone a key would come back, and etcd counts versions from row to row. So a compaction beyond the last checkpoint waits
  *   for one (`Store.retainBehind`).

@@ -1,18 +1,18 @@
-/** What the revisions of a database need in a member, found without loading them. */
+/** Computes the quota and memory that a database's revisions need, without loading them. */
 
 import { utf8 } from "../../base/bytes.ts";
 import { RecordView, rowMemorySize } from "../../state/mvcc/mod.ts";
 import type { BoltDatabase, RowVisitor } from "../../storage/bolt/mod.ts";
 import { Bucket } from "./buckets.ts";
 
-/** Bytes with which a page describes each of its rows. */
+/** The size of the header that a bbolt page has for each row. */
 export const ELEMENT_SIZE = 16;
 
-/** Bytes. Rows that are compacted and still in the file count too. */
+/** Sizes in bytes. They include compacted rows that are still in the file. */
 export interface DatabaseNeeds {
-  /** As the quota counts them. */
+  /** The size that counts against the quota. */
   readonly storedSize: number;
-  /** Of memory that cannot be evicted. */
+  /** The memory that cannot be evicted. */
   readonly memorySize: number;
 }
 

@@ -46,24 +46,24 @@ export interface DatabaseMeta {
   /** The last entry in the state; 0 for a database in which there is none yet. */
   readonly index: number;
   readonly term: number;
-  /** Empty: it says none, as before 3.6. */
+  /** Empty if the file records no version, as before etcd 3.6. */
   readonly storageVersion: string;
   readonly scheduledCompactRevision: number;
   readonly finishedCompactRevision: number;
 }
 
-/** Where the state goes, and who hears about it. */
+/** The objects that a load fills, and its options. */
 export interface RestoreTarget {
   readonly keyspace: Keyspace;
   readonly membership: Membership;
   readonly log: Logger;
-  /** The file that is read, if evictable values may stay in it. Default: all come into memory. */
+  /** The database as a value file, so that evictable values can stay on disk. Default: all are loaded into memory. */
   readonly valueFile?: ValueFile;
-  /** With a value file: gives rows without reading their evictable values, as far as it describes the database. */
+  /** Supplies rows without reading their evictable values, if it matches the database. It requires `valueFile`. */
   readonly index?: IndexFile;
   /** Bytes of memory outside the value cache beyond which the load is given up. Default: no limit. */
   readonly sizeMax?: number;
-  /** Hears how many bytes of revisions have been loaded. The total is an upper limit: it includes unused pages. */
+  /** Is told how many bytes of revisions have been loaded. The total is an upper limit: it includes unused pages. */
   readonly progress?: Pick<ProgressLog, "update">;
 }
 
@@ -74,10 +74,10 @@ export interface Restored {
   readonly compaction: CompactionJob | undefined;
 }
 
-/** Lets others run, between two steps of about a millisecond. */
+/** Yields to other work between two steps of about a millisecond. */
 export type Turn = () => Promise<void>;
 
-/** Where nothing else waits, as at a start. */
+/** Does not yield. It is used when no other work is waiting, as at startup. */
 const NO_TURN: Turn = () => Promise.resolve();
 
 /** Rejects with BoltError. */
@@ -151,7 +151,7 @@ export async function restoreState(
   return { storedSize, compaction };
 }
 
-/** Rows of the bucket `key`, read as fast as they come: they are most of what a start does. */
+/** Loads the `key` bucket. This is the hot path of a start. */
 async function restoreRevisions(
   database: BoltDatabase,
   meta: DatabaseMeta,
@@ -235,7 +235,7 @@ function beyondRevisions({ file }: BoltDatabase): DataDirectoryError {
   );
 }
 
-/** A key belongs to the lease that its newest record names. */
+/** Attaches each key to the lease that its newest record names. */
 async function attachLeases({ store, lessor }: Keyspace, log: Logger, turn: Turn): Promise<void> {
   let count = 0;
   for (let row = store.nextLeasedRow(0); row < store.endRow; row = store.nextLeasedRow(row)) {

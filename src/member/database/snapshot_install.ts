@@ -10,15 +10,15 @@ import { loadBeside } from "./load_beside.ts";
 
 export interface SnapshotInstallParts extends Core {
   readonly checkpointer: Checkpointer;
-  /** The state is replaced once it resolves. */
+  /** Awaited just before the state is replaced. */
   readonly beforeInstall: () => Promise<void>;
-  /** The state has been replaced; a compaction may have been scheduled in it. */
+  /** Called after the state has been replaced, with the new state's unfinished compaction, if any. */
   readonly onInstalled: (compaction: CompactionJob | undefined) => void;
 }
 
 /**
- * Puts a received state in the place of this member's: first the file, then what it holds. That is read beside the
- * present state, which keeps serving reads at revisions that it knows until the other takes over in one turn.
+ * Installs a received snapshot: first replaces the database file, then the state in memory. While the new state loads,
+ * the old one keeps serving reads at the revisions that it has. The switch takes one turn.
  */
 export class SnapshotInstall {
   readonly #parts: SnapshotInstallParts;
@@ -28,14 +28,14 @@ export class SnapshotInstall {
     this.#parts = parts;
   }
 
-  /** Rejects if the file cannot be read or put in its place: the log counts on it already. */
+  /** Rejects if the file cannot be read or renamed. There is no way back, since the WAL already depends on it. */
   install(snapshot: Snapshot): Promise<void> {
     const running = this.#install(snapshot);
     this.#running = running.catch(() => {});
     return running;
   }
 
-  /** After the member's tasks have stopped: resolves when nothing is read any more. The next start finds the file. */
+  /** Waits for a running install to end, after the member's tasks have stopped. The next start finds the file. */
   async settled(): Promise<void> {
     await this.#running;
   }

@@ -15,7 +15,10 @@ import type { Capture } from "./checkpoint/file.ts";
 import { LeaseRows } from "./lease_rows.ts";
 import type { SnapshotBytes } from "./opened_snapshot.ts";
 
-/** It must be read in order. Closing it releases the capture's pin. Rejects with what `pace` throws. */
+/**
+ * Returns a snapshot that must be read in order. Closing it releases the capture's pin. Rejects with what `pace`
+ * throws.
+ */
 export async function streamSnapshot(
   store: Store,
   { state, pin }: Capture,

@@ -24,7 +24,7 @@ interface Node {
   readonly Children: Record<string, Node> | null;
 }
 
-/** The membership in the form above. */
+/** Encodes the membership as the JSON tree shown at the top of this file. */
 export function encodeV2Store(membership: Membership): Uint8Array {
   const tree = new Tree();
   for (const { id, name, peerUrls, clientUrls, isLearner } of membership.list()) {

@@ -9,7 +9,10 @@ import { type Proposal, raisesAuthRevision } from "./proposal.ts";
 
 /** Heartbeat intervals from a refused entry to the pause. A short series of changes ends before it, and is not delayed. */
 const DELAY_TICKS = 5;
-/** An attempt that is in flight has to fail, and the next one has to reach the leader. A heartbeat interval covers a round trip. */
+/**
+ * The pause lasts two round trips: one for the attempt in flight to fail, and one for the next attempt to reach the
+ * leader. A heartbeat interval covers a round trip.
+ */
 const PAUSE_TICKS = 2;
 /** A write that was refused more often than this waits before each further attempt, for a part of a heartbeat interval. */
 export const PROMPT_REPEATS_MAX = 2;

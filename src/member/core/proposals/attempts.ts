@@ -1,7 +1,10 @@
-/** Numbers the proposals that Raft is given, and knows which of them may be repeated and which newer ones must wait for. */
+/**
+ * Numbers the attempts to propose a write. Tracks which attempts may be repeated, and which ones newer writes must wait
+ * for. An attempt is fenced if a leader can append it only in the term in which it was made.
+ */
 import { isOutdated, isWithRaft, type Proposal } from "./proposal.ts";
 
-/** What decides the fate of an attempt. */
+/** The conditions that determine whether an attempt can still succeed. */
 interface Circumstances {
   readonly term: number;
   readonly isFenced: boolean;
@@ -22,16 +25,16 @@ export class Attempts {
   #awaited: Proposal[] = [];
   #selectedIn: Circumstances = { term: 0, isFenced: true, authRevision: 0 };
 
-  /** Bytes of the fenced attempts that are on their way. */
+  /** Bytes of the fenced attempts that are in flight. */
   windowSize = 0;
 
-  /** Raft has taken a proposal, whose stage says whether it is fenced. */
+  /** Numbers an attempt that Raft has accepted. The proposal's stage must already be set. */
   begin(proposal: Proposal): void {
     proposal.attempt = ++this.#count;
     if (proposal.stage === "fenced") this.windowSize += proposal.data.length;
   }
 
-  /** A proposal is about to leave its stage. */
+  /** Removes a proposal from `windowSize`. Call it before the proposal's stage changes. */
   end({ stage, attempt, data }: Proposal): void {
     if (stage === "fenced" && attempt > this.#interrupted) this.windowSize -= data.length;
   }
@@ -41,12 +44,12 @@ export class Attempts {
     if (attempt > this.#interrupted) this.#overtaken = this.#interrupted;
   }
 
-  /** Committed entries will not be seen on this member. */
+  /** Records that this member skips committed entries, which may include any attempt so far. */
   onSkipped(): void {
     this.#skipped = this.#count;
   }
 
-  /** Messages to the leader may have been lost. */
+  /** Records that messages to the leader may have been lost. */
   onInterrupted(): void {
     this.#interrupted = this.#count;
     this.windowSize = 0;

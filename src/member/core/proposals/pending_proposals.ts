@@ -45,7 +45,10 @@ import {
  * Otherwise it might have missed a logout that has already returned. All members must agree on this time (frozen).
  */
 export const TRUSTED_TOKENS_MS = 2000;
-/** Evidence of this age is renewed by a read, so that steady writes never wait. The exchange of tokens usually renews it sooner. */
+/**
+ * When the member was last known to be current this long ago, a linearizable read confirms it again, so that steady
+ * writes never wait. The token exchange usually does so sooner.
+ */
 const RENEWAL_AGE_MS = 1500;
 
 /** The entries of the log that are not applied yet. */
@@ -54,12 +57,12 @@ interface Backlog {
   readonly lastIndex: number;
 }
 
-/** The way to the current leader, which may be this member. */
+/** Sends proposals to the current leader, which may be this member. */
 export interface Outlet {
   readonly term: number;
-  /** A proposal can be appended only in that term. */
+  /** Whether the leader guarantees to append a proposal only in `term`. */
   readonly isFenced: boolean;
-  /** Further proposals wait while so many bytes of fenced ones are on their way. */
+  /** Further proposals wait while this many bytes of fenced proposals are in flight. */
   readonly windowSize: number;
   /** Returns false if Raft does not take the entry now. */
   propose(data: Uint8Array): boolean;
@@ -94,7 +97,7 @@ export class PendingProposals {
   readonly #pending = new IdMap<Proposal>();
   readonly #attempts = new Attempts();
   readonly #pause: AccessChangePause;
-  /** No pending request is timed from before this time. */
+  /** A lower bound on `timedFromMs` of all pending proposals, which lets `expire` skip its scan. */
   #oldestMs = -Infinity;
   #queue: Proposal[] = [];
   #isQueueSorted = true;
@@ -136,7 +139,8 @@ export class PendingProposals {
       timedFromMs: sinceMs,
       data,
       authRevision: source.requester.authRevision,
-      // A member that has a leader may still lag. That is rare, so only changes of users and roles always pay for a read.
+      // 0 forces a linearizable read before the proposal. A member with a leader rarely lags, so only changes of users
+      // and roles always pay for that read.
       checkedTerm: raisesAuthRevision(operation) ? 0 : checkedTerm,
       refusalCount: 0,
       stage: "queued",
@@ -199,7 +203,10 @@ export class PendingProposals {
     this.#end(proposal, outcome, undefined);
   }
 
-  /** The state holds an entry of this term, and so all entries of earlier terms that will ever be committed. */
+  /**
+   * Repeats or fails the proposals of earlier terms. Once an entry of `term` is applied, no further entry of an earlier
+   * term can be committed.
+   */
   onTermApplied(term: number): void {
     if (term <= this.#appliedTerm) return;
     this.#appliedTerm = term;
@@ -226,9 +233,9 @@ export class PendingProposals {
   }
 
   /**
-   * Gives up on proposals older than `timeoutMs`, except patient ones that may be in the `backlog` of the log. `error`
-   * says why one that a leader was given, and that came at `sinceMs`, got no response. It may still be applied later: the
-   * client cannot know.
+   * Fails proposals older than `timeoutMs`, unless their call has a later deadline and their entry may be in `backlog`.
+   * For a proposal that was sent to a leader, `error` chooses the error from its arrival time. Such a proposal may
+   * still be applied later, which the client cannot know.
    */
   expire(
     nowMs: number,
@@ -258,15 +265,16 @@ export class PendingProposals {
     for (const proposal of this.#takeQueue()) if (proposal.stage === "queued") this.#enqueue(proposal);
   }
 
-  /** Fails everything pending and refuses what comes. */
+  /** Fails all pending proposals and refuses new ones. */
   stop(): void {
     this.#isStopped = true;
     for (const proposal of this.#pending.values()) this.#end(proposal, undefined, "stopped");
   }
 
   /**
-   * While this member had no leader, or an earlier one, the cluster may have revoked the caller's credential or role. Applying
-   * would notice that only for an operation on keys. So any other waits for a linearizable read, which this begins.
+   * While this member had no leader, or an earlier one, the cluster may have revoked the caller's credential or role.
+   * Applying would notice that only for an operation on keys. So any other operation waits for a linearizable read,
+   * which this method starts.
    */
   #awaitsCurrentUsers(proposal: Proposal, term: number): boolean {
     if (proposal.checkedTerm === term || !hasUser(proposal) || KEY_WRITES.includes(proposal.operation)) return false;

@@ -1,4 +1,4 @@
-/** What a member keeps of a write until its outcome is known. */
+/** The record that a member keeps for a write until its outcome is known. */
 import { changesAccess, type Outcome } from "../../../state/apply/mod.ts";
 import { type AuthError, NO_USER, type Requester } from "../../../state/auth/mod.ts";
 import type { Reservation } from "../../../transport/admission/mod.ts";
@@ -30,7 +30,7 @@ export function raisesAuthRevision(operation: number): boolean {
 /** Called exactly once: with an outcome, or with the reason why there is none. */
 export type Settle = (outcome: Outcome | undefined, error: MemberError | undefined) => void;
 
-/** For whom a write is proposed. */
+/** The user and the call on whose behalf a write is proposed. */
 export interface Source {
   /** The user that its entry names. */
   readonly requester: Requester;
@@ -38,7 +38,7 @@ export interface Source {
   readonly caller: Caller | undefined;
   /** The write is not repeated once this call has ended. */
   readonly call: Patience;
-  /** As `ApplyContext.reservation`. It stays the caller's. */
+  /** See `ApplyContext.reservation`. The caller keeps ownership of it. */
   readonly reservation: Reservation | undefined;
 }
 
@@ -74,7 +74,10 @@ export interface Proposal {
   /** The term of its last attempt, and the number that `Attempts` gave that attempt. Both are 0 before the first. */
   term: number;
   attempt: number;
-  /** Where the log ended at the request timeout; 0 before that. If its entry is not applied with that index, it was lost. */
+  /**
+   * The last log index when the request timeout passed; 0 before then. If that index is applied and the proposal has
+   * not been seen, it was lost.
+   */
   lastIndex: number;
 }
 
@@ -87,7 +90,7 @@ export function hasUser({ source, authRevision }: Proposal): boolean {
   return authRevision !== 0 && source.caller !== undefined;
 }
 
-/** Whether a user reads or changes users and roles with it. */
+/** Whether the proposal is a user's request to read or change users and roles. */
 export function administersUsers(proposal: Proposal): boolean {
   return changesAccess(proposal.operation) && hasUser(proposal);
 }

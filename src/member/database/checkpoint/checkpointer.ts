@@ -1,20 +1,21 @@
 /**
- * Checkpoints: the state at one applied index, written to the database in the background, so that a restart replays little
- * and the WAL can be released. The order, and the crash that each step is for:
+ * Checkpoints: the state at one applied index, written to the database in the background, so that a restart replays
+ * little and the WAL can be released. The steps have this order, so that a crash between any two is safe:
  *
- *   1. the state is captured between two entries; the store is pinned at its lowest, so that no row vanishes
+ *   1. the state is captured between two entries; the store is pinned at its compact revision, so that no row vanishes
  *   2. the database is durable: it may be ahead of the WAL's snapshots, never behind one
- *   3. the snapshot file is durable, and with its name that of the database: after a mere kill, a rewritten database may
- *      have been found under a name that is not durable yet
+ *   3. the snapshot file is durable, and its directory sync covers the database's name too: after the process was
+ *      killed, a rewritten database may have been found under a name that is not durable yet
  *   4. the WAL holds a commit index that covers the snapshot, and behind it the snapshot's record, both durable: only a
  *      record that is committed counts
  *   5. segments before it are released, and purged beyond what the operator keeps and followers need
  *
- * A refresh ends after step 2, and releases nothing. So it does not take from the reserve of a full disk.
+ * A refresh only updates the database: it ends after step 2. Since it frees no WAL, it may not use the reserve of a
+ * full disk.
  *
- * `consider` starts every checkpoint, one at a time. The exception is a long rewrite: it pauses while later checkpoints
- * pass it by appending to the old file, and keeps them out from the end of each round until it has caught up or has
- * replaced that file (file.ts).
+ * `consider` starts every checkpoint, one at a time. The exception is a long rewrite, which pauses while a later
+ * checkpoint "passes" it by appending to the old file. The rewrite then catches up in rounds. No checkpoint may pass
+ * between the end of a round and the start of the next round or the replacement of the file (file.ts).
  *
  * A failure of the disk is logged and retried while the member serves; what is on the disk is enough for a restart.
  */
@@ -52,11 +53,14 @@ import { CheckpointWriter, type CheckpointWriterParts, RewritePutOff, type Saved
 
 /** The first pause after a failure, and the time between two measurements of the disk. */
 const PAUSE_MS = 1000;
-/** The longest pause after a failure, the longest wait for a replaced file's space, and a rewrite's time until it is urgent. */
+/**
+ * Limits the pause after a failure and the wait for a replaced file's space to be freed. A rewrite that blocks a
+ * compaction also becomes urgent after this time.
+ */
 const PATIENCE_MS = 60_000;
-/** A rewrite runs this long between two checkpoints, or as long as the last one took. A short one is not passed. */
+/** A rewrite runs at least this long, or as long as the last checkpoint took, before a checkpoint may pass it. */
 const REWRITE_STRETCH_MS = 250;
-/** The last of this many rounds of catching up is not passed, so that a rewrite ends under any load. */
+/** Maximum catch-up rounds of a rewrite. No checkpoint passes the last one, so the rewrite ends under any load. */
 const CATCH_UP_ROUNDS_MAX = 4;
 
 export interface CheckpointerParts extends CheckpointWriterParts {
@@ -83,7 +87,7 @@ interface Request {
   readonly cause: Cause;
   /** The file must have this entry. */
   readonly index: number;
-  /** Checkpoints that had begun before it. */
+  /** The number of checkpoints that had begun before this request. */
   readonly startCount: number;
   /** Called in a turn in which the file is not being written. */
   readonly resolve: () => void;
@@ -96,16 +100,16 @@ export class Checkpointer {
   readonly #schedule: Schedule;
   readonly #backoff = new Backoff(PAUSE_MS, PATIENCE_MS);
   #requests: Request[] = [];
-  /** The running checkpoint, and the one that passes it. Neither rejects. */
+  /** The running checkpoint, and the checkpoint that appends while a running rewrite pauses. Neither rejects. */
   #running: Promise<void> | undefined;
   #passing: Promise<void> | undefined;
-  /** From when a checkpoint may pass the running one; Infinity: none may. */
+  /** The earliest time at which another checkpoint may pass the running one; Infinity if none may. */
   #passAtMs = Infinity;
-  /** The pause after a failure. It ends early if a rewrite begins to fit, since a full member waits for it. */
+  /** The end of the pause after a failure. It ends early once a rewrite fits on the disk: a full member needs one. */
   #retryAtMs = 0;
   #didRewriteFit = true;
   #measureAtMs = 0;
-  /** Checkpoints begun so far, other than those that passed, and the number of the last one that succeeded. */
+  /** The count of checkpoints begun, excluding those that passed a rewrite, and the number of the last success. */
   #startCount = 0;
   #doneNumber = 0;
   /** The last rewrite: its number, its state's index, and when it ended. */
@@ -123,12 +127,12 @@ export class Checkpointer {
     return this.#parts.directory.database.size;
   }
 
-  /** Bytes that a rewrite would free, about. */
+  /** The estimated bytes that a rewrite would free. */
   get reclaimableSize(): number {
     return Math.max(0, this.fileSize - this.#parts.file.freshSize);
   }
 
-  /** A state is being read out of the store. */
+  /** Whether a checkpoint is reading the MVCC store. */
   get isRunning(): boolean {
     return this.#running !== undefined;
   }
@@ -142,7 +146,7 @@ export class Checkpointer {
     else if (nowMs >= this.#passAtMs && this.#mayPass) this.#considerPassing(nowMs);
   }
 
-  /** A client waits until a compaction has been executed: nothing is put off for the sake of the disk. */
+  /** Skips the usual pause between checkpoints, because a client is waiting for a compaction to finish. */
   hurry(): void {
     this.#schedule.isHurried = true;
     this.consider(this.#nowMs);
@@ -209,12 +213,12 @@ export class Checkpointer {
     }
   }
 
-  /** A snapshot is being installed, and so the running checkpoint is given up. Resolves when nothing is written. */
+  /** Waits for the running checkpoint, which aborts itself when a snapshot is being installed. */
   async giveWay(): Promise<void> {
     await this.#running;
   }
 
-  /** The database holds this state now. */
+  /** Restarts the schedule after the database file was replaced by one that holds `state`. */
   takeState(state: CheckpointState): void {
     const { file, wal } = this.#parts;
     file.takeState(state);
@@ -225,8 +229,8 @@ export class Checkpointer {
   }
 
   /**
-   * Another state has taken the place of the one in the store, after the same entry. Call it in the same turn, while no
-   * checkpoint runs: the next one is a rewrite.
+   * Forces the next checkpoint to be a rewrite, because the state in memory was replaced at the same applied index.
+   * Call it in the turn of that replacement, while no checkpoint runs.
    */
   onStateReplaced(): void {
     assert(this.#running === undefined, "no checkpoint reads the state that is replaced");
@@ -235,7 +239,7 @@ export class Checkpointer {
 
   /** Call it once the member's tasks have stopped. Resolves when nothing is being written. */
   async stop(): Promise<void> {
-    // An entry that is half applied when the member fails stays so.
+    // A failed member never finishes a half-applied entry, so a capture must not keep waiting for it.
     this.#parts.replica.dropCaptures(this.#parts.tasks.signal.reason);
     await this.#running;
   }
@@ -282,7 +286,8 @@ export class Checkpointer {
       onReleased();
     }
     if (cause === undefined && nowMs < this.#retryAtMs && (this.#didRewriteFit || !fitsRewrite(space.sizes))) {
-      // The compaction may be what frees space. But it forces a rewrite, for which a large file may have none.
+      // Checkpoints are failing, and the waiting compaction may free space. But letting it run forces a rewrite, for
+      // which a large file may lack the space.
       if (!file.isCompactionHeld || file.isLarge) return;
       file.stopRetaining();
       return onReleased();
@@ -310,7 +315,7 @@ export class Checkpointer {
     });
   }
 
-  /** Puts may be waiting for space, and then nothing else would make a checkpoint due. */
+  /** Whether a checkpoint would free disk space. While puts wait for space, nothing else makes a checkpoint due. */
   get #wouldFreeSpace(): boolean {
     const { space: { sizes }, replica: { appliedIndex, keyspace: { store } }, wal, file } = this.#parts;
     const releasesWal = appliedIndex > file.state.recordedIndex && wal.releasableCount(appliedIndex) > 0;
@@ -320,7 +325,10 @@ export class Checkpointer {
     return this.#writer.wantsRewrite({ ...sizes, pendingSize: 0 }) || store.unwrittenSize > rewriteBacklogSize(sizes);
   }
 
-  /** The quota yields when memory is short: the alternative is to refuse writes. */
+  /**
+   * Whether a checkpoint may append during a rewrite. If memory is short, it may do so even beyond the file size that
+   * the quota allows, since the alternative is to refuse writes.
+   */
   get #mayPass(): boolean {
     const { file, space: { sizes } } = this.#parts;
     return file.canAppend && fitsBesideRewrite(sizes) && (!exceedsQuota(sizes) || this.#schedule.hasManyValues);
@@ -372,7 +380,7 @@ export class Checkpointer {
   async #checkpoint(cause: Cause, number: number): Promise<void> {
     this.#schedule.isHurried = false;
     const isRewrite = await this.#writer.prepare(cause === "defragmentation");
-    // A compaction may have passed over rows that the file lacks while the capture waited.
+    // While the capture waited, a compaction may have removed rows that the file lacks. That rules out an append.
     const write = (capture: Capture): Promise<Saved> =>
       isRewrite || !this.#parts.file.canAppend ? this.#rewrite(capture) : this.#writer.append(capture);
     const saved = await this.#save(cause, write);
@@ -398,7 +406,7 @@ export class Checkpointer {
       },
       catchUp: async () => {
         const capture = await replica.capture(() => this.#take());
-        // The first one's pin is lower.
+        // The first capture's pin is at a lower revision, so it protects these rows too.
         capture.pin.release();
         await this.#parts.beforeCheckpoint();
         if (++round < CATCH_UP_ROUNDS_MAX) this.#passAtMs = this.#nowMs + REWRITE_STRETCH_MS;
@@ -407,7 +415,7 @@ export class Checkpointer {
     });
   }
 
-  /** The steps of one checkpoint, with `write` as the second. */
+  /** Runs the steps listed at the top of this file. `write` is step 2. */
   async #save(cause: Cause, write: (capture: Capture) => Promise<Saved>): Promise<Saved> {
     const { options: { log }, file, saveSnapshot, recordSnapshot, onReleased } = this.#parts;
     const startMs = this.#nowMs;
@@ -458,7 +466,7 @@ export class Checkpointer {
     });
   }
 
-  /** The state as it is between two entries. */
+  /** Captures the state. Call it only between two entries. */
   #take(): Capture {
     const { replica: { keyspace, membership, applied }, confState, wal } = this.#parts;
     const state = captureState({ keyspace, membership, confState: confState(), ...applied });

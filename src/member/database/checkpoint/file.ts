@@ -1,5 +1,5 @@
 /**
- * The database file as checkpoints write it: which state it holds, and the ways to a newer one.
+ * Tracks which state the database file holds, and writes a newer one by appending or rewriting.
  *
  * The file can be appended to only while the store still has every revision that the file lacks. So a compaction beyond
  * the newest revision in the file waits, and brings about a checkpoint. Without that, a member with few writes and regular
@@ -21,11 +21,11 @@ import type { Eviction } from "../eviction.ts";
 
 /** A file from this size on is expensive to rewrite, in time and in disk space. */
 export const LARGE_FILE_SIZE = 64 * 1024 * 1024;
-/** Bytes of a lease in the database, about. */
+/** The approximate bytes of one lease in the database. */
 export const LEASE_SIZE = 48;
 /** Our pages take at most this many times the bytes of their rows (bolt/tree.ts). */
 const PAGE_OVERHEAD_MAX = 1.17;
-/** Bytes that the small buckets are taken to have, at most. */
+/** The assumed maximum size of the small buckets, in bytes. */
 const SMALL_BUCKETS_SIZE = 64 * 1024;
 
 export interface Capture {
@@ -33,7 +33,7 @@ export interface Capture {
   /** The membership as etcd up to 3.6 reads it. */
   readonly v2Store: Uint8Array;
   readonly pin: Pin;
-  /** Bytes written to the log when it was taken. */
+  /** Bytes that had been written to the WAL at the time of the capture. */
   readonly logSize: number;
   readonly addedSize: number;
 }
@@ -42,7 +42,7 @@ export interface Capture {
 export interface WrittenFile {
   readonly database: BoltDatabase;
   readonly state: CapturedState;
-  /** Of all its large rows; undefined if values stay in memory. */
+  /** The positions of all large rows in the file; undefined if values stay in memory. */
   readonly locations: ValueLocations | undefined;
   readonly storedSize: number;
   readonly finishedCompactRevision: number;
@@ -59,9 +59,9 @@ export interface CheckpointFileParts {
 export class CheckpointFile {
   readonly #parts: CheckpointFileParts;
   #state: CheckpointState;
-  /** Keeps in the store what the file lacks; undefined: some of it is gone, and the file has to be rewritten. */
+  /** Pins the revisions that the file lacks. If undefined, some may be gone, and the file has to be rewritten. */
   #retained: Pin | undefined;
-  /** This process has rewritten the file. Another one may count free pages as live. */
+  /** Whether this process has rewritten the file. In any other file, free pages may be counted as live. */
   #isPacked = false;
 
   constructor(parts: CheckpointFileParts) {
@@ -78,7 +78,7 @@ export class CheckpointFile {
     return this.#parts.database.size >= LARGE_FILE_SIZE;
   }
 
-  /** Bytes of checksums that each append writes again, about. */
+  /** The estimated bytes of checksums that each append writes again. */
   get checksumsSize(): number {
     return areaSizeOf(this.#parts.database.size, 1);
   }
@@ -92,14 +92,14 @@ export class CheckpointFile {
     return this.#parts.database.isSealable && this.#retained?.isValid === true;
   }
 
-  /** Bytes that an append would add, about. */
+  /** The estimated bytes that an append would add. */
   get pendingSize(): number {
     const { store } = this.#parts.replica.keyspace;
     const rowsSize = Math.min(store.storedSize, addedSizeOf(store) - this.#state.addedSize);
     return Math.max(0, rowsSize) + this.#leasesSize + this.checksumsSize;
   }
 
-  /** Bytes of the file if it were rewritten, about. Pages are never quite full; by how much shows in the file itself. */
+  /** The estimated file size after a rewrite. The overhead of partly filled pages is derived from the current file. */
   get freshSize(): number {
     const { database: { size, state }, replica: { keyspace: { quota: { retainedSize } } } } = this.#parts;
     const { storedSize } = this.#state;
@@ -112,13 +112,13 @@ export class CheckpointFile {
     return retainedSize + Math.max(scaled, this.#leasesSize, Math.min(overhead, SMALL_BUCKETS_SIZE));
   }
 
-  /** A compaction waits for the file to have what it is going to remove. */
+  /** Whether a compaction is waiting until the file has the revisions that the compaction will remove. */
   get isCompactionHeld(): boolean {
     const { store } = this.#parts.replica.keyspace;
     return this.#retained !== undefined && store.isCompacting && store.compactRevision > this.#state.revision;
   }
 
-  /** Another file, which holds this state, has taken its place. */
+  /** Records that the file was replaced by one that holds `state`. */
   takeState(state: CheckpointState): void {
     this.#isPacked = false;
     this.#state = state;
@@ -135,7 +135,7 @@ export class CheckpointFile {
     this.#retained = undefined;
   }
 
-  /** Leaves in the file what compactions have removed since; a start executes them again. */
+  /** Appends the new revisions. Compacted rows stay in the file, and the next start compacts them again. */
   async append(capture: Capture, pace: WritePace): Promise<Written> {
     const { database, replica, eviction } = this.#parts;
     const { state } = capture;

@@ -8,15 +8,15 @@ import type { Replica } from "../../core/mod.ts";
 const LOAD_MAX = 0.5;
 /** The least share of a copy, which costs a saturated member less than a tenth of its throughput. */
 const SHARE_MIN = 0.07;
-/** CPU time of a request with a large value, its events included, about. */
+/** The approximate CPU time of a request with a large value, including its watch events. */
 const REQUEST_MS = 0.3;
-/** Work that is never throttled, the least time over which requests are counted, and the longest pause. */
+/** A copy works this long unthrottled. It is also the shortest sample of the request rate, and the longest pause. */
 export const THROTTLE_PERIOD_MS = 100;
 /** Work between two pauses, so that a pause is long enough for a timer. */
 const BURST_MS = 2;
-/** A copy stays this many times ahead of the WAL's growth. So each checkpoint or round of catching up is shorter. */
+/** A copy writes this many times faster than the WAL grows, so each checkpoint or catch-up round gets shorter. */
 const LEAD = 2;
-/** The WAL may grow by this many bytes more before writes wait for a copy. */
+/** Client writes wait for a copy once the WAL has grown this many bytes more than the copy's progress allows. */
 export const BACK_PRESSURE_FREE_SIZE = 32 << 20;
 /** A copy that has written nothing for this long delays nothing: the WAL may be on another, working disk. */
 export const BACK_PRESSURE_STALL_MS = 1000;
@@ -45,7 +45,7 @@ export class Throttle {
     return result;
   }
 
-  /** Undefined: the work may continue at once. */
+  /** Returns the pause to take, or undefined if the work may continue at once. */
   pause(shareMin: number = SHARE_MIN): Promise<void> | undefined {
     if (this.#workMs < BURST_MS) return undefined;
     this.#sample();
@@ -69,20 +69,23 @@ export class Throttle {
   }
 }
 
-/** Blocking: no other checkpoint can be written until it ends. Urgent: a compaction waits for it. */
+/** A copy is "blocking" if no other checkpoint can run until it ends, and "urgent" if a compaction waits for it. */
 export type Priority = "blocking" | "urgent" | "background";
 
 export interface CopyParts {
   readonly clock: Clock;
   readonly replica: Replica;
   readonly wal: { readonly writtenSize: number };
-  /** Writes that were held may be proposed. */
+  /** Wakes the loop, so that it proposes the writes that were held back. */
   readonly wake: () => void;
 }
 
-/** One write of the database file, in a race with the WAL: it yields to clients while it leads, and else they to it. */
+/**
+ * Paces one write of the database file against the growth of the WAL. While the copy is ahead, it yields to clients.
+ * When it falls behind, their writes wait for it.
+ */
 export class Copy extends Throttle implements WritePace {
-  /** When it began, or last wrote something. */
+  /** When the copy began or last wrote something. */
   progressMs = 0;
   readonly #parts: CopyParts;
   readonly #base: WritePace;
@@ -98,14 +101,17 @@ export class Copy extends Throttle implements WritePace {
     this.#priority = priority;
   }
 
-  /** It begins to copy the state at which the WAL had `logSize` bytes. */
+  /** Starts the copy of a state that was captured when the WAL had `logSize` bytes. */
   begin(logSize: number): void {
     this.#logSize = logSize;
     this.#copiedSize = 0;
     this.progressMs = this.#parts.clock.monotonicMs();
   }
 
-  /** True: writes wait until this copy wakes the loop. Otherwise each checkpoint of a bulk load would exceed the last. */
+  /**
+   * Whether client writes must wait until this copy wakes the loop. Without that backpressure, each checkpoint of a
+   * bulk load would be larger than the previous one.
+   */
   throttleWrites(nowMs: number): boolean {
     return this.#wasHolding = this.#grownSize > BACK_PRESSURE_FREE_SIZE + this.#copiedSize / LEAD &&
       nowMs - this.progressMs < BACK_PRESSURE_STALL_MS && this.#priority() === "blocking";
@@ -139,7 +145,7 @@ export class Copy extends Throttle implements WritePace {
 
 /** The writes of the database file that are running. */
 export class Copies {
-  /** When one last wrote something, on the monotonic clock. */
+  /** When any copy last wrote something, on the monotonic clock. */
   writtenMs = -Infinity;
   readonly #parts: CopyParts;
   #running: readonly Copy[] = [];
@@ -148,7 +154,7 @@ export class Copies {
     this.#parts = parts;
   }
 
-  /** Runs one at the pace that its priority and the clients' writes allow. */
+  /** Runs a copy at the pace that its priority and the clients' writes allow. */
   async run<Result>(
     base: WritePace,
     priority: () => Priority,

@@ -12,20 +12,23 @@ import { type CheckpointFile, LEASE_SIZE } from "./file.ts";
 /** A checkpoint is due after `--snapshot-count` entries if the WAL has grown by this size or this time has passed. */
 const LOG_SIZE = 16 << 20;
 export const CHECKPOINT_INTERVAL_MS = 30_000;
-/** At twice that size it is due in any case. That limits a restart's replay, and the values that cannot leave memory. */
+/** After this much WAL a checkpoint is always due. That limits a restart's replay and the unevictable values. */
 const LOG_SIZE_MAX = 2 * LOG_SIZE;
-/** A checkpoint for a waiting compaction pauses this many times as long as the last one took; a refresh, twice that. */
+/**
+ * A checkpoint that a compaction waits for is delayed by this many times the previous checkpoint's duration. Refreshes
+ * use twice the factor.
+ */
 const PAUSE_FACTOR = 10;
-/** A refresh is due after this long without writes, or when the file has lagged for the second time. */
+/** A refresh is due after QUIET_MS without writes, or once the file has lagged behind the state for LAG_MS. */
 const QUIET_MS = 1000;
 const LAG_MS = 10_000;
 /** Bytes per millisecond that refreshes may spend on the buckets that are written whole each time. */
 const WHOLE_RATE = 64;
-/** A refresh that is due to the WAL's growth writes this many times more new bytes than repeated ones. */
+/** WAL growth triggers a refresh only if the new bytes are this many times the bytes that every append repeats. */
 const GROWTH_FACTOR = 32;
 /** A file is cheap to rewrite up to this share of the WAL's growth between two checkpoints. */
 const CHEAP_REWRITE_SHARE = 1 / 4;
-/** A compaction is frequent if it follows the last checkpoint within this many times its duration. */
+/** A compaction is frequent if it follows the last checkpoint within this many times that checkpoint's duration. */
 const FREQUENT_FACTOR = 100;
 
 /** Changes since the last checkpoint. */
@@ -34,7 +37,7 @@ export interface Growth {
   /** Bytes written to the WAL. */
   readonly logSize: number;
   readonly ageMs: number;
-  /** A compaction waits for the database to have what it is going to remove. */
+  /** Whether a compaction is waiting until the database has the revisions that the compaction will remove. */
   readonly isCompactionHeld: boolean;
 }
 
@@ -73,7 +76,7 @@ interface LastWrite {
   readonly tookMs: number;
 }
 
-/** All times are monotonic milliseconds. */
+/** Decides when a checkpoint or a refresh is due. All times are monotonic milliseconds. */
 export class Schedule {
   /** A client waits for a compaction, so no checkpoint pauses. */
   isHurried = false;
@@ -92,19 +95,19 @@ export class Schedule {
     this.#checkpoint = this.#write = { atMs: parts.options.clock.monotonicMs(), logSize: 0, tookMs: 0 };
   }
 
-  /** Puts that keep a large value fill memory without filling the WAL. */
+  /** Whether unwritten values take too much memory. Puts with `ignore_value` fill memory without growing the WAL. */
   get hasManyValues(): boolean {
     const { options, replica } = this.#parts;
     return options.keepsOldValues !== true && replica.keyspace.store.unwrittenSize > backlogSizeMax(options) / 2;
   }
 
-  /** Compactions come so often that one later rewrite of the file costs less than a checkpoint for each. */
+  /** Whether compactions come so often that one later rewrite of the file costs less than a checkpoint for each. */
   prefersRewrite(nowMs: number): boolean {
     const { options: { checkpointLogSize = LOG_SIZE }, file } = this.#parts, { atMs, tookMs } = this.#checkpoint;
     return nowMs - atMs < FREQUENT_FACTOR * tookMs && file.freshSize <= CHEAP_REWRITE_SHARE * checkpointLogSize;
   }
 
-  /** Call it often. */
+  /** Returns whether a checkpoint ("due"), a refresh or neither should begin. Call it often. */
   dueCause(nowMs: number, isCompactionHeld: boolean): "due" | "refresh" | undefined {
     const { options: { snapshotCount, checkpointLogSize = LOG_SIZE }, replica, wal, file } = this.#parts;
     const last = this.#checkpoint;
@@ -116,13 +119,13 @@ export class Schedule {
     return replica.appliedIndex > file.state.index && this.#isRefreshDue(nowMs, limits) ? "refresh" : undefined;
   }
 
-  /** The file has the state at which the WAL had `logSize` bytes. `tookMs` is given for a refresh that appended. */
+  /** Records a write of the state captured at WAL size `logSize`. Only a refresh that appended passes `tookMs`. */
   onWritten(nowMs: number, logSize: number, tookMs: number = this.#write.tookMs): void {
     this.#write = { atMs: nowMs, logSize, tookMs };
     this.#behindSinceMs = undefined;
   }
 
-  /** The WAL has the record of a checkpoint that began at `atMs`. */
+  /** Called once the WAL has the record of a checkpoint that began at `atMs`. */
   onRecorded(atMs: number, logSize: number, tookMs: number = this.#checkpoint.tookMs): void {
     this.#checkpoint = { atMs, logSize, tookMs };
   }

@@ -57,12 +57,12 @@ export class DatabaseSpace {
     if (count === this.#measureCount) this.#measured = measured();
   }
 
-  /** Removes the index file, which is only a cache, if `size` bytes fit only without it or it takes from the reserve. */
+  /** Removes the index file, which is only a cache, if free space is below `size` bytes or below the reserve. */
   async makeSpace(size: number): Promise<void> {
     const { database, index } = this.#parts.directory;
     const { capacity, reserveSize } = this.#measured;
     const freeSize = capacity - database.size - database.replacedSize - index.size;
-    // If that fails, the write finds no space and reports it.
+    // If the removal fails, the following write runs out of space and reports that.
     if (index.size > 0 && freeSize < Math.max(withMargin(size), reserveSize)) await index.remove().catch(() => {});
   }
 

@@ -1,29 +1,29 @@
 import type { ConfState } from "../../../cluster/raft/mod.ts";
 import type { Store } from "../../../state/mvcc/mod.ts";
 
-/** Bytes of a row in the file beside its key and value, about. */
+/** The approximate bytes that a row takes in the file in addition to its key and value. */
 const ROW_SIZE = 56;
 
 /** The state that the database file holds, and the state that the log's last snapshot record names. */
 export interface CheckpointState {
-  /** The last entry in the file, with what raft knows of it, and the newest revision. */
+  /** The index of the last entry in the file. The next fields describe the state after that entry. */
   readonly index: number;
   readonly term: number;
   readonly confState: ConfState;
   readonly v2Store: Uint8Array;
   readonly revision: number;
   readonly storageVersion: string;
-  /** As the file says: where its revisions have been compacted at the last rewrite. */
+  /** The revision up to which the last rewrite omitted compacted rows, as recorded in the file. */
   readonly finishedCompactRevision: number;
-  /** Bytes of the revisions in it. */
+  /** Bytes of the revisions in the file. */
   readonly storedSize: number;
-  /** `addedSizeOf` the store at this state. */
+  /** The value of `addedSizeOf(store)` when this state was captured. */
   readonly addedSize: number;
-  /** The newest snapshot that the log has a record of. */
+  /** The index of the newest snapshot record in the WAL. */
   readonly recordedIndex: number;
 }
 
-/** Bytes of all rows that were ever added to a store, about. Compactions do not lower it. */
+/** Estimates the bytes of all rows that were ever added to a store. Compactions do not lower the result. */
 export function addedSizeOf(store: Store): number {
   return store.operations.putSize + store.endRow * ROW_SIZE;
 }

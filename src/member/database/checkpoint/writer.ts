@@ -19,7 +19,7 @@ import type { DatabaseSpace } from "./space.ts";
 import type { Capture, CheckpointFile } from "./file.ts";
 import type { Copies, Priority } from "./pace.ts";
 
-/** A rewrite that found no space is tried again after this long, or as soon as it lacks this share of its size less. */
+/** A rewrite that ran out of space is retried after this time, or once this share of its size has been freed. */
 const REWRITE_RETRY_MS = 60_000;
 const REWRITE_RETRY_SHARE = 1 / 32;
 
@@ -29,7 +29,7 @@ export type Saved = Written & { readonly capture: Capture };
 /** The disk has no space for a rewrite; the next checkpoint appends. Its cause is the DiskError. */
 export class RewritePutOff extends WriteGivenUp {}
 
-/** How a rewrite shares the old file with the checkpoints that pass it. */
+/** Coordinates a rewrite with the checkpoints that append to the old file meanwhile. */
 export interface RewriteLinks {
   priority(): Priority;
   /** The checkpoint that is being appended, if any. It never rejects. */
@@ -56,7 +56,7 @@ export class CheckpointWriter {
     this.#index = new IndexWriter(parts.options, parts.directory);
   }
 
-  /** Whether a rewrite is due and may fit. Only its plan tells exactly. */
+  /** Whether a rewrite is due and is estimated to fit. The exact size is known only once its pages are planned. */
   wantsRewrite(sizes: FileSizes = this.#parts.space.sizes): boolean {
     const { clock } = this.#parts.options;
     const { untilMs, spareSize } = this.#putOff;
@@ -72,12 +72,12 @@ export class CheckpointWriter {
     return size + replacedSize + (mustRewrite || this.wantsRewrite() ? freshSize : pendingSize) > capacity;
   }
 
-  /** Does what comes before the capture. True: the checkpoint is a rewrite. */
+  /** Measures the disk and seals the file if needed, before the capture. Returns true if the file must be rewritten. */
   async prepare(mustRewrite: boolean): Promise<boolean> {
     const { replica, file, space } = this.#parts;
     const pace = this.pace(undefined);
     await space.measure();
-    // What a running compaction frees is worth waiting for only near a limit.
+    // Measuring what a running compaction will free takes time, which is worthwhile only near a limit.
     while (isNearLimit(space.sizes) && !replica.keyspace.quota.measure()) {
       await pace.turn();
       pace.check();
@@ -95,7 +95,7 @@ export class CheckpointWriter {
     return copies.run(pace, () => "blocking", async (copy) => {
       copy.begin(capture.logSize);
       const written = await file.append(capture, copy);
-      // With small values the index is a third of the work, so writes still wait.
+      // With small values the index is a third of the work. Reporting progress keeps the backpressure on writes.
       await this.#updateIndex(capture, {
         ...pace,
         turn: () => (copy.onProgress(written.size, written.size), pace.turn()),
@@ -104,7 +104,7 @@ export class CheckpointWriter {
     });
   }
 
-  /** Rejects with RewritePutOff, too. */
+  /** Rewrites the file. Rejects with RewritePutOff if the disk is full but appending remains possible. */
   async rewrite(first: Capture, links: RewriteLinks): Promise<Saved> {
     const saved = await this.#rewrite(first, links).catch(async (error) => {
       await links.stopPassing();
@@ -200,7 +200,7 @@ export class CheckpointWriter {
     return Scheduler.of(this.#parts.options.clock).wait(undefined);
   }
 
-  /** For work that reads the state of `capture`. */
+  /** Returns a pace that yields between steps, and aborts the work once the state of `capture` cannot be read. */
   pace(capture: Capture | undefined): WritePace {
     const { tasks, replica } = this.#parts;
     return {
@@ -217,7 +217,7 @@ export class CheckpointWriter {
   }
 }
 
-/** What a rewrite would leave free if its pages were full. */
+/** Returns the disk space that would remain during a rewrite if all pages of the new file were completely filled. */
 function spareSizeOf({ size, usedSize, capacity }: FileSizes): number {
   return capacity - size - usedSize;
 }

@@ -6,17 +6,17 @@ import { RecordView, type Store } from "../../../state/mvcc/mod.ts";
 export interface DroppedValue {
   readonly key: Uint8Array;
   readonly revision: number;
-  /** It was the key's current value, so the key is deleted. */
+  /** Whether this was the key's current value, in which case the key is deleted. */
   readonly wasCurrent: boolean;
 }
 
-/** Whether a value may be damaged although it can be read. Revisions are asked about in order. */
+/** Whether a value may be damaged although it can be read. It is called in revision order. */
 export type IsSuspect = (revision: StoredRevision) => boolean;
 
 export interface StoredRevision {
   readonly main: number;
   readonly sub: number;
-  /** The encoded KeyValue, and two parts of it. */
+  /** The encoded KeyValue. `key` and `value` are views into it. */
   readonly bytes: Uint8Array;
   readonly key: Uint8Array;
   readonly value: Uint8Array;

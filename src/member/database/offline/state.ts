@@ -22,17 +22,17 @@ import { OfflineValueFile, type SpillPlace } from "./value_file.ts";
 import { readMeta, restoreState } from "../restore.ts";
 import { dropDamaged, type DroppedValue, type IsSuspect } from "./salvage.ts";
 
-/** Checksums that are equal where two states are, whichever program and version wrote their databases. */
+/** Checksums that are equal for equal states, whichever program and version wrote their databases. */
 export interface StateDigest {
   readonly revision: number;
   readonly compactRevision: number;
-  /** As HashKV has it. */
+  /** The hash that HashKV returns. */
   readonly keys: number;
   readonly leases: number;
   readonly access: number;
 }
 
-/** Only the requests that are refused for their leases' TTL depend on it, and those are decided before the log. */
+/** The value is arbitrary. It affects only the check of a lease's TTL, which happens before a request is logged. */
 const ELECTION_MS = 1000;
 
 export class OfflineState {
@@ -45,7 +45,7 @@ export class OfflineState {
   readonly #membership = new Membership();
   readonly #state: ReplayedState;
   readonly #valueFile: OfflineValueFile;
-  /** Closed with the state. */
+  /** The database file, if `close` has to close it. */
   #ownedFile: File | undefined;
   /** The value file has the large values up to this revision. */
   #placedRevision = 0;
@@ -93,7 +93,7 @@ export class OfflineState {
     await this.#ownedFile?.close();
   }
 
-  /** The last entry in it. */
+  /** The index of the last applied entry. */
   get index(): number {
     return this.#index;
   }
@@ -110,15 +110,18 @@ export class OfflineState {
     return this.#keyspace.store.compactRevision;
   }
 
-  /** Who belongs to the cluster, by ascending id. */
+  /** The cluster's members, by ascending ID. */
   get members(): readonly ClusterMember[] {
     return this.#membership.list();
   }
 
-  /** Applies the next entry, as every member has done. Rejects with OldRequestError for what no version since 3.5 writes. */
+  /**
+   * Applies the next entry, as every member has done. Rejects with OldRequestError for a request that no version since
+   * 3.5 writes.
+   */
   async apply(entry: Entry): Promise<void> {
     this.#state.apply(entry);
-    // The member freed that memory before it took the later writes.
+    // Compact at once: the original member also freed this memory before it accepted later writes.
     this.#state.finishCompaction();
     this.#index = entry.index;
     this.#term = entry.term;
@@ -148,7 +151,7 @@ export class OfflineState {
     return dropDamaged(this.#keyspace.store, isSuspect);
   }
 
-  /** The buckets of a database with this state in it, to be read before anything else is applied. */
+  /** Returns this state as database buckets. Read them before applying another entry. */
   buckets(): BucketSource[] {
     this.#state.finishCompaction();
     const { store } = this.#keyspace;
@@ -177,7 +180,7 @@ export class OfflineState {
       revision: store.revision,
       compactRevision: store.compactRevision,
       keys: job.result.hash,
-      // What remains of leases is written when a leader thinks of it.
+      // Only lease IDs are compared, because the stored remaining TTL depends on when a leader checkpointed it.
       leases: digestOf([buckets.get(Bucket.LEASE)!], false),
       access: digestOf(access, true),
     };

@@ -10,13 +10,13 @@ import type { BoltDatabase } from "../../../storage/bolt/mod.ts";
 import { NO_RESERVE, requireSpace } from "../../../storage/free_space.ts";
 import { damagedValueText } from "../damaged_value.ts";
 
-/** Bytes of values in memory: those that a file has, and those that wait to be spilled. */
+/** Memory limits, in bytes, for cached values and for values that wait to be spilled. */
 const OFFLINE_CACHE_SIZE = 8 * 1024 * 1024;
 const SPILL_SIZE = 16 * 1024 * 1024;
 /** Bytes per write to the spill file. */
 const SPILL_WRITE_SIZE = 1024 * 1024;
 
-/** The spill file is created only if it is needed. */
+/** Where to create the spill file, if one is needed. */
 export interface SpillPlace {
   readonly disk: Disk;
   /** Must be unpredictable: it may be in a directory that all users write to. */
@@ -54,7 +54,7 @@ export class OfflineValueFile implements ValueFile {
       this.read(target, position);
       return true;
     } catch {
-      // The read that follows reports it.
+      // The caller falls back to a regular read, which reports the error.
       return false;
     }
   }
@@ -69,7 +69,7 @@ export class OfflineValueFile implements ValueFile {
     return this.error = new DiskError(DAMAGED_VALUE, "read", file.path, text);
   }
 
-  /** The state closes the files. */
+  /** Does nothing, because `OfflineState.close` closes the files. */
   release(): void {}
 
   isSpillDue(store: Store): boolean {
