@@ -1,4 +1,4 @@
-/** The conditions of disks that cannot serve together. */
+/** Builds the decisions and conditions for disks whose data conflicts, and which therefore cannot serve together. */
 
 import {
   type Condition,
@@ -18,10 +18,11 @@ import { type DataDisk, isFreshRestore, serves, type Sides } from "./sides.ts";
 type HoldCode = Extract<ConditionCode, `HELD_${string}`>;
 type Evidence<C extends ConditionCode> = Omit<FactsOf<C>, "name" | "peerUrl" | "ownRevision" | `${string}Command`>;
 
-/** The hold is recorded with these facts, so its revisions are those of that moment. */
+/** Begins a hold. Its facts are saved to disk, so its message keeps the revisions of this moment. */
 export function hold<C extends HoldCode>(sides: Sides, code: C, evidence: Evidence<C>): Decision {
   const { own: { revision }, otherSide } = sides;
-  // The other side may have been restored or recovered itself, and clients have then seen revisions far above these.
+  // The other side may itself have been restored or recovered. Its clients have then seen revisions far above this
+  // disk's, and a recovery from this disk must exceed them.
   const lead = Math.max(0, ...otherSide.map((other) => other.revision - revision));
   const bumpRevision = lead > 0 ? lead + RECOVERY_REVISION_BUMP : undefined;
   return keepHold(sides, { code, facts: { ...evidence, ...progressOf(sides.own), bumpRevision } });
@@ -31,7 +32,7 @@ function progressOf({ revision, lastWrite, appliedIndex }: DataDisk): Facts {
   return { ownRevision: revision, unappliedIndex: lastWrite.index > appliedIndex ? lastWrite.index : undefined };
 }
 
-/** The name, the address and the commands are today's: the disk may have been moved since it was held. */
+/** Continues a hold with the current name, address and commands, since the disk may have been moved meanwhile. */
 export function keepHold({ own, view: { commands } }: Sides, recorded = own.hold): Decision {
   const { name, peerUrl } = own, bump = recorded?.facts.bumpRevision;
   const liftCommand = `${commands.resolve} --keep`;
@@ -42,13 +43,16 @@ export function keepHold({ own, view: { commands } }: Sides, recorded = own.hold
   return stop("disk", holdOf(own, recorded && { ...recorded, facts: { ...recorded.facts, ...today } }));
 }
 
-/** An earlier release has recorded only a text, and a later one may have a code that this one does not know. */
+/**
+ * Returns the condition of a recorded hold. It falls back on the hold's text, because earlier releases record no code,
+ * and later ones may record a code that this release does not know.
+ */
 function holdOf({ name, peerUrl, supersededBy }: DataDisk, recorded: Hold | undefined): Condition {
   const isKnown = recorded !== undefined && Object.hasOwn(ROWS, recorded.code);
   return isKnown ? conditionOf(recorded.code, recorded.facts) : fromHold(supersededBy!, name, peerUrl);
 }
 
-/** Takes no part in Raft until the next decision. */
+/** Keeps the member out of Raft until the next decision, without recording a hold. */
 export function pause<C extends "DISK_REVERTED" | "CONTESTED">(
   { own }: Sides,
   code: C,
@@ -69,7 +73,7 @@ export function describe(disks: readonly DataDisk[]): Evidence<"HELD_FORKED"> {
   return { others: namesOf(disks), otherClusterId: disks[0].history.clusterId, otherRevision };
 }
 
-/** What a member that continues has to say of the others. */
+/** Returns the conditions that a running member reports about copied, conflicting and held peers. */
 export function noteConflicts({ own, copies, otherSide, held }: Sides): Decision[] {
   const { true: serving, false: idle } = Object.groupBy(otherSide, (disk) => `${serves(disk)}` as const);
   const locate = (disks: DataDisk[]) => ({ members: disks.map(({ name, peerUrl }) => `${name} at ${peerUrl}`).sort() });

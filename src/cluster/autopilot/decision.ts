@@ -11,30 +11,30 @@ import {
 import type { FailoverLog, KnownIncarnation, ListedMember, Witness } from "../membership/mod.ts";
 import type { Founder, Plan, Report } from "./report.ts";
 
-/** The result of one round of requests for reports. */
+/** Everything that a member knows after one round of polling its peers for reports. */
 export interface View {
   /** This member's data was made without `--cluster-peers`, and has not run with it yet. */
   readonly isAdopting?: boolean;
   /** This member has a `--wal-dir`. */
   readonly isWalDirDedicated?: boolean;
   readonly own: Report;
-  /** The others, each once. Each responded at the peer URL that it advertises. */
+  /** One report for each other member that responded at the peer URL that it advertises. */
   readonly peers: readonly Report[];
   /** Addresses of `--cluster-peers` that gave no usable report, and names that did not resolve. */
   readonly silent: readonly Silence[];
-  /** The entries of `--cluster-peers`; undefined where it is one name for all. */
+  /** The entries of `--cluster-peers`. Undefined if the flag is a single DNS name for all members. */
   readonly listed: readonly Listing[] | undefined;
   /** The peer URLs of those peers that `--cluster-peers` leads to. Others were found only through the member list. */
   readonly discovered: ReadonlySet<string>;
   /** The timelines of the backup, in the order in which they began. Empty until it has been read. */
   readonly archived: readonly ArchivedTimeline[];
-  /** The floor: what this member has seen since its start. */
+  /** The committed logs that peers and the backup have shown to this member since it started (see `Floor`). */
   readonly witnesses: readonly Witness[];
-  /** For messages: the URL of that backup, and command lines with this member's directories and backup. */
+  /** The backup's URL, and command lines filled in with this member's settings. Both are only used in messages. */
   readonly backupUrl: string;
   readonly commands: { readonly recover: string; readonly resolve: string; readonly restore: string };
   readonly learnersMax: number;
-  /** For a member: the others of its cluster, by ID. */
+  /** The state of the connection to each other member of this member's cluster, by ID. */
   readonly contacts: ReadonlyMap<string, Contact>;
   /** How long this member has been the leader; 0 if it is not. */
   readonly leadingMs: number;
@@ -47,19 +47,19 @@ export interface Listing {
 }
 
 export interface ArchivedTimeline extends KnownIncarnation {
-  /** For `backup restore --timeline`. */
+  /** The ID that `backup restore --timeline` accepts. */
   readonly id: string;
-  /** Committed up to the last entry that an object's name mentions. */
+  /** The timeline's log, which counts as committed up to the last entry that an object's name mentions. */
   readonly log: FailoverLog;
-  /** The highest that a readable object mentions. */
+  /** The highest revision that a readable object mentions. */
   readonly revision: number;
   /** All timelines of its cluster can be read, and show that it has never held a key. */
   readonly isKeyless?: boolean;
-  /** Of its members when it was last written. Release 0.2.0 recorded none. */
+  /** The peer URLs of the cluster's members when the timeline was last written. Release 0.2.0 recorded none. */
   readonly peerUrls?: readonly string[] | undefined;
-  /** Releases up to 0.3.0 recorded none; `members` then has only those with a mark. */
+  /** Empty for timelines of releases up to 0.3.0. `members` then lists only the members that have a mark. */
   readonly memberIds: readonly string[];
-  /** By the clocks of its archivers, in milliseconds since 1970; 0 if it cannot be read. */
+  /** When the timeline began and ended, in Unix milliseconds by its archivers' clocks; 0 if it cannot be read. */
   readonly beganMs: number;
   readonly endMs: number;
 }
@@ -70,13 +70,13 @@ export interface Silence {
 }
 
 export interface Contact {
-  /** How long Raft messages have been exchanged without a break; undefined: they are not now. */
+  /** How long Raft messages have been exchanged without a break. Undefined while the peer is disconnected. */
   readonly connectedMs: number | undefined;
-  /** How long it has been neither connected nor reporting; 0 if it is either. */
+  /** How long the peer has neither been connected nor sent a report; 0 while it does either. */
   readonly awayMs: number;
 }
 
-/** What changes the disk must be durable before the next report shows it. */
+/** An action that changes the disk must be durable before the next report shows its result. */
 export type Action =
   /** Nothing to do, and nothing to say. */
   | { readonly kind: "none" }
@@ -87,15 +87,15 @@ export type Action =
   | { readonly kind: "promise"; readonly plan: Plan }
   /** Forget the promised plan. */
   | { readonly kind: "withdraw" }
-  /** Enter the stage "starting" with this plan, for good; then bootstrap the cluster, or restore it. */
+  /** Enter the stage "starting" with this plan, irrevocably. Then bootstrap the cluster, or restore it. */
   | { readonly kind: "found"; readonly plan: Plan }
-  /** Report `joins` until the next decision. */
+  /** Ask to be added to this cluster, by setting `Report.joins` until the next decision. */
   | { readonly kind: "apply"; readonly clusterId: string }
-  /** Enter the stage "starting" for good, with the disk's ID as member ID. */
+  /** Enter the stage "starting" irrevocably, with the disk's ID as member ID. */
   | { readonly kind: "join"; readonly clusterId: string; readonly members: readonly ListedMember[] }
   /**
    * Take no part in Raft and serve no client: until the next decision, until the process is restarted, or also
-   * across restarts. Only the last is a hold to operators; its condition is recorded as a `Hold`.
+   * across restarts. Operators see only the last kind as a hold, and its condition is recorded as a `Hold`.
    */
   | { readonly kind: "hold"; readonly lasts: "round" | "process" | "disk" }
   /** Stop, set the data aside, and continue as an empty disk. `isUnused`: no client has ever written to that data. */
@@ -109,7 +109,7 @@ export type Action =
 /** `reason` is for operators. It holds no times or counters, so it stays the same while the situation does. */
 export type Decision = Action & {
   readonly reason: string;
-  /** What the `reason` of a wait or a hold is derived from. */
+  /** The conditions from which the `reason` of a wait or a hold is derived. */
   readonly conditions?: readonly Condition[];
 };
 
@@ -127,7 +127,7 @@ export function isWaiting({ kind }: Decision): boolean {
   return kind === "wait" || kind === "apply" || kind === "hold";
 }
 
-/** The first action; if there is none, every reason to wait. */
+/** Returns the first decision that is an action, or else one wait that combines the reasons of all. */
 export function combine(decisions: readonly Decision[]): Decision {
   const action = decisions.length === 0 ? NOTHING : decisions.find((decision) => !isWaiting(decision));
   const reason = decisions.map(({ reason }) => reason).join("; ");
@@ -144,7 +144,9 @@ export function namesOf(named: readonly { readonly name: string }[]): string[] {
   return named.toSorted(byName).map(({ name }) => name);
 }
 
-/** Undefined if all are configured for the same size. `change` is what the disagreement delays. */
+/**
+ * Returns a wait if members are configured for different cluster sizes. `change` describes the change that it delays.
+ */
 export function sizeDisagreement(reports: readonly Report[], change?: Facts): Decision | undefined {
   if (reports.every(({ size }) => size === reports[0].size)) return undefined;
   return wait("SIZES_DIFFER", {

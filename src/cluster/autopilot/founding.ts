@@ -1,7 +1,7 @@
 /**
  * Founding, for an empty disk that sees no cluster: a two-phase commit.
  *
- * 1. The coordinator sees that all are empty, and promises a plan.
+ * 1. The coordinator sees that all disks are empty, and promises a plan.
  * 2. Each other founder sees the same, and promises that plan. It promises one plan at a time.
  * 3. The coordinator sees every promise, and starts. The others start when they see that a founder has.
  *
@@ -48,7 +48,8 @@ function keepPromise({ peers, own }: View, plan: Plan): Decision {
   if (seen !== undefined && seen.plan?.token !== plan.token) {
     return { kind: "withdraw", reason: `${coordinator.name} has given up its plan` };
   }
-  // A coordinator that lost its disk may have started before. Then another founder may have followed it.
+  // A coordinator may have started the cluster before it lost its disk, and another founder may have followed it. So
+  // the promise is withdrawn only if every founder responds.
   const isAccountedFor = (founder: Founder) =>
     [own, ...peers].some(({ name, peerUrl }) => name === founder.name || peerUrl === founder.peerUrl);
   if (seen === undefined && plan.founders.every(isAccountedFor)) {
@@ -57,7 +58,7 @@ function keepPromise({ peers, own }: View, plan: Plan): Decision {
   return wait("FOUNDER_AWAITED", { member: coordinator.name });
 }
 
-/** The plan that this view allows, or why it allows none. */
+/** Returns the founding plan that the view allows, or a wait that says why it allows none. */
 function draftOf(view: View): Draft | Decision {
   const { own, peers, silent, listed } = view, { size } = own;
   const all = [own, ...peers].sort(byName);
@@ -76,12 +77,15 @@ function draftOf(view: View): Draft | Decision {
   return (listed === undefined ? ordinalProblem(all, size) : undefined) ?? draftFor(view, all);
 }
 
-/** Pods beyond a StatefulSet's size must not make up the number while DNS omits the pods that hold the data. */
+/**
+ * Pods whose ordinal is beyond the StatefulSet's size must not count as founders, because DNS may be omitting the pods
+ * that hold the data.
+ */
 function ordinalProblem(all: readonly Report[], size: number): Decision | undefined {
   const names = all.map(({ name }) => name);
   const beyond = all.find(({ name, peerUrl }) =>
     size === 1
-      // A host that --cluster-peers names by itself is no pod.
+      // A host that --cluster-peers lists by its bare name is not a pod.
       ? (ordinalOf(name)?.ordinal ?? 0) > 0 && !peerUrl.includes(`//${name}:`)
       : isBeyondOrdinals(name, size, names)
   );

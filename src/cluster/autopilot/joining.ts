@@ -35,8 +35,8 @@ export function decideEmpty(view: View): Decision {
 }
 
 /**
- * A WAL that is missing may be on a volume that is not mounted, and the database may be the last copy of the keys. It is
- * moved only if the cluster that knows this member serves without it.
+ * Decides for a database whose WAL is missing. The WAL may be on a volume that is not mounted, and the database may be
+ * the last copy of the keys. So it is set aside only if this member's cluster has a leader without it.
  */
 export function decideWithoutWal({ own, peers }: View): Decision {
   const leader = peers.find(({ cluster }) =>

@@ -16,10 +16,11 @@
  * 6. Only an operator's `recover` stops a serving quorum.
  * 7. Without a reverted, cloned or restored disk, no member is held.
  * 8. A hold is on disk. Only an operator lifts it, or a serving cluster that has all the writes of that disk.
- * 9. While a disk is held, its condition names it, both revisions and the commands.
+ * 9. While a disk is held, its condition names the member, both revisions and the commands that resolve the hold.
  *
- * The table in verdict.ts says whether an old disk takes part, is set aside, or is held. The facts of a hold are
- * written to the disk, so that it does not depend on which peers are visible.
+ * The table in verdict.ts says whether an old disk takes part, is set aside, or is held. A held member keeps its data,
+ * but neither takes part in Raft nor serves clients. The facts of a hold are written to the disk, so that the hold does
+ * not depend on which peers are visible.
  *
  * The backup is a witness too (archived.ts). It shows that a cluster was replaced only if a descendant began after that
  * cluster had ended; one that ran beside it is a copy. Empty members restore only a cluster that began after all its

@@ -1,6 +1,9 @@
 /** A StatefulSet names its pods STEM-0, STEM-1, ..., and deletes those whose ordinal is not below its size. */
 
-/** Other machines are numbered too, so only a member with the ordinal 0 among `names` shows a StatefulSet. */
+/**
+ * Whether `name` is a pod that a StatefulSet of `size` deletes. Other machines are numbered too, so the members count
+ * as a StatefulSet only if one of `names` has the ordinal 0.
+ */
 export function isBeyondOrdinals(name: string, size: number, names: readonly string[]): boolean {
   const { stem, ordinal } = ordinalOf(name) ?? { stem: "", ordinal: -1 };
   return ordinal >= size && names.some((other) => other.split(".")[0] === `${stem}-0`);

@@ -13,7 +13,10 @@ export const AWAY_REPLACEMENT_MS = 15_000;
 /** A learner that never started is removed after this long. A person who added it has that much time to start it. */
 export const UNSTARTED_REMOVAL_MS = 300_000;
 
-/** An empty disk under a known name: the old identity goes first, since its votes and acknowledgements are lost. */
+/**
+ * Removes the old identity of a member that has returned with an empty disk. This comes before it is added again,
+ * because its votes and acknowledgements are lost.
+ */
 export function replaceWiped(roster: Roster): Decision | undefined {
   for (const { name, peerUrl } of roster.applicants) {
     const old = roster.seats.find((seat) => seat.name === "" ? seat.peerUrls.includes(peerUrl) : seat.name === name);
@@ -30,7 +33,7 @@ export function shrink(roster: Roster): Decision | undefined {
   const voterCount = voters.length;
   const last = voters.toReversed();
   const departing = last.filter((seat) => isDeparting(roster, seat));
-  // It leads because those that stay are away.
+  // This member is meant to leave, and leads only because the members that should stay are down.
   if (departing.length === 0 && isToLeave(own) && voters.some(({ isUp }) => !isUp)) {
     return wait("SHRINK_BY_LEAVER", { voterCount, size, name: own.name });
   }
@@ -107,14 +110,20 @@ export function park(occupant: Seat, successor: string): Decision {
   return { kind: "update", id: occupant.id, peerUrl: parkedUrl(occupant), reason };
 }
 
-/** A replacement is promoted before the member that is away is removed, so there is at most one voter too many. */
+/**
+ * Whether the cluster needs another voter. A replacement is promoted before the absent member is removed, so there is
+ * at most one voter too many.
+ */
 function hasVacancy(roster: Roster): boolean {
   const { voters, view: { own: { size } } } = roster;
   if (voters.length !== size) return voters.length < size;
   return voters.some(({ awayMs }) => awayMs >= AWAY_REPLACEMENT_MS) || hasSuccessor(roster);
 }
 
-/** A voter is to go, and a member that is to stay has no vote: its disk was wiped while the cluster shrank. */
+/**
+ * Whether a voter is meant to leave while a member that should stay has no vote. This happens if the disk of the latter
+ * was wiped while the cluster shrank.
+ */
 function hasSuccessor(roster: Roster): boolean {
   const { voters, learners, applicants } = roster;
   return voters.some((seat) => isDeparting(roster, seat)) &&
@@ -129,14 +138,14 @@ function removal({ voters }: Roster, seat: Seat, why: string): Decision {
   return { kind: "transfer", id: successor.id, reason };
 }
 
-/** Why the size cannot be acted on; undefined if every voter that runs is configured for it. */
+/** Returns a wait unless every running voter reports the same configured cluster size. */
 function sizeDoubt({ voters }: Roster, change?: Facts): Decision | undefined {
   const mute = voters.filter(({ report, isAway }) => report === undefined && !isAway);
   if (mute.length > 0) return wait("SIZE_UNREPORTED", { ...change, members: labelsOf(mute) });
   return sizeDisagreement(reportsOf(voters), change);
 }
 
-/** Undefined unless some member is not listed, and it is not known which. */
+/** Returns a wait if `--cluster-peers` omits some member, but it is not known which one. */
 function listingDoubt(roster: Roster): Decision | undefined {
   const { unlisted, unknown } = matchListings(roster);
   if (unknown.length === 0 || unlisted.length <= unknown.length) return undefined;
@@ -147,7 +156,7 @@ function reportsOf(seats: readonly Seat[]): Report[] {
   return seats.flatMap(({ report }) => report ?? []);
 }
 
-/** The configuration itself says that this member is to go. */
+/** Whether the member is meant to leave: `--cluster-peers` omits it, or its ordinal is beyond the cluster size. */
 export function isDeparting(roster: Roster, seat: Seat): boolean {
   if (roster.view.listed === undefined) return isBeyondSize(roster, seat.name);
   const { unlisted, unknown } = matchListings(roster);
@@ -164,8 +173,9 @@ function isBeyondSize({ seats, view: { own, peers } }: Roster, name: string): bo
 }
 
 /**
- * A listed host is the member that responds there, whatever URL that advertises. Only a host that has never responded is
- * matched by its URL. `unknown`: the hosts that remain, each of which may be any of the `unlisted` members.
+ * Matches the hosts of `--cluster-peers` to members. A host matches the member that responds there, whatever URL the
+ * member advertises. Only a host that has never responded is matched by its URL. `unknown` lists the unmatched hosts,
+ * each of which may be any of the `unlisted` members.
  */
 function matchListings({ seats, view: { listed = [] } }: Roster): { unlisted: Seat[]; unknown: string[] } {
   const isAt = ({ name, address }: Listing, seat: Seat) =>

@@ -1,4 +1,4 @@
-/** A member's cluster as its view shows it: who is up, who is away, and who waits to be added. */
+/** Combines the member list with the reports, to show which members are up, are away, or wait to be added. */
 
 import { isNeededForQuorum, isSameIncarnation, type ListedMember, quorumOf } from "../membership/mod.ts";
 import { byName, type View } from "./decision.ts";
@@ -9,11 +9,14 @@ export interface Seat extends ListedMember {
   /** The name, or the peer URL of a member that has not started. */
   readonly label: string;
   readonly isOwn: boolean;
-  /** Undefined: it is away, or runs without `--cluster-peers`. */
+  /** Undefined if the member is away, or runs without `--cluster-peers`. */
   readonly report: Report | undefined;
-  /** It reports, is ready, and exchanges Raft messages with this member. Only such members count towards a quorum. */
+  /**
+   * The member reports, is ready, and exchanges Raft messages with this member. Only such members count towards a
+   * quorum.
+   */
   readonly isUp: boolean;
-  /** It neither reports nor exchanges Raft messages. */
+  /** The member neither reports nor exchanges Raft messages. */
   readonly isAway: boolean;
   readonly awayMs: number;
   readonly connectedMs: number;
@@ -22,7 +25,7 @@ export interface Seat extends ListedMember {
 export interface Roster {
   readonly view: View;
   readonly cluster: ClusterReport;
-  /** By name, as are the other lists. */
+  /** All members. This list and the following ones are sorted by name. */
   readonly seats: readonly Seat[];
   readonly voters: readonly Seat[];
   readonly learners: readonly Seat[];
@@ -43,7 +46,7 @@ export function rosterOf(view: View, cluster: ClusterReport): Roster {
           : cluster.clusterId === clusterId && cluster.memberId === member.id)
         : data.memberId === member.id && isSameIncarnation(data.history, history) && isTakingPart(data)
     );
-    // Of two copies of one disk, the one at the recorded address counts.
+    // If two copies of one disk report, the copy at the recorded peer URL counts.
     const report = isOwn ? own : claims.find(({ peerUrl }) => member.peerUrls.includes(peerUrl)) ?? claims[0];
     const { connectedMs, awayMs = 0 } = contacts.get(member.id) ?? {};
     return {

@@ -19,19 +19,19 @@ export interface DataDisk extends DataReport, Pick<Report, "name" | "peerUrl" | 
   readonly log: FailoverLog;
 }
 
-/** A disk is in at most one list. Those of a cluster that has nothing to do with this one are in none. */
+/** The peers' disks in groups. A disk is in at most one list, and disks of unrelated clusters are in none. */
 export interface Sides {
   readonly view: View;
   readonly own: DataDisk;
-  /** Held disks. They are no evidence against any other. */
+  /** Held disks, which never count as evidence against another disk. */
   readonly held: readonly DataDisk[];
   /** Disks with this member's ID. */
   readonly copies: readonly DataDisk[];
-  /** The other members of its incarnation, unless their logs are known to have forked from its own. */
+  /** The other members of this incarnation, unless their logs are known to have forked from this member's. */
   readonly ownSide: readonly DataDisk[];
-  /** Forked logs, and other incarnations at its peer addresses. */
+  /** Disks whose logs have forked from this member's, and disks of other incarnations at this cluster's addresses. */
   readonly otherSide: readonly DataDisk[];
-  /** This member or its own side serves, or did a few seconds ago. */
+  /** Whether this member or a member in `ownSide` serves, or did a few seconds ago. */
   readonly isServing: boolean;
 }
 
@@ -65,7 +65,7 @@ export function diskOf({ name, peerUrl, cluster, data }: Report): DataDisk | und
     return { ...data, log, name, peerUrl, cluster };
   }
   if (cluster === undefined) return undefined;
-  // A still earlier release. It reports no terms, and its log is at least as long as what it has applied.
+  // A release before 0.2.0 reports no terms. Its log reaches at least its applied index.
   const { clusterId, memberId, hasLeader, appliedIndex, members } = cluster;
   const last = { term: 0, index: appliedIndex };
   return {
@@ -81,14 +81,14 @@ export function diskOf({ name, peerUrl, cluster, data }: Report): DataDisk | und
 /** Whether `other` is proven to have every client's write on `own`, also those that are not known to be committed. */
 export function hasAllWrites(other: DataDisk, own: DataDisk): boolean {
   if (isSameIncarnation(other.history, own.history)) {
-    // Without a leader's write it has the state that the incarnation began with.
+    // If no elected leader has written to `own`, it still has the state that the incarnation began with.
     return !hasServed(own.lastWrite.term) || own.lastWrite.index <= sharedIndex(own.log.ranges, other.log.ranges);
   }
   const ancestor = descentOf(other, own);
   return ancestor !== undefined && own.lastWrite.index <= sharedIndex(own.log.ranges, ancestor.ranges ?? []);
 }
 
-/** Its incarnation, with the marks and ancestors that this member learns from those that it replicates with. */
+/** Returns this member's incarnation, extended by the marks and ancestors of the peers that it replicates with. */
 export function learnIncarnation(view: View): Incarnation {
   const { own, ownSide } = sidesOf(view);
   let { history } = own;
@@ -101,7 +101,10 @@ export function learnIncarnation(view: View): Incarnation {
   return history;
 }
 
-/** It is a voter with a leader, so it belongs to a quorum. A learner never campaigns, and so never forgets a lost leader. */
+/**
+ * Whether the member is a voter with a leader, and so belongs to a quorum. Learners do not count: they never campaign,
+ * and so never forget a lost leader.
+ */
 export function serves(disk: DataDisk): boolean {
   return disk.cluster?.hasLeader === true && votersOf(disk).includes(disk.memberId);
 }
@@ -114,23 +117,26 @@ export function votersOf({ members }: Standing): string[] {
   return members.filter(({ isLearner }) => !isLearner).map(({ id }) => id);
 }
 
-/** It could elect itself. */
+/** Whether the member is its cluster's only voter, and so could elect itself. */
 export function isOnlyVoter(standing: Standing): boolean {
   return votersOf(standing).join() === standing.memberId;
 }
 
-/** It is the only member, and its log proves that no client has ever written to it. A restored log proves nothing. */
+/**
+ * Whether the member is alone in its cluster, and its log proves that no client has ever written to it. A restored log
+ * proves nothing.
+ */
 export function isUnused(standing: Standing): boolean {
   const { members, isChanging, lastWrite, revision } = standing;
   return members.length === 1 && isOnlyVoter(standing) && !isChanging && lastWrite.index === 0 && revision === 1;
 }
 
-/** An operator has put this data here by a restore or `recover`, and no leader has been elected on it. */
+/** Whether an operator has put this data here by a restore or `recover`, and no leader has been elected on it. */
 export function isFreshRestore({ last, revision, history }: Standing): boolean {
   return last.term > 0 && !hasServed(last.term) && (revision > 1 || history.ancestors.length > 0);
 }
 
-/** The peer URLs of its cluster. */
+/** Returns the peer URLs of all members of the disk's cluster. */
 export function addressesOf({ peerUrl, members }: DataDisk): string[] {
   return [peerUrl, ...members.flatMap(({ peerUrls }) => peerUrls)];
 }

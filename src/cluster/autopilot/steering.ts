@@ -1,4 +1,4 @@
-/** The decision of a member that belongs to a cluster. Only the leader changes it. */
+/** The decision of a member that belongs to a cluster. Only the leader changes the membership. */
 
 import { quorumOf } from "../membership/mod.ts";
 import { noteConflicts } from "./conflicts.ts";
@@ -10,10 +10,10 @@ import { judgeData } from "./verdict.ts";
 
 /** Leadership moves by priority only after leader and successor have been stable for this long, so it cannot flap. */
 export const LEADER_SETTLING_MS = 3000;
-/** Entries by which a successor may lag: writes pause until it has caught up. */
+/** The maximum number of entries by which the next leader may lag. Writes pause until it has caught up. */
 const SUCCESSOR_LAG_MAX = 5000;
 
-/** In the order of urgency. */
+/** The leader's steps, the most urgent first. */
 const STEPS = [followMoves, replaceWiped, shrink, settleLearners, grow, followPriority, noteAnomalies];
 
 export function decideMember(view: View): Decision {
@@ -67,7 +67,8 @@ function noteAnomalies({ view, cluster, voters }: Roster): Decision[] {
     peer.cluster !== undefined && peer.cluster.clusterId !== cluster.clusterId && !conflicting.includes(peer.peerUrl)
   );
   const unready = voters.filter(({ report }) => report?.cluster?.isReady === false);
-  // A copy of its disk has published another name and other client URLs under its ID. A member publishes only when it starts.
+  // A copy of a member's disk may have published another name and other client URLs under the same ID. The wrong values
+  // stay, because a member publishes only when it starts.
   const misnamed = voters.find(({ name, report }) => report?.cluster?.isReady && name !== "" && name !== report.name);
   return [
     misnamed && wait("NAME_OUTDATED", { member: misnamed.report!.name, listedName: misnamed.name }),
@@ -87,7 +88,7 @@ function noteLostQuorum({ voters, view }: Roster): Decision | undefined {
   if (voterCount - wiped.length < neededCount) {
     return wait("QUORUM_WIPED", { voterCount, neededCount, members: labelsOf(wiped), recoverCommand });
   }
-  // Members that start together must not be told to recover.
+  // Suggest `recover` only after a while, or members that are merely starting together would suggest it.
   const isLasting = away.some(({ awayMs }) => awayMs >= AWAY_REMOVAL_MS);
   const advice = { ...size < neededCount && { size }, ...isLasting && { recoverCommand } };
   return wait("QUORUM_AWAY", { voterCount, neededCount, members: labelsOf(away), ...advice });

@@ -69,7 +69,7 @@ const TABLE: readonly Row[] = [
 
 const REVERTED = "the disk of this member has lost entries that it had acknowledged";
 
-/** "hold" or "set_aside"; undefined if nothing speaks against this data. */
+/** Returns a "hold" or "set_aside" decision, or undefined if this data may take part in the cluster. */
 export function judgeData(view: View): Decision | undefined {
   const sides = sidesOf(view);
   for (const row of TABLE) {
@@ -80,8 +80,9 @@ export function judgeData(view: View): Decision | undefined {
 }
 
 /**
- * db3 was held with the only copy of some writes. Then the others restart, write more than they had lost, or replace db3 by a
- * spare. None of that brings the writes back, so none of it lifts the hold.
+ * Keeps a hold until a serving cluster has all of the disk's writes. Example: db3 was held with the only copy of some
+ * writes. Then the others restart, write more than they had lost, or replace db3 by a spare. None of that brings the
+ * writes back, so none of it lifts the hold.
  */
 function stillHeld(sides: Sides): Decision | undefined {
   const { own, ownSide, otherSide } = sides;
@@ -91,10 +92,12 @@ function stillHeld(sides: Sides): Decision | undefined {
 }
 
 /**
- * A user tries plain `keelson` on each machine, and then starts a cluster there. Each disk is a cluster of one. It must yield
- * before it meets a rival: otherwise it would serve, and enabling authentication would be its first write. One that has a backup
- * stays, because that backup would keep empty members from founding a cluster. So does one with a `--wal-dir`, whose files
- * cannot be renamed out of a mount point.
+ * Sets aside the data of a single member that was never used. Example: a user tries plain `keelson` on each machine,
+ * and then starts a cluster there. Each disk is a cluster of one, and must yield before it meets another. Otherwise it
+ * would serve, and enabling authentication would be its first write.
+ *
+ * A disk that has a backup is kept, because that backup would keep empty members from founding a cluster. So is a disk
+ * with a `--wal-dir`, whose files cannot be renamed out of a mount point.
  */
 function unused({ own, view }: Sides): Decision | undefined {
   if (!view.isAdopting || view.own.size === 1 || isTakingPart(own) || !isUnused(own)) return undefined;
@@ -103,8 +106,8 @@ function unused({ own, view }: Sides): Decision | undefined {
 }
 
 /**
- * An operator restores yesterday's snapshot on db1 while db2 and db3 serve. If db1 only waited, it would serve the snapshot as
- * soon as it lost sight of them.
+ * Holds restored data while another cluster serves. Example: an operator restores yesterday's snapshot on db1 while db2
+ * and db3 serve. If db1 only waited, it would serve the snapshot as soon as it lost sight of them.
  */
 function restoredBesideServing(sides: Sides): Decision | undefined {
   const serving = sides.otherSide.filter(serves);
@@ -112,7 +115,10 @@ function restoredBesideServing(sides: Sides): Decision | undefined {
   return hold(sides, "HELD_RESTORED_BESIDE", describe(serving));
 }
 
-/** The machine db3 is cloned, and both run. They could vote twice in a term, and each acknowledge what the other lacks. */
+/**
+ * Stops the copy of a disk that has the weaker claim to the member ID. Example: the machine db3 is cloned, and both
+ * run. They could vote twice in a term, and each acknowledge what the other lacks.
+ */
 function copied({ own, copies }: Sides): Decision | undefined {
   const original = copies.find((other) => other.state !== "stopped" && compareClaims(other, own) > 0);
   return original &&
@@ -123,8 +129,9 @@ function copied({ own, copies }: Sides): Decision | undefined {
 }
 
 /**
- * db2 was away while the cluster was recovered from db1, which had every write of db2. Or a reverted db2 has held an election
- * with another reverted disk, but accepted no write. Nothing is lost if it starts again empty.
+ * Sets data aside if the cluster that serves in its place has all its writes. Example: db2 was away while the cluster
+ * was recovered from db1, which had every write of db2. Or a reverted db2 has held an election with another reverted
+ * disk, but accepted no write. Nothing is lost if it starts again empty.
  */
 function containedInOtherSide(sides: Sides): Decision | undefined {
   const winners = [...successorsOf(sides), ...servingForksOf(sides)];
@@ -134,8 +141,8 @@ function containedInOtherSide(sides: Sides): Decision | undefined {
 }
 
 /**
- * Two volumes fail to mount, and the operator recovers the cluster from the third. When the two return they are a quorum, and
- * would serve the old data.
+ * Holds data that a restore or `recover` has replaced. Example: two volumes fail to mount, and the operator recovers
+ * the cluster from the third. When the two return they are a quorum, and would serve the old data.
  */
 function replaced(sides: Sides): Decision | undefined {
   const successors = successorsOf(sides);
@@ -143,8 +150,8 @@ function replaced(sides: Sides): Decision | undefined {
 }
 
 /**
- * db1 and db2 were reverted, saw no witness, and serve. Then db3 returns with the writes that they have lost. If it joined them,
- * Raft or self-repair would overwrite those.
+ * Holds a log that has forked from a serving quorum. Example: db1 and db2 were reverted, saw no witness, and serve.
+ * Then db3 returns with the writes that they have lost. If it joined them, Raft or self-repair would overwrite those.
  */
 function forkedFromServing(sides: Sides): Decision | undefined {
   const forks = servingForksOf(sides);
@@ -152,8 +159,9 @@ function forkedFromServing(sides: Sides): Decision | undefined {
 }
 
 /**
- * The volume of a single member fails to mount, so `--restore-if-empty` restores the backup, and clients write on. Later the
- * old volume is mounted in place of the new one. Only the backup knows.
+ * Holds data that the backup shows to be replaced or forked. Example: the volume of a single member fails to mount, so
+ * `--restore-if-empty` restores the backup, and clients continue to write. Later the old volume is mounted in place of
+ * the new one. Only the backup knows.
  */
 function outdatedByBackup(sides: Sides): Decision | undefined {
   const { own, isServing, view: { archived, backupUrl } } = sides;
@@ -169,8 +177,8 @@ function outdatedByBackup(sides: Sides): Decision | undefined {
 }
 
 /**
- * A cluster grows from one member to three, and then db1 is reverted to the time when it was alone. It needs no vote, so the
- * floor cannot keep it from electing itself.
+ * Stops an only voter that lacks committed entries. Example: a cluster grows from one member to three, and then db1 is
+ * reverted to the time when it was alone. It needs no vote, so the floor cannot keep it from electing itself.
  */
 function onlyVoterReverted(sides: Sides): Decision | undefined {
   const { own, ownSide, view: { witnesses } } = sides;
@@ -180,19 +188,23 @@ function onlyVoterReverted(sides: Sides): Decision | undefined {
   return hold(sides, "HELD_REVERTED", { witness: witness.name, witnessRevision: witness.revision });
 }
 
-/** db3 was away for long, and a spare has taken its place. Only its own side is believed: a fork's decisions do not count. */
+/**
+ * Sets aside the data of a removed member. Example: db3 was away for long, and a spare has taken its place. Only peers
+ * in `ownSide` are believed, because a removal by a forked cluster does not count.
+ */
 function removed(sides: Sides): Decision | undefined {
   const isRemoved = sides.ownSide.some(({ cluster }) => cluster?.removed.includes(sides.own.memberId));
   return isRemoved ? setAside(sides, "the cluster has removed this member") : undefined;
 }
 
 /**
- * A follower is reverted while the leader stays. The leader remembers what it had acknowledged, and never sends that again. So
- * the follower needs a new identity, which the others can give it only while they have a quorum without it.
+ * Handles a follower that was reverted while the leader kept running. The leader remembers which entries the follower
+ * had acknowledged, and never sends them again. So the follower needs a new identity, which the others can give it only
+ * while they have a quorum without it.
  */
 function lostAcknowledged(sides: Sides): Decision | undefined {
   const { own, ownSide } = sides;
-  // What an earlier leader remembers may have been replaced by a later one.
+  // A leader of an earlier term is ignored, because a later leader may have replaced the entries that it remembers.
   const leader = ownSide.find(({ cluster, term }) => cluster?.isLeader && term >= own.term);
   if (leader === undefined || (leader.cluster!.acknowledged ?? 0) <= own.last.index) return undefined;
   if (isQuorum(ownSide.filter(({ cluster }) => cluster?.isReady), leader)) return setAside(sides, REVERTED);
@@ -200,15 +212,16 @@ function lostAcknowledged(sides: Sides): Decision | undefined {
 }
 
 /**
- * All volumes fail to mount, so the members found an empty cluster, and then one volume returns. Or the disks of two restores
- * start at the same time. Nothing proves which data is wanted, so nothing is recorded, but two clusters must not begin to serve.
+ * Waits while a competing cluster serves or could serve. Example: all volumes fail to mount, so the members found an
+ * empty cluster, and then one volume returns. Or the disks of two restores start at the same time. Nothing proves which
+ * data is wanted, so nothing is recorded, but two clusters must not begin to serve.
  */
 function contested(sides: Sides): Decision | undefined {
   const { own, otherSide, isServing } = sides;
-  // These are about to be held by another row, or to wait by this one.
+  // A disk that yields is about to be held by another row of the table, or to wait because of this row.
   const yields = (other: DataDisk): boolean =>
     !isFreshRestore(other) && (isFreshRestore(own) || descentOf(own, other) !== undefined);
-  // An only voter that was admitted elects itself before it looks around again.
+  // An only voter that has passed this table elects itself before it polls its peers again.
   const willServe = (other: DataDisk): boolean => serves(other) || (isOnlyVoter(other) && isTakingPart(other));
   const contestant = otherSide.find((other) => willServe(other) || (!yields(other) && isQuorum(otherSide, other)));
   if (isServing || contestant === undefined) return undefined;
@@ -216,7 +229,10 @@ function contested(sides: Sides): Decision | undefined {
   return pause(sides, "CONTESTED", { other, otherUrl, otherClusterId: history.clusterId });
 }
 
-/** The disks whose incarnation was made from this one. Only `recover` stops a quorum that serves, once its result has served. */
+/**
+ * Returns the disks whose incarnation was made from this disk's. While this disk's side serves, a successor counts only
+ * if `recover` has made it, and it has already served.
+ */
 function successorsOf({ own, otherSide, isServing }: Sides): DataDisk[] {
   // Nothing was made from data that has never served, even if a snapshot has the same member IDs.
   if (isFreshRestore(own)) return [];
@@ -226,7 +242,10 @@ function successorsOf({ own, otherSide, isServing }: Sides): DataDisk[] {
   });
 }
 
-/** The serving disks that share a past with this one, while its own side does not serve. One that it was recovered from stops. */
+/**
+ * Returns the serving disks that share a past with this disk, unless this disk's side serves too. A cluster from which
+ * this disk was recovered is left out, because that cluster is the one that has to stop.
+ */
 function servingForksOf({ own, otherSide, isServing }: Sides): DataDisk[] {
   if (isServing) return [];
   return otherSide.filter((other) => serves(other) && areRelated(other, own) && !descentOf(own, other)?.isRecovery);
@@ -243,13 +262,13 @@ function compareClaims(a: DataDisk, b: DataDisk): number {
   const rank = ({ state }: DataDisk) => ["held", "running", "serving"].indexOf(state);
   const isRecorded = ({ members, memberId, peerUrl }: DataDisk) =>
     Number(members.some(({ id, peerUrls }) => id === memberId && peerUrls.includes(peerUrl)));
-  // The logs of running members change between two reports.
+  // Only the logs of held members are compared, because the logs of running members change between two reports.
   const newer = a.state === "held" ? a.term - b.term || compareLogs(a.last, b.last) : 0;
   return rank(a) - rank(b) || newer || isRecorded(a) - isRecorded(b) ||
     byName({ name: b.peerUrl }, { name: a.peerUrl });
 }
 
-/** What an operator has restored is moved only by an operator. */
+/** Sets the data aside. Freshly restored data is held instead, because only an operator may discard it. */
 function setAside(sides: Sides, reason: string): Decision {
   if (!isFreshRestore(sides.own)) return { kind: "set_aside", reason };
   return hold(sides, "HELD_RESTORED_BEHIND", describe(sides.ownSide));

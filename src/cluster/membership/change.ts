@@ -1,6 +1,6 @@
 /**
- * Changes of the membership, judged when they are applied: every member comes to the same result, since it depends on the
- * members alone.
+ * Validates membership changes when they are applied. The result depends only on the current membership, so it is the
+ * same on every member.
  */
 import { MembershipError } from "./error.ts";
 import { type ChangeContext, changeContextFromJson, type ClusterMember, idText, isMemberId } from "./member.ts";
@@ -9,7 +9,7 @@ import { votersOf } from "./strict_check.ts";
 /** raftpb.ConfChangeType (frozen). */
 export const ChangeType = { ADD_NODE: 0, REMOVE_NODE: 1, UPDATE_NODE: 2, ADD_LEARNER_NODE: 3 } as const;
 
-/** Why a committed change has no effect. Its proposer is told; raft is told of a change of member 0. */
+/** Why a committed change has no effect. The proposer gets this error, and Raft gets a no-op change for member 0. */
 export type ChangeError =
   | "member_removed"
   | "member_exists"
@@ -19,18 +19,18 @@ export type ChangeError =
   | "too_many_learners"
   /** No voter would be left. */
   | "no_voter_left"
-  /** The log holds what is no change. */
+  /** The entry cannot be read as a membership change. */
   | "invalid_change";
 
 export interface MembershipChange {
   /** A ChangeType. */
   readonly type: number;
   readonly id: bigint;
-  /** What is said of the member; undefined when it is removed. */
+  /** The member's description. Undefined for a removal. */
   readonly context: ChangeContext | undefined;
 }
 
-/** Reads a change as the log holds it. Throws MembershipError where it is none, or contradicts itself. */
+/** Parses a change from a log entry. Throws MembershipError if it is malformed or contradicts itself. */
 export function readChange(type: number, id: bigint, contextJson: string): MembershipChange {
   if (!Object.values<number>(ChangeType).includes(type)) {
     throw new MembershipError(`a membership change of type ${type}, which this version does not know`);
@@ -52,7 +52,7 @@ function readContext(json: string): ChangeContext {
   }
 }
 
-/** The members as a change finds them. */
+/** The membership before a change is applied. */
 export interface CurrentMembers {
   readonly members: ReadonlyMap<bigint, ClusterMember>;
   readonly removed: ReadonlySet<bigint>;
@@ -60,7 +60,7 @@ export interface CurrentMembers {
   readonly learnersMax: number;
 }
 
-/** Undefined: the change takes effect. */
+/** Returns why the change is refused, or undefined if it takes effect. */
 export function judgeChange(current: CurrentMembers, change: MembershipChange): ChangeError | undefined {
   const { members, removed } = current;
   if (removed.has(change.id)) return "member_removed";
@@ -82,7 +82,7 @@ export function judgeChange(current: CurrentMembers, change: MembershipChange): 
   if (hasPeerUrlOfAnother(members, context.member)) return "peer_url_exists";
   if (change.type !== ChangeType.ADD_LEARNER_NODE) return undefined;
   if (members.size === 0) return "no_voter_left";
-  // etcd counts only where the context, too, speaks of a learner.
+  // etcd enforces the learner limit only if the change's context also marks the member as a learner.
   return context.member.isLearner && learnerCount(members) >= current.learnersMax ? "too_many_learners" : undefined;
 }
 

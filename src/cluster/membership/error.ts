@@ -1,4 +1,4 @@
-/** A value of the database, or an operation of the log, from which the members cannot be known. */
+/** Thrown for a database record or a log entry whose membership data cannot be used. */
 export class MembershipError extends Error {
   constructor(message: string) {
     super(message);

@@ -16,7 +16,7 @@
 import { updateCrc32c } from "../../base/crc32c.ts";
 import { isForcedChange } from "./forced_change.ts";
 
-/** Ranges that a member keeps, and that are kept in the backup and for an ancestor. */
+/** A member keeps up to RANGES_MAX ranges. The backup and the record of an ancestor keep up to RECENT_RANGES_MAX. */
 const RANGES_MAX = 256;
 const RECENT_RANGES_MAX = 32;
 
@@ -33,14 +33,17 @@ export interface TermRange {
   readonly term: number;
   readonly first: number;
   readonly last: number;
-  /** Of the first entry with data; empty while there is none. Undefined if the beginning of the term was not seen. */
+  /**
+   * The checksum of the term's first entry with data, or "" while there is none. Undefined if the beginning of the term
+   * was not seen.
+   */
   readonly digest?: string | undefined;
 }
 
 export interface FailoverLog {
-  /** The oldest first. */
+  /** The ranges, oldest first. */
   readonly ranges: readonly TermRange[];
-  /** Later entries are not known to be committed. */
+  /** The index of the last entry that is known to be committed. */
   readonly commit: number;
 }
 
@@ -50,8 +53,9 @@ interface Entry extends LogPosition {
 }
 
 /**
- * Whether data has served, if its log has reached this term. Until its first election it is as a founding, a restore or `recover` has
- * left it. The log itself is the record: no other file changes atomically with it, and etcd would not maintain one.
+ * Whether a leader was ever elected on data whose log has reached `term`. Until then, the data is as a founding, a
+ * restore or `recover` has left it. The log itself is the record: no other file changes atomically with it, and etcd
+ * would not maintain one.
  */
 export function hasServed(term: number): boolean {
   return term > FIRST_TERM;
@@ -62,7 +66,10 @@ export function areForked(a: FailoverLog, b: FailoverLog): boolean {
   return contradicts(a, b) || contradicts(b, a);
 }
 
-/** Whether a range of `log` contradicts one of `other` in the same or an earlier term. Members ask every second, so it is one pass. */
+/**
+ * Whether a range of `log` contradicts one of `other` in the same or an earlier term. Members check this every second,
+ * so it takes a single pass.
+ */
 function contradicts(log: FailoverLog, { ranges, commit }: FailoverLog): boolean {
   let next = 0;
   /** The last entry that `other` has committed in an earlier term. */
@@ -74,14 +81,15 @@ function contradicts(log: FailoverLog, { ranges, commit }: FailoverLog): boolean
     for (let same = next; same < ranges.length && ranges[same].term === range.term; same++) {
       if (haveOtherLeaders(range, ranges[same])) return true;
     }
-    // Terms never fall along one log. Uncommitted entries of another term are Raft's business: it replaces them.
+    // Terms never decrease along a log. Uncommitted entries of another term are not a fork, since Raft replaces them.
     return range.first <= Math.min(log.commit, committed);
   });
 }
 
 /**
- * A peer's log, for a member that is in `term`. A leader of that term or a later one holds all that the member has committed.
- * So if the log ends with such a leader's entries, they must agree with the member's as if they were committed.
+ * Adjusts a peer's log for comparison by a member that is in `term`. A leader of that term or a later one holds all
+ * that the member has committed. So if the log ends with such a leader's entries, they must agree with the member's as
+ * if they were committed.
  */
 export function asSeenInTerm(log: FailoverLog, term: number): FailoverLog {
   return lastTermOf(log) < term ? log : { ...log, commit: endOf(log.ranges) };
@@ -95,7 +103,10 @@ export function lastTermOf({ ranges }: FailoverLog): number {
   return ranges.at(-1)?.term ?? 0;
 }
 
-/** This also counts for uncommitted entries, since Raft would take them for equal and keep both. */
+/**
+ * Whether two overlapping ranges of one term were written by different leaders. Uncommitted entries count too, since
+ * Raft would treat them as equal and keep both.
+ */
 function haveOtherLeaders(x: TermRange, y: TermRange): boolean {
   if (x.digest === undefined || y.digest === undefined || x.last < y.first || y.last < x.first) return false;
   return x.first !== y.first || (x.digest !== y.digest && x.digest !== "" && y.digest !== "");
@@ -118,7 +129,7 @@ export function lacksCommitted(log: FailoverLog, other: FailoverLog): boolean {
   return (end.last < index || end.term < term) && !areForked(log, other);
 }
 
-/** The term is 0 if it is not known. */
+/** Returns the position of the last committed entry. Its term is 0 if it is not known. */
 export function lastCommitted({ ranges, commit }: FailoverLog): LogPosition {
   return { term: ranges.findLast(({ first }) => first <= commit)?.term ?? 0, index: commit };
 }
@@ -128,7 +139,7 @@ export function compareLogs(a: LogPosition, b: LogPosition): number {
   return a.term - b.term || a.index - b.index;
 }
 
-/** The ranges after `entries`, which follow the last range without a gap. */
+/** Returns the ranges extended by `entries`, which must follow the last range without a gap. */
 export function extendRanges(ranges: readonly TermRange[], entries: readonly Entry[]): readonly TermRange[] {
   if (entries.length === 0) return ranges;
   const extended = ranges.slice(0, -1);
@@ -147,7 +158,10 @@ export function extendRanges(ranges: readonly TermRange[], entries: readonly Ent
   return [...extended, open!].slice(-RANGES_MAX);
 }
 
-/** The ranges of the same log, which ends at `end`: later entries are cut off, and entries up to there were not seen. */
+/**
+ * Makes the ranges end at the given position. Later entries are cut off, and any missing entries up to the position
+ * count as not seen.
+ */
 export function endRangesAt(ranges: readonly TermRange[], { term, index }: LogPosition): readonly TermRange[] {
   if (index === 0) return [];
   const kept = ranges.filter((range) => range.term <= term && range.first <= index);

@@ -1,4 +1,4 @@
-/** The conditions of a cluster's members, and those that an observer finds, for `status`, `doctor` and the console. */
+/** Collects the conditions that members report and that an observer detects, for `status`, `doctor` and the console. */
 import {
   certificateCondition,
   type Condition,
@@ -22,12 +22,12 @@ export interface Finding extends Condition {
   readonly about: string;
 }
 
-/** From here on a member is behind, and slow to respond. */
+/** Above these limits, a member is reported as lagging or as slow to respond. */
 const ENTRIES_BEHIND_MAX = 5000;
 const RESPONSE_MS_MAX = 250;
 /** A tenth of the default election timeout. */
 const ROUND_TRIP_MS_MAX = 100;
-/** HTTP responses tell the time to the second. */
+/** The limit allows for HTTP's Date header, which has a resolution of one second. */
 const CLOCK_OFFSET_MS_MAX = 2000;
 
 type Found = readonly (Condition | false | undefined)[];
@@ -66,7 +66,9 @@ export function findingsOf(cluster: ClusterHealth): Finding[] {
   ];
 }
 
-/** The public keys, once for the cluster if all members that respond agree on them. */
+/**
+ * Reports the keys that need no authentication. There is one finding for the cluster if all responding members agree.
+ */
 function ofGuests(members: readonly MemberHealth[]): Finding[] {
   const responding = members.filter(({ response }) => response !== undefined);
   const found = responding.map(({ conditions }) => find(conditions, "PUBLIC_KEYS"));
@@ -77,7 +79,7 @@ function ofGuests(members: readonly MemberHealth[]): Finding[] {
   ];
 }
 
-/** Beside a cluster that lists its members. */
+/** Returns the condition of an endpoint that is not a member, when the cluster's member list is known. */
 function ofStray({ problem, conditions }: Stray): Condition | false {
   const conflict = conditions.find(isConflict);
   if (conflict !== undefined) return { ...conflict, text: problem, remedy: undefined };
@@ -90,7 +92,10 @@ function ofUnlisted({ problem, remedy, conditions }: Stray): Condition {
   return { ...cause, severity: "problem", text: problem, remedy };
 }
 
-/** The advice to replace it holds only if its data is not needed, and the cluster can remove it. */
+/**
+ * Returns the condition of a member that does not respond. It advises replacing the member only if its data is not
+ * needed and the cluster can remove it.
+ */
 function ofSilent({ id, name, problem, conditions }: MemberHealth, cluster: ClusterHealth): Condition {
   const { isServing, hasConflict } = summaryOf(cluster), memberId = id.toString(16);
   const down = condition("MEMBER_DOWN", { problem, memberId });
@@ -108,7 +113,10 @@ function ofSilent({ id, name, problem, conditions }: MemberHealth, cluster: Clus
   return { ...obstacle ?? own ?? down, severity: "problem", text: problem, remedy };
 }
 
-/** Its own conditions, and what is observed of it: a member of etcd or of an earlier release tells less. */
+/**
+ * Returns the conditions that a member reports, plus those derived from its status and measurements. The latter are
+ * needed because etcd and earlier releases report fewer conditions.
+ */
 function ofResponding(member: MemberHealth, members: readonly MemberHealth[], isServing: boolean): Found {
   const { leader, appliedIndex, dataSize, quotaSize, tookMs } = member.response!;
   const { fsyncP99Ms, peerRoundTrips = [], clockOffsetMs = 0, certificateRemainingMs } = member.measured ?? {};
@@ -144,7 +152,7 @@ function ofResponding(member: MemberHealth, members: readonly MemberHealth[], is
   return [...own.map(afterName), ...observed.filter((one) => one && !find(own, one.code))];
 }
 
-/** A finding is read after the member's name. */
+/** Rewords a condition so that its text can follow the member's name. */
 function afterName(one: Condition): Condition {
   if (find([one], "STARTING", "QUORUM_LOST", "QUARANTINED")) return { ...one, text: `reports: ${one.text}` };
   if (one.code in STATUS_ROWS) return { ...one, text: `reports that ${one.text}` };
@@ -158,7 +166,8 @@ function ofBackup(members: readonly MemberHealth[]): Condition | false {
   if (backups.some(({ isRestorable }) => isRestorable)) {
     return isLate && condition("BACKUP_LATE", { lagMs: wholeSeconds(lagMs) });
   }
-  // "Nothing to restore" would make an operator recover without the backup.
+  // The member that stores the backup may be down. "Nothing to restore" would then make an operator recover without the
+  // backup.
   const isAnyDown = members.some(({ name, response }) => name !== "" && response === undefined);
   // The first copy of a large database takes a while.
   return { ...conditionOf(isAnyDown ? "BACKUP_UNKNOWN" : "BACKUP_EMPTY"), severity: isLate ? "problem" : "warning" };

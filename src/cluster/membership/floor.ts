@@ -7,12 +7,12 @@
  */
 import { compareLogs, type FailoverLog, lacksCommitted, lastCommitted, type LogPosition } from "./failover_log.ts";
 
-/** Those that were heard of longest ago are forgotten. */
+/** Beyond this limit, the witness that was updated least recently is forgotten. */
 const WITNESSES_MAX = 32;
 
 /** A peer or the backup, and what it has shown of its log. */
 export interface Witness {
-  /** For operators. */
+  /** The name that messages to operators show. */
   readonly name: string;
   readonly revision: number;
   readonly log: FailoverLog;
@@ -20,9 +20,9 @@ export interface Witness {
 
 /** A witness that could not be reached at the start, and may come within reach together with the peers. */
 export interface LateWitness {
-  /** While it is, the member takes part in no election. */
+  /** While this is true, the member takes part in no election. */
   readonly isAwaited: boolean;
-  /** The member with this ID has been heard from. */
+  /** Called when the member with this ID has been heard from. */
   onPeer(id: string): void;
 }
 
@@ -34,7 +34,7 @@ export class Floor {
     return [...this.#witnesses.values()];
   }
 
-  /** What a witness has shown stays in force when it goes away, or returns with less. */
+  /** Records a witness's log. It stays in force if the witness disappears, or returns with a lower commit index. */
   raise(witness: Witness): void {
     const { name, log } = witness;
     if (log.commit < (this.#witnesses.get(name)?.log.commit ?? 0)) return;
@@ -50,7 +50,7 @@ export class Floor {
   /** Whether a member with the log `own` may help elect a candidate whose log ends at `end`. */
   permits(own: FailoverLog, end: LogPosition): boolean {
     if (this.late?.isAwaited) return false;
-    // Entries that are in its own log are protected by Raft.
+    // Raft already protects the entries that are in this member's own log.
     const missing = this.witnesses.filter(({ log }) => lacksCommitted(own, log));
     return missing.every(({ log }) => end.index >= log.commit && compareLogs(end, lastCommitted(log)) >= 0);
   }

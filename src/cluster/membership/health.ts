@@ -1,40 +1,40 @@
-/** What the conditions of its members mean for a cluster, in one sentence. `findings.ts` has the details. */
+/** Summarizes a cluster's health in one sentence, from its members' conditions. `findings.ts` has the details. */
 import { type Condition, fill, find, isConflict, isSpare } from "../../base/conditions/condition.ts";
 import { type Row, ROWS, SHORTFALL } from "../../base/conditions/table.ts";
 import { type Link, linkBetween, type LinkEnd, toleranceOf } from "./links.ts";
 import { quorumOf } from "./strict_check.ts";
 
-/** What a member says of itself. */
+/** The status that one member reports. */
 export interface MemberHealth extends LinkEnd {
-  /** Empty: it has never been started. */
+  /** Empty if the member has never been started. */
   readonly name: string;
   readonly isLearner: boolean;
-  /** Undefined: it does not respond, for the reason in `problem`. */
+  /** Undefined if the member does not respond. `problem` then says why. */
   readonly response: {
-    /** 0n: it sees none. */
+    /** The leader's ID, or 0n if the member knows no leader. */
     readonly leader: bigint;
     readonly commitIndex: number;
     readonly appliedIndex: number;
     readonly version: string;
-    /** Bytes; a quota of 0: not known, or no limit. */
+    /** Both sizes are in bytes. A quota of 0 is unknown or unlimited. */
     readonly dataSize: number;
     readonly quotaSize: number;
     /** How long the response took. */
     readonly tookMs: number;
   } | undefined;
   readonly problem: string;
-  /** A member that does not serve may still tell these. */
+  /** A member may report conditions even while it does not serve. */
   readonly conditions: readonly Condition[];
   readonly measured?: Measurements;
 }
 
-/** What a member's status does not tell. What is missing was not measured, and is not judged. */
+/** Measurements beyond a member's status response. A missing field was not measured, and is not checked. */
 export interface Measurements {
   readonly fsyncP99Ms?: number;
   readonly peerRoundTrips?: readonly { readonly id: bigint; readonly p99Ms: number }[];
-  /** The least by which its clock differs from the observer's. */
+  /** A lower bound on the difference between the member's clock and the observer's. */
   readonly clockOffsetMs?: number;
-  /** Until its certificate expires; negative once it has. */
+  /** The time until the member's certificate expires; negative once it has expired. */
   readonly certificateRemainingMs?: number;
   /** Only with --backup-to. In a cluster, one member stores the backup and the others report nothing restorable. */
   readonly backup?: { readonly lagMs: number; readonly isRestorable: boolean };
@@ -44,11 +44,11 @@ export interface Measurements {
       readonly count: number;
       readonly ignoredCount: number;
       readonly committedRatio?: number;
-      /** Its release does not know all limits that a definition has, or may have. */
+      /** The member's release does not know all limits that a namespace definition has, or may have. */
       readonly lacksLimits?: boolean;
     }
     | "unsupported";
-  /** It runs with --cluster-peers. */
+  /** The member runs with --cluster-peers. */
   readonly hasAutopilot?: boolean;
 }
 
@@ -59,10 +59,10 @@ export interface Stray extends Pick<MemberHealth, "problem" | "conditions"> {
 }
 
 export interface ClusterHealth {
-  /** Empty if no endpoint can list them. All endpoints are strays then. */
+  /** Empty if no endpoint can list the members. All endpoints are then in `strays`. */
   readonly members: readonly MemberHealth[];
   readonly strays?: readonly Stray[];
-  /** Those of its namespaces. */
+  /** The conditions of the cluster's namespaces. */
   readonly tenantConditions?: readonly Condition[];
 }
 
@@ -78,11 +78,11 @@ const STATES = {
 export interface Summary {
   readonly state: keyof typeof STATES;
   readonly text: string;
-  /** It has a leader. */
+  /** Whether the cluster has a leader. */
   readonly isServing: boolean;
   /** There are two clusters, two leaders, or data that cannot serve together. */
   readonly hasConflict: boolean;
-  /** For the quota, a tenant's share of it, a disk or memory. */
+  /** Whether puts are refused because the quota, a tenant's share of it, a disk or memory is exhausted. */
   readonly refusesPuts: boolean;
 }
 
@@ -94,7 +94,10 @@ export function nameOf({ id, name }: Pick<MemberHealth, "id" | "name">): string 
 
 export const isAlarm = ({ code }: Condition): boolean => code === "ALARM_NOSPACE" || code === "ALARM_CORRUPT";
 
-/** A member that does not serve may be far behind, so its alarms and the like do not count. */
+/**
+ * Returns the conditions that count for the summary. A member that does not serve may be far behind, so its alarms and
+ * most of its other conditions are ignored.
+ */
 export function judged({ response, conditions }: MemberHealth): readonly Condition[] {
   return response ? conditions : conditions.filter((one) => isConflict(one) || one.code === "FALLING_BEHIND");
 }
@@ -126,7 +129,7 @@ function causeOf({ code }: Condition): string | undefined {
   return (ROWS[code] as Row | undefined)?.[3];
 }
 
-/** What keeps a cluster whose voters all serve from being healthy. */
+/** Returns the reasons why a cluster is degraded although all of its voters serve. */
 function flawsOf({ members, strays = [], tenantConditions = [] }: ClusterHealth): string[] {
   const idle = [
     ...members.filter(({ name, response }) => name !== "" && response === undefined).map(nameOf),
@@ -142,7 +145,10 @@ function flawsOf({ members, strays = [], tenantConditions = [] }: ClusterHealth)
   ];
 }
 
-/** A spare, a proxy, or a member that is out of service by itself, says nothing about the leader of the others. */
+/**
+ * Returns the verdict when no endpoint can list the members. A spare, a proxy, or a member that is out of service by
+ * itself, says nothing about the leader of the others.
+ */
 function unlisted(strays: readonly Stray[]): Verdict {
   const all = strays.flatMap(({ conditions }) => conditions),
     isAside = find(all, "SPARE", "ENDPOINT_IS_PROXY", "QUARANTINED", "FALLING_BEHIND");
@@ -185,7 +191,10 @@ function countMembers(members: readonly MemberHealth[]): Verdict {
   return [isWhole ? "healthy" : "degraded", `${counts}, ${tolerance}${caveat}${cause}`];
 }
 
-/** The least by which a clock differs from ours that read `theirsMs`, to `precisionMs`, between two readings of ours. */
+/**
+ * Returns a lower bound on the offset of a remote clock. That clock read `theirsMs`, rounded down to `precisionMs`,
+ * between the local times `beforeMs` and `afterMs`.
+ */
 export function clockOffsetOf(theirsMs: number, precisionMs: number, beforeMs: number, afterMs: number): number {
   return Math.max(0, theirsMs - afterMs, beforeMs - (theirsMs + precisionMs));
 }

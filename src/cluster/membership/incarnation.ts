@@ -12,19 +12,19 @@
  */
 import { endRangesAt, isRanges, type LogPosition, recentRanges, type TermRange } from "./failover_log.ts";
 
-/** Ancestors that are remembered. */
+/** The maximum number of ancestors that an incarnation records. */
 const ANCESTORS_MAX = 8;
 /** By default `recover` and `backup restore` raise the revision by this, which allows for as many lost writes. */
 export const RECOVERY_REVISION_BUMP = 1_000_000;
 
 export interface IncarnationId {
   readonly clusterId: string;
-  /** By member ID. */
+  /** The random mark of each initial member, by member ID. */
   readonly marks: Readonly<Record<string, string>>;
 }
 
 export interface Incarnation extends IncarnationId {
-  /** The nearest first. */
+  /** The incarnations that this one was made from, the direct parent first. */
   readonly ancestors: readonly Ancestor[];
 }
 
@@ -32,15 +32,15 @@ export interface Incarnation extends IncarnationId {
 export interface Ancestor extends IncarnationId, LogPosition {
   readonly memberIds: readonly string[];
   readonly revision: number;
-  /** When the new incarnation was made, in milliseconds since 1970. Only release 0.2.0 decides by it. */
+  /** When the new incarnation was made, in milliseconds since 1970. Only release 0.2.0 uses it in decisions. */
   readonly ms: number;
-  /** The end of the failover log that was taken. A snapshot has none. */
+  /** The last ranges of the ancestor's failover log. Undefined if the source was a snapshot. */
   readonly ranges?: readonly TermRange[] | undefined;
-  /** It was taken by `recover`, for which an operator has declared its quorum lost. */
+  /** True if `recover` took the data, which means that an operator has declared the ancestor's quorum lost. */
   readonly isRecovery?: boolean | undefined;
-  /** Where its backup ended at that time, by the clocks of its own archivers. Missing unless the backup was read. */
+  /** The time at which the ancestor's backup then ended, by its archivers' clocks. Set only if the backup was read. */
   readonly backupEndMs?: number | undefined;
-  /** Only if `recover` had no --archive: the last entry that it knew to be committed. */
+  /** The index of the last entry that `recover` knew to be committed. Set only if it ran without --archive. */
   readonly commitWithoutArchive?: number | undefined;
 }
 
@@ -56,20 +56,21 @@ export interface KnownIncarnation {
   readonly members: readonly { readonly id: string }[];
 }
 
-/** True unless something proves them different. */
+/** Two incarnations count as the same unless their cluster IDs differ, or their marks for some member do. */
 export function isSameIncarnation(a: IncarnationId, b: IncarnationId): boolean {
   return a.clusterId === b.clusterId && Object.entries(a.marks).every(([id, mark]) => (b.marks[id] ?? mark) === mark);
 }
 
 /**
- * Where `descendant` left `ancestor`; undefined unless it was made from it. After two restores with one command line each
- * seems to descend from the other, because a snapshot is known only by its member IDs. Neither does then.
+ * Returns the point at which `descendant` was made from `ancestor`, or undefined if it was not. After two restores with
+ * the same command line, each seems to descend from the other, because a snapshot is known only by its member IDs. In
+ * that case neither counts as a descendant.
  */
 export function descentOf(descendant: KnownIncarnation, ancestor: KnownIncarnation): Ancestor | undefined {
   return ancestorIn(ancestor, descendant) === undefined ? ancestorIn(descendant, ancestor) : undefined;
 }
 
-/** Whether they have the same cluster ID, one was made from the other, or both were made from a third. */
+/** Whether two incarnations have the same cluster ID, one was made from the other, or both were made from a third. */
 export function areRelated(a: KnownIncarnation, b: KnownIncarnation): boolean {
   return a.history.clusterId === b.history.clusterId || ancestorIn(a, b) !== undefined ||
     ancestorIn(b, a) !== undefined ||

@@ -16,14 +16,14 @@ export function jsonStrings(texts: readonly string[]): string {
 }
 
 /**
- * Parses JSON in which numbers under the key "id" may have 64 bits: they come out as text. A string cannot look like this
- * key: its quotes would be escaped, and no colon follows a value. Throws SyntaxError.
+ * Parses JSON, and returns numbers under the key "id" as strings, since they may have 64 bits. The pattern cannot match
+ * a string value: quotes inside it are escaped, and no colon follows it. Throws SyntaxError.
  */
 export function parseWithIds(json: string): unknown {
   return JSON.parse(json.replace(/("id"\s*:\s*)(\d+)(?=\s*[,}])/g, '$1"$2"'));
 }
 
-/** An id as `parseWithIds` leaves it. Undefined: it is none, or does not fit in 64 bits. */
+/** Converts an ID string from `parseWithIds`. Returns undefined unless it is an unsigned 64-bit integer. */
 export function idFromValue(value: unknown): bigint | undefined {
   if (typeof value !== "string" || !/^\d+$/.test(value)) return undefined;
   const id = BigInt(value);

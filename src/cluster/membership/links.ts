@@ -1,16 +1,16 @@
 /** Which members reach each other, and how many voters may therefore fail. */
 import { quorumOf } from "./strict_check.ts";
 
-/** What a member says of its connections to its peers. */
+/** The peer connections that a member reports. */
 export interface Connections {
   readonly connectedIds: readonly bigint[];
-  /** Of its process. Undefined: not known. */
+  /** The uptime of the member's process, if known. */
   readonly uptimeMs?: number | undefined;
 }
 
 export interface LinkEnd {
   readonly id: bigint;
-  /** Undefined: it does not say whom it reaches. */
+  /** Undefined if the member does not report its connections. */
   readonly connections?: Connections | undefined;
 }
 
@@ -27,19 +27,19 @@ export function linkBetween(a: LinkEnd, b: LinkEnd): Link {
   return claims.includes(true) && isSettling ? "unknown" : "cut";
 }
 
-/** Undefined if `from` does not say. */
+/** Whether `from` is connected to `to`. Undefined if `from` does not report its connections. */
 export function reaches(from: LinkEnd, to: LinkEnd): boolean | undefined {
   return from.connections?.connectedIds.includes(to.id);
 }
 
 export interface Tolerance {
-  /** Failures that the known links survive, whichever voters fail. */
+  /** How many arbitrary voters may fail, counting only the links that are known to work. */
   readonly provenCount: number;
-  /** The same if all unknown links work. */
+  /** How many may fail if all links of unknown state work too. */
   readonly possibleCount: number;
 }
 
-/** `serving`: those of the cluster's `voterCount` voters that serve. */
+/** Returns how many failures a cluster of `voterCount` voters tolerates, given the voters that are `serving`. */
 export function toleranceOf(serving: readonly LinkEnd[], voterCount: number): Tolerance {
   const countWithout = (...useless: Link[]): number => Math.max(0, coreSizeOf(serving, useless) - quorumOf(voterCount));
   return { provenCount: countWithout("cut", "unknown"), possibleCount: countWithout("cut") };

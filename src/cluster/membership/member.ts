@@ -30,12 +30,12 @@ export function memberJson(member: ClusterMember): string {
   return `{${memberFields(member)}}`;
 }
 
-/** A list of members as etcd tells it other members (frozen). */
+/** Encodes a list of members as etcd sends it to peers (frozen). */
 export function membersJson(members: readonly ClusterMember[]): string {
   return members.length === 0 ? "null" : `[${members.map(memberJson).join(",")}]`;
 }
 
-/** The context of a conf change that makes a learner a voter: nothing else of it is looked at (frozen). */
+/** Encodes the context of a conf change that promotes a learner. The member's other fields are not read (frozen). */
 export function promotionJson(id: bigint): string {
   return `{"id":${id},"peerURLs":null,"isPromote":true}`;
 }
@@ -48,10 +48,10 @@ function memberFields(member: ClusterMember): string {
   return fields.join(",");
 }
 
-/** What a conf change says of a member. */
+/** The description of a member in a conf change. */
 export interface ChangeContext {
   readonly member: ClusterMember;
-  /** The member is there, a learner, and becomes a voter. */
+  /** True if the change promotes an existing learner to a voter. */
   readonly isPromote: boolean;
 }
 
@@ -73,7 +73,7 @@ export function membersFromJson(json: string): ClusterMember[] {
   return values.map(memberFromValue);
 }
 
-/** Its source is not trusted. */
+/** A member as parsed from untrusted JSON, before validation. */
 interface MemberValue {
   readonly id?: unknown;
   readonly name?: unknown;
@@ -99,7 +99,7 @@ function areTexts(value: unknown): value is readonly string[] {
   return Array.isArray(value) && value.every((text) => typeof text === "string");
 }
 
-/** Raft keeps the two largest numbers for itself, and 0 for no member. */
+/** Raft reserves the two largest IDs for its storage messages, and 0 for "no member". */
 const MEMBER_ID_MAX = 0xffff_ffff_ffff_fffdn;
 
 export function isMemberId(id: bigint): boolean {
@@ -111,7 +111,10 @@ export function idText(id: bigint): string {
   return id.toString(16);
 }
 
-/** Reads an id as Go does: hexadecimal of 64 bits in any case, with or without padding. Undefined: it is none. */
+/**
+ * Reads an id as Go does: hexadecimal of 64 bits in any case, with or without padding. Returns undefined if it is
+ * invalid.
+ */
 export function idFromText(text: string): bigint | undefined {
   const id = parseInteger(text, 16, "Uint");
   return typeof id === "bigint" ? id : undefined;

@@ -7,7 +7,7 @@ export interface MemberUrl {
   readonly text: string;
   /** "127.0.0.1", "::1", "localhost"; empty for a Unix socket and for ":2379". */
   readonly host: string;
-  /** As written: Go allows a name or nothing at all here. Empty for a Unix socket. */
+  /** The port as written, since Go also allows a name or an empty port. Empty for a Unix socket. */
   readonly port: string;
   /** Path of a Unix socket ("unix://a/b" and "unix:///a/b" name "a/b" and "/a/b"); empty otherwise. */
   readonly path: string;
@@ -26,7 +26,7 @@ function parseUrl(text: string): MemberUrl {
   }
   const parts = /^([a-zA-Z][a-zA-Z0-9+.-]*):(?:\/\/([^/?#]*))?([^?#]*)/.exec(text);
   if (parts === null) {
-    // "127.0.0.1:2379": what stands before the colon is no scheme, and Go says so before etcd looks at it.
+    // In "127.0.0.1:2379", the part before the colon is not a scheme. Go's parser fails before etcd's own checks run.
     if (/^[^/?#]*:/.test(text)) {
       const problem = text.startsWith(":")
         ? "missing protocol scheme"
@@ -60,7 +60,10 @@ function parseUrl(text: string): MemberUrl {
   }
 }
 
-/** What Go finds wrong with the characters of a host: it takes escapes of bytes that are not ASCII, and of a zone's "%". */
+/**
+ * Returns Go's error for invalid characters in a host. Go allows percent escapes only for non-ASCII bytes and for the
+ * "%" of an IPv6 zone.
+ */
 function hostProblem(authority: string): string | undefined {
   const escape = /%(?![89a-fA-F][0-9a-fA-F]|25).{0,2}/.exec(authority);
   if (escape !== null) return `invalid URL escape ${JSON.stringify(escape[0])}`;

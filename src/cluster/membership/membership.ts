@@ -7,7 +7,7 @@ import { jsonString } from "./json.ts";
 import { type ClusterMember, idFromText, idText, memberFromJson, memberJson } from "./member.ts";
 import { compareVersions, parseVersion, type Version, versionText } from "./version.ts";
 
-/** What was agreed about going back to an older version: the version, empty if none, and whether it is on. */
+/** The cluster's downgrade state: the target version (empty if none), and whether the downgrade is enabled. */
 export interface DowngradeInfo {
   readonly targetVersion: string;
   readonly isEnabled: boolean;
@@ -21,7 +21,7 @@ export interface MembershipRecords {
 }
 
 export interface MembershipOptions {
-  /** As `--max-learners`; the same on all members. */
+  /** The value of `--max-learners`, which must be the same on all members. */
   readonly learnersMax?: number;
 }
 
@@ -44,7 +44,7 @@ export class Membership {
 
   // --- the version
 
-  /** What the members agreed on, for example "3.7.0"; empty until they have. */
+  /** The version that the members agreed on, for example "3.7.0". Empty until they have agreed. */
   get clusterVersion(): string {
     return this.#version === undefined ? "" : versionText(this.#version);
   }
@@ -55,7 +55,7 @@ export class Membership {
     return this.#version !== undefined && compareVersions(this.#version, atLeast) >= 0;
   }
 
-  /** Throws MembershipError if it is none, or one that this program is too old for. */
+  /** Throws MembershipError if `text` is not a version, or is newer than this program supports. */
   setClusterVersion(text: string): void {
     const version = parseVersion(text);
     if (version === undefined) throw new MembershipError(`${JSON.stringify(text)} is no version of a cluster`);
@@ -68,12 +68,12 @@ export class Membership {
     this.#version = version;
   }
 
-  /** Undefined if none was ever requested. */
+  /** Undefined if no downgrade was ever requested. */
   get downgrade(): DowngradeInfo | undefined {
     return this.#downgrade;
   }
 
-  /** Throws MembershipError if it is on, and the target is no version: the next start could not read it. */
+  /** Throws MembershipError if an enabled downgrade has an invalid target, which the next start could not read. */
   setDowngrade(downgrade: DowngradeInfo): void {
     const { isEnabled, targetVersion } = downgrade;
     if (isEnabled && parseVersion(targetVersion) === undefined) {
@@ -102,7 +102,7 @@ export class Membership {
     return [...this.#removed];
   }
 
-  /** Takes in a member of a cluster that begins with it: nothing is judged. */
+  /** Adds a member without validation, as for the initial members of a cluster. */
   add(member: ClusterMember): void {
     this.#members.set(member.id, member);
   }
@@ -112,7 +112,7 @@ export class Membership {
     this.#members.delete(id);
   }
 
-  /** Brings a committed change into force; undefined: it has taken effect. */
+  /** Applies a committed change. Returns why it was refused, or undefined if it has taken effect. */
   change(change: MembershipChange): ChangeError | undefined {
     const current = { members: this.#members, removed: this.#removed, learnersMax: this.#learnersMax };
     const error = judgeChange(current, change);
@@ -120,7 +120,7 @@ export class Membership {
     return error;
   }
 
-  /** Takes in what a started member says of itself. Throws MembershipError if it is neither known nor removed since. */
+  /** Records the name and client URLs that a member publishes. Throws MembershipError if `id` was never a member. */
   updateAttributes(id: bigint, name: string, clientUrls: readonly string[]): void {
     const member = this.#members.get(id);
     if (member !== undefined) this.#members.set(id, { ...member, name, clientUrls });
@@ -137,7 +137,7 @@ export class Membership {
     }
     assert(!this.#removed.has(id), "a removed ID never comes back");
     const member = this.#members.get(id);
-    // Raft goes by the type. If the context's word counted, who votes would change with the next restart.
+    // Raft decides by the change's type. If the context's `isLearner` counted here, a restart could change who votes.
     const isLearner = type === ChangeType.ADD_LEARNER_NODE;
     if (member === undefined) this.#members.set(id, { ...context.member, isLearner });
     else if (type === ChangeType.UPDATE_NODE) this.#members.set(id, { ...member, peerUrls: context.member.peerUrls });
@@ -155,7 +155,7 @@ export class Membership {
     return { members: textPairs(members), membersRemoved: textPairs(removed), cluster };
   }
 
-  /** Replaces everything by what a database holds. Throws MembershipError; this membership is of no use then. */
+  /** Replaces the state with a database's records. If it throws MembershipError, this object must not be used. */
   restore({ members, membersRemoved, cluster }: MembershipRecords): void {
     this.#members.clear();
     this.#removed.clear();

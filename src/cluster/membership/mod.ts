@@ -1,5 +1,6 @@
 /**
- * Who belongs to the cluster: voters, learners, the ids that were removed for ever, and the version the cluster agreed on.
+ * Who belongs to the cluster: voters, learners, the ids that were removed for ever, and the version the cluster agreed
+ * on.
  * It knows nothing of how changes are agreed (raft), applied (apply) or written.
  *
  * Invariants
@@ -21,7 +22,8 @@
  * `member/integrity` applies this, with or without an autopilot: `ForkGuard` compares failover logs before Raft sees a
  * peer's message, and `FirstContact` keeps initial members apart that started from different states.
  *
- * Absent: how other members are (who can be reached, how far a learner is). Only `health` says what that means, when told.
+ * Absent: measuring which members are reachable or how far a learner has caught up. `health` only interprets such
+ * measurements.
  *
  * Read: error, member, member_url, json, version, change, strict_check, membership, refused_members; failover_log
  * (forced_change), floor, incarnation, standing; links, health, findings.

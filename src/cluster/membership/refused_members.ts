@@ -40,7 +40,7 @@ export class RefusedMembers {
     const member = this.#refused.get(id);
     if (member === undefined) return false;
     this.#refused.delete(id);
-    // Peer URLs are unique, so the cluster must have refused the members that have these.
+    // Peer URLs are unique, so the cluster must have refused the members that share a URL with this one.
     const conflicting = this.#membership.list().filter(({ peerUrls }) =>
       peerUrls.some((url) => member.peerUrls.includes(url))
     );

@@ -3,12 +3,12 @@ import type { FailoverLog, LogPosition, TermRange } from "./failover_log.ts";
 import type { Floor } from "./floor.ts";
 import type { Incarnation } from "./incarnation.ts";
 
-/** What `member/history` holds (frozen). */
+/** The contents of the file `member/history` (frozen). */
 export interface IncarnationRecord {
   readonly history: Incarnation;
-  /** Kept as it is for release 0.2.0, which counts the starts of an only voter here. */
+  /** Preserved unchanged for release 0.2.0, which records the starts of a single voter here. */
   readonly starts: readonly string[];
-  /** Present while this data is held: the hold in words, which is all that releases up to 0.3.0 read and write. */
+  /** The reason for the hold as text, set while this data is held. Releases up to 0.3.0 know only this, not `hold`. */
   readonly supersededBy?: string | undefined;
   readonly hold?: Hold | undefined;
 }
@@ -31,24 +31,27 @@ export interface ListedMember {
   readonly isLearner: boolean;
 }
 
-/** Where the data of one member stands. On the peer port it is this object as JSON (frozen). IDs are hexadecimal. */
+/**
+ * The identity and log position of one member's data. On the peer port it is this object as JSON (frozen). IDs are
+ * hexadecimal.
+ */
 export interface Standing extends IncarnationRecord {
   readonly memberId: string;
   readonly term: number;
   /** Missing in release 0.2.0. */
   readonly log?: FailoverLog | undefined;
-  /** The end of its log. */
+  /** The position of the last entry in the member's log. */
   readonly last: LogPosition;
-  /** No later entry of its log is a client's write. */
+  /** The log has no write by a client after this position. */
   readonly lastWrite: LogPosition;
   readonly appliedIndex: number;
   readonly revision: number;
   readonly members: readonly ListedMember[];
-  /** Its log has a membership change that `members` does not show yet. Only release 0.2.0 decides by it. */
+  /** Whether the log has a membership change that `members` does not show yet. */
   readonly isChanging: boolean;
 }
 
-/** The incarnation that a member's data belongs to, and how far it has come. Valid until the member stops. */
+/** Access to the incarnation and the log position of a member's data. Valid until the member stops. */
 export interface OpenedData {
   readonly file: {
     readonly record: IncarnationRecord;
@@ -58,9 +61,12 @@ export interface OpenedData {
   };
   readonly failover: {
     current(): FailoverLog;
-    /** The ranges of a peer whose snapshot may replace this member's log. */
+    /** Records the ranges of a peer whose snapshot may replace this member's log. */
     expectSnapshot(ranges: readonly TermRange[]): void;
-    /** These write it to the disk: in any case, and if a new term has begun. Neither rejects with DiskError. */
+    /**
+     * `save` writes the failover log to disk, and `saveNewTerm` does so only if a new term has begun. Neither rejects
+     * with DiskError.
+     */
     save(): Promise<void>;
     saveNewTerm(): Promise<void>;
   };

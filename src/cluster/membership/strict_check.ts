@@ -1,10 +1,9 @@
 /**
- * What a change of the membership must not risk (etcd's strict reconfiguration check): enough of the voters that there
- * would be must have started, so that the cluster has a quorum after the change.
+ * etcd's strict reconfiguration check: a membership change is allowed only if enough of the resulting voters have
+ * started to form a quorum.
  */
 import type { ClusterMember } from "./member.ts";
 
-/** How many of so many voters decide. */
 export function quorumOf(voterCount: number): number {
   return Math.floor(voterCount / 2) + 1;
 }

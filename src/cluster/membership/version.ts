@@ -3,14 +3,14 @@ export interface Version {
   readonly major: number;
   readonly minor: number;
   readonly patch: number;
-  /** Pre-release and metadata with their signs; empty in every version that clusters agree on. */
+  /** The pre-release and build metadata, with the leading "-" or "+". Empty in every cluster version. */
   readonly suffix: string;
 }
 
-/** No more digits than a number holds exactly: what is written back has to be readable. */
+/** Each part has at most 15 digits, so that a number holds it exactly and the saved version can be parsed again. */
 const PATTERN = /^(\d{1,15})\.(\d{1,15})\.(\d{1,15})([-+][\w.+-]*)?$/;
 
-/** Undefined: not in dotted-tri format. */
+/** Returns undefined unless `text` has the form MAJOR.MINOR.PATCH, with an optional suffix. */
 export function parseVersion(text: string): Version | undefined {
   const match = PATTERN.exec(text);
   if (match === null) return undefined;

@@ -1,10 +1,10 @@
 import { concatBytes } from "../../base/bytes.ts";
 import type { HttpExchange } from "../../io/net.ts";
 
-/** Bytes of posted messages and requests that are not complete yet, of all requests together; one more is rejected with 503. */
+/** The maximum total size of all request bodies that are still arriving. A request that exceeds it gets a 503. */
 const PEER_BODIES_SIZE_MAX = 256 * 1024 * 1024;
 
-/** Why a body is not taken. */
+/** Why a request body is rejected. */
 export type BodyError = "too large" | "no room";
 
 /** Gathers bodies of requests, as many at a time as there is space for. */
@@ -32,7 +32,7 @@ export class Bodies {
     exchange.onData((chunk) => {
       if (isDone) return;
       if (size + chunk.length > sizeMax) return refuse("too large");
-      // A body that is alone may be as large as any message.
+      // The total limit does not apply to a single body, which may be as large as any message.
       if (this.#size > size && this.#size + chunk.length > PEER_BODIES_SIZE_MAX) return refuse("no room");
       chunks.push(chunk.slice());
       size += chunk.length;

@@ -6,7 +6,9 @@ import type { LogFields, Logger } from "../../io/log.ts";
 /** The same complaint is not logged again within this time. */
 const PEER_COMPLAINT_MS = 60_000;
 
-/** Logs what other members and strangers do wrong. It limits how often, because they decide how often they do it. */
+/**
+ * Logs warnings about invalid peer traffic. They are rate limited, because the sender could otherwise flood the log.
+ */
 export class Complaints {
   readonly #clock: Clock;
   readonly #log: Logger;

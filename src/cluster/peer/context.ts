@@ -9,7 +9,7 @@ import type { HttpClient } from "./http/mod.ts";
 import type { Identity } from "./identity.ts";
 import type { PeerStatistics } from "./peer_statistics.ts";
 
-/** Bytes of the buffer in which messages are encoded that are kept; after a larger message it is let go. */
+/** The maximum size of the encoding buffer that is kept for reuse. A buffer that has grown larger is released. */
 const PEER_WRITER_SIZE_MAX = 4 * 1024 * 1024;
 
 /** Everything that the parts of the transport share while it runs. */
@@ -18,7 +18,7 @@ export interface PeerContext {
   readonly log: Logger;
   readonly complaints: Complaints;
   readonly client: HttpClient;
-  /** Undefined: snapshots are neither sent nor accepted compressed. */
+  /** If undefined, compressed snapshots are neither sent nor accepted. */
   readonly compression: BackgroundCompression | undefined;
   readonly handler: HandlerGate;
   readonly identity: Identity;

@@ -1,17 +1,19 @@
 /**
- * How fenced proposals (see raft/proposal.ts) travel. etcd panics if it has to forward one. Releases up to 0.6.0 may pass one on to
+ * How fenced proposals (see raft/proposal.ts) travel. etcd panics if it has to forward one. Releases up to 0.6.0 may
+ * pass one on to
  * the next leader, and it would then be applied twice.
  *
- * A peer may restart as such a program while a message waits for it. So what is known of the peer only decides whether a
- * proposal gets a fence. The message then takes a way that no other program reads: a stream whose request had the field
- * below, or a post to a path that other programs refuse.
+ * A peer may restart as such a program while a message waits for it. So what is known of the peer only decides whether
+ * a
+ * proposal gets a fence. The message then takes a route that no other program reads: a stream whose request had the
+ * field below, or a post to a path that other programs refuse.
  */
 
 import type { HttpField } from "../../io/net.ts";
 import { type Message, MessageType } from "../raft/mod.ts";
 import { fieldValue } from "./http/mod.ts";
 
-/** In the request for a stream and in its response: the sender honors fences (frozen: on the wire). */
+/** With this header in a stream's request or response, the sender declares that it honors fences (frozen). */
 export const FENCE_FIELD: HttpField = ["x-keelson-proposal-fence", "1"];
 /** Frozen: on the wire. */
 export const FENCED_PROPOSAL_PATH = "/raft/fenced";

@@ -1,7 +1,7 @@
 import type { Message } from "../raft/mod.ts";
 import type { PeerRequest, PeerResponse, TransportHandler } from "./transport.ts";
 
-/** Passes calls on to the member until it is closed, so that a stopped member hears nothing more. */
+/** Forwards the transport's events to the member until `close`, so that a stopped member gets no more of them. */
 export class HandlerGate implements TransportHandler {
   readonly #handler: TransportHandler;
   readonly #snapshots = new Set<Promise<void>>();
@@ -11,7 +11,10 @@ export class HandlerGate implements TransportHandler {
     this.#handler = handler;
   }
 
-  /** Resolves when the member takes in no more snapshots. End their pieces before, or it never does. */
+  /**
+   * Resolves once the member has finished all `receiveSnapshot` calls. The caller must end or fail their `pieces`
+   * iterators, or this never resolves.
+   */
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.allSettled(this.#snapshots);

@@ -10,7 +10,7 @@ export interface Identity {
   readonly clusterId: bigint;
   /** The URLs at which others reach this member. */
   readonly peerUrls: readonly string[];
-  /** "3.7.1" */
+  /** The server version, such as "3.7.1". */
   readonly version: string;
 }
 
@@ -25,7 +25,7 @@ export const RAFT_TO_FIELD = "x-raft-to";
 const MIN_CLUSTER_VERSION = "3.0.0";
 /** The version of a member that sends none, as etcd 2.0 does. */
 const UNSAID_VERSION = "2.0.0";
-/** The first version that has the streams. */
+/** The first etcd version that supports Raft message streams. */
 const FIRST_STREAM_VERSION: Version = { major: 2, minor: 1, patch: 0, suffix: "" };
 
 /** The header fields of every request, with their names as etcd writes them. */

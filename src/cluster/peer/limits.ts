@@ -3,13 +3,13 @@
 import { REQUEST_SIZE_MAX } from "../../base/limits.ts";
 
 /**
- * Bytes of one message from another member, as in etcd. One that is larger, or says so, ends its connection. Memory is taken
- * only as bytes arrive.
+ * The maximum size of a message from a peer, as in etcd. A message that has or declares a larger size ends its
+ * connection. Memory is allocated only as bytes arrive.
  */
 export const PEER_MESSAGE_SIZE_MAX = REQUEST_SIZE_MAX + 1024 * 1024;
-/** The same for the message ahead of a snapshot's database (etcd's value). */
+/** The maximum size of the message that precedes a snapshot's database (etcd's value). */
 export const PEER_SNAPSHOT_HEAD_SIZE_MAX = 64 * 1024 * 1024;
-/** Body of a response to a raft message, a snapshot or a probe; a larger one counts as a failure. */
+/** The maximum size of the response to a Raft message, a snapshot or a probe. A larger one counts as a failure. */
 export const PEER_REPLY_SIZE_MAX = 64 * 1024;
-/** Characters of a text from another member that go into a log line. */
+/** Text from another member is truncated to this many characters in the server log. */
 export const PEER_LOGGED_TEXT_MAX = 64;

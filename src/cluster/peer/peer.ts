@@ -15,7 +15,7 @@ import { StreamWriter } from "./stream_writer.ts";
 import type { PeerRequest, PeerResponse, SnapshotView } from "./transport.ts";
 import { UrlPicker } from "./url_picker.ts";
 
-/** Another member, with all the ways to it and from it. */
+/** One peer, with the streams, the POST pipeline and the prober that connect this member to it. */
 export class Peer {
   readonly #context: PeerContext;
   readonly #id: bigint;
@@ -83,8 +83,8 @@ export class Peer {
   }
 
   /**
-   * Sends a message over its own stream, else over the other stream, else by a request. It never takes two ways, so no
-   * message is doubled.
+   * Sends a message on the stream for its type, or else on the message stream, or else as a POST request. Only one of
+   * these is used, so no message is duplicated.
    */
   send(message: Message): void {
     let isSent: boolean;

@@ -1,18 +1,18 @@
-/** What was sent and received, in plain numbers, for the metrics page. */
+/** Counters of the traffic with each peer, for the metrics page. */
 
 import { exponentialBounds, Histogram } from "../../base/histogram.ts";
 
-/** Peers that have metrics of their own; all others are counted together, without a name. */
+/** The maximum number of peers with metrics of their own. All further peers share one unlabeled set. */
 const PEER_METRICS_MAX = 1024;
 
 /** Counters of one peer since this process started. */
 export class PeerMetrics {
-  /** Bytes of raft messages and of snapshots that arrived. */
+  /** Bytes of Raft messages and of completely transferred snapshots. */
   sentBytes = 0;
   receivedBytes = 0;
   /** Messages and snapshots that were dropped or lost on their way, as far as this member knows. */
   sentFailures = 0;
-  /** Requests and messages that made no sense, or came in the name of another member. */
+  /** The number of requests and messages that were malformed, or named the wrong sender. */
   receivedFailures = 0;
   isActive = false;
   /** Why the peer could not be reached the last time; undefined while it is active or has not been tried. */

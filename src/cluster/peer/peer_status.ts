@@ -7,7 +7,7 @@ import { fieldValue } from "./http/mod.ts";
 import { SERVER_VERSION_FIELD } from "./identity.ts";
 import type { PeerMetrics } from "./peer_statistics.ts";
 
-/** Whether a peer can be reached, since when, and what it says it is. */
+/** Whether a peer is reachable and since when, and the version and capabilities that it has announced. */
 export class PeerStatus {
   readonly #clock: Clock;
   readonly #log: Logger;
@@ -16,7 +16,10 @@ export class PeerStatus {
   #sinceMs: number | undefined;
   #version: string | undefined;
   #streamCount = 0;
-  /** Stays as it is while the peer cannot be reached: proposals for a leader that has just died need their fence most. */
+  /**
+   * Keeps its last value while the peer is unreachable, because proposals for a leader that has just died need their
+   * fence most.
+   */
   honorsFences: boolean | undefined;
 
   constructor(clock: Clock, log: Logger, id: bigint, metrics: PeerMetrics) {
@@ -26,7 +29,7 @@ export class PeerStatus {
     this.#metrics = metrics;
   }
 
-  /** Monotonic milliseconds; undefined: it cannot be reached. */
+  /** The monotonic time since which the peer has been reachable. Undefined while it is unreachable. */
   get activeSinceMs(): number | undefined {
     return this.#sinceMs;
   }
@@ -44,17 +47,20 @@ export class PeerStatus {
     this.#activate();
   }
 
-  /** Such a stream was closed, for whatever reason. */
+  /** Records that a stream to or from the peer was closed, for whatever reason. */
   streamClosed(): void {
     this.#streamCount--;
   }
 
-  /** A stream broke, or could not be opened. `action` and `source` in etcd's words: "dial", "stream Message". */
+  /**
+   * Records that a stream broke or could not be opened. `action` and `source` are the terms of etcd's log message, such
+   * as "dial" and "stream Message".
+   */
   streamFailed(action: string, source: string, reason: string): void {
     this.#deactivate(action, source, reason);
   }
 
-  /** The peer has taken something that was posted. */
+  /** Records that the peer has accepted a POST request. */
   postArrived(): void {
     this.#activate();
   }

@@ -25,7 +25,7 @@ const PEER_STOP_MS = 300;
 
 export interface PeerTransportParts {
   readonly network: Network;
-  /** For peers whose URLs begin with "https". */
+  /** The TLS client for peers with "https" URLs. */
   readonly tls?: TlsClient;
   /** Compresses snapshots for peers that can decompress them. Default: none is compressed. */
   readonly compression?: BackgroundCompression;
@@ -36,7 +36,7 @@ export interface PeerTransportParts {
   /** The version that this program reports: "3.7.1". */
   readonly version: string;
   readonly electionTimeoutMs: number;
-  /** Milliseconds without a byte after which a stream is taken for dead; etcd's default is 5000, for both. */
+  /** A stream counts as dead after this long without a byte read or written. etcd's default for both is 5000. */
   readonly readTimeoutMs: number;
   readonly writeTimeoutMs: number;
 }
@@ -56,11 +56,10 @@ export class PeerTransport implements Transport {
   readonly #client: HttpClient;
   readonly #server: Http1Server;
   readonly #peers = new Map<bigint, Peer>();
-  /** From `start` to `stop`. */
+  /** Set between `start` and `stop`. */
   #running: Running | undefined;
   #stopped: Promise<void> | undefined;
   #reports: ReportSource | undefined;
-  /** For the metrics page. */
   readonly statistics = new PeerStatistics();
 
   constructor(parts: PeerTransportParts) {

@@ -7,9 +7,9 @@ import type { PeerStatus } from "./peer_status.ts";
 import { post } from "./post.ts";
 import type { UrlPicker } from "./url_picker.ts";
 
-/** Messages that wait to be posted to a peer that has no stream open (etcd's value); more are dropped and reported. */
+/** The maximum number of messages queued for a peer's pipeline (etcd's value). More are dropped and reported. */
 export const PEER_PIPELINE_QUEUE_MAX = 64;
-/** ... and those being posted at once. */
+/** The maximum number of concurrent POST requests in a peer's pipeline. */
 export const PEER_PIPELINE_POSTS_MAX = 4;
 
 /**

@@ -1,4 +1,4 @@
-/** Raft messages by POST request, for times without a stream. The peer responds once it has taken a message. */
+/** Sends a Raft message as a POST request. The peer responds once it has accepted the message. */
 
 import { utf8Text } from "../../base/bytes.ts";
 import { PEER_REPLY_SIZE_MAX } from "./limits.ts";
@@ -11,9 +11,9 @@ import type { PeerStatus } from "./peer_status.ts";
 import type { UrlPicker } from "./url_picker.ts";
 
 /**
- * Text of the 403 that means "you were removed". Two other refusals also use 403: the member now at an old address says
- * that it is not the one meant, and etcd refuses a member that passes on a removed member's request. etcd takes every
- * 403 for its own removal, and ends.
+ * Text of the 403 that means "you were removed". Two other refusals also use 403: a different member at the peer's old
+ * address rejects the message as misaddressed, and etcd refuses a member that forwards a removed member's request. etcd
+ * itself treats every 403 as its own removal, and exits.
  */
 const REMOVED_TEXT = "from removed member";
 
@@ -27,7 +27,7 @@ export interface Post {
   readonly contentType: string;
   readonly body: HttpBody;
   readonly patience: HttpPatience;
-  /** In etcd's words: "write" on "pipeline". */
+  /** The terms that etcd's log uses for a failure, such as the action "write" and the source "pipeline". */
   readonly action: string;
   readonly source: string;
 }

@@ -9,7 +9,7 @@ import type { UrlPicker } from "./url_picker.ts";
 
 export const PROBING_PATH = "/raft/probing";
 
-/** The pause between probes is the read timeout less this (etcd's value). */
+/** The pause between probes is the read timeout minus this margin (etcd's value). */
 const PROBE_MARGIN_MS = 1000;
 const CLOCK_DRIFT_MS_MAX = 1000;
 /** Weight of a new round trip in the smoothed value. */

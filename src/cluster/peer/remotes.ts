@@ -6,9 +6,9 @@ import { PeerStatus } from "./peer_status.ts";
 import { Pipeline } from "./pipeline.ts";
 import { UrlPicker } from "./url_picker.ts";
 
-/** Unknown members that are served although they are not part of the cluster yet; further ones get no response. */
+/** The maximum number of unknown members that this member responds to. Further ones get no response. */
 export const PEER_REMOTES_MAX = 64;
-/** Addresses that such a member may name; with more it gets no response. */
+/** The maximum number of peer URLs that an unknown member may advertise. With more, it gets no response. */
 const PEER_REMOTE_URLS_MAX = 16;
 
 interface Remote {
@@ -28,7 +28,7 @@ export class Remotes {
     this.#context = context;
   }
 
-  /** `urls` is the member's own list, separated by commas. */
+  /** `urls` is the comma-separated list of peer URLs that the remote member advertises. */
   add(id: bigint, urls: string): void {
     const { clock, log, identity, statistics } = this.#context;
     if (!isMemberId(id) || id === identity.id) return;

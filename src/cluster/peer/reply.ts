@@ -3,7 +3,7 @@
 import { utf8 } from "../../base/bytes.ts";
 import type { HttpExchange, HttpField } from "../../io/net.ts";
 
-/** As Go's http.Error writes it. */
+/** Sends a plain-text response in the format of Go's http.Error. */
 export function replyText(
   exchange: HttpExchange,
   status: number,

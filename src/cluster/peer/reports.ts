@@ -1,18 +1,24 @@
-/** Reports: what a member says of itself on the peer port, also before it belongs to a cluster. etcd has no such path. */
+/**
+ * Serves and fetches the autopilot's reports on the peer port. This works before a member belongs to a cluster. etcd
+ * has no such endpoint.
+ */
 
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import type { HttpExchange } from "../../io/net.ts";
 import { fieldValue, HttpClient, type HttpClientOptions, HttpError, parsePeerUrl } from "./http/mod.ts";
 import { reply } from "./reply.ts";
 
-/** Frozen. The ID of the member that asks follows. */
+/** The requesting member's ID is appended to this path (frozen). */
 const REPORT_PATH = "/keelson/report?from=";
 const REPORT_SIZE_MAX = 256 * 1024;
 
-/** Returns JSON, for the member with that ID. */
+/** Returns this member's report as JSON, for the member `askerId`. */
 export type ReportSource = (askerId: string) => string;
 
-/** False: the request is for something else. Browsers are left to the routes, which refuse them. */
+/**
+ * Responds to a request for the report. Returns false for any other request, and for requests from browsers, which
+ * `Routes` then refuses.
+ */
 export function serveReport(exchange: HttpExchange, source: ReportSource): boolean {
   const { method, path, headers } = exchange;
   if (method !== "GET" || !path.startsWith(REPORT_PATH) || fieldValue(headers, "origin") !== undefined) return false;
@@ -22,7 +28,7 @@ export function serveReport(exchange: HttpExchange, source: ReportSource): boole
 
 export type ReportResponse = { readonly text: string } | { readonly failure: string };
 
-/** Keeps its connections open between requests. */
+/** Fetches the reports of peers, and keeps its connections open between requests. */
 export class ReportClient {
   readonly #client: HttpClient;
 
@@ -40,7 +46,7 @@ export class ReportClient {
       if (status === 200) return { text: utf8Text(body) };
       return { failure: status === 404 ? "it runs without --cluster-peers" : `HTTP status ${status}` };
     } catch (error) {
-      // Without the request, which repeats the URL.
+      // Strip the method and URL from the message, since the caller already names the peer.
       if (error instanceof HttpError) return { failure: error.message.replace(/^GET \S+: /, "") };
       throw error;
     }

@@ -1,4 +1,4 @@
-/** A request as an HTTP request, and the response to it. */
+/** Sends a `PeerRequest` over HTTP and returns the response. */
 
 import { type Clock, within } from "../../io/clock.ts";
 import type { HttpField } from "../../io/net.ts";
@@ -14,7 +14,7 @@ import {
 } from "./http/mod.ts";
 import type { AskUrl, PeerRequest, PeerResponse } from "./transport.ts";
 
-/** Body of a response to one; a larger one counts as none. */
+/** The maximum size of a response body. A larger one counts as no response. */
 const PEER_RESPONSE_SIZE_MAX = 64 * 1024 * 1024;
 
 export interface RequestCall {
@@ -27,7 +27,7 @@ export interface RequestCall {
   readonly fields: readonly HttpField[];
   readonly timeoutMs: number;
   /**
-   * The least time for which a connection waits. A response that comes after `timeoutMs` is of no use, but dropping its
+   * The minimum timeout of the HTTP connection. A response that comes after `timeoutMs` is of no use, but dropping its
    * connection would make the next attempt pay for a TLS handshake too.
    */
   readonly patienceMsMin?: number;
@@ -51,7 +51,7 @@ export async function callRequest(call: RequestCall): Promise<PeerResponse | und
       return responseOf(await client.collect(url, request, PEER_RESPONSE_SIZE_MAX));
     } catch (error) {
       if (!(error instanceof HttpError)) throw error;
-      // The peer may have carried the request out; a second one could do it twice.
+      // The peer may have executed the request, so a retry could execute it twice.
       if (method === "POST" && !error.isUnsent) return undefined;
     }
   }

@@ -5,10 +5,10 @@ import { fieldValue } from "./http/mod.ts";
 import { CLUSTER_ID_FIELD } from "./identity.ts";
 import { reply, replyText } from "./reply.ts";
 
-/** Body of a request (etcd's value); a larger one is rejected with 413. */
+/** The maximum size of a request body (etcd's value); a larger one is rejected with 413. */
 const PEER_REQUEST_SIZE_MAX = 64 * 1024;
 
-/** Brings a request to the member, and its response back. `fields` go with the response: they name the cluster. */
+/** Passes a request to the member, and sends its response. `fields` are response headers that name the cluster. */
 export function serveRequest(
   context: PeerContext,
   exchange: HttpExchange,

@@ -60,7 +60,7 @@ export class Routes {
 
   /** Sets the exchange's listeners, or responds to it. */
   handle(exchange: HttpExchange): void {
-    // Only browsers send an origin. Some requests need no identity, so a web page could otherwise ask them.
+    // Only browsers send an origin. Some requests need no identity, so a web page could otherwise send them.
     if (fieldValue(exchange.headers, "origin") !== undefined) {
       return replyText(exchange, 403, "the peer port does not serve browsers");
     }
@@ -203,7 +203,7 @@ export class Routes {
   /**
    * Whether the message is for this member; if not, the sender is told. A 403 makes a member believe that it was
    * removed, so only the member that was removed gets it, not one that passes its request on. (etcd returns 403 to
-   * both, and both end.)
+   * both, and both exit.)
    */
   #requireRecipient(exchange: HttpExchange, sender: bigint, { from, to }: Message): boolean {
     const { identity, handler, complaints } = this.#context;

@@ -17,7 +17,7 @@ import type { UrlPicker } from "./url_picker.ts";
 /** Milliseconds from one try to open a stream to the next (etcd's value). */
 const PEER_DIAL_RETRY_MS = 100;
 
-/** Keeps a stream from a peer open and takes in its messages. It asks again whenever the stream ends. */
+/** Keeps a stream from a peer open and receives its messages. It reconnects whenever the stream ends. */
 export class StreamReader implements HttpCallListener {
   readonly #context: PeerContext;
   readonly #kind: StreamKind;
@@ -73,7 +73,7 @@ export class StreamReader implements HttpCallListener {
       method: "GET",
       path: this.#kind.path + idText(identity.id),
       headers: [...fields, ["X-Raft-To", idText(this.#peerId)], FENCE_FIELD],
-      // A refusal has just shown that its connection works.
+      // After a refusal the connection is reused, because the refusal has just shown that it works.
       needsNewConnection: this.#refusal === 0,
       patience: {
         connectMs: connectTimeoutMs,
@@ -85,7 +85,7 @@ export class StreamReader implements HttpCallListener {
     this.#refusal = 0;
   }
 
-  // --- What the call hears.
+  // --- HttpCallListener
 
   onHead(status: number, headers: readonly HttpField[]): void {
     if (status !== 200) {
@@ -132,7 +132,7 @@ export class StreamReader implements HttpCallListener {
     } else this.#lose(error.message, true);
   }
 
-  // ---
+  // --- Internals
 
   #take(message: Message): void {
     // An earlier message of this chunk may have stopped the member.
@@ -152,14 +152,14 @@ export class StreamReader implements HttpCallListener {
     this.#failDial(reason);
   }
 
-  /** The peer gave no stream. */
+  /** Records a failed attempt to open the stream, and schedules the next one. */
   #failDial(reason: string): void {
     if (this.#url !== undefined) this.#picker.markUnreachable(this.#url);
     this.#status.streamFailed("dial", this.#kind.name, reason);
     this.#scheduleDial();
   }
 
-  /** The stream has ended. */
+  /** Records the end of an open stream, and schedules a reconnect. */
   #lose(reason: string, isFailure: boolean): void {
     this.#decoder = undefined;
     this.#status.streamClosed();

@@ -8,16 +8,19 @@ import type { PeerMetrics } from "./peer_statistics.ts";
 import type { PeerStatus } from "./peer_status.ts";
 import type { StreamEncoder, StreamKind } from "./stream_kind.ts";
 
-/** Bytes of messages that wait for a peer that is slow to read a stream; more messages are dropped and reported. */
+/** The maximum number of bytes buffered for a peer that reads slowly. Further messages are dropped and reported. */
 export const PEER_STREAM_PENDING_SIZE_MAX = 64 * 1024 * 1024;
 
-/** Link heartbeats per read timeout, after which the peer would drop the stream (etcd's value). */
+/**
+ * The number of link heartbeats per read timeout (etcd's value). The peer drops a stream that is idle for a timeout.
+ */
 const HEARTBEATS_PER_TIMEOUT = 3;
 
 /**
- * Sends a peer messages, as long as the peer holds a stream open: it asks for one, and the messages are the response's body.
+ * Sends messages to a peer while the peer holds a stream open. The peer requests the stream, and the messages form the
+ * response body.
  *
- * Messages are encoded and handed to the connection one by one, which sends what has come together in a turn at once.
+ * Messages are encoded one by one. The connection sends all messages of one event-loop iteration together.
  */
 export class StreamWriter {
   readonly #context: PeerContext;
@@ -49,7 +52,7 @@ export class StreamWriter {
     const { log, clock, readTimeoutMs, handler } = this.#context;
     if (this.#release()) {
       log.warn("closed TCP streaming connection with remote peer", this.#logFields());
-      // The peer has given up the previous stream, perhaps before its end.
+      // The peer has abandoned the previous stream, and may not have read its last messages.
       handler.reportUnreachable(this.#peerId);
     }
     this.#exchange = exchange;
@@ -99,7 +102,7 @@ export class StreamWriter {
     this.#context.handler.reportUnreachable(this.#peerId);
   }
 
-  /** Ends the stream behind what was sent. Returns false if there is none. */
+  /** Ends the stream after the data that was already written. Returns false if no stream is attached. */
   #release(): boolean {
     const exchange = this.#exchange;
     this.#exchange = undefined;

@@ -25,7 +25,7 @@ export function msFromTimestamp(text: string): number | undefined {
   return daysTo(year, month, day) * DAY_MS + ms - (match[8] === "-" ? -offsetMs : offsetMs);
 }
 
-// Years begin in March here, so that the day that may be missing is the last one. There are 146097 days in 400 years.
+// Years begin in March here, so that the leap day is the last day of a year. There are 146097 days in 400 years.
 
 function daysTo(year: number, month: number, day: number): number {
   const years = month > 2 ? year : year - 1;

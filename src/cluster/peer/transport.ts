@@ -16,9 +16,9 @@ export interface PeerRequest {
   readonly path: string;
   /** Empty where there is no body. */
   readonly contentType: string;
-  /** The receiver of the request may keep it. */
+  /** The receiver of the request may keep this buffer. */
   readonly body: Uint8Array;
-  /** The token of the user for whom it is asked. */
+  /** The auth token of the user on whose behalf the request is made. */
   readonly authorization?: string;
 }
 
@@ -27,7 +27,7 @@ export interface PeerResponse {
   readonly status: number;
   readonly contentType: string;
   readonly body: Uint8Array;
-  /** The cluster that the response names. A member that responds leaves this to the transport. */
+  /** The cluster ID in a received response. A responding member omits it, because the transport adds it. */
   readonly clusterId?: bigint;
 }
 
@@ -51,7 +51,10 @@ export interface Transport {
   updatePeer(id: bigint, peerUrls: readonly string[]): void;
   removePeer(id: bigint): void;
 
-  /** Sends each message to its `to`, in order for each peer. Messages without space are dropped and reported. */
+  /**
+   * Sends each message to its `to`, in order for each peer. Messages that overflow the send buffer are dropped and
+   * reported.
+   */
   send(messages: readonly Message[]): void;
   /**
    * Sends a message that carries a snapshot, and the database that belongs to it. True once the peer has both safely; false
@@ -60,8 +63,8 @@ export interface Transport {
   sendSnapshot(message: Message, view: SnapshotView): Promise<boolean>;
 
   /**
-   * Carries a request to a peer in its turn, and brings the response back. Returns undefined if none came within
-   * `timeoutMs`; the peer may have received the request all the same. Never rejects.
+   * Sends a request to a peer once the concurrency limit allows, and returns the response. Returns undefined if none
+   * came within `timeoutMs`; the peer may have received the request all the same. Never rejects.
    */
   ask(to: bigint, request: PeerRequest, timeoutMs: number): Promise<PeerResponse | undefined>;
 
@@ -100,7 +103,7 @@ export interface TransportHandler {
    * lasts.
    */
   reportGone(id: bigint): void;
-  /** Whether the cluster has removed this member, so that the peer should be told. */
+  /** Whether the cluster has removed the member `id`. The transport then tells that member so. */
   isRemoved(id: bigint): boolean;
   /** Another member reports, credibly, that this member was removed from the cluster. */
   reportRemoved(): void;

@@ -5,7 +5,7 @@ export class UrlPicker {
   #urls: readonly PeerUrl[] = [];
   #picked = 0;
 
-  /** Leaves out texts that are no URLs. */
+  /** Ignores strings that are not valid peer URLs. */
   constructor(urls: readonly string[]) {
     this.update(urls);
   }

@@ -3,7 +3,7 @@ import { entrySize } from "./entry.ts";
 import type { RaftLog } from "./log.ts";
 import { type Entry, NO_ENTRIES } from "./types.ts";
 
-/** Which committed entries were handed out to be executed, and which are. They are handed out in pages. */
+/** Tracks which committed entries were handed out to the driver, in pages, and which of them it has applied. */
 export class ApplyProgress {
   readonly #sizeMax: number;
   /** The last entry executed. */
@@ -38,7 +38,7 @@ export class ApplyProgress {
     return entries;
   }
 
-  /** Takes note that the entries up to `index` were executed; returns their bytes of data. */
+  /** Records that the entries up to `index` were applied, and returns the total size of their data. */
   advance(log: RaftLog, index: number): number {
     assert(index <= this.#handedOut, "what is applied was handed out");
     let dataSize = 0;
@@ -53,7 +53,7 @@ export class ApplyProgress {
     return dataSize;
   }
 
-  /** A snapshot replaces the log. Entries behind those that were handed out will not follow. */
+  /** Stops counting the entries that were handed out, because a snapshot replaces the log. */
   forgetPages(): void {
     this.#size = 0;
     this.#isPaused = false;

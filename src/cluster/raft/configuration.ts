@@ -1,4 +1,4 @@
-/** Bringing a committed membership change into force. */
+/** Applies a committed membership change to Raft's configuration. */
 
 import { assert } from "../../base/assert.ts";
 import { changeConfiguration } from "./conf_change/mod.ts";
@@ -26,7 +26,7 @@ function adjustLeader(state: State): void {
   // The new quorum may be smaller, and have acknowledged more entries already.
   if (maybeCommit(state)) broadcastAppend(state);
   else {
-    // New members learn at once what they lack.
+    // Probe new members at once, so that they start to catch up.
     for (const progress of state.tracker.members) if (progress.id !== state.id) sendNewEntries(state, progress);
   }
   if (!state.tracker.isVoter(state.transferee)) abortTransfer(state);

@@ -20,7 +20,7 @@ export function dispatch(state: State, message: Message): StepOutcome {
   if (handlers === undefined) return "local message";
   if (isResponse(message) && state.tracker.slotOf(message.from) < 0) return "unknown member";
   if (!reconcileTerm(state, message)) return "accepted";
-  // Looked up only now: a higher term may just have changed the role.
+  // The role is read after `reconcileTerm`, because a higher term may have changed it.
   return handlers[COLUMNS[state.role]](state, message) ?? "accepted";
 }
 

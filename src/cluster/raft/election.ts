@@ -7,13 +7,10 @@ import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } fro
 import type { State } from "./state.ts";
 import { EntryType, type Message, MessageType, newMessage, NO_MEMBER } from "./types.ts";
 
-/**
- * Kinds of campaigns: a member asks whether it could win, asks for real votes, or does so because the leader hands
- * over.
- */
+/** The kinds of campaigns: a pre-vote, a real election, or an election for a leadership transfer. */
 export type Campaign = "pre-election" | "election" | "transfer";
 
-/** The context of a vote request when the leader itself hands over (frozen). */
+/** The context that marks a vote request as part of a leadership transfer (frozen). */
 const TRANSFER_CONTEXT = utf8("CampaignTransfer");
 
 /** Starts an election, if this member may win one. */
@@ -24,19 +21,22 @@ export function campaign(state: State, kind: Campaign): void {
   requestVotes(state, kind);
 }
 
-/** What an election timeout starts. */
+/** Starts the campaign that follows an election timeout: a pre-vote if enabled, and otherwise an election. */
 export function campaignByTimeout(state: State): void {
   campaign(state, state.settings.preVote ? "pre-election" : "election");
 }
 
-/** VOTE and PRE_VOTE, in any role. The response to a pre-vote is not binding. It only tells how this member would vote. */
+/**
+ * Handles VOTE and PRE_VOTE, in any role. The response to a pre-vote is not binding. It only tells how this member
+ * would vote.
+ */
 export function onVoteRequest(state: State, message: Message): void {
   const { from, term, index, logTerm } = message;
   const isPreVote = message.type === MessageType.PRE_VOTE;
   const response = newMessage(isPreVote ? MessageType.PRE_VOTE_RESPONSE : MessageType.VOTE_RESPONSE, from);
   const isGranted = canVoteFor(state, message) && (state.log.isUpToDate(index, logTerm) || isLastVoter(state, from));
   response.reject = !isGranted;
-  // The term of a vote that is granted is the candidate's; a rejection tells it ours.
+  // A granted vote carries the candidate's term. A rejection carries this member's term, so the candidate learns it.
   state.sendWhenDurable(response, isGranted ? term : state.term);
   if (!isGranted || isPreVote) return;
   state.electionElapsed = 0;
@@ -44,15 +44,16 @@ export function onVoteRequest(state: State, message: Message): void {
 }
 
 /**
- * The last voter asks for a vote when it has not heard that the other one's removal is committed. Each commit of two voters
- * needed both, so it holds all committed entries even if its log is shorter. A refusal would leave the group without a leader
- * for ever, since the removed member does not campaign.
+ * Whether this member was removed, and `id` is the only voter left. That voter still asks for a vote if it has not
+ * learned that the removal is committed. With two voters every commit needed both, so it has all committed entries even
+ * if its log is shorter. A refusal would leave the group without a leader forever, since the removed member does not
+ * campaign.
  */
 function isLastVoter({ isRemoved, tracker }: State, id: bigint): boolean {
   return isRemoved && tracker.isSingleton && tracker.isVoter(id);
 }
 
-/** VOTE_RESPONSE at a candidate, PRE_VOTE_RESPONSE at a pre-candidate. */
+/** Handles VOTE_RESPONSE at a candidate, and PRE_VOTE_RESPONSE at a pre-candidate. */
 export function onVoteResponse(state: State, { from, reject }: Message): void {
   state.tracker.recordVote(from, !reject);
   const { result } = state.tracker.tallyVotes();
@@ -63,7 +64,7 @@ export function onVoteResponse(state: State, { from, reject }: Message): void {
   replicate(state);
 }
 
-/** TIMEOUT_NOW at a follower: the leader hands over to this member, so there is no need to ask first. */
+/** Handles TIMEOUT_NOW at a follower. The leader is transferring leadership to it, so it skips the pre-vote. */
 export function onTimeoutNow(state: State): void {
   if (!state.isReluctant) campaign(state, "transfer");
 }
@@ -97,7 +98,7 @@ function requestVotes(state: State, kind: Campaign): void {
   const term = isPreElection ? state.term + 1 : state.term;
   for (const { id } of state.tracker.members) {
     if (!state.tracker.isVoter(id)) continue;
-    // One's own vote counts like any other: once it is durable.
+    // Like any other vote, the candidate's own vote counts only once it is durable.
     if (id === state.id) {
       const type = isPreElection ? MessageType.PRE_VOTE_RESPONSE : MessageType.VOTE_RESPONSE;
       state.sendWhenDurable(newMessage(type, id), term);

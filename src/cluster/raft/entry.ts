@@ -8,7 +8,7 @@ export function entrySize(entry: Entry): number {
     (length === 0 ? 0 : 1 + varintSize(length) + length);
 }
 
-/** Bytes of data of `entries`, without what surrounds them. */
+/** Returns the total size of the entries' `data`, without their other fields. */
 export function dataSize(entries: readonly Entry[]): number {
   let size = 0;
   for (let i = 0; i < entries.length; i++) size += entries[i].data.length;

@@ -5,21 +5,20 @@ import { becomeFollower } from "./roles.ts";
 import type { State } from "./state.ts";
 import { isMember, type Message, MessageType, newMessage, type Snapshot } from "./types.ts";
 
-/** APPEND */
 export function onAppend(state: State, message: Message): void {
   follow(state, message.from);
   const { log } = state;
-  // Committed entries are the same on every member, so the leader may continue behind them.
+  // Committed entries are the same on every member, so the leader may continue after them.
   if (message.index < state.commit) return acknowledge(state, message.from, state.commit);
   if (!log.matches(message.index, message.logTerm)) return reject(state, message);
   appendEntries(state, message);
   const lastIndex = message.index + message.entries.length;
-  // Behind `lastIndex`, this log may have entries that the leader does not have. They must not be committed.
+  // After `lastIndex`, this log may have entries that the leader does not have. They must not be committed.
   state.commitTo(Math.min(message.commit, lastIndex));
   acknowledge(state, message.from, lastIndex);
 }
 
-/** HEARTBEAT. The context is the leader's own: it goes back byte for byte. */
+/** Handles HEARTBEAT. The context is opaque to a follower, which echoes it unchanged. */
 export function onHeartbeat(state: State, message: Message): void {
   follow(state, message.from);
   state.commitTo(message.commit);
@@ -28,14 +27,13 @@ export function onHeartbeat(state: State, message: Message): void {
   state.send(response);
 }
 
-/** SNAPSHOT */
 export function onSnapshot(state: State, { from, snapshot }: Message): void {
   follow(state, from);
   if (snapshot === undefined || !restore(state, snapshot)) acknowledge(state, from, state.commit);
   else acknowledge(state, from, state.log.lastIndex);
 }
 
-/** A candidate hears of the leader of its own term: the election is over. */
+/** Wraps a follower's handler for a candidate. A message from the leader of its term first makes it a follower. */
 export function yieldTo(handler: (state: State, message: Message) => void): typeof handler {
   return (state, message) => {
     becomeFollower(state, message.term, message.from);
@@ -67,7 +65,7 @@ function reject(state: State, { from, index, logTerm }: Message): void {
   state.sendWhenDurable(response);
 }
 
-/** Appends what is new; where an entry differs, the leader's replace ours from there on. */
+/** Appends the entries that this log lacks. From the first conflict on, the leader's entries replace the local ones. */
 function appendEntries(state: State, { entries }: Message): void {
   const { log, storage } = state;
   const known = log.countMatching(entries);
@@ -95,6 +93,7 @@ function restore(state: State, snapshot: Snapshot): boolean {
   state.storage.restore(snapshot);
   state.apply.forgetPages();
   state.commit = index;
-  // The snapshot's configuration comes into force now. Earlier entries may still be waiting to be applied.
+  // The snapshot's configuration takes effect only once it is installed (see `onStorageAppended`), because earlier
+  // entries may still be waiting to be applied.
   return true;
 }

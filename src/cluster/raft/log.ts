@@ -11,10 +11,10 @@ import { type Entry, NO_ENTRIES } from "./types.ts";
  *       | slow followers      |  to apply    |  waiting        | written   |
  */
 export class RaftLog {
-  /** Told before the entries up to `index` are forgotten. */
+  /** Called before the entries up to `index` are dropped from memory. */
   onCompacting: (index: number) => void = () => {};
   #entries: Entry[] = [];
-  /** Position of #entries[#head]; positions before it have been dropped. */
+  /** The array position of the first entry in `#entries`. The slots before it belong to dropped entries. */
   #head = 0;
   #offset: number;
   #offsetTerm: number;
@@ -25,7 +25,7 @@ export class RaftLog {
     this.#offsetTerm = offsetTerm;
   }
 
-  /** The last position that is no longer held. */
+  /** The index of the last entry that is no longer in memory. */
   get offset(): number {
     return this.#offset;
   }
@@ -59,7 +59,7 @@ export class RaftLog {
     return this.termOrNone(index) === term;
   }
 
-  /** True if a log that ends so holds everything that may be committed, as far as this log can tell (Raft, 5.4.1). */
+  /** Whether a log with this last index and term is at least as up to date as this log (Raft, section 5.4.1). */
   isUpToDate(lastIndex: number, lastTerm: number): boolean {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex);
   }
@@ -71,7 +71,7 @@ export class RaftLog {
   }
 
   append(entry: Entry): void {
-    // Every entry passes here. The text is made only on failure, because making it takes a fifth of an append.
+    // This is a hot path. The message is built only on failure, because building it takes a fifth of an append's time.
     if (entry.index !== this.lastIndex + 1) {
       throw new AssertionError(`entry ${entry.index} follows ${this.lastIndex}`);
     }
@@ -87,8 +87,8 @@ export class RaftLog {
   }
 
   /**
-   * The largest position up to `index` whose term is at most `term`: no later one can be equal in a log that has `term`
-   * at `index`. 0 if there is none; a position that is not held any more ends the search.
+   * Returns the largest index up to `index` whose term is at most `term`, or 0. No later entry can match a log that has
+   * `term` at `index`. The search stops at an index that is not in memory.
    */
   lastIndexWithTermUpTo(index: number, term: number): number {
     while (index > 0 && this.termOrNone(index) > term) index--;
@@ -126,7 +126,7 @@ export class RaftLog {
     this.#entries.length = length;
   }
 
-  /** Starts again behind a snapshot. */
+  /** Empties the log, which then continues after the snapshot at `index`. */
   restore(index: number, term: number): void {
     this.#entries = [];
     this.#head = 0;

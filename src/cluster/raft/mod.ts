@@ -24,9 +24,9 @@
  * Absent: storage (the driver keeps it and reports when entries are durable), retries (heartbeats find out that a
  * message was lost), knowledge of which members are reachable, and decisions on who should be a member.
  *
- * Read: types; options, raft; state with log, storage_progress, apply_progress and tracker/; dispatch with terms, then the
- * families: ticks, election, roles, proposal, sending, replication, following, read_index, transfer, configuration with
- * conf_change/, storage_messages; older_log; last ready.
+ * Read: types, entry, outcome; options, raft; state with log, storage_progress, apply_progress and tracker/ (quorum/);
+ * dispatch with terms, then the families: ticks, election, roles, proposal, sending, replication, following,
+ * read_index with read_queue, transfer, configuration with conf_change/, storage_messages; older_log; last ready.
  */
 export * from "./types.ts";
 export { decodeConfChange } from "./conf_change/mod.ts";

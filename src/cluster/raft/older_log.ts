@@ -5,11 +5,11 @@ import type { Entry } from "./types.ts";
  * snapshot. No method waits.
  */
 export interface OlderLog {
-  /** The term at a position before the log's offset; -1 if a member whose log ends there gets a snapshot. */
+  /** Returns the term at an index before the log's offset, or -1 if a member whose log ends there needs a snapshot. */
   termOrNone(index: number): number;
   /**
-   * Entries for member `id` that follow `index`, whose term is known: up to `sizeMax` bytes, or a single larger one.
-   * None while they are being read; the driver then calls `Raft.resumeAppends`.
+   * Returns the entries after `index` for member `id`: up to `sizeMax` bytes, or a single larger entry. The term at
+   * `index` must be known. Returns none while they are being read; the driver calls `Raft.resumeAppends` afterwards.
    */
   take(id: bigint, index: number, sizeMax: number): readonly Entry[];
 }

@@ -2,13 +2,18 @@ import { assert } from "../../base/assert.ts";
 import type { RaftLog } from "./log.ts";
 import type { ConfState, HardState } from "./types.ts";
 
-/** Bytes of entries in one message between members (etcd's value); the rest goes into the next message. */
+/**
+ * The maximum size of the entries in one message between members (etcd's value); the rest goes into the next message.
+ */
 const RAFT_MESSAGE_SIZE_MAX = 1024 * 1024;
-/** Appends on their way to one member (etcd's value); with as many, the next waits for an acknowledgement or a heartbeat. */
+/**
+ * The maximum number of appends in flight to one member (etcd's value). At the limit, the next append waits for an
+ * acknowledgement or a heartbeat.
+ */
 const RAFT_INFLIGHT_MESSAGES_MAX = 512;
 
 export interface RaftOptions {
-  /** This member. */
+  /** This member's ID. */
   readonly id: bigint;
   /** The newest entries of the log on disk. All are durable. */
   readonly log: RaftLog;
@@ -56,15 +61,15 @@ export interface RaftOptions {
    */
   readonly appliesBeforeDurable?: boolean;
 
-  /** Most bytes of committed entries handed out and not yet applied (at least one entry is). */
+  /** The maximum size of the committed entries handed out and not yet applied. One entry is always allowed. */
   readonly committedSizeMax: number;
-  /** Most bytes of entries in one message (at least one entry is sent). Default: `RAFT_MESSAGE_SIZE_MAX`. */
+  /** The maximum size of the entries in one message (at least one entry is sent). Default: `RAFT_MESSAGE_SIZE_MAX`. */
   readonly messageSizeMax?: number;
-  /** Most bytes of data proposed and not yet applied (one proposal always fits). Default: no limit. */
+  /** The maximum size of the data proposed and not yet applied (one proposal always fits). Default: no limit. */
   readonly uncommittedSizeMax?: number;
-  /** Most appends on their way to one member. Default: `RAFT_INFLIGHT_MESSAGES_MAX`. */
+  /** The maximum number of appends in flight to one member. Default: `RAFT_INFLIGHT_MESSAGES_MAX`. */
   readonly inflightMessagesMax?: number;
-  /** Most bytes of entries on their way to one member, after which one more append is sent. Default 0: no limit. */
+  /** The maximum size of the entries in flight to one member; the last append may exceed it. Default 0: no limit. */
   readonly inflightBytesMax?: number;
 }
 

@@ -1,8 +1,9 @@
 /**
  * Proposals: a leader appends them, a follower passes them on, everyone else drops them.
  *
- * A PROPOSAL message that has a term is _fenced_: it can be appended only in that term. It is sent to the leader of that term,
- * which has no other leader to pass it on to before the next term, and then ignores it like every message of an earlier term.
+ * A PROPOSAL message that has a term is _fenced_: it can be appended only in that term. It is sent to the leader of
+ * that term. That member could forward it only to the leader of a later term, but by then it ignores the message, like
+ * every message of an earlier term.
  */
 
 import { EMPTY_BYTES } from "../../base/bytes.ts";
@@ -16,28 +17,31 @@ import { type Entry, EntryType, type Message, MessageType, newMessage, NO_MEMBER
 const SHARED_ENTRY_SIZE_MAX = 16 * 1024;
 const SHARED_ENTRIES_MAX = 64;
 
-/** PROPOSAL at the leader. Terms and indexes of the proposed entries are given here. */
+/** Handles PROPOSAL at the leader, which assigns the entries their terms and indexes. */
 export function appendProposal(state: State, { entries }: Message): StepOutcome {
   if (!mayAppend(state, dataSize(entries))) return "proposal dropped";
   for (let i = 0; i < entries.length; i++) appendProposed(state, entries[i].data, entries[i].type);
   return "accepted";
 }
 
-/** As `appendProposal`, for one entry that did not travel. */
+/** Appends one entry that the leader itself proposes. */
 export function appendOwnProposal(state: State, data: Uint8Array, type: EntryType): StepOutcome {
   if (!mayAppend(state, data.length)) return "proposal dropped";
   appendProposed(state, data, type);
   return "accepted";
 }
 
-/** PROPOSAL at a follower. The proposer is not told whether it arrives. */
+/** Handles PROPOSAL at a follower. The proposer is not told whether it arrives. */
 export function forwardProposal(state: State, message: Message): StepOutcome {
   if (state.leader === NO_MEMBER || !state.settings.forwardsProposals) return "proposal dropped";
   state.forward(message, state.leader);
   return "accepted";
 }
 
-/** This member's own proposal, while it does not lead. `fence` is a term, or 0. Small consecutive ones share a message. */
+/**
+ * Forwards this member's own proposal to the leader. `fence` is a term, or 0 for none. Small consecutive proposals
+ * share a message.
+ */
 export function forwardOwnProposal(state: State, entry: Entry, fence: number): StepOutcome {
   if (state.role !== "follower" || state.leader === NO_MEMBER || !state.settings.forwardsProposals) {
     return "proposal dropped";

@@ -86,16 +86,19 @@ export class Raft {
     return this.#state.tracker;
   }
 
-  /** True when a read at the applied state is linearizable without asking anyone: leader, alone, own term committed. */
+  /**
+   * Whether a local read is linearizable without ReadIndex: this member is the leader and the only voter, and has
+   * committed an entry in its term.
+   */
   get canReadAlone(): boolean {
     const { role, isOnlyVoter, hasCommittedInTerm } = this.#state;
     return role === "leader" && isOnlyVoter && hasCommittedInTerm;
   }
 
   /**
-   * A reluctant member votes as ever, and leaves it to the others to lead: it takes no leadership that is handed to it, and
-   * stands for election only once there has been no leader for several election timeouts. It may then be the only one that
-   * can win, since a committed entry may be in no other log that is within reach.
+   * A reluctant member votes as usual, but avoids becoming leader: it ignores leadership transfers, and stands for
+   * election only once there has been no leader for several election timeouts. It may then be the only one that can
+   * win, since a committed entry may be in no other log that is within reach.
    */
   get isReluctant(): boolean {
     return this.#state.isReluctant;
@@ -104,12 +107,15 @@ export class Raft {
     this.#state.isReluctant = isReluctant;
   }
 
-  /** This member has applied its own removal. The configuration does not tell: a new member is not in the early ones either. */
+  /**
+   * Reports that this member has applied its own removal. Absence from the configuration does not prove a removal,
+   * because a new member is also absent from the early configurations that it replays.
+   */
   reportRemoved(): void {
     this.#state.isRemoved = true;
   }
 
-  /** One unit of logical time. */
+  /** Advances logical time by one tick. */
   tick(): void {
     replicate(this.#state);
     tick(this.#state);
@@ -122,11 +128,12 @@ export class Raft {
   }
 
   /**
-   * Appends a proposal to the log, or passes it on to the leader. False: dropped, since there is no leader, leadership
-   * is being handed over, or too much is uncommitted; the caller responds to its client. True does not mean that it will be
-   * committed.
+   * Appends a proposal to the log, or passes it on to the leader. Returns false if it was dropped because there is no
+   * leader, leadership is being handed over, or too much is uncommitted; the caller responds to its client. True does
+   * not mean that it will be committed.
    *
-   * A `fence` other than 0 is the only term in which the proposal may be appended. It travels with the proposal, so give it
+   * A `fence` other than 0 is the only term in which the proposal may be appended. It travels with the proposal, so
+   * give it
    * only if the leader honors it.
    */
   propose(data: Uint8Array, type: EntryType = EntryType.NORMAL, fence = 0): boolean {
@@ -166,16 +173,17 @@ export class Raft {
     this.step(newMessage(MessageType.FORGET_LEADER, NO_MEMBER));
   }
 
-  /** The last messages to this member could not be delivered. */
+  /** Reports that the last messages to member `id` could not be delivered. */
   reportUnreachable(id: bigint): void {
     replicate(this.#state);
     onUnreachable(this.#state, id);
   }
 
   /**
-   * This member's process has most likely ended. If it is our leader, its lease is over, and the remaining members wait
-   * only for the random part of the election timeout. (etcd waits for all of it. If the leader lives after all, the
-   * members that hear from it refuse their votes, as always.) Ignored with reads by lease, which rely on the whole wait.
+   * Reports that the process of member `id` has most likely ended. If it is our leader, its lease is over, and the
+   * remaining members wait only for the random part of the election timeout. (etcd waits for all of it. If the leader
+   * lives after all, the members that hear from it refuse their votes, as always.) Ignored with reads by lease, which
+   * rely on the whole wait.
    */
   reportGone(id: bigint): void {
     const state = this.#state;
@@ -184,8 +192,8 @@ export class Raft {
   }
 
   /**
-   * The snapshot sent to this member has arrived, or could not be delivered. The member gets no entries until one of
-   * the two is reported.
+   * Reports that the snapshot for member `id` has arrived, or could not be delivered. The member gets no entries until
+   * one of the two is reported.
    */
   reportSnapshot(id: bigint, hasArrived: boolean): void {
     replicate(this.#state);
@@ -193,20 +201,22 @@ export class Raft {
   }
 
   /**
-   * The newest snapshot there is, for members whose log ends before ours begins; undefined: none at present. A snapshot
-   * is sent only if the log continues behind it and its configuration contains the member. So offer a new one after a
+   * Sets the snapshot for members whose log ends before this log begins, or undefined if there is none. A snapshot is
+   * sent only if the log continues right after it and its configuration contains the member. So offer a new one after a
    * membership change, and before compacting the log.
    */
   offerSnapshot(snapshot: Snapshot | undefined): void {
     this.#state.snapshot = snapshot;
   }
 
-  /** Members whose log ends before ours begins get their entries from here if they can, and a snapshot otherwise. */
+  /**
+   * Members whose log ends before ours begins get their entries from `olderLog` if they can, and a snapshot otherwise.
+   */
   offerOlderLog(olderLog: OlderLog): void {
     this.#state.olderLog = olderLog;
   }
 
-  /** A read that `OlderLog.take` began for this member has ended. */
+  /** Reports that a read which `OlderLog.take` began for member `id` has ended. */
   resumeAppends(id: bigint): void {
     replicate(this.#state);
     onOlderLogRead(this.#state, id);
@@ -227,7 +237,7 @@ export class Raft {
     advanceApplied(this.#state, index);
   }
 
-  /** Sends what was proposed since the last time. `ready`, and every other input, does it by itself. */
+  /** Sends the entries proposed since the last call. `ready` and the other inputs do this implicitly. */
   replicate(): void {
     replicate(this.#state);
   }

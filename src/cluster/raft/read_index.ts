@@ -10,9 +10,9 @@ import type { Progress } from "./tracker/mod.ts";
 import { type Message, MessageType, newMessage, NO_MEMBER } from "./types.ts";
 
 /**
- * READ_INDEX at the leader. Its commit index may lag behind what an earlier leader committed until the first entry of its
- * own term is committed; that holds for a single voter too. (etcd's raft responds at once wherever there is a single voter,
- * also as a leader that was just removed, while that voter may lead already.)
+ * Handles READ_INDEX at the leader. Its commit index may lag behind what an earlier leader committed until the first
+ * entry of its own term is committed; that holds for a single voter too. (etcd's raft responds at once wherever there
+ * is a single voter, also as a leader that was just removed, while that voter may lead already.)
  */
 export function onReadIndex(state: State, request: Message): void {
   if (state.reads.isFull) return;
@@ -20,12 +20,11 @@ export function onReadIndex(state: State, request: Message): void {
   else beginRead(state, request);
 }
 
-/** READ_INDEX at a follower; without a leader it is lost. */
+/** Forwards READ_INDEX from a follower to the leader. Without a leader, the request is dropped. */
 export function forwardReadIndex(state: State, request: Message): void {
   if (state.leader !== NO_MEMBER) state.forward(request, state.leader);
 }
 
-/** READ_INDEX_RESPONSE */
 export function onReadIndexResponse(state: State, { index, entries }: Message): void {
   if (entries.length === 1) state.readStates.push({ index, context: entries[0].data });
 }
@@ -36,7 +35,7 @@ export function releaseEarlyReads(state: State): void {
   for (const request of state.reads.takeEarly()) beginRead(state, request);
 }
 
-/** A member responded to the heartbeat that carried `context`. */
+/** Records a member's response to the heartbeat with `context`, and releases the reads that a quorum has confirmed. */
 export function releaseReads(state: State, progress: Progress, context: Uint8Array): void {
   if (state.settings.readMode !== "safe" || context.length === 0) return;
   const position = decodePosition(context);
@@ -70,14 +69,17 @@ function respond(state: State, request: Message, index: number): void {
   state.send(response);
 }
 
-/** 8 bytes, little-endian (frozen: other members echo them, and those of etcd 3.7 read them when they come to lead). */
+/**
+ * Encodes a position in the read queue as 8 little-endian bytes (frozen: other members echo them, and those of etcd 3.7
+ * read them when they come to lead).
+ */
 function encodePosition(position: number): Uint8Array {
   const context = new Uint8Array(8);
   new DataView(context.buffer).setBigUint64(0, BigInt(position), true);
   return context;
 }
 
-/** 0 for a context that no leader of this program has sent. */
+/** Returns 0 for a context that no leader of this program has sent. */
 function decodePosition(context: Uint8Array): number {
   if (context.length !== 8) return 0;
   return Number(new DataView(context.buffer, context.byteOffset, 8).getBigUint64(0, true));

@@ -1,6 +1,6 @@
 import type { Message } from "./types.ts";
 
-/** Reads that wait for a quorum to confirm their leader, or for the first commit of its term; of more, none is taken. */
+/** The maximum number of reads that wait for a quorum or for the first commit of the term. More are dropped. */
 export const RAFT_READS_MAX = 65_536;
 
 /** A read and the commit index at the time it was asked for. */
@@ -47,7 +47,7 @@ export class ReadQueue {
     this.#unconfirmed.push({ request, index });
   }
 
-  /** Whether some read waits at `position` or behind it: no other position can have been sent in this term. */
+  /** Whether `position` belongs to a read that still waits. Any other position is confirmed or was never sent. */
   isWaitingAt(position: number): boolean {
     return position > this.#confirmedCount && position <= this.lastPosition;
   }

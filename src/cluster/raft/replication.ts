@@ -7,7 +7,7 @@ import { type Progress, ProgressState } from "./tracker/mod.ts";
 import { finishTransfer } from "./transfer.ts";
 import type { Message } from "./types.ts";
 
-/** Raises the commit index to what a quorum has; false if that is nothing new. */
+/** Raises the commit index to the index that a quorum has acknowledged. Returns whether it has advanced. */
 export function maybeCommit(state: State): boolean {
   const index = state.tracker.committedIndex();
   if (index <= state.commit) return false;
@@ -17,7 +17,6 @@ export function maybeCommit(state: State): boolean {
   return true;
 }
 
-/** APPEND_RESPONSE */
 export function onAppendResponse(state: State, message: Message): void {
   const progress = state.tracker.progressOf(message.from);
   if (progress === undefined) return;
@@ -26,7 +25,6 @@ export function onAppendResponse(state: State, message: Message): void {
   else onAppendAccepted(state, progress, message.index);
 }
 
-/** HEARTBEAT_RESPONSE */
 export function onHeartbeatResponse(state: State, message: Message): void {
   const progress = state.tracker.progressOf(message.from);
   if (progress === undefined) return;
@@ -37,13 +35,13 @@ export function onHeartbeatResponse(state: State, message: Message): void {
   releaseReads(state, progress, message.context);
 }
 
-/** The last messages to the member are probably lost. */
+/** Goes back to probing a member, because the last messages to it were probably lost. */
 export function onUnreachable(state: State, id: bigint): void {
   const progress = state.tracker.progressOf(id);
   if (state.role === "leader" && progress?.state === ProgressState.REPLICATE) progress.becomeProbe();
 }
 
-/** The older log has read entries for the member, or has found that it cannot. */
+/** Resumes appends once `OlderLog` has read entries for the member, or has found that it cannot. */
 export function onOlderLogRead(state: State, id: bigint): void {
   const progress = state.tracker.progressOf(id);
   if (state.role !== "leader" || progress?.state !== ProgressState.REPLICATE) return;
@@ -51,13 +49,13 @@ export function onOlderLogRead(state: State, id: bigint): void {
   sendFurtherAppends(state, progress);
 }
 
-/** The snapshot on its way to the member arrived, or did not. */
+/** Handles the success or failure of a snapshot transfer to the member. */
 export function onSnapshotStatus(state: State, id: bigint, hasArrived: boolean): void {
   const progress = state.tracker.progressOf(id);
   if (state.role !== "leader" || progress?.state !== ProgressState.SNAPSHOT) return;
   if (!hasArrived) progress.pendingSnapshot = 0;
   progress.becomeProbe();
-  // Its next acknowledgement tells where to continue.
+  // Wait for the member's next acknowledgement, which tells where to continue.
   progress.isAppendPaused = true;
 }
 
@@ -83,9 +81,9 @@ function lastIndexWithTermUpTo({ log, olderLog }: State, from: number, term: num
 }
 
 function onAppendAccepted(state: State, progress: Progress, index: number): void {
-  // No sound member has more of this term's log than its leader.
+  // A correct member cannot acknowledge entries that its leader does not have.
   if (index > state.log.lastIndex) return;
-  // A probe that was acknowledged at the known position still says that the member is there.
+  // An acknowledgement at the known match index brings no progress, but still ends the probing.
   const isProbed = progress.state === ProgressState.PROBE && progress.match === index;
   if (!progress.maybeUpdate(index) && !isProbed) return;
   advanceProgress(state, progress, index);

@@ -13,7 +13,7 @@ export function becomeFollower(state: State, term: number, leader: bigint): void
   state.leader = leader;
 }
 
-/** Asks for votes without taking part in the next term: neither term nor vote change. */
+/** Enters the pre-vote phase, which changes neither the term nor the vote. */
 export function becomePreCandidate(state: State): void {
   assert(state.role !== "leader", "a leader does not campaign");
   state.tracker.resetVotes();

@@ -12,7 +12,7 @@ import { type Entry, isMember, MessageType, newMessage, NO_ENTRIES } from "./typ
  */
 const OLDER_INFLIGHT_SIZE_MAX = 8 * 1024 * 1024;
 
-/** Sends what was appended since the last time, and lets this member acknowledge it like any other. */
+/** Sends the entries appended since the last call, and queues the leader's own acknowledgement of them. */
 export function replicate(state: State): void {
   if (!state.isReplicationDue) return;
   assert(state.role === "leader", "only a leader appends entries of its own");
@@ -28,7 +28,7 @@ export function replicate(state: State): void {
   }
 }
 
-/** Sends everyone the entries that it lacks, or else the commit index. */
+/** Sends each peer the entries that it lacks, or else the commit index. */
 export function broadcastAppend(state: State): void {
   const { members } = state.tracker;
   for (let slot = 0; slot < members.length; slot++) {
@@ -53,7 +53,7 @@ export function sendAppend(state: State, progress: Progress): void {
   maybeSendAppend(state, progress, true);
 }
 
-/** Sends the entries that are left, as many messages as may be on their way. */
+/** Sends the remaining entries, in as many messages as the in-flight limit allows. */
 export function sendFurtherAppends(state: State, progress: Progress): void {
   while (maybeSendAppend(state, progress, false));
 }
@@ -73,7 +73,7 @@ function maybeSendAppend(state: State, progress: Progress, evenIfEmpty: boolean)
   return true;
 }
 
-/** For a member whose log ends before the one in memory begins. */
+/** Sends entries from the older log, or a snapshot, to a member whose log ends before the in-memory log begins. */
 function maybeSendOlder(state: State, progress: Progress, evenIfEmpty: boolean): boolean {
   const { olderLog, settings } = state;
   const previous = progress.next - 1;
@@ -105,7 +105,7 @@ function maybeSendSnapshot(state: State, progress: Progress): boolean {
   const { snapshot } = state;
   // An inactive member would not receive the snapshot.
   if (!progress.isRecentlyActive) return false;
-  // There may be none at present, or an old one behind which our log no longer continues.
+  // There may be no snapshot, or only one so old that the entries after it have left the log.
   if (snapshot === undefined || snapshot.index < state.log.offset) return false;
   // A member that was added after the snapshot would refuse it.
   if (!isMember(snapshot.confState, progress.id)) return false;
@@ -118,8 +118,8 @@ function maybeSendSnapshot(state: State, progress: Progress): boolean {
 
 function sendHeartbeat(state: State, progress: Progress, context: Uint8Array): void {
   const message = newMessage(MessageType.HEARTBEAT, progress.id);
-  // Not beyond the entries known to be in the member's log. Behind them it may hold other entries, which must not be
-  // committed.
+  // The commit index is capped at the member's match index. After that index, the member may have different entries,
+  // which it must not commit.
   message.commit = Math.min(progress.match, state.commit);
   message.context = context;
   state.send(message);

@@ -50,8 +50,8 @@ export class State {
   /** See Raft.reportRemoved. */
   isRemoved = false;
 
-  // Used by a leader only.
-  /** The member that leadership is being handed to; no proposals meanwhile. */
+  // The following fields are used only by a leader.
+  /** The target of a leadership transfer in progress. Proposals are dropped meanwhile. */
   transferee = NO_MEMBER;
   /** Up to this position there may be a membership change that is not applied yet. */
   pendingConfIndex = 0;
@@ -118,7 +118,7 @@ export class State {
     return this.settings.appliesBeforeDurable ? this.commit : Math.min(this.commit, this.storage.durable);
   }
 
-  /** Brings a configuration into force that the state machine began with, or that came with a snapshot. */
+  /** Installs the initial configuration, or one that came with a snapshot. */
   installConfiguration(confState: ConfState): void {
     const change = restoreConfiguration(confState);
     assert(change.error === undefined, `the configuration is valid: ${change.error}`);
@@ -137,7 +137,7 @@ export class State {
     this.commit = index;
   }
 
-  /** Sends in the name of this member and of its term; at once. */
+  /** Sends a message with this member's ID and term, without waiting for the disk. */
   send(message: Draft): void {
     assert(message.to !== this.id, "a member does not send to itself");
     message.from = this.id;

@@ -1,4 +1,4 @@
-/** Reports of this member's own storage and state machine. */
+/** Handles the responses of this member's own storage and state machine. */
 
 import type { StepOutcome } from "./outcome.ts";
 import { proposeLeaveJoint } from "./proposal.ts";
@@ -16,8 +16,8 @@ export function storageAppendResponse(state: State, snapshot: Snapshot | undefin
   const message = newMessage(MessageType.STORAGE_APPEND_RESPONSE, state.id);
   message.from = APPEND_THREAD;
   message.term = state.term;
-  // Sent again even if an earlier Ready carried the entries: after a change of the term, the earlier response no longer
-  // counts.
+  // The position is included even if an earlier Ready carried the entries: after a change of the term, the earlier
+  // response no longer counts.
   if (isWaiting) {
     message.index = log.lastIndex;
     message.logTerm = log.lastTerm;
@@ -27,8 +27,8 @@ export function storageAppendResponse(state: State, snapshot: Snapshot | undefin
 }
 
 /**
- * STORAGE_APPEND_RESPONSE. An acknowledgement from an earlier term does not make entries durable. They may have been
- * replaced by others, and those by the first ones again, while the disk has written only the second kind.
+ * Handles STORAGE_APPEND_RESPONSE. An acknowledgement from an earlier term does not make entries durable (the ABA
+ * problem): entries A may have been replaced by B and then by A again, while the disk currently holds B.
  */
 export function onStorageAppended(state: State, message: Message): StepOutcome {
   const { from, term, index, logTerm, snapshot } = message;
@@ -41,7 +41,6 @@ export function onStorageAppended(state: State, message: Message): StepOutcome {
   return "accepted";
 }
 
-/** STORAGE_APPLY_RESPONSE */
 export function onStorageApplied(state: State, { from, entries }: Message): StepOutcome {
   if (from !== APPLY_THREAD) return "local message";
   if (entries.length > 0) advanceApplied(state, entries[entries.length - 1].index);

@@ -13,7 +13,9 @@ export class StorageProgress {
   durable: number;
   /** Entries up to here were handed out to be made durable. */
   handedOut: number;
-  /** Takes the place of the whole log; until it is installed nothing is applied and no campaign begun. */
+  /**
+   * A snapshot that replaces the whole log. Until it is installed, the member applies nothing and does not campaign.
+   */
   #snapshot: Snapshot | undefined;
   #isSnapshotHandedOut = false;
 
@@ -55,7 +57,7 @@ export class StorageProgress {
     this.#isSnapshotHandedOut = false;
   }
 
-  /** False if it is not the snapshot that this member waits for. */
+  /** Records that the snapshot at `index` is installed. Returns false if it is not the pending snapshot. */
   acknowledgeSnapshot(index: number): boolean {
     if (this.#snapshot?.index !== index) return false;
     this.#snapshot = undefined;

@@ -8,7 +8,7 @@ import { type Message, MessageType, newMessage, NO_MEMBER } from "./types.ts";
 /** May adopt a later term, or respond to an earlier one. Returns whether the message is still to be handled. */
 export function reconcileTerm(state: State, message: Message): boolean {
   const { term } = message;
-  // Term 0: proposals without a fence, reads that were passed on, and what the driver asks for.
+  // Unfenced proposals, forwarded reads and the driver's own requests have term 0.
   if (term === 0 || term === state.term || isFromStorage(message)) return true;
   if (term < state.term) {
     respondToEarlierTerm(state, message);

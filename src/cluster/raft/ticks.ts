@@ -6,7 +6,7 @@ import { broadcastHeartbeat } from "./sending.ts";
 import type { State } from "./state.ts";
 import { abortTransfer } from "./transfer.ts";
 
-/** So many election timeouts a reluctant member gives the others to elect one of themselves. */
+/** A reluctant member (see `Raft.isReluctant`) waits this many election timeouts before it campaigns. */
 const RELUCTANT_TIMEOUTS = 5;
 
 export function tick(state: State): void {

@@ -25,7 +25,7 @@ export interface HardState {
   readonly commit: number;
 }
 
-/** The membership that a log position works under. */
+/** The membership that is in effect at a log position. */
 export interface ConfState {
   readonly voters: readonly bigint[];
   readonly learners: readonly bigint[];
@@ -50,7 +50,7 @@ export function isMember({ voters, learners, votersOutgoing }: ConfState, id: bi
 export const ConfChangeType = { ADD_NODE: 0, REMOVE_NODE: 1, UPDATE_NODE: 2, ADD_LEARNER_NODE: 3 } as const;
 export type ConfChangeType = typeof ConfChangeType[keyof typeof ConfChangeType];
 
-/** A simple membership change. `memberId` 0n means: the change was refused, only account for the entry. */
+/** A simple membership change. A `memberId` of 0n marks a refused change, which has no effect. */
 export interface ConfChange {
   readonly type: ConfChangeType;
   readonly memberId: bigint;
@@ -78,7 +78,7 @@ export interface Snapshot {
 
 /** Numbers are raftpb's. Those marked local never travel between members. */
 export const MessageType = {
-  /** Local. Functions that `tick` and the driver call are used instead. */
+  /** HUP and BEAT are local. They are unused, because `tick` and the driver call functions instead. */
   HUP: 0,
   BEAT: 1,
   PROPOSAL: 2,
@@ -89,7 +89,7 @@ export const MessageType = {
   SNAPSHOT: 7,
   HEARTBEAT: 8,
   HEARTBEAT_RESPONSE: 9,
-  /** Local. */
+  /** The next three types are local. */
   UNREACHABLE: 10,
   SNAPSHOT_STATUS: 11,
   CHECK_QUORUM: 12,
@@ -99,7 +99,7 @@ export const MessageType = {
   READ_INDEX_RESPONSE: 16,
   PRE_VOTE: 17,
   PRE_VOTE_RESPONSE: 18,
-  /** Local, between a member and its storage. */
+  /** The STORAGE types are local, between a member and its storage. */
   STORAGE_APPEND: 19,
   STORAGE_APPEND_RESPONSE: 20,
   STORAGE_APPLY: 21,
@@ -118,8 +118,8 @@ export const APPLY_THREAD = 0xffff_ffff_ffff_fffen;
  * fields without a meaning are zero or empty. `term` 0 stands for: outside of any term.
  *
  * `index` and `logTerm` name a position of the log: the one before `entries` in APPEND, the last one in VOTE, the
- * acknowledged one in APPEND_RESPONSE. With `reject`, the latter names the position refused, `rejectHint` and `logTerm`
- * the position at which the logs may agree.
+ * acknowledged one in APPEND_RESPONSE. In an APPEND_RESPONSE with `reject`, `index` is the refused position, and
+ * `rejectHint` and `logTerm` name the position at which the logs may agree.
  */
 export interface Message {
   readonly type: MessageType;

@@ -5,9 +5,10 @@
  *   | 1 | count: 8 | { size: 8 | Entry: size } * count | commit: 8 |      an append that follows on the last one
  *   | 2 | size: 8 | Message: size |                            any append
  *
- * Integers are big-endian. Both ends remember a term and an index, at first 0 and 0: after form 2 the message's term and the
- * index of its last entry (its own index, if it has none), and form 1 adds its count. Form 1 stands for an APPEND from the
- * peer to this member whose term and log term are the term, and whose index is the index.
+ * Integers are big-endian. Both ends remember a term and an index, which start at 0. Form 2 sets them to the message's
+ * term and the index of its last entry (the message's own index, if it has no entries). Form 1 adds its count to the
+ * index. Form 1 stands for an APPEND from the peer to this member, with the remembered index, and with the remembered
+ * term as both its term and its log term.
  */
 
 import { assert } from "../../../base/assert.ts";
@@ -44,10 +45,7 @@ class AppendPosition {
 export class AppendStreamEncoder {
   readonly #position = new AppendPosition();
 
-  /**
-   * Writes an APPEND behind what `writer` holds. Send the bytes of every call, in order: the other end derives
-   * positions from them.
-   */
+  /** Adds an APPEND to `writer`. Send the bytes of every call, in order: the other end derives positions from them. */
   write(writer: WireWriter, message: Message): void {
     assert(message.type === MessageType.APPEND, "only appends are written to a stream of appends");
     if (this.#position.isBefore(message)) writeNextEntries(writer, message);
@@ -161,19 +159,22 @@ export class AppendStreamDecoder {
 }
 
 /**
- * Gathers form 1, whose size follows only from its parts. It first measures a chunk and then copies it in one piece,
- * because copying entry by entry costs more than the bytes themselves.
+ * Buffers a NEXT_ENTRIES item (form 1), whose size follows only from its parts. It first measures a chunk and then
+ * copies it in one piece, because copying entry by entry costs more than the bytes themselves.
  */
 class NextEntriesReader {
   readonly #integer = new IntegerReader();
   readonly #buffer = new FrameBuffer();
-  /** Integers still to come: sizes, then the commit index; -1 while the count is. */
+  /** The number of integers still to be read (entry sizes, then the commit index); -1 until the count is read. */
   #integersLeft = -1;
-  /** Bytes still to come of the entry whose size came last. */
+  /** The number of bytes of the current entry that are still to be read. */
   #entryLeft = 0;
   /** Size of the form after its first byte, as far as it is known. */
   #size = 0;
-  /** `| count: 8 | { size: 8 | Entry } * count | commit: 8 |`, complete, and the caller's. Gone with the next `read`. */
+  /**
+   * The complete item: `| count: 8 | { size: 8 | Entry } * count | commit: 8 |`. The caller may keep the buffer, but
+   * the next `read` clears this field.
+   */
   frame: Uint8Array | undefined = undefined;
   /** The commit index in `frame`. */
   commit = 0;

@@ -42,10 +42,7 @@ export class IntegerReader {
     return this.#count === 0;
   }
 
-  /**
-   * Takes the next byte. Returns the integer with its eighth byte, before that -1. Beyond 2^53 the integer is only
-   * about right.
-   */
+  /** Takes the next byte. Returns the integer after its eighth byte, and -1 before. Values above 2^53 are rounded. */
   push(byte: number): number {
     this.#value = this.#value * 256 + byte;
     if (++this.#count < INTEGER_SIZE) return -1;

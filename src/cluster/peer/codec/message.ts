@@ -6,10 +6,11 @@
  *   Entry     { 08 type  10 term  18 index  22 size data }
  *   Snapshot  { 0a size data  12 size SnapshotMetadata{ 0a size ConfState  10 index  18 term } }
  *
- * etcd up to 3.6 writes every number, zero or not, 3.5 an empty snapshot into every message too; 3.7 leaves out
- * what was never set. Neither misses anything, so written here is only what is not zero; but an entry is written as it is on
- * disk, with type, term and index, because followers store what they are sent, and tools of etcd 3.7 trip over what is left
- * out. Fields 13 (vote) and 14 (responses) are for a member's own storage: passed over, as unknown fields are.
+ * etcd up to 3.6 writes every number, even zero, and 3.5 also writes an empty snapshot into every message. 3.7 omits
+ * fields that were never set. All of them accept missing fields, so this encoder omits zeros. An entry, however, always
+ * has its type, term and index, as on disk: followers store what they are sent, and the tools of etcd 3.7 fail on
+ * missing fields. Fields 13 (vote) and 14 (responses) are only for a member's own storage, and are skipped like unknown
+ * fields.
  */
 
 import { create, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
@@ -57,7 +58,7 @@ const TRAVELLING: ReadonlySet<MessageType> = new Set([
 /** Messages that members may send outside of any term. */
 const TERMLESS: ReadonlySet<MessageType> = new Set([MessageType.PROPOSAL, MessageType.READ_INDEX]);
 
-/** Most bytes before the entries: six numbers of up to ten bytes with their tags. */
+/** The maximum size of the fields before the entries: six numbers of up to ten bytes, each with a tag. */
 const HEAD_SIZE_MAX = 66;
 
 /** Writes the message without its length. Asserts that it is one that travels between members. */
@@ -233,7 +234,7 @@ function parseSnapshot(bytes: Uint8Array): ProtoSnapshot {
   }
 }
 
-/** A term or an index. Both count up from zero, so no log reaches 2^53. */
+/** Validates a term or an index. Both count up from zero, so no real log reaches 2^53. */
 function position(value: number, what: string): number {
   if (value >= CLAMP_MAX) throw new CodecError(`impossible ${what}`);
   return value;
@@ -242,7 +243,7 @@ function position(value: number, what: string): number {
 /** Throws CodecError for a message that no member sends, but that raft would act on. */
 export function checkMessage(message: Message): void {
   const { type, from, term } = message;
-  // Raft takes messages from these two for responses of this member's own threads.
+  // Raft would treat a message from one of these IDs as a response of this member's own storage.
   if (from === APPEND_THREAD || from === APPLY_THREAD) throw new CodecError("a message of a member's own storage");
   if (term === 0 && !TERMLESS.has(type) && !isLinkHeartbeat(message)) {
     throw new CodecError(`a message of type ${type} without a term`);

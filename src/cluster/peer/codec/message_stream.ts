@@ -1,9 +1,9 @@
 /**
- * The stream of all messages but appends, and of those too while there is no stream of appends (frozen: on the wire).
+ * The stream for all messages except appends. It carries appends too while their own stream is closed (frozen).
  *
  *   | size: 8, big-endian | Message: `size` bytes | size | Message | ...
  *
- * A HEARTBEAT from no one to no one keeps the connection alive and means nothing else. A snapshot never comes this way.
+ * A HEARTBEAT from and to member 0 keeps the connection alive and means nothing else. A snapshot never comes this way.
  */
 
 import { PEER_MESSAGE_SIZE_MAX } from "../limits.ts";
@@ -14,7 +14,7 @@ import { decodeMessage, isLinkHeartbeat, writeMessage } from "./message.ts";
 
 const LINK_HEARTBEAT: Message = newMessage(MessageType.HEARTBEAT, NO_MEMBER);
 
-/** Writes one message behind its size. */
+/** Writes one message, prefixed with its size. */
 export function writeFramedMessage(writer: WireWriter, message: Message): void {
   writer.reserve(INTEGER_SIZE);
   const start = writer.position;
@@ -28,7 +28,7 @@ export function writeLinkHeartbeat(writer: WireWriter): void {
   writeFramedMessage(writer, LINK_HEARTBEAT);
 }
 
-/** Reads such a stream, in chunks of any size. */
+/** Decodes a message stream from chunks of any size. */
 export class MessageStreamDecoder {
   readonly #receive: (message: Message) => void;
   readonly #frames = new SizedFrameReader(PEER_MESSAGE_SIZE_MAX);

@@ -1,7 +1,7 @@
 import type { Output } from "../../../transport/http1/mod.ts";
 import type { HttpBodySource } from "./call.ts";
 
-/** Bytes of a request's body that are read at once; two such blocks take turns. */
+/** The size of the blocks in which a request body is read. Two buffers of this size are used alternately. */
 export const PEER_HTTP_BLOCK_SIZE = 512 * 1024;
 
 const CHUNK_TAIL_SIZE = 2;
@@ -49,7 +49,7 @@ export class BodySender {
     return true;
   }
 
-  /** The output has drained as far as it was asked to. */
+  /** Called when the output has drained to the size that `#drain` waits for. */
   onDrained(): void {
     this.#wake?.();
   }

@@ -7,12 +7,11 @@ export interface HttpRequest {
   readonly method: "GET" | "POST";
   /** Path and query, encoded: "/raft/stream/message/8e9e05c52164694d". */
   readonly path: string;
-  /** Name, value; in any case, sent as they are. Not Host, Content-Length, Transfer-Encoding or Connection. */
+  /** Headers are sent as given. They must not include Host, Content-Length, Transfer-Encoding or Connection. */
   readonly headers: readonly HttpField[];
-  /** Left out: no body. */
   readonly body?: HttpBody;
   readonly patience: HttpPatience;
-  /** It takes no idle connection, which a firewall may have forgotten. */
+  /** If true, the request does not reuse an idle connection, which a firewall may have dropped silently. */
   readonly needsNewConnection?: boolean;
 }
 
@@ -23,7 +22,7 @@ export interface HttpRequest {
 export type HttpBody = Uint8Array | HttpBodySource;
 
 export interface HttpBodySource {
-  /** Bytes in all; undefined: the body is sent in chunks, and ends when `read` returns 0. */
+  /** The total size. If undefined, the body is sent with chunked encoding, and ends when `read` returns 0. */
   readonly size: number | undefined;
   /**
    * Fills `target` from `position` on and returns the number of bytes, at least 1 before the end. Calls come one at a
@@ -35,15 +34,15 @@ export interface HttpBodySource {
   read(target: Uint8Array, position: number): Promise<number>;
 }
 
-/** How long a call may take, in milliseconds; Infinity for as long as it likes. */
+/** The timeouts of a call, in milliseconds. Infinity disables a timeout. */
 export interface HttpPatience {
-  /** To reach the server. */
+  /** The time allowed for connecting to the server. */
   readonly connectMs: number;
-  /** From the last byte of the request to the end of the response's header block. */
+  /** The time allowed from the last byte of the request to the end of the response headers. */
   readonly responseMs: number;
-  /** Between two reads of the response's body. A paused call does not count. */
+  /** The time allowed between two reads of the response body. It does not run while the call is paused. */
   readonly idleMs: number;
-  /** Between two progresses of a request's body. */
+  /** The time allowed without progress in sending the request body. */
   readonly stallMs: number;
 }
 
@@ -55,9 +54,9 @@ export interface HttpCallListener {
   onHead(status: number, headers: readonly HttpField[]): void;
   /** `chunk` is valid only until this returns. */
   onData(chunk: Uint8Array): void;
-  /** The last call: the response is complete. */
+  /** The final event of a call whose response is complete. */
   onEnd(): void;
-  /** The last call instead of `onEnd`. The request may have been executed even so, unless the error says otherwise. */
+  /** The final event of a failed call. The request may have been executed even so, unless the error says otherwise. */
   onFail(error: HttpError): void;
 }
 
@@ -66,7 +65,7 @@ export interface HttpCall {
    * Gives the call up. The connection is dropped unless the response is complete, and the listener hears nothing more.
    */
   abort(): void;
-  /** Stops and restarts `onData`; the server meets full buffers meanwhile. */
+  /** Stops and restarts `onData`. Meanwhile, TCP backpressure slows the server down. */
   pause(): void;
   resume(): void;
 }
@@ -81,9 +80,13 @@ export interface HttpResponse {
 /** Why a call failed. */
 export class HttpError extends Error {
   /**
-   * The system's where there is one ("ECONNREFUSED", "ECONNRESET", "ENOTFOUND"); "ETIMEDOUT" where patience ran out;
-   * "EPROTO" for a response that is not HTTP/1.1; "EMSGSIZE" for one larger than allowed; "EABORTED": the client was closed;
-   * "EBODY": the request's body could not be read (see `cause`); "EPROTONOSUPPORT": the URL asks for TLS.
+   * The system's error code ("ECONNREFUSED", "ECONNRESET", "ENOTFOUND"), or one of these:
+   * - "ETIMEDOUT": a timeout has expired.
+   * - "EPROTO": the response is not HTTP/1.1.
+   * - "EMSGSIZE": the response is larger than allowed.
+   * - "EABORTED": the client was closed.
+   * - "EBODY": the request body could not be read (see `cause`).
+   * - "EPROTONOSUPPORT": the URL needs TLS, which is not set up.
    */
   readonly code: string;
   /** Whether the server received nothing of this request, so that repeating it is safe. */
@@ -97,7 +100,7 @@ export class HttpError extends Error {
   }
 }
 
-/** The first field of this name, which is lower case. */
+/** Returns the value of the first header called `name`, which must be in lower case. */
 export function fieldValue(fields: readonly HttpField[], name: string): string | undefined {
   for (const field of fields) if (field[0] === name) return field[1];
   return undefined;

@@ -12,7 +12,7 @@ import type { PeerUrl } from "./peer_url.ts";
 export interface HttpClientOptions {
   readonly network: Network;
   readonly clock: Clock;
-  /** For "https". Without it calls there fail ("EPROTONOSUPPORT"). */
+  /** The TLS client for "https" URLs. Without it, calls to them fail with "EPROTONOSUPPORT". */
   readonly tls?: TlsClient;
 }
 
@@ -36,7 +36,7 @@ export class HttpClient {
     this.#tls = tls;
   }
 
-  /** Begins a call. Does not throw; `listener` hears of everything later. */
+  /** Begins a call. It never throws, and reports all results to `listener` asynchronously. */
   request(to: PeerUrl, request: HttpRequest, listener: HttpCallListener): HttpCall {
     const call = new ClientCall(to, request, listener);
     if (this.#isClosed) {
@@ -59,7 +59,7 @@ export class HttpClient {
     });
   }
 
-  /** Fails all calls ("EABORTED") and drops all connections; so do later calls. */
+  /** Drops all connections. Calls in progress and all later calls fail with "EABORTED". */
   close(): void {
     this.#isClosed = true;
     for (const connection of [...this.#connections]) connection.fail("EABORTED", "the client is closed");

@@ -10,7 +10,7 @@ export interface CallCarrier {
   abandon(): void;
 }
 
-/** A call that is not over. It may move from one connection to another; its listener hears nothing once it is over. */
+/** A call in progress. It may move from one connection to another. Its listener gets no events once it is over. */
 export class ClientCall implements HttpCall {
   readonly to: PeerUrl;
   readonly request: HttpRequest;
@@ -48,7 +48,7 @@ export class ClientCall implements HttpCall {
     this.#listener.onEnd();
   }
 
-  /** `what` follows the call's own name: "GET http://10.0.0.1:2380/version: connection refused". */
+  /** Fails the call. The message ends with `what`, as in "GET http://10.0.0.1:2380/version: connection refused". */
   fail(code: string, what: string, isUnsent = false, cause?: unknown): void {
     if (this.#isOver) return;
     this.#isOver = true;

@@ -1,4 +1,4 @@
-/** One connection of a client: its calls one after the other. */
+/** One HTTP/1.1 client connection, which serves one call at a time. */
 
 import { PEER_HTTP_IDLE_CONNECTION_MS } from "./limits.ts";
 import type { Clock } from "../../../io/clock.ts";
@@ -41,7 +41,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
   readonly #stream: ByteStream;
   readonly #output: Output;
   readonly #input: Input;
-  /** Watches for the next thing to arrive: the response's head, a piece of its body, or the next call. */
+  /** The timeout for the next expected event: the response's head, a piece of its body, or the next call. */
   readonly #patience: Watchdog;
   #state: State = "idle";
   #call: ClientCall | undefined;

@@ -1,15 +1,16 @@
 /**
- * The HTTP/1.1 client with which members call each other, on the parts of `transport/http1`. It knows nothing of raft, of
+ * The HTTP/1.1 client with which members call each other, on the parts of `transport/http1`. It knows nothing of raft,
+ * of
  * what is asked, of sockets, or of TLS.
  *
  * Invariants
  * 1. No input throws out of a connection.
- * 2. A client sends a request again only if it is a GET that an idle connection lost before anything of a response came:
- *    what changes something is never sent twice.
- * 3. A listener hears nothing from inside of a call to what it listens to, and nothing after its last call.
- * 4. Every wait has a limit, but for those that a caller asked to have none.
+ * 2. The client retries only a GET whose reused connection closed before any byte of the response arrived. So a request
+ *    with side effects is never sent twice.
+ * 3. A listener is never called from inside a method of the object that it listens to, nor after its final event.
+ * 4. Every wait has a timeout, unless the caller has asked for none.
  *
- * To read in this order: call, client_call, body_sender, client_connection, client; turns; peer_url.
+ * To read in this order: call, client_call, body_sender, client_connection, client; turns; peer_url; limits.
  */
 export {
   fieldValue,

@@ -3,13 +3,13 @@ import { PEER_REQUESTS_MAX } from "./limits.ts";
 
 interface Line {
   runningCount: number;
-  /** In the order of arrival. */
+  /** The callbacks that start the waiting requests, in order of arrival. */
   readonly waiting: Set<() => void>;
 }
 
 /**
- * Limits the requests to one peer that run at once, and with that its connections. Each path has a line of its own, so that
- * slow requests, such as hashes, delay no others. Raft's messages do not pass here.
+ * Limits the requests to one peer that run at once, and with that its connections. Each path has a queue of its own, so
+ * that slow requests, such as hashes, delay no others. Raft's messages do not pass here.
  */
 export class RequestTurns {
   readonly #clock: Clock;
@@ -19,7 +19,10 @@ export class RequestTurns {
     this.#clock = clock;
   }
 
-  /** Runs `call` in its turn. After `timeoutMs` the result is undefined: a call that has begun continues, and no other begins. */
+  /**
+   * Runs `call` once the limit for `path` allows. Returns undefined after `timeoutMs`: if the call has begun by then it
+   * continues, and otherwise it never begins.
+   */
   async run<Response>(
     path: string,
     timeoutMs: number,

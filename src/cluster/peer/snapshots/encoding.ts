@@ -22,17 +22,23 @@ export const SNAPSHOT_FRAME_BLOCK_SIZE = 1024 * 1024;
 /** zstd enlarges incompressible data by less than 1/256. */
 const FRAME_DATA_SIZE_MAX = SNAPSHOT_FRAME_BLOCK_SIZE + SNAPSHOT_FRAME_BLOCK_SIZE / 128;
 const FRAME_HEAD_SIZE = 8;
-/** Blocks of one transfer that are on the thread pool at once. The WAL's writes need threads of that pool, too. */
+/**
+ * The maximum number of blocks of one transfer that are on the thread pool at once. The WAL's writes need threads of
+ * that pool, too.
+ */
 const BLOCKS_IN_FLIGHT_MAX = 2;
 
-/** The frames of a database, in pieces. Rejects if the view does. */
+/** Compresses a database, and yields the bytes of its frames. Rejects if reading `view` fails. */
 export function compressedFrames(view: SnapshotView, zstd: BackgroundCompression): AsyncGenerator<Uint8Array, void> {
   return framesOf(
     overlapped(blocksOf(view), async (block) => ({ size: block.length, data: await zstd.compress(block) })),
   );
 }
 
-/** The database in a sequence of frames. Rejects if a frame is damaged, too large or incomplete. */
+/**
+ * Decompresses a sequence of frames, and yields the blocks of the database. Rejects if a frame is damaged, too large or
+ * incomplete.
+ */
 export function decompressedBlocks(
   pieces: AsyncIterable<Uint8Array>,
   zstd: BackgroundCompression,
@@ -112,7 +118,7 @@ async function* overlapped<From, To>(
   const running: Promise<To>[] = [];
   for await (const item of items) {
     const converted = convert(item);
-    // It is reported in its turn, unless the transfer has ended by then.
+    // Avoid an unhandled rejection. The error is thrown when this item is awaited, unless the transfer has ended.
     converted.catch(() => {});
     if (running.push(converted) === BLOCKS_IN_FLIGHT_MAX) yield await running.shift()!;
   }

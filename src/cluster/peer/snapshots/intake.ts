@@ -14,15 +14,15 @@ export interface SnapshotRequest {
   readonly context: PeerContext;
   readonly exchange: HttpExchange;
   readonly sender: bigint;
-  /** Undefined: the database is not compressed. */
+  /** Undefined if the database is not compressed. */
   readonly compression: BackgroundCompression | undefined;
   /** Header fields of the response. */
   readonly fields: readonly HttpField[];
-  /** Returns false after responding to the exchange. */
+  /** Checks the message's recipient. If it returns false, it has already sent the error response. */
   readonly isForThisMember: (message: Message) => boolean;
 }
 
-/** Brings a snapshot that a peer posts to the member, and tells the peer what became of it. */
+/** Passes a snapshot that a peer posts on to the member, and responds with the result. */
 export function receiveSnapshot(request: SnapshotRequest): void {
   const { context, exchange, sender, fields } = request;
   const metrics = context.statistics.of(sender);

@@ -1,6 +1,6 @@
 import type { HttpExchange } from "../../../io/net.ts";
 
-/** Bytes of a snapshot that were received and wait for the disk, above which no more is read, and at which it continues. */
+/** Reading pauses once HIGH bytes of a received snapshot wait for the disk, and resumes when only LOW bytes do. */
 export const PEER_SNAPSHOT_HELD_HIGH = 4 * 1024 * 1024;
 const PEER_SNAPSHOT_HELD_LOW = 1024 * 1024;
 
@@ -13,7 +13,7 @@ export class SnapshotPieces implements AsyncIterable<Uint8Array> {
   #isEnded = false;
   #failure: Error | undefined;
   #wake: (() => void) | undefined;
-  /** Bytes that came. */
+  /** The number of bytes received so far. */
   size = 0;
 
   constructor(exchange: HttpExchange) {

@@ -19,9 +19,9 @@ import {
 import type { SnapshotView } from "../transport.ts";
 import type { UrlPicker } from "../url_picker.ts";
 
-/** Milliseconds in which a peer takes nothing of a snapshot; then it has failed. */
+/** A snapshot transfer fails if the peer accepts no data for this long. */
 const PEER_SNAPSHOT_STALL_MS = 30_000;
-/** Milliseconds for a peer to bring the last of a snapshot to its disk and respond; then it has failed. */
+/** A snapshot transfer fails if the peer takes longer than this after the last byte to save it and respond. */
 const PEER_SNAPSHOT_RESPONSE_MS = 2 * 60_000;
 
 export interface SnapshotPost {
@@ -82,7 +82,10 @@ export async function postSnapshot(context: PeerContext, snapshot: SnapshotPost)
   return hasArrived;
 }
 
-/** Asks the peer before every snapshot: another program may have taken its place since the last one. */
+/**
+ * Whether the peer accepts compressed snapshots. It is asked every time, since it may have restarted as another
+ * program.
+ */
 async function decompresses(context: PeerContext, { picked }: UrlPicker): Promise<boolean> {
   if (picked === undefined) return false;
   const { client, connectTimeoutMs: connectMs, readTimeoutMs: waitMs } = context;
@@ -108,7 +111,7 @@ function headOf(message: Message): Uint8Array {
   return writer.finish();
 }
 
-/** The message, and the frames of the database as they are compressed. */
+/** Returns a request body with the message, followed by the database, which is compressed as it is sent. */
 function compressedBody(message: Message, view: SnapshotView, compression: BackgroundCompression): HttpBodySource {
   const pieces = compressedFrames(view, compression);
   let rest = headOf(message);
@@ -128,7 +131,7 @@ function compressedBody(message: Message, view: SnapshotView, compression: Backg
   };
 }
 
-/** The message, and the database as it is read. */
+/** Returns a request body with the message, followed by the uncompressed database. */
 function plainBody(message: Message, view: SnapshotView): HttpBodySource {
   const head = headOf(message);
   return {

@@ -2,7 +2,7 @@ import { type ConfChange, ConfChangeTransition, ConfChangeType, type ConfChangeV
 import { type ChangeResult, Draft } from "./draft.ts";
 import { checkConfiguration } from "./invariants.ts";
 
-/** Executes a change in the way it asks for: leaves a joint configuration, enters one, or does without. */
+/** Applies a change, which leaves a joint configuration, enters one, or is a simple change. */
 export function changeConfiguration(current: ConfState, change: ConfChangeV2): ChangeResult {
   const { transition, changes } = change;
   if (transition === ConfChangeTransition.AUTO) {
@@ -12,7 +12,7 @@ export function changeConfiguration(current: ConfState, change: ConfChangeV2): C
   return enterJoint(current, transition !== ConfChangeTransition.JOINT_EXPLICIT, changes);
 }
 
-/** Changes that, taken together, touch at most one voter. */
+/** Applies changes without joint consensus. Together they may affect at most one voter. */
 export function changeSimple(current: ConfState, changes: readonly ConfChange[]): ChangeResult {
   const invalid = checkConfiguration(current);
   if (invalid !== undefined) return { error: invalid };
@@ -26,7 +26,7 @@ export function changeSimple(current: ConfState, changes: readonly ConfChange[])
   return draft.finish(false);
 }
 
-/** From (1 2 3) to (1 2 4)&&(1 2 3): both majorities decide until `leaveJoint`. */
+/** Enters a joint configuration, as from (1 2 3) to (1 2 4)&&(1 2 3). Both majorities decide until `leaveJoint`. */
 export function enterJoint(current: ConfState, autoLeave: boolean, changes: readonly ConfChange[]): ChangeResult {
   const invalid = checkConfiguration(current);
   if (invalid !== undefined) return { error: invalid };
@@ -38,7 +38,7 @@ export function enterJoint(current: ConfState, autoLeave: boolean, changes: read
   return refused === undefined ? draft.finish(autoLeave) : { error: refused };
 }
 
-/** From (1 2 4)&&(1 2 3) to (1 2 4); staged learners become learners. */
+/** Leaves a joint configuration, as from (1 2 4)&&(1 2 3) to (1 2 4). Staged learners become learners. */
 export function leaveJoint(current: ConfState): ChangeResult {
   const invalid = checkConfiguration(current);
   if (invalid !== undefined) return { error: invalid };
@@ -52,7 +52,7 @@ function isJoint(configuration: ConfState): boolean {
   return configuration.votersOutgoing.length > 0;
 }
 
-/** Makes the changes, or tells why not. */
+/** Applies the changes to `draft`. Returns an error message if they are invalid. */
 function make(draft: Draft, changes: readonly ConfChange[]): string | undefined {
   const unknown = changes.find(({ type, memberId }) => memberId !== 0n && !KNOWN_TYPES.includes(type));
   if (unknown !== undefined) return `unexpected conf type ${unknown.type}`;

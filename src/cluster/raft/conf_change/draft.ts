@@ -7,7 +7,7 @@ export interface ConfigurationChange {
   readonly added: readonly bigint[];
 }
 
-/** The next configuration, or why there is none (etcd's raft's texts). */
+/** The next configuration, or an error with the text that etcd's Raft uses. */
 export type ChangeResult = ConfigurationChange | { readonly error: string };
 
 /** A configuration while changes are made to it. */
@@ -30,7 +30,7 @@ export class Draft {
     return this.#voters.size > 0;
   }
 
-  /** Lets the voters of now take part in every decision until `leaveOutgoing`. */
+  /** Copies the current voters to the outgoing set, which takes part in every decision until `leaveOutgoing`. */
   enterOutgoing(): void {
     for (const id of this.#voters) this.#outgoing.add(id);
   }

@@ -24,7 +24,7 @@ export function decodeConfChange({ type, data }: Pick<Entry, "type" | "data">): 
   return { transition: ConfChangeTransition.AUTO, changes: [change] };
 }
 
-/** A change without changes: it leaves a joint configuration. */
+/** Whether this is the empty change, which leaves a joint configuration. */
 export function isLeaveJoint({ transition, changes }: ConfChangeV2): boolean {
   return transition === ConfChangeTransition.AUTO && changes.length === 0;
 }

@@ -1,6 +1,6 @@
 import type { ConfState } from "../types.ts";
 
-/** Which of the invariants (see mod.ts) does not hold, in etcd's raft's words. */
+/** Returns the error text of etcd's Raft for the first violated invariant (see mod.ts), or undefined. */
 export function checkConfiguration(configuration: ConfState): string | undefined {
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = configuration;
   for (const id of learnersNext) {

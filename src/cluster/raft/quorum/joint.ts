@@ -15,7 +15,7 @@ export function jointCommittedIndex(quorum: JointQuorum, acknowledged: ArrayLike
   return incoming < outgoing ? incoming : outgoing;
 }
 
-/** Lost as soon as one half has lost, won once both have won. */
+/** A joint vote is lost as soon as one half has lost it, and won once both halves have won it. */
 export function jointVoteResult(quorum: JointQuorum, votes: ArrayLike<Vote>): VoteResult {
   const incoming = majorityVoteResult(quorum.incoming, votes);
   const outgoing = majorityVoteResult(quorum.outgoing, votes);

@@ -1,4 +1,4 @@
-/** What one voter has said. */
+/** One voter's response in an election. */
 export const Vote = { MISSING: 0, GRANTED: 1, REJECTED: 2 } as const;
 export type Vote = typeof Vote[keyof typeof Vote];
 
@@ -23,7 +23,7 @@ export function majorityCommittedIndex(voters: readonly number[], acknowledged: 
   return committed;
 }
 
-/** How the vote of `voters` (slots of `votes`) stands; won without voters. */
+/** Tallies the votes of `voters`, which are slots of `votes`. With no voters, the vote is won. */
 export function majorityVoteResult(voters: readonly number[], votes: ArrayLike<Vote>): VoteResult {
   const count = voters.length;
   if (count === 0) return VoteResult.WON;

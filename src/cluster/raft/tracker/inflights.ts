@@ -6,7 +6,7 @@ import { assert } from "../../../base/assert.ts";
  */
 export class Inflights {
   readonly countMax: number;
-  /** 0: without a limit. It is soft: the message that reaches it is still taken. */
+  /** The limit in bytes, or 0 for none. It is soft: the message that crosses it is still accepted. */
   readonly bytesMax: number;
   #indexes = new Float64Array(FIRST_CAPACITY);
   #sizes = new Float64Array(FIRST_CAPACITY);
@@ -31,7 +31,7 @@ export class Inflights {
     return this.#count === this.countMax || (this.bytesMax !== 0 && this.#bytes >= this.bytesMax);
   }
 
-  /** Takes in a message whose last entry is `index`, at least that of the message before it; there must be space. */
+  /** Records a message whose last entry is `index`. Indexes must not decrease, and the ring must not be full. */
   add(index: number, bytes: number): void {
     assert(!this.isFull, "there is room for one more message in flight");
     const capacity = this.#indexes.length;
@@ -67,7 +67,7 @@ export class Inflights {
   }
 }
 
-/** A power of two, so that a position in the ring is a mask away. */
+/** The capacity is a power of two, so that ring positions can wrap with a bit mask. */
 const FIRST_CAPACITY = 8;
 
 function unrolled(ring: Float64Array<ArrayBuffer>, start: number, target: Float64Array<ArrayBuffer>) {

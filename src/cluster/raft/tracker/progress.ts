@@ -15,17 +15,17 @@ export class Progress {
   state: ProgressState = ProgressState.PROBE;
   /** The member's log is known to match the leader's up to here. */
   match = 0;
-  /** The first index not yet sent. In SNAPSHOT it is the one behind the pending snapshot. */
+  /** The first index not yet sent. In SNAPSHOT it is the one after the pending snapshot. */
   next: number;
-  /** The greatest commit index on its way to the member. It falls where messages may have been lost. */
+  /** The highest commit index sent to the member. It is lowered when messages may have been lost. */
   sentCommit = 0;
   /** Last index of the snapshot on its way, in SNAPSHOT; else 0. */
   pendingSnapshot = 0;
   /** The member has sent something since the leader last checked its quorum (`ProgressTracker.isQuorumActive`). */
   isRecentlyActive = false;
-  /** No append until the next heartbeat response: a probe is out, or the inflights are full. */
+  /** Whether appends wait for the next heartbeat response, because a probe is in flight or `inflights` is full. */
   isAppendPaused = false;
-  /** The last position in the leader's queue of reads that the member has confirmed it as leader for. */
+  /** The last position in the leader's `ReadQueue` for which the member has confirmed the leadership. */
   acknowledgedRead = 0;
   readonly inflights: Inflights;
 
@@ -46,7 +46,7 @@ export class Progress {
     this.acknowledgedRead = 0;
   }
 
-  /** Looks for the end of the member's log again; from behind the snapshot, if one was on its way and arrived. */
+  /** Starts to probe for the end of the member's log. If a snapshot has just arrived, probing starts after it. */
   becomeProbe(): void {
     const snapshot = this.pendingSnapshot;
     this.#enter(ProgressState.PROBE);
@@ -66,7 +66,7 @@ export class Progress {
     this.sentCommit = index;
   }
 
-  /** Takes note of an append that was sent, with `count` entries from `next` on, `bytes` in all; never in SNAPSHOT. */
+  /** Records a sent append of `count` entries from `next` on, with a total of `bytes`. Not allowed in SNAPSHOT. */
   recordSentEntries(count: number, bytes: number): void {
     if (this.state === ProgressState.REPLICATE) {
       if (count > 0) {
@@ -90,7 +90,7 @@ export class Progress {
     this.sentCommit = commit;
   }
 
-  /** An acknowledgement of `index`; false if it says nothing new. */
+  /** Records an acknowledgement of `index`. Returns false if the match index is already that high. */
   maybeUpdate(index: number): boolean {
     if (index <= this.match) return false;
     this.match = index;
@@ -100,8 +100,8 @@ export class Progress {
   }
 
   /**
-   * A rejection of the append behind index `rejected`, with the index at which the member suggests to try again; false
-   * if it is out of date. Otherwise the next append begins further back.
+   * Handles the rejection of the append that followed index `rejected`, by moving `next` back. `hint` is the index at
+   * which the member suggests retrying. Returns false if the rejection is out of date.
    */
   maybeDecreaseTo(rejected: number, hint: number): boolean {
     if (this.state === ProgressState.REPLICATE) {
@@ -130,7 +130,7 @@ export class Progress {
     this.inflights.reset();
   }
 
-  /** Messages sent behind `next` count as lost, and with them the commit index they carried. */
+  /** Entries sent from `next` on count as lost, and so does the commit index that was sent with them. */
   #lowerSentCommit(): void {
     if (this.sentCommit >= this.next) this.sentCommit = this.next - 1;
   }

@@ -11,15 +11,15 @@ import { Inflights } from "./inflights.ts";
 import { Progress } from "./progress.ts";
 
 export interface TrackerOptions {
-  /** Most appends on their way to one member. */
+  /** The maximum number of appends in flight to one member. */
   readonly inflightsMax: number;
-  /** Most bytes of entries on their way to one member (soft, see `Inflights`); 0: without a limit. */
+  /** The maximum size of the entries in flight to one member (soft, see `Inflights`), or 0 for no limit. */
   readonly inflightBytesMax: number;
 }
 
 /** A configuration to be brought into force, and which of its members are new. */
 export interface TrackerChange {
-  /** Lists ascend, without repetition. */
+  /** The ID lists must be sorted and have no duplicates. */
   readonly configuration: ConfState;
   readonly added: readonly bigint[];
 }
@@ -38,7 +38,7 @@ export class ProgressTracker {
   #members: readonly Progress[] = [];
   #quorum: JointQuorum = EMPTY_QUORUM;
   readonly #votes = new Map<bigint, boolean>();
-  /** One number per slot, for requests to the quorum. */
+  /** Scratch arrays with one element per slot, reused for quorum computations. */
   #indexes = new Float64Array(0);
   #said: Vote[] = [];
 
@@ -46,7 +46,7 @@ export class ProgressTracker {
     this.#options = options;
   }
 
-  /** The configuration in force; its lists ascend. */
+  /** The current configuration. Its ID lists are sorted. */
   get configuration(): ConfState {
     return this.#configuration;
   }
@@ -82,12 +82,12 @@ export class ProgressTracker {
     return slot < 0 ? undefined : this.#members[slot];
   }
 
-  /** Whether it votes, on either side of a joint configuration. */
+  /** Whether the member votes, on either side of a joint configuration. */
   isVoter(id: bigint): boolean {
     return this.#configuration.voters.includes(id) || this.#configuration.votersOutgoing.includes(id);
   }
 
-  /** The greatest index that the voters have acknowledged; Infinity without voters. */
+  /** The greatest index that a quorum has acknowledged; Infinity without voters. */
   committedIndex(): number {
     const members = this.#members;
     const indexes = this.#indexes;
@@ -95,7 +95,7 @@ export class ProgressTracker {
     return jointCommittedIndex(this.#quorum, indexes);
   }
 
-  /** The position in the queue of reads up to which the voters have confirmed their leader; Infinity without voters. */
+  /** The position in the queue of reads up to which a quorum has confirmed the leader; Infinity without voters. */
   confirmedReads(): number {
     const members = this.#members;
     const indexes = this.#indexes;
@@ -113,7 +113,7 @@ export class ProgressTracker {
     this.#votes.clear();
   }
 
-  /** The first vote of a member counts. */
+  /** Only the first vote of each member counts. */
   recordVote(id: bigint, isGranted: boolean): void {
     if (!this.#votes.has(id)) this.#votes.set(id, isGranted);
   }
