@@ -3,38 +3,38 @@
 import { exponentialBounds, Histogram } from "../base/histogram.ts";
 import { Code, type RpcError } from "../transport/rpc/call/mod.ts";
 
-/** Versions that clients say they have, and the length of one, that are counted by name; all others are counted together. */
+/** Limits on the number and length of client API versions that get their own counter. All others share one counter. */
 const CLIENT_VERSIONS_MAX = 32;
 const CLIENT_VERSION_SIZE_MAX = 64;
 
 const SEND_SECONDS = exponentialBounds(0.001, 2, 14);
 
-/** Streams that broke, as etcd tells them apart. */
+/** The number of streams that failed, with the labels of etcd's metric. */
 export interface BrokenStreams {
   readonly direction: "receive" | "send";
   readonly api: "watch" | "lease-keepalive";
   count: number;
 }
 
-/** Streams end with these when their client has left or the server stops: nothing is broken then. */
+/** A stream ends with these codes when its client leaves or the server stops. They do not count as failures. */
 const USUAL_ENDS: ReadonlySet<Code> = new Set([Code.CANCELED, Code.DEADLINE_EXCEEDED, Code.UNAVAILABLE]);
 
 export class ApiMetrics {
-  /** Calls by what their clients say of their version. */
+  /** Calls, counted by the API version that the client sends in its metadata. */
   readonly unaryCalls = new VersionCounts();
   readonly streamCalls = new VersionCounts();
-  /** Seconds in which a stream of watchers hands over all responses that wait for it, and the same for each event. */
+  /** The time that a watch stream takes to send all its queued responses, in total and per event. */
   readonly watchSendSeconds = new Histogram(SEND_SECONDS);
   readonly watchSendSecondsPerEvent = new Histogram(SEND_SECONDS);
-  /** Seconds in which watchers are created or cancelled, and in which progress is told. */
+  /** The time taken to handle a watch create or cancel request, and to handle a progress request. */
   readonly watchControlSeconds = new Histogram(SEND_SECONDS);
   readonly watchProgressSeconds = new Histogram(SEND_SECONDS);
   readonly brokenStreams: BrokenStreams[] = [];
 
-  /** A stream was cancelled for this reason. */
+  /** Counts a canceled stream as failed, unless its status code is a usual one. */
   streamCancelled(api: BrokenStreams["api"], { code }: RpcError): void {
     if (USUAL_ENDS.has(code)) return;
-    // There was no space for what the client should get; everything else is about what it sent.
+    // RESOURCE_EXHAUSTED means that there was no memory for a response. Any other error concerns the client's requests.
     const direction = code === Code.RESOURCE_EXHAUSTED ? "send" : "receive";
     const known = this.brokenStreams.find((streams) => streams.api === api && streams.direction === direction);
     if (known === undefined) this.brokenStreams.push({ direction, api, count: 1 });
@@ -47,11 +47,11 @@ interface VersionCount {
   count: number;
 }
 
-/** The name for clients that say no version, and for those whose version is one too many. */
+/** The labels for clients that send no version, and for versions beyond the limits above. */
 const UNKNOWN = "unknown";
 const OTHERS = "others";
 
-/** Calls by version. Clients may say anything, so that only so many versions are told apart. */
+/** Counts calls by client API version. A client can send any string, so the number of distinct versions is limited. */
 export class VersionCounts {
   readonly #counts = new Map<string, VersionCount>();
   /** Most calls are of the same version as the one before. */

@@ -52,7 +52,9 @@ export function services(member: Member, options: ServiceOptions): Method[] {
     .map((method) => ({ ...method, metrics: new CallMetrics(measuresCalls ? clock : undefined) }));
 }
 
-/** For a proxy: `methods`, which forward the caller's credentials, and the services that are derived from them. */
+/**
+ * Returns a gRPC proxy's methods: `methods`, which forward the caller's credentials, and the services built on them.
+ */
 export function withBuiltOnServices(
   methods: readonly Method[],
   clock: Clock,

@@ -49,7 +49,7 @@ const SERVICES = [...MEMBER_SERVICES, ...DERIVED_SERVICES];
 
 export const serviceDescriptors: readonly DescService[] = SERVICES.map(({ descriptor }) => descriptor);
 
-/** By path. */
+/** The declaration of every method, by its RPC path. */
 export const declaredMethods: ReadonlyMap<string, DeclaredMethod> = new Map(
   SERVICES.flatMap(({ declarations }) => declarations).map((method) => [method.path, method]),
 );

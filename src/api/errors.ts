@@ -59,13 +59,13 @@ export const ApiError = {
   TIMEOUT_CONNECTION_LOST: etcdError(Code.UNAVAILABLE, "request timed out, possibly due to connection lost"),
   CORRUPT: etcdError(Code.DATA_LOSS, "corrupt cluster"),
   WATCH_CANCELED: etcdError(Code.CANCELED, "watch canceled"),
-  // A quirk of etcd: these reach the client without a code of their own.
+  // A quirk of etcd: the next three errors reach the client with the code UNKNOWN.
   TOO_MANY_REQUESTS: etcdError(Code.UNKNOWN, "too many requests"),
   LEADER_TRANSFER_TIMEOUT: etcdError(Code.UNKNOWN, "request timed out, leader transfer took too long"),
   UNKNOWN_METHOD: etcdError(Code.UNKNOWN, "unknown method"),
   RANGE_STREAM_SORT: new RpcError(Code.UNIMPLEMENTED, "RangeStream does not support custom sort orders"),
   RANGE_STREAM_FILTER: new RpcError(Code.UNIMPLEMENTED, "RangeStream does not support revision filters"),
-  /** Ours: clients continue at another member. */
+  /** Keelson's own errors, after which clients fail over to another member. */
   IN_QUARANTINE: ownError("MEMBER_IN_QUARANTINE", { metadata: { applied: "no" } }),
   DISK_STALLED: ownError("MEMBER_DISK_STALLED"),
   BEHIND: ownError("MEMBER_OUT_OF_SPACE"),
@@ -82,7 +82,7 @@ const FROM_APPLY: Record<ApplyError, RpcError> = {
   no_space: ApiError.NO_SPACE,
   corrupt: ApiError.CORRUPT,
   unreadable: ownError("MEMBER_IN_QUARANTINE"),
-  // Two that no client's request comes to.
+  // No client request can cause the next two errors.
   invalid_request: ownError("INVALID_WAL_ENTRY"),
   password_not_hashed: ownError("PASSWORD_NOT_HASHED"),
   response_too_large: RESPONSE_DROPPED,
@@ -99,7 +99,7 @@ const FROM_APPLY: Record<ApplyError, RpcError> = {
   permission_not_granted: etcdError(Code.FAILED_PRECONDITION, "permission is not granted to the role"),
   permission_denied: etcdError(Code.PERMISSION_DENIED, "permission denied"),
   auth_failed: etcdError(Code.INVALID_ARGUMENT, "authentication failed, invalid user ID or password"),
-  // Another one that reaches the client without a code of its own.
+  // etcd sends this error with the code UNKNOWN.
   no_password_user: new RpcError(
     Code.UNKNOWN,
     "auth: authentication failed, password was given for no password user",
@@ -110,14 +110,17 @@ const FROM_APPLY: Record<ApplyError, RpcError> = {
   invalid_auth_management: etcdError(Code.INVALID_ARGUMENT, "invalid auth management"),
 };
 
-/** As Go names the codes of refusals. */
+/** grpc-go's names for the status codes of authentication and permission errors. */
 const GO_CODE_NAMES: Partial<Record<Code, string>> = {
   [Code.INVALID_ARGUMENT]: "InvalidArgument",
   [Code.PERMISSION_DENIED]: "PermissionDenied",
   [Code.UNAUTHENTICATED]: "Unauthenticated",
 };
 
-/** Why a watcher is refused or ends. By this very text etcd's clients know that they have to log in again. */
+/**
+ * The cancel reason of a watcher that is denied access. etcd's clients compare this exact text to decide to log in
+ * again.
+ */
 export function denialText(denied: ApplyError): string {
   const { code, message } = FROM_APPLY[denied];
   return `rpc error: code = ${GO_CODE_NAMES[code]} desc = ${message}`;
@@ -139,7 +142,7 @@ const FROM_MEMBER: Record<MemberError, RpcError> = {
   request_too_large: ApiError.REQUEST_TOO_LARGE,
 };
 
-// One more that reaches the client without a code of its own.
+// etcd sends this error with the code UNKNOWN.
 const NOT_ENOUGH_STARTED_MEMBERS = etcdError(
   Code.UNKNOWN,
   "re-configuration failed due to not enough started members",
@@ -207,12 +210,15 @@ export function fromMember(error: MemberError): RpcError {
 const FROM_LOGIN: Record<LoginError, RpcError> = {
   ...FROM_MEMBER,
   provider_unavailable: ownError("OIDC_PROVIDER_UNAVAILABLE"),
-  // Two more that reach the client without a code of their own.
+  // etcd sends the next two errors with the code UNKNOWN.
   password_too_long: new RpcError(Code.UNKNOWN, "bcrypt: password length exceeds 72 bytes"),
   verify_only: new RpcError(Code.UNKNOWN, "auth: token signing attempted with verify-only key"),
 };
 
-/** The errors of streams whose token was logged out. If that is only possible, the client must try again to find out. */
+/**
+ * The errors that end a stream whose token was logged out (`applied`), or may have been (`possible`). In the second
+ * case the client must retry to find out.
+ */
 export const AFTER_LOGOUT = {
   applied: FROM_APPLY.invalid_auth_token,
   possible: ownError("WATCH_CREDENTIALS_EXPIRED"),
@@ -225,7 +231,7 @@ export function fromLogin(error: LoginError): RpcError {
 const FROM_READ: Record<ReadError, RpcError> = {
   ...FROM_APPLY,
   ...FROM_MEMBER,
-  // It changed nothing, so it may be tried again.
+  // A read changes nothing, so the client may retry it.
   response_too_large: RESULT_TOO_LARGE,
 };
 
@@ -251,7 +257,7 @@ export function completion<Reason>(
   );
 }
 
-/** Every error above, once, for those who explain them. */
+/** Returns every error in the tables above, without duplicates. */
 export function allErrors(): RpcError[] {
   const tables = [ApiError, FROM_APPLY, FROM_MEMBER, FROM_RECONFIGURATION, FROM_TRANSFER, FROM_DOWNGRADE, FROM_LOGIN];
   return [...new Set(tables.flatMap((table): RpcError[] => Object.values(table)))];

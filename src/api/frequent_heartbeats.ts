@@ -1,6 +1,7 @@
 /**
- * Tells idle clients that this server can serve, so that they only have to notice silence. One linearizable
- * read vouches for all streams. Without it, a member that still hears its leader but cannot follow would look healthy.
+ * Sends heartbeats to idle streams while this server can serve, so that clients detect a failure by silence alone. Each
+ * round of heartbeats requires one successful linearizable read. Without that read, a member that still hears from its
+ * leader but cannot keep up would look healthy.
  */
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import { jobOf } from "../base/steps.ts";
@@ -31,14 +32,14 @@ export class FrequentHeartbeats {
     this.#checkCluster = checkCluster;
   }
 
-  /** Sends `heartbeat` on the stream until that is closed. */
+  /** Sends `heartbeat` on the stream until it is closed. */
   add(call: ResponseStream, heartbeat: Uint8Array): void {
     if (this.#timer === undefined) this.#schedule();
     this.#timer ??= this.#clock.every(TICK_MS, () => this.#tick());
     this.#heartbeats.set(call, heartbeat);
   }
 
-  /** `methods`, of which etcd's Watch honors the metadata. */
+  /** Returns `methods`, with etcd's Watch wrapped to send heartbeats to calls that set HEARTBEATS_METADATA. */
   offerIn(methods: readonly Method[]): Method[] {
     return methods.map((method) => {
       if (method.kind !== "bidi_streaming" || method.path !== pathOf(Watch.method.watch)) return method;
@@ -51,7 +52,7 @@ export class FrequentHeartbeats {
     });
   }
 
-  /** For the tick that is nearest to the end of the interval. */
+  /** Schedules the next round for the tick that is nearest to the end of the interval. */
   #schedule(): void {
     this.#dueMs = this.#clock.monotonicMs() + INTERVAL_MS - TICK_MS / 2;
   }
@@ -78,7 +79,7 @@ export class FrequentHeartbeats {
   *#send(): Generator<undefined, void> {
     let count = 0;
     for (const [call, heartbeat] of this.#heartbeats) {
-      // A client that has bytes to read sees no silence.
+      // A stream with queued output needs no heartbeat, since its client still has data to read.
       if (!call.isClosed && call.queuedSize === 0 && !call.deferIfCrowded?.()) call.send(heartbeat);
       if (++count % STREAMS_PER_STEP === 0) yield;
     }

@@ -19,8 +19,8 @@ import { checkSurplusFields, UNCHECKED_SIZE_MAX } from "./surplus_fields.ts";
 
 interface ServiceParts {
   /**
-   * It writes the `header` of each response, of which a handler sets at most the revision. A service that only calls others has
-   * none, and its handlers return the header that they have received.
+   * Writes the `header` of each response; a handler sets at most its revision. A service that only calls other services
+   * has no header writer, and its handlers return the header that they have received.
    */
   readonly headers?: HeaderWriter;
 }
@@ -142,7 +142,8 @@ function readerOf<Request>(
   decoder: (bytes: Uint8Array) => Request,
 ): (bytes: Uint8Array) => Request {
   const read = (bytes: Uint8Array): Request => {
-    // The first step covers what is decoded at once. A long transaction is checked again before its later steps.
+    // One step of the check covers as much as `decoder` decodes here. A long transaction is checked in full before the
+    // rest of it is decoded.
     if (bytes.length > UNCHECKED_SIZE_MAX) checkSurplusFields(rpc.input, bytes, decoding).next();
     return decoder(bytes);
   };

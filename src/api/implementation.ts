@@ -13,7 +13,10 @@ export interface CallContext<OwnCall extends Call = Call> {
   readonly bytes: Uint8Array;
 }
 
-/** A handler whose first response may take long sends the HTTP headers early. The rest is for heartbeats. */
+/**
+ * The part of a call that a streaming handler may use. It calls `sendHeaders` if its first response may take long. The
+ * other members are needed for heartbeats.
+ */
 export type ResponseStream = Call & Pick<StreamCall, "sendHeaders" | "send" | "queuedSize" | "deferIfCrowded">;
 
 export type Implementation<Service extends DescService, Parts> = {
@@ -23,8 +26,8 @@ export type Implementation<Service extends DescService, Parts> = {
 };
 
 /**
- * TypeScript lets a function return an object with further fields, so a misspelled optional field would compile. This
- * makes its row an error that names the field.
+ * Makes an unknown field in a handler's response a compile error that names the field. TypeScript lets a function
+ * return an object with extra fields, so a misspelled optional field would otherwise compile.
  */
 export type ExactResponses<Service extends DescService, Table> = {
   readonly [Name in keyof Table & keyof Service["method"]]: Table[Name] extends
@@ -53,8 +56,9 @@ type FieldOf<Shape, Name> = Shape extends object ? Name extends keyof Shape ? Sh
 type Refuse<Names> = [Names] extends [never] ? unknown : { readonly unknownResponseField: Names };
 
 /**
- * The usual form, which is Connect's. The handler takes the generated request and returns the generated response, or throws
- * an RpcError. A stream is an async iterable. The handler owns its request, and runs synchronously until its first `await`.
+ * The usual form of a method, as in Connect. The handler takes the generated request and returns the generated
+ * response, or throws an RpcError. A stream is an async iterable. The handler owns its request, and runs synchronously
+ * until its first `await`.
  */
 export interface MessageMethod<Rpc extends DescMethod, Parts>
   extends Declaration<MessageShape<Rpc["input"]>, MessageShape<Rpc["output"]>> {
@@ -101,9 +105,9 @@ export interface EncodedHandlers<Request, Parts> {
 }
 
 /**
- * The exception, for a method that message objects or promises would slow down measurably. Its handler sends encoded
- * responses through `context.call`. A unary request and `context.bytes` are views of the transport's buffer, which is reused
- * once the handler returns.
+ * Defines a method that works on bytes, for cases where message objects or promises would be measurably slower. Its
+ * handler sends encoded responses through `context.call`. A unary request and `context.bytes` are views of the
+ * transport's buffer, which is reused once the handler returns.
  */
 export function encoded<Request, Kind extends DescMethod["methodKind"], Parts>(
   decode: (bytes: Uint8Array) => Request,

@@ -11,7 +11,7 @@ export class Wakeup {
     call.onCancel(this.wake);
   }
 
-  /** Has no effect on later waits. */
+  /** Ends the current wait, if any. It has no effect on later waits. */
   readonly wake = (): void => this.#resolve?.();
 
   wait(): Promise<void> {

@@ -6,15 +6,15 @@
  * member's facade.
  *
  * Invariants
- * 1. A request gets exactly one response. What it holds of the store is released if its call ends early.
+ * 1. A request gets exactly one response. If its call ends early, the MVCC records that it holds are released.
  * 2. No request can trip an assertion: a client's numbers are clamped where they are compared, and exact where they are
  *    echoed or used as keys.
  * 3. A write that need not wait is proposed before its handler first yields, so a connection's writes keep their order.
  * 4. Everything about a method is declared in its service. No interceptor knows a method by name.
  *
- * Read: services/cluster, as an example; declaration, implementation, implement (request, response, pending_response,
- * message_streams), service, outage;
- * writes/, services/, inspect/; catalog, interceptors/, assemble.
+ * Read: services/cluster, as an example; declaration, implementation, implement (request, surplus_fields, response,
+ * pending_response, message_streams), service, host, errors, outage, frequent_heartbeats, api_metrics; writes/,
+ * services/, inspect/; catalog, interceptors/, assemble.
  */
 export { ApiMetrics } from "./api_metrics.ts";
 export { services, withBuiltOnServices } from "./assemble.ts";

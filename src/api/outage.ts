@@ -3,8 +3,9 @@ import type { Member } from "../member/mod.ts";
 import { ApiError } from "./errors.ts";
 
 /**
- * In election timeouts. A split vote is repeated within two, so an ordinary election moves no client. A member that is cut off
- * has waited for one or two more before it gave up its leader.
+ * How many election timeouts a member may be without a leader, or have a stalled disk. An election with a split vote is
+ * repeated within two timeouts, so an ordinary election makes no client fail over. A partitioned member has already
+ * waited one or two timeouts before it considers its leader lost.
  */
 const LEADERLESS_TIMEOUTS = 2;
 const DISK_STALL_TIMEOUTS = 3;
@@ -14,12 +15,12 @@ export interface WatchedMember extends Pick<Member, "isInQuarantine" | "diskStal
   readonly members: { readonly length: number };
 }
 
-/** Undefined while the member serves. */
+/** Returns the reason why the member cannot serve, or undefined if it can. */
 export function outageOf(member: WatchedMember, electionTimeoutMs: number): ApiError | undefined {
   if (member.isInQuarantine) return ApiError.IN_QUARANTINE;
   if (member.capacity.isFallingBehind) return ApiError.BEHIND;
   if (member.leaderlessMs > LEADERLESS_TIMEOUTS * electionTimeoutMs) return ApiError.NO_LEADER;
-  // The watches of a single member miss nothing while its disk stalls.
+  // In a single-member cluster nothing is committed while the disk stalls, so watches miss no events.
   const isStalled = member.diskStalledMs > DISK_STALL_TIMEOUTS * electionTimeoutMs && member.members.length > 1;
   return isStalled ? ApiError.DISK_STALLED : undefined;
 }

@@ -32,7 +32,10 @@ export type HeaderWriter = Pick<StateFacade, "writeHeader">;
 /** What a handler returns, for any method. */
 export type ResponseInit = MessageInitShape<DescMessage> & { readonly header?: { readonly revision?: bigint } };
 
-/** A `HeaderWriter` writes this member's header, with the handler's revision or else the current one. */
+/**
+ * Returns the encoder for a method's responses. If `headers` is a `HeaderWriter`, the encoder adds this member's
+ * header, with the revision that the handler has set or else the current one.
+ */
 export function encoderOf(
   schema: DescMessage,
   headers: HeaderWriter | "from_handler" | "omitted",
@@ -59,8 +62,8 @@ export function fail(call: UnaryCall | StreamCall, error: RpcError): void {
 }
 
 /**
- * Responds with a response header followed by the rest of the response. A revision of 0 is replaced by the store's current
- * one, as etcd does. `reservation` holds what `body` needs, if that is more than bytes, and ends with the response.
+ * Responds with a response header followed by `body`. A revision of 0 is replaced by the store's current one, as in
+ * etcd. `reservation` holds the memory and records that `body` needs, and ends with the response.
  */
 export function replyWithHeader(
   call: UnaryCall,
@@ -79,7 +82,10 @@ export function replyWithHeader(
   reservation?.end();
 }
 
-/** A copy would then leave its reservation behind, and the next response could take the same space. */
+/**
+ * Whether memory is too scarce to copy a response to the transport. Copying ends the response's reservation before the
+ * bytes are sent, so the next response could reserve the same memory.
+ */
 function isShortOfSpace({ budget }: Call): boolean {
   return budget.isTight === true || budget.isCrowded === true;
 }
@@ -89,7 +95,7 @@ export function isCopied(call: Call, found: FoundRange): boolean {
   return found.size <= RESPONSE_COPY_SIZE_MAX && found.isInMemory && !isShortOfSpace(call);
 }
 
-/** Responds with a range that was found under the reservation `held`, which ends with the response. */
+/** Responds with the result of a range read. `held` is the read's memory reservation, which ends with the response. */
 export function replyWithRange(call: UnaryCall, facade: StateFacade, found: FoundRange, held: Reservation): void {
   if (!isCopied(call, found)) {
     return replyWithHeader(call, facade, found.headerRevision, rangeBody(found), held);
@@ -117,7 +123,7 @@ function isReady(body: readonly BodyPart[]): body is readonly Part[] {
   return true;
 }
 
-/** Some records of the response are on their way from the disk. */
+/** Responds once the records in `body` that are still being read from disk have arrived. */
 function replyAfterReads(
   call: UnaryCall,
   facade: StateFacade,
@@ -155,7 +161,7 @@ function replyWithParts(call: UnaryCall, parts: readonly Part[], responseBudget:
   else fail(call, RESPONSE_DROPPED);
 }
 
-/** For a result that exists already. */
+/** Returns a reservation for a result that has already been computed, and so cannot wait for memory. */
 function owedReservation(call: UnaryCall): Reservation {
   const reservation = new Reservation(call.budget, Use.RESULT);
   reservation.isOwed = true;
@@ -167,5 +173,5 @@ export function sizeOf(body: readonly BodyPart[]): number {
 }
 
 const SMALL_PART_SIZE_MAX = 256 * 1024;
-/** The cost of its call covers a response up to this size. */
+/** A response up to this size needs no reservation, because the fixed cost counted for each call covers it. */
 const UNCOUNTED_SIZE_MAX = 1024;

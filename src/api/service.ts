@@ -17,7 +17,10 @@ export interface DeclaredMethod extends Declaration<Uint8Array, Uint8Array> {
   readonly path: string;
 }
 
-/** As the handler of a `Method`, once the caller is identified. `request` is empty if the client streams its requests. */
+/**
+ * Like the handler of a `Method`, but with the identified caller. `request` is empty if the client streams its
+ * requests.
+ */
 export type CallHandler =
   | { readonly kind: "unary"; handle(call: UnaryCall, request: Uint8Array, caller: Caller): void | Promise<void> }
   | {
@@ -28,7 +31,7 @@ export type CallHandler =
 /** A method as the interceptors see it. */
 export type ServiceMethod = DeclaredMethod & CallHandler;
 
-/** For a wrapper that passes a call of either kind on to the handler of the same method, and does not respond itself. */
+/** The call type for a wrapper that only passes a unary or streaming call on to the wrapped handler. */
 export type EitherCall = UnaryCall & StreamCall;
 
 /** The method with every call made by `caller`. */

@@ -1,4 +1,4 @@
-/** Limits the fields of a request that carry nothing. A million fit into 2 MiB, and take half a second to decode. */
+/** Limits the unknown and duplicate fields of a request. A million fit into 2 MiB, and take half a second to decode. */
 import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { JOB_STEP_BUDGET } from "../base/limits.ts";
 import type { Steps } from "../base/steps.ts";
@@ -11,8 +11,9 @@ const SURPLUS_FIELDS_MAX = 100_000;
 export const UNCHECKED_SIZE_MAX = 2 * SURPLUS_FIELDS_MAX;
 
 /**
- * Throws an RpcError or a WireError. If the request is decoded in steps, this reads in the order of `TxnDecoder`, and pauses within a
- * list of messages. If it is decoded at once, the items of such lists count too, and this never pauses.
+ * Throws an RpcError if the request has too many surplus fields, or a WireError if it is malformed. With "in steps",
+ * the check reads in the order of `TxnDecoder` and yields within lists of messages. With "at once", it never yields,
+ * and the items of such lists count as surplus too.
  */
 export function* checkSurplusFields(
   root: DescMessage,

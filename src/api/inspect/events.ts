@@ -5,7 +5,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { Member } from "../../member/mod.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 
-/** Milliseconds between two looks. A state that lasts less may be missed. */
+/** The interval at which the member's state is polled. A state that lasts for less time may be missed. */
 const LOOK_INTERVAL_MS = 500;
 const EVENTS_MAX = 50;
 
@@ -25,11 +25,13 @@ interface View {
   readonly leader: bigint;
   readonly term: number;
   readonly members: ReadonlyMap<bigint, MemberView>;
-  /** "NOSPACE on m1", by kind and member ID: the name of a removed member is no longer known. */
+  /**
+   * Texts such as "NOSPACE on m1", by alarm type and member ID. They are kept because a removed member's name is lost.
+   */
   readonly alarms: ReadonlyMap<string, string>;
 }
 
-/** Compares the member's state with that of a moment ago, so that nothing on the path of a request has to report here. */
+/** Detects events by polling the member's state, so that no code on the request path has to report them. */
 export class ClusterEvents {
   readonly #member: Member;
   readonly #clock: Clock;
@@ -37,7 +39,7 @@ export class ClusterEvents {
   readonly #events: ClusterEvent[] = [];
   #view: View;
 
-  /** The timer is never canceled: `clock` is a TaskGroup. */
+  /** `clock` is a TaskGroup, which cancels its own timers, so this class never cancels the polling timer. */
   constructor(member: Member, clock: Clock, isConnected: (id: bigint) => boolean) {
     this.#member = member;
     this.#clock = clock;
@@ -47,7 +49,7 @@ export class ClusterEvents {
     clock.every(LOOK_INTERVAL_MS, () => this.#look());
   }
 
-  /** The newest first. */
+  /** Returns the recent events, newest first. */
   recent(): ClusterEvent[] {
     this.#look();
     return this.#events.toReversed();

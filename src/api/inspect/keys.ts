@@ -1,4 +1,4 @@
-/** keelson.v1.Inspect: requests about keys that are served at once. */
+/** keelson.v1.Inspect: ListFolder and History, the unary methods that read keys. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { utf8 } from "../../base/bytes.ts";
 import { clampInt64 } from "../../base/varint.ts";
@@ -20,7 +20,7 @@ export interface InspectContext extends CallContext {
 const SLASH = utf8("/");
 const LIMIT_MAX = 1000;
 
-/** What a request asks for, within limits. */
+/** Returns the requested limit, capped at LIMIT_MAX, or `byDefault` if the request sets none. */
 export function limitOf(asked: bigint, byDefault: number): number {
   const limit = clampInt64(asked);
   return limit <= 0 ? byDefault : Math.min(limit, LIMIT_MAX);
@@ -46,7 +46,8 @@ export async function listFolder(
   { member, call, caller }: InspectContext,
 ): Promise<MessageInitShape<typeof ListFolderResponseSchema>> {
   const { prefix } = request;
-  // A user gets the keys that it may read. A guest gets all or an error, by which a client that has a password knows to log in.
+  // A user gets only the keys that it may read. A guest gets an error unless it may read the whole prefix, so that a
+  // client that has a password knows that it must log in.
   const denied = caller.proof === "guest" &&
     member.facade.access.checkPrefixRead(caller, prefix);
   if (denied) throw fromApply(denied);

@@ -1,4 +1,4 @@
-/** keelson.v1.Inspect: what has to go through many keys. */
+/** keelson.v1.Inspect: Search and Space, which scan many keys and stream their progress. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type {
   SearchRequest,

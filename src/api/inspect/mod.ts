@@ -1,9 +1,9 @@
 /**
- * keelson.v1.Inspect: what people want to know of a cluster. The console asks it, as any other client may.
+ * keelson.v1.Inspect: read-only views of a cluster's keys, health and activity, for the console and any other client.
  *
- * Who may see what is decided below, in the facade: by the caller's spans of keys.
+ * It does not filter keys by permission. The member's facade does, by the key ranges that the caller may read.
  *
- * Read: who_am_i, keys, progress, long, overview, request_heads, slow_calls, service.
+ * Read: who_am_i, keys, progress, long, events, overview, request_heads, slow_calls, service.
  */
 export { ClusterEvents } from "./events.ts";
 export { type InspectHost, type InspectOptions, inspectService } from "./service.ts";

@@ -1,4 +1,4 @@
-/** keelson.v1.Inspect/Overview: all members at a glance, for as many as look. */
+/** keelson.v1.Inspect/Overview: streams the state of all members to any number of clients. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { asConditions, type Condition, conditionOf, jsonOf } from "../../base/conditions/condition.ts";
 import { fromRefusal, fromStatusErrors } from "../../base/conditions/older_texts.ts";
@@ -27,16 +27,16 @@ import { fromApply } from "../errors.ts";
 import { Wakeup } from "../message_streams.ts";
 import type { ClusterEvent, ClusterEvents } from "./events.ts";
 
-/** Milliseconds between two overviews of the cluster, and between two looks whether there is reason for one at once. */
+/** The interval between overviews, and between checks for a leader or membership change, which triggers one early. */
 const OVERVIEW_INTERVAL_MS = 2000;
 const OVERVIEW_LOOK_MS = 250;
 
 const AUTOPILOT_EVENTS_MAX = 50;
 
-/** The smallest query that counts them. */
+/** The cheapest folder query that counts all keys that a caller may read. */
 const ALL_KEYS = { prefix: EMPTY_BYTES, delimiter: utf8("/"), after: EMPTY_BYTES, limit: 1, revision: 0 };
 
-/** A member, and what it has said of itself, if anything. */
+/** A member and the state that it has reported, if it responded. */
 interface Seen {
   readonly member: ClusterMember;
   readonly state: MemberState | undefined;
@@ -46,8 +46,8 @@ interface Seen {
 }
 
 /**
- * One look serves every caller: while at least one client watches, all members are asked every 2 seconds, and at once when the
- * leader or the membership changes.
+ * Builds overviews that all callers share. While at least one client is subscribed, all members are polled every 2
+ * seconds, and immediately when the leader or the membership changes.
  */
 export class Overviews {
   readonly #member: Member;
@@ -170,14 +170,14 @@ function withoutLocation<Message extends Pick<MemberState, "backup">>(message: M
   return { ...message, backup: message.backup && { ...message.backup, location: "" } };
 }
 
-/** Whichever member leads acts for the cluster, so no single member knows every action. */
+/** Merges the autopilot events of all members. Only the current leader acts, so no single member knows every action. */
 function autopilotEventsOf(seen: readonly Seen[]): ClusterEvent[] {
   return seen.flatMap(({ member, state }) =>
     (state?.autopilot?.events ?? []).map((event) => ({ ...event, text: `${nameOf(member)}: ${event.text}` }))
   ).sort((a, b) => Number(b.timeMs - a.timeMs)).slice(0, AUTOPILOT_EVENTS_MAX);
 }
 
-/** That of the archiver which does the work; else of any, which tells that none does. */
+/** Returns the backup status of the active archiver. If there is none, any member's status serves to report that. */
 function backupOf(seen: readonly Seen[]): MemberState["backup"] {
   const backups = seen.flatMap(({ state }) => state?.backup ?? []);
   return backups.find(({ isOnDuty }) => isOnDuty) ?? backups[0];
@@ -203,12 +203,12 @@ function stateOf({ member, state }: Seen, newest: bigint, leader: bigint): Messa
   return { ...state, ...known, role };
 }
 
-/** As any member sees it; 0: none does. */
+/** Returns the first leader ID that any member reports, or 0 if no member knows a leader. */
 function leaderOf(seen: readonly Seen[]): bigint {
   return seen.find(({ state }) => (state?.leaderId ?? 0n) !== 0n)?.state?.leaderId ?? 0n;
 }
 
-/** A member of etcd says little of itself: it counts as one that has a leader and keeps up. */
+/** An etcd member reports few details, so it is assumed to know the leader and to be up to date. */
 function healthOf(seen: readonly Seen[]): ClusterHealth {
   const leader = leaderOf(seen);
   const newest = Math.max(0, ...seen.map(({ state }) => Number(state?.commitIndex ?? 0)));
@@ -248,7 +248,7 @@ function conditionsIn(
     ];
 }
 
-/** Zero in a field means that it was not measured, as by a member of an earlier release. */
+/** A field is zero if the member did not measure it, for example because it runs an earlier release. */
 function measurementsOf(state: MemberState, askedMs: number, respondedMs: number): Measurements {
   const { syncP99Ms, peerLatencies, nowMs, certificateEndMs, backup, autopilot } = state;
   return {

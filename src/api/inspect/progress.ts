@@ -5,7 +5,7 @@ import { type Call, tryLater } from "../../transport/rpc/call/mod.ts";
 import { InspectionError, type StateFacade } from "../../member/mod.ts";
 import { fromApply } from "../errors.ts";
 
-/** Searches and measurements that may run at once, in all and for one client address. Each walks the whole store. */
+/** Limits on concurrent Search and Space calls, in total and per client address. Each may scan the whole MVCC store. */
 const INSPECTIONS_MAX = 16;
 const INSPECTIONS_OF_CLIENT_MAX = 4;
 /** The interval between responses that only report progress. */
@@ -13,7 +13,7 @@ const INSPECTION_PROGRESS_MS = 250;
 
 const TOO_MANY = tryLater("TOO_MANY_SEARCHES");
 
-/** Runs walks of the whole store a step at a time, in the CPU time of their clients. */
+/** Runs scans of the MVCC store in steps, and charges their CPU time to the calling client. */
 export class LongOperations {
   readonly #facade: Pick<StateFacade, "runJob">;
   readonly #clock: Clock;
@@ -24,7 +24,10 @@ export class LongOperations {
     this.#clock = clock;
   }
 
-  /** Yields the last state, each one that `isUrgent`, and others at intervals. It pauses while the consumer does. */
+  /**
+   * Runs `steps` and yields the final state, every state for which `isUrgent` is true, and other states at intervals.
+   * The scan pauses while the consumer is not reading.
+   */
   async *run<T>(
     call: Call,
     steps: ReportingSteps<T>,
@@ -55,7 +58,7 @@ export class LongOperations {
     call.onCancel(() => this.#open.delete(call));
   }
 
-  /** Undefined once the steps or the call have ended. */
+  /** Runs `steps` until they report a state. Resolves with undefined once the steps or the call have ended. */
   #nextState<T>(call: Call, steps: ReportingSteps<T>): Promise<T | undefined> {
     return new Promise((resolve, reject) => {
       const step = (): JobState => {

@@ -4,7 +4,7 @@ import { WIRE_BYTES, WireError, WireReader, wireTag } from "../../base/varint.ts
 import { KV, PutRequestSchema } from "../../gen/etcdserverpb/kv_pb.ts";
 import { pathOf } from "../../transport/rpc/call/mod.ts";
 
-/** Of each request under way so many bytes are kept, to name its keys if it turns out to be slow; so many places are used again. */
+/** How many leading bytes of a request are kept to report its keys if it is slow, and how many buffers are pooled. */
 const REQUEST_HEAD_SIZE = 160;
 const REQUEST_HEADS_MAX = 4096;
 
@@ -16,22 +16,22 @@ const KEY_TAG = wireTag(PutRequestSchema.field.key.number, WIRE_BYTES);
 export type HeadKeeper = (request: Uint8Array) => Uint8Array;
 
 /**
- * The beginnings of requests under way, as only their ends tell which were slow, and by then the requests are gone. Their places
- * are used again, so that a call costs a copy of some dozen bytes and makes nothing to be collected.
+ * Keeps the first bytes (the head) of each request in progress. A call is known to be slow only when it ends, and by
+ * then its request is gone. The buffers are pooled, so a call costs a copy of a few dozen bytes and no garbage.
  */
 export class RequestHeads {
   readonly #free: Uint8Array[] = [];
 
-  /** What keeps the beginning of each request of a method. Undefined: its requests name no keys. */
+  /** Returns a function that copies the head of a request, or undefined if the method's requests contain no keys. */
   keeperOf(path: string): HeadKeeper | undefined {
     const isPut = SCHEMAS.get(path) === PutRequestSchema;
     return SCHEMAS.has(path) ? (request) => this.#keep(request, isPut) : undefined;
   }
 
   #keep(request: Uint8Array, isPut: boolean): Uint8Array {
-    // The last byte is for the size.
+    // The last byte holds the number of bytes copied.
     const head = this.#free.pop() ?? new Uint8Array(REQUEST_HEAD_SIZE + 1);
-    // Of a put only its key: that takes 20 ns instead of 75.
+    // Only the key of a put is copied, which takes 20 ns instead of 75.
     const isShortKey = isPut && request[0] === KEY_TAG && request[1] < 0x80;
     const size = Math.min(request.length, isShortKey ? 2 + request[1] : REQUEST_HEAD_SIZE);
     for (let i = 0; i < size; i++) head[i] = request[i];
@@ -39,19 +39,19 @@ export class RequestHeads {
     return head;
   }
 
-  /** Those of calls that are never completed are left to the garbage collector. */
+  /** Returns a buffer to the pool. The buffers of calls that never complete are left to the garbage collector. */
   release(head: Uint8Array): void {
     if (this.#free.length < REQUEST_HEADS_MAX) this.#free.push(head);
   }
 }
 
-/** What a request reads or writes, or the first of it. */
+/** The first key or range that a request reads or writes. */
 export interface NamedKeys {
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;
 }
 
-/** The keys that the beginning of a request names; undefined where it does not get that far. */
+/** Returns the first key or range in the head of a request, or undefined if the head is too short to contain it. */
 export function keysIn(path: string, head: Uint8Array): NamedKeys | undefined {
   const schema = SCHEMAS.get(path);
   try {
@@ -75,7 +75,7 @@ function keysOf(reader: WireReader, schema: DescMessage): NamedKeys | undefined 
     const start = reader.position;
     const isWhole = start + size <= reader.end;
     const inner = field?.message;
-    // A message that continues behind the head may still begin with its keys.
+    // A nested message that is truncated may still have its keys within the head.
     const found = inner && keysOf(new WireReader(reader.bytes, start, Math.min(start + size, reader.end)), inner);
     if (found !== undefined) return found;
     // A range without its end would look like a single key.

@@ -13,7 +13,7 @@ import type { SlowCalls } from "./slow_calls.ts";
 import { type ServedPages, whoAmI } from "./who_am_i.ts";
 
 export interface InspectOptions extends ServedPages {
-  /** Listed by the overview. Default: none. */
+  /** The cluster events that the overview lists. Default: none. */
   readonly events?: ClusterEvents;
 }
 

@@ -1,4 +1,4 @@
-/** keelson.v1.Inspect/SlowCalls: the last ones, and each new one as it ends. */
+/** keelson.v1.Inspect/SlowCalls: streams the most recent slow calls, and then each new one as it ends. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { type SlowCall, SlowCallSchema } from "../../gen/keelson/v1/inspect_pb.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -12,7 +12,6 @@ import { keysIn, type NamedKeys, RequestHeads } from "./request_heads.ts";
 
 const SLOW_CALLS_KEPT = 200;
 
-/** A call that has taken long. */
 export interface SlowCallFacts {
   readonly call: Call;
   readonly head: Uint8Array | undefined;
@@ -42,7 +41,7 @@ export class SlowCalls {
     this.#clock = clock;
   }
 
-  /** Who it was is found out only now: hardly any call is slow. */
+  /** Records a slow call. Its user is resolved here and not for every call, because few calls are slow. */
   note({ call, head, durationMs, requestSize, responseSize, code, phases }: SlowCallFacts): void {
     const keys = head && keysIn(call.path, head);
     const ms = (name: string) => phases.get(name) ?? 0;
@@ -70,7 +69,7 @@ export class SlowCalls {
     });
   }
 
-  /** A client that falls behind by more calls than are kept misses some. */
+  /** Yields the recorded calls, then new ones. A client that lags by more than SLOW_CALLS_KEPT calls misses some. */
   async *follow(call: ResponseStream, caller: Caller): AsyncGenerator<SlowCall> {
     const wakeup = new Wakeup(call);
     this.#followers.add(wakeup);

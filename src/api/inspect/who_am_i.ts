@@ -3,7 +3,7 @@ import { ETCD_VERSION, KEELSON_VERSION } from "../../base/version.ts";
 import { ConsoleMode, type WhoAmIResponseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
 import { type Caller, type Member, usersOf } from "../../member/mod.ts";
 
-/** What is served at /console/, and what its pages may do. */
+/** Whether the console is served at /console/, and whether it may write. */
 export type ConsoleSetting = "on" | "read-only" | "off";
 
 const MODES = { on: ConsoleMode.ON, "read-only": ConsoleMode.READ_ONLY, off: ConsoleMode.OFF };
@@ -13,11 +13,11 @@ export interface ServedPages {
   readonly console?: () => ConsoleSetting;
   /** `--http-keys`. Default: false. */
   readonly hasHttpKeys?: boolean;
-  /** Where gRPC is served, if not on the port of the pages. */
+  /** The URL of the gRPC endpoint, if it is not on the same port as the console. */
   readonly grpcUrl?: string;
 }
 
-/** It responds to every caller. An expired token counts as none. */
+/** Describes the caller, and never refuses one. A caller with an expired token is treated as unauthenticated. */
 export function whoAmI(
   member: Member,
   served: ServedPages,

@@ -15,7 +15,7 @@ import type { ServiceMethod } from "../service.ts";
 import { GuestLimits } from "./guest_limits.ts";
 import { PendingCaller } from "./pending_caller.ts";
 
-/** Bytes that a request moves, either way, for which it counts as one more request of its client. */
+/** For the rate limit, this many bytes of a request or response count as one additional request. */
 const REQUEST_COST_SIZE = 4096;
 
 type MonotonicClock = Pick<Clock, "monotonicMs">;
@@ -26,7 +26,7 @@ const LIMIT_REASONS = {
   requests: "RATE_LIMIT_EXCEEDED",
 } as const;
 
-/** Refuses clients that exceed a limit. From here on, what the connection holds counts for the identified user. */
+/** Refuses clients that exceed a limit. Once a user is identified, the connection's memory is charged to that user. */
 export function withClientLimits(methods: readonly ServiceMethod[], clock: Clock): ServiceMethod[] {
   const guests = new GuestLimits(clock);
   return methods.map((method): ServiceMethod => {
@@ -55,7 +55,10 @@ export function withClientLimits(methods: readonly ServiceMethod[], clock: Clock
   });
 }
 
-/** Throws why the client has to wait. Returns the share on which its work has to be counted; undefined: on none. */
+/**
+ * Throws an RpcError if the client exceeds a limit. Returns the budget share against which the call's bytes must be
+ * counted, or undefined if they are not counted.
+ */
 function admit(
   method: ServiceMethod,
   call: Call,
@@ -64,14 +67,14 @@ function admit(
   guests: GuestLimits,
 ): BudgetShare | undefined {
   const { budget, part } = call;
-  // What this process asks of itself has no share.
+  // Calls that originate in this process have no budget share, and no limits.
   if (!(budget instanceof BudgetShare)) return undefined;
   if (caller.refusal !== undefined) {
     const wait = guests.admit(method, call, caller, budget);
     if (wait !== undefined) throw refusal(wait);
     return budget.countsRequests ? budget : undefined;
   }
-  // A login comes here too, so the guests cannot use up what it needs.
+  // A login counts as a user's call, so that guests cannot use up the capacity that logins need.
   budget.noteUserCall();
   if (method.isExemptFromLimits) return undefined;
   const { credential } = caller;
@@ -79,16 +82,16 @@ function admit(
     budget.credential = credential;
     budget.setUser(clientNameOf(caller) || undefined);
   }
-  // What cannot be refused must not be counted either, or it could use up the rate that all clients share.
+  // A renewal is never refused, so it is not counted either. Otherwise it could use up the rate that all clients share.
   if (part?.isRenewal) return undefined;
-  // A request is admitted once. Otherwise its first call takes the allowance that its second needs, and under load none
-  // completes.
+  // A request that consists of several calls is admitted only once. Otherwise its first call would take the allowance
+  // that its second needs, and under load no such request would complete.
   const wait = part?.isFollowUp ? undefined : budget.admitRequest(clock);
   if (wait !== undefined) throw refusal(wait);
   return budget.countsRequests ? budget : undefined;
 }
 
-/** As `admit`, but it ends the stream later: only the token tells whose limits apply. */
+/** Defers `admit` until the stream's token is verified, because the token decides whose limits apply. */
 function admitWhenKnown(
   method: ServiceMethod,
   call: Call,
@@ -105,7 +108,7 @@ function refusal({ limit, waitMs }: Wait): RpcError {
   return tryLater(LIMIT_REASONS[limit], { waitMs });
 }
 
-/** Counts what a call moves, as so many requests more. */
+/** Counts the bytes that a call transfers against the rate limit, as additional requests. */
 class WorkCounter {
   readonly #share: BudgetShare;
   readonly #caller: Caller;

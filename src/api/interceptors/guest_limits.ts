@@ -5,7 +5,9 @@ import { type Call, ownError, type StreamCall, tryLater } from "../../transport/
 import { fromApply } from "../errors.ts";
 import type { ServiceMethod } from "../service.ts";
 
-/** Watch streams that may exceed the guests' limits to be told that they must log in, and for how long. */
+/**
+ * How many watch streams may exceed the guest limits, and for how long, so that their clients can be told to log in.
+ */
 export const GRACE_STREAMS_MAX = 32, GRACE_MS = 500;
 
 /** UNAVAILABLE, after which clients open their stream again. */
@@ -20,7 +22,9 @@ export class GuestLimits {
     this.#clock = clock;
   }
 
-  /** Throws the refusal, or returns the wait at a limit that all clients have. */
+  /**
+   * Returns undefined if the call is admitted, or the wait imposed by a general client limit. Throws other refusals.
+   */
   admit(method: ServiceMethod, call: Call, caller: Caller, share: BudgetShare): Wait | undefined {
     share.noteGuestCall();
     if (call.part?.isFollowUp) return undefined;
@@ -38,7 +42,10 @@ export class GuestLimits {
     throw fromApply(caller.refusal!);
   }
 
-  /** etcd's clients expect the error as a watcher's cancel reason. As the status of the stream, it ends their watches for good. */
+  /**
+   * Admits a watch stream for GRACE_MS. etcd's clients expect an authentication error as a watcher's cancel reason. If
+   * they get it as the status of the stream, they close their watches permanently.
+   */
   #admitBriefly(call: StreamCall): undefined {
     if (this.#graceCount >= GRACE_STREAMS_MAX) throw REOPEN;
     this.#graceCount++;

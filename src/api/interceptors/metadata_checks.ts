@@ -32,7 +32,7 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
         const handled = caller instanceof Promise
           ? handleLater(method, call, request.slice(), caller)
           : method.handle(call, request, caller);
-        // Gets and puts return no promise, and end within the request timeout.
+        // Gets and puts, which return no promise, end within the request timeout, so their token use is not tracked.
         if (handled !== undefined && caller !== ANONYMOUS) logins.addUse(call, { token: tokenOf(call) });
         return handled;
       };
@@ -69,14 +69,17 @@ function restating(restate: (refusal: RpcError) => RpcError, handle: StreamHandl
 
 /** Rejects with an RpcError if the call's token cannot be checked. */
 function callerOf({ access, servesGuests }: ServiceMethod, call: Call, member: Member): Caller | Promise<Caller> {
-  // A guest renews nothing, and would read past its limits by trying.
+  // Renewals are exempt from limits, so they get no guest access. A guest could otherwise use them to read without
+  // limit.
   const use = servesGuests && !call.part?.isRenewal ? "reader" : "other";
   const caller = access === "open" ? ANONYMOUS : member.facade.callerOf(call, use);
   if (!(caller instanceof Promise)) return caller;
   return caller.then((found) => typeof found === "string" ? Promise.reject(fromLogin(found)) : found);
 }
 
-/** Apart from the handlers, which would otherwise allocate the variables of this closure for every call. */
+/**
+ * This is a separate function because an inline closure would make the handlers allocate its variables on every call.
+ */
 function handleLater<Own extends Call>(
   method: { handle(call: Own, request: Uint8Array, caller: Caller): void | Promise<void> },
   call: Own,
@@ -86,7 +89,9 @@ function handleLater<Own extends Call>(
   return verified.then((caller) => method.handle(call, request, caller));
 }
 
-/** Streams that end when something happens to this member. (One that is opened afterwards is refused anyway.) */
+/**
+ * Ends open streams when this member loses its leader or goes out of service. Streams opened later are refused anyway.
+ */
 class Streams {
   readonly leaderless = new OpenStreams();
   readonly all = new OpenStreams();
@@ -99,7 +104,7 @@ class Streams {
 
 function checkServing(method: ServiceMethod, request: Uint8Array, member: Member): void {
   if (member.isInQuarantine && !method.inQuarantine) throw ApiError.IN_QUARANTINE;
-  // Its reads and writes would time out and its watches stay silent, and no client leaves a member for that.
+  // On such a member, requests would time out and watches would stay silent. Neither makes a client fail over.
   if (member.capacity.isFallingBehind && !method.whileBehind) throw ApiError.BEHIND;
   if (member.isLearner && method.onLearner !== true && !method.onLearner?.(request)) throw ApiError.LEARNER_UNSUPPORTED;
 }
@@ -113,7 +118,7 @@ function checkMetadata(method: ServiceMethod, call: Call, member: Member, counts
   if (waits ? member.isLeaderLost : member.raftStatus.leader === 0n) throw ApiError.NO_LEADER;
 }
 
-/** What etcd's clients say in the metadata of a call. */
+/** The options that etcd's clients send in the metadata of a call. */
 interface CallOptions {
   readonly metadata: Metadata;
   readonly version: string | undefined;

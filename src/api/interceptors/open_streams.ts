@@ -1,13 +1,13 @@
 import type { StreamCall } from "../../transport/rpc/call/mod.ts";
 import type { ApiError } from "../errors.ts";
 
-/** Streams to be ended together; closed ones among them are let go of when there are so many, and then at twice what is left. */
+/** The number of streams at which closed ones are first pruned. Later they are pruned whenever the set has doubled. */
 const OPEN_STREAMS_PRUNED_AT_MIN = 64;
 
-/** Streams that all have to end when something happens to this member. */
+/** A set of streams that can be aborted together. */
 export class OpenStreams {
   readonly #calls = new Set<StreamCall>();
-  /** Calls that end are not reported, so closed ones are looked for when there are so many. */
+  /** The size at which the set is next scanned for closed calls, since it is not notified when a call ends. */
   #pruneAt = OPEN_STREAMS_PRUNED_AT_MIN;
 
   add(call: StreamCall): void {

@@ -18,10 +18,10 @@ export interface SlowCallOptions {
   readonly log: Logger;
   /** `--warning-unary-request-duration` in milliseconds: unary calls that take longer are logged. */
   readonly warningMs: () => number;
-  /** Where the time went of the request that is being served, in milliseconds; it came at `sinceMs`. */
+  /** Returns the milliseconds that the current request, which arrived at `sinceMs`, has spent in each phase. */
   readonly phases: (sinceMs: number) => Readonly<Record<string, number>> | undefined;
   readonly tracer: Tracer | undefined;
-  /** For people who look at them. */
+  /** Keeps the slow calls for keelson.v1.Inspect. */
   readonly slowCalls: SlowCalls;
 }
 
@@ -38,13 +38,13 @@ export function withSlowCallWarning(methods: readonly Method[], options: SlowCal
 
 type Phases = readonly (readonly [name: string, ms: number])[];
 
-/** When a large response was ready to be sent, and where the time had gone until then. */
+/** The time at which a large response was ready to be sent, and the durations of the phases until then. */
 interface ReadyResponse {
   readonly atMs: number;
   readonly phases: ReturnType<SlowCallOptions["phases"]>;
 }
 
-/** A call that notices when it gets its response. */
+/** A call that measures the time until its response, for slow-call reports and traces. */
 class TimedCall extends ForwardedUnaryCall {
   readonly #requestSize: number;
   readonly #options: SlowCallOptions;
@@ -113,7 +113,7 @@ class TimedCall extends ForwardedUnaryCall {
     this.#head = undefined;
   }
 
-  /** A small response is handed to its connection at once. */
+  /** `ready` is undefined for a small response, which goes to its connection at once and so has no sending time. */
   #phases(nowMs: number, ready: ReadyResponse | undefined): Phases {
     if (ready !== undefined) {
       return Object.entries({ ...ready.phases ?? { apply: ready.atMs - this.#startMs }, sending: nowMs - ready.atMs });

@@ -66,7 +66,7 @@ export const authService = implement(Auth, ({ member: { facade } }: MemberHost) 
     // Go's client logs in to resume a stream, so a login gets as much time for an election as an open stream.
     withoutLeader: "waits_for_election",
     async handle({ name, password }, { facade, call, bytes }) {
-      // It keeps the request and its strings, which take up to two bytes per character.
+      // A waiting login keeps the request and its decoded strings, which take up to two bytes per character.
       const cost = LOGIN_COST + 3 * bytes.length;
       if (!call.budget.tryReserve(cost)) throw TOO_MANY_LOGINS;
       const outcome = await facade.logins.logIn(name, password, call).finally(() => call.budget.release(cost));
@@ -182,7 +182,7 @@ const LOGOUT_REMEDIES = {
   certificate: "a certificate is valid until it expires; revoke it in --client-crl-file, or delete its user",
 } as const;
 
-/** Ends the login of a simple token, and says how to end any other. */
+/** Invalidates a simple token. For any other credential, the error explains how to revoke it. */
 export const logoutService = implement(
   KeelsonAuth,
   ({ member: { facade } }: MemberHost) => ({ facade, headers: facade }),
@@ -203,7 +203,7 @@ export const logoutService = implement(
   },
 );
 
-/** A handler that proposes its request. It encodes it again, so that no unknown field enters the WAL. */
+/** Returns a handler that proposes its request. The request is re-encoded, so that no unknown field enters the WAL. */
 function replicated<In extends DescMessage, Out extends DescMessage>(
   { input, output }: DescMethodUnary<In, Out>,
   operation: number,

@@ -23,9 +23,9 @@ import { ObservedState } from "./observe_state.ts";
 import { Positions } from "./positions.ts";
 import { WatchChanges } from "./watch_changes.ts";
 
-/** A change may be relayed, and this is the limit for a request between members. */
+/** A Change request may be relayed to another member, so it must fit the size limit of peer requests. */
 const CHANGE_SIZE_MAX = 64 * 1024;
-/** The creates of one request that the audit log looks at: as many as the operations of a transaction. */
+/** How many create requests of one call are audited. The same limit applies to the operations of a transaction. */
 const AUDITED_CREATES_MAX = TXN_STEP_OPERATIONS;
 
 const setUp = ({ local, clock, member, frequent }: DerivedHost) => ({
@@ -37,7 +37,7 @@ const setUp = ({ local, clock, member, frequent }: DerivedHost) => ({
 });
 
 export const browserWatchService = implement(Watch, setUp, {
-  // It passes on the encoded responses of etcd's Watch.
+  // This method is `encoded` because it forwards the responses of etcd's Watch without decoding them.
   watch: encoded(decodeLazily, {
     access: "request",
     servesGuests: true,
@@ -66,7 +66,7 @@ export const browserWatchService = implement(Watch, setUp, {
     },
     handle: ({ memberId }, context) => context.changes.deliver(memberId, context).then(() => ({})),
   },
-  // Its entries and events are copied from the stored records.
+  // This method is `encoded` because its entries and events are copied from the stored records.
   observe: encoded(decoderOf(ObserveRequestSchema), {
     access: "request",
     servesGuests: true,
@@ -90,9 +90,9 @@ export const browserWatchService = implement(Watch, setUp, {
   }),
 });
 
-/** A million empty creates fit into one request, so each is decoded only when its turn comes. */
+/** One request can hold a million empty create requests, so each is decoded only when it is processed. */
 interface LazyWatchRequest extends WatchStreamOptions {
-  /** Each is encoded as a request of etcd's Watch. */
+  /** The create requests, each encoded as a WatchRequest of etcd. */
   readonly creates: Generator<Uint8Array, void>;
 }
 

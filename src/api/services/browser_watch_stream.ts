@@ -27,18 +27,18 @@ import { Parts, responseRevision } from "../../transport/wire/mod.ts";
 import { PrefixedBody } from "./prefixed_body.ts";
 import type { ChangeableStream } from "./watch_changes.ts";
 
-/** Silence after which a heartbeat is sent in any case; the protocol promises 15 s. */
+/** A stream that has been idle for this long gets a heartbeat. The protocol promises one every 15 s. */
 const BROWSER_WATCH_HEARTBEAT_MS = 14_000;
 /**
- * Silence after which progress is requested from the watchers, so that the heartbeat can report it. It is as long as possible,
- * since the system calls for heartbeats are most of what idle streams cost.
+ * When a stream has been idle for this long, progress is requested from its watchers, so that the heartbeat can report
+ * a revision. The interval is as long as possible, since heartbeat system calls are the main cost of idle streams.
  */
 const BROWSER_WATCH_PROGRESS_MS = 13_000;
 /** Interval at which the heartbeat and progress deadlines are checked. */
 const BROWSER_WATCH_TICK_MS = 1000;
-/** Watchers that one request for several of them creates in a turn. */
+/** How many watchers a stream creates before it yields to the scheduler. */
 const BROWSER_WATCH_CREATES_PER_TURN = 64;
-/** Streams that get their heartbeat in one step. Those of one event are all due at the same tick. */
+/** How many streams get a heartbeat in one step. Streams that last received the same event all fall due together. */
 const HEARTBEATS_PER_STEP = 32;
 
 true satisfies Handles<typeof WatchResponseField, "response" | "heartbeat" | "memberId" | "frequentHeartbeats">;
@@ -59,7 +59,7 @@ export const BARE_HEARTBEAT: Uint8Array = Uint8Array.of(WatchResponseField.heart
 const scratch = new WireWriter(4096), heartbeat = new WireWriter(32);
 const reader = new WireReader(EMPTY_BYTES);
 
-/** The one timer of all streams. It runs while there are any. */
+/** The heartbeat timer that all streams share. It runs only while a stream is open. */
 export class Heartbeats {
   readonly clock: Clock;
   /** The time of the last tick. Streams note it instead of reading the clock for each event. */
@@ -106,26 +106,28 @@ export class Heartbeats {
   }
 }
 
-/** The call as the handler of etcd's Watch sees it: its requests are the creates, and its responses are wrapped on their way. */
+/**
+ * Adapts a call for the handler of etcd's Watch: it feeds the create requests to the handler, and wraps the responses.
+ */
 export class BrowserWatch extends ForwardedStreamCall implements ChangeableStream {
   hasFrequentHeartbeats = false;
   readonly #heartbeats: Heartbeats;
-  /** Undefined once all were given to the handler. */
+  /** The requests that remain to be passed to the handler, or undefined if there are none. */
   #requests: Iterator<Uint8Array, void> | undefined;
   #onRequest: ((request: Uint8Array) => void) | undefined = undefined;
   #onCancel: ((cause: RpcError) => void) | undefined = undefined;
-  /** Creates without a response yet, and watchers that were created and not canceled. */
+  /** The number of create requests that await a response, and the number of active watchers. */
   #pendingCount: number;
   #openCount = 0;
   #lastSentMs = 0;
-  /** A progress request was sent for this silence. */
+  /** True if progress has been requested since the last message to the client. */
   #asksProgress = false;
   #isPaused = false;
   #isTurnDue = false;
   #isBlocked = false;
   #isChangeable = false;
 
-  /** `creates` are `createCount` requests for the watch. */
+  /** `creates` yields `createCount` encoded create requests of etcd's Watch. */
   constructor(call: StreamCall, heartbeats: Heartbeats, creates: Iterator<Uint8Array, void>, createCount: number) {
     super(call);
     this.#heartbeats = heartbeats;
@@ -133,7 +135,7 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
     this.#pendingCount = createCount;
   }
 
-  /** `memberId` is given if the stream can be changed. */
+  /** `memberId` is given if the stream accepts Change requests. It is sent to the client as the first message. */
   start(method: StreamMethod, memberId: bigint | undefined): void {
     if (method.kind === "bidi_streaming") void method.handle(this);
     this.#heartbeats.add(this);
@@ -161,22 +163,27 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
     this.#sendRequests();
   }
 
-  /** For the timer. Returns whether it had anything to do. */
+  /**
+   * Requests progress or sends a heartbeat if the stream has been idle for too long. Returns false if nothing was due.
+   */
   breakSilence(): boolean {
     const silentMs = this.#heartbeats.nowMs - this.#lastSentMs;
-    // A client that has bytes to read sees no silence.
+    // A blocked stream needs no heartbeat, since its client still has data to read.
     if (this.#isBlocked || silentMs < BROWSER_WATCH_PROGRESS_MS) return false;
     if (!this.#asksProgress && this.#pendingCount === 0 && !this.#isPaused) {
       this.#asksProgress = true;
       this.#request(PROGRESS_REQUEST);
     }
-    // On a busy member a visit of all streams takes seconds, so one that is overdue cannot wait for the next.
+    // On a busy member one pass over all streams takes seconds, so an overdue heartbeat cannot wait for the next pass.
     const isOverdue = this.#heartbeats.nowMs - this.#lastSentMs >= BROWSER_WATCH_HEARTBEAT_MS;
     if (isOverdue && !this.isClosed && !this.deferIfCrowded()) this.#heartbeat(0);
     return true;
   }
 
-  /** For the timer, in place of `breakSilence`. The stream stays open, as in etcd, but a heartbeat would make it look current. */
+  /**
+   * The timer calls this instead of `breakSilence` during an outage. The stream stays open, as in etcd, but gets no
+   * heartbeat, which would make it look up to date.
+   */
   onOutage(_cause: RpcError): void {}
 
   override onMessage(listener: (request: Uint8Array) => void): void {
@@ -218,7 +225,9 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
     return this.#noteSent(this.sendResponse(message));
   }
 
-  /** Under memory pressure even a response without events is a body, whose head is the whole message. */
+  /**
+   * Under memory pressure even a response without events arrives as a `MessageBody`, with the whole message in `head`.
+   */
   override sendBody(body: MessageBody): boolean {
     const revision = body instanceof Parts && body.head?.length === body.size ? this.#note(body.head) : undefined;
     if (revision === undefined) return this.#noteSent(this.sendResponseBody(body));
@@ -236,7 +245,7 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
     this.#close(CANCELED);
   }
 
-  /** Sends a response of etcd's Watch in the form of this RPC. Like the next two, it returns whether the client takes more. */
+  /** Wraps and sends a response of etcd's Watch. Like the next two methods, it returns false under backpressure. */
   protected sendResponse(response: Uint8Array): boolean {
     scratch.reset();
     scratch.messageField(WatchResponseField.response, response);
@@ -258,7 +267,9 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
     return this.target.send(scratch.view());
   }
 
-  /** Counts the watchers that a response opens or ends. Returns its revision if it reports the progress of all of them. */
+  /**
+   * Updates the watcher counts from a response. Returns its revision if it is a progress response for the whole stream.
+   */
   #note(message: Uint8Array): number | undefined {
     let isCreated = false, isCanceled = false, watchId = 0;
     reader.reset(message);
@@ -282,7 +293,9 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
     onCancel?.(cause);
   }
 
-  /** As fast as the handler takes them. Each takes about 10 us, and others get their turns in between. */
+  /**
+   * Passes pending requests to the handler until it pauses. Each takes about 10 us, so other work runs between batches.
+   */
   #sendRequests(): void {
     for (let count = 0; this.#requests !== undefined && !this.#isPaused; count++) {
       if (count === BROWSER_WATCH_CREATES_PER_TURN) return this.#sendRequestsLater();

@@ -49,7 +49,7 @@ export const clusterService = implement(Cluster, setUp, {
   },
   memberList: {
     access: "user",
-    // For --endpoints-auto-sync-interval.
+    // A gRPC proxy calls this method for --endpoints-auto-sync-interval.
     servesProxies: true,
     effect: "read",
     whileBehind: true,

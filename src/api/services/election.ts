@@ -69,7 +69,7 @@ export const electionService = implement(Election, ({ local }: DerivedHost) => (
       }
     },
   },
-  // As in etcd, it succeeds even if the leadership was already lost.
+  // As in etcd, Resign succeeds even if the leadership was already lost.
   resign: {
     access: "request",
     effect: "write",
@@ -100,13 +100,14 @@ async function* proclamations(client: LocalClient, name: Uint8Array): AsyncGener
       yield* untilDeleted(client, leader.kv.key, leader.header.revision + 1n);
     } catch (error) {
       client.throwIfCancelled();
-      // A proxy's watch meets a compaction when it moves to another member. The leader is then read, and yielded, again.
+      // A proxy's watch can be compacted when it fails over to another member. The loop then reads and yields the
+      // leader again.
       if (error !== ApiError.COMPACTED) return;
     }
   }
 }
 
-/** The leader, or else the first candidate to come. */
+/** Returns the current leader. If there is none, it waits for the first candidate. */
 async function currentLeader(client: LocalClient, queue: LeaseQueue): Promise<Proclamation> {
   const { header, kvs: [kv] } = await client.call(KV.method.range, queue.head);
   if (kv !== undefined) return { header, kv };

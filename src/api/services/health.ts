@@ -1,7 +1,7 @@
 /**
- * As in etcd, the service "" stands for the whole server, and is serving as long as it responds. `Check` also knows the
- * service "linearizable", which responds once a linearizable read could be served. `Watch` also knows "heartbeats",
- * whose status is repeated every 2 s while that is so.
+ * The gRPC health service. As in etcd, the service name "" stands for the whole server, which is SERVING whenever it
+ * responds. `Check` also accepts "linearizable", and responds once a linearizable read could be served. `Watch` also
+ * accepts "heartbeats", and repeats SERVING every 2 s for as long as linearizable reads succeed.
  */
 import { create, toBinary } from "@bufbuild/protobuf";
 import {
@@ -43,7 +43,8 @@ export const healthService = implement(
       async *handle({ service }, { call, frequent }) {
         if (service === "heartbeats") frequent.add(call, HEARTBEAT);
         else yield service === "" ? SERVING : { status: ServingStatus.SERVICE_UNKNOWN };
-        // Each idle client holds one, and it cannot be refused. So it must not use up the limits on open calls.
+        // Each idle client holds such a stream, which is never refused. So it must not count against the limits on open
+        // calls.
         const share = call.budget instanceof BudgetShare ? call.budget : undefined;
         share?.endCall(0);
         // The protocol keeps the stream open even for an unknown service, which might be registered later.
@@ -54,7 +55,7 @@ export const healthService = implement(
   },
 );
 
-/** A member's `checkCluster`. */
+/** Resolves once the member could serve a linearizable read. It implements `DerivedHost.checkCluster`. */
 export async function checkMember(member: Member, call?: Call): Promise<void> {
   if (member.isInQuarantine) throw ApiError.IN_QUARANTINE;
   await completion(fromMember, (settle) => member.linearizableRead(settle, call));

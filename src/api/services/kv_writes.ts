@@ -86,7 +86,7 @@ export const TXN: Write<TxnBeginning, TxnPlan | undefined, TxnContext> = {
   admitTenants: (plan, { facade, call, caller }) => plan && facade.namespaces.admitTxn(caller, call, plan),
   assess({ txn, isWhole }, context) {
     if (isWhole && !isReadOnly(txn)) return runThrough(assessTxn(txn, context));
-    // A read may wait for the leader, and steps for their turn, so both outlive the transport's buffer.
+    // A read may wait for the leader, and a long transaction for the scheduler, so both outlive the transport's buffer.
     const own = { ...context, bytes: context.bytes.slice() };
     if (isWhole) return runThrough(assessTxn(decodeTxnRequest(own.bytes), own));
     return own.bytes.length <= TXN_TURN_SIZE_MAX ? runThrough(assessLongTxn(own)) : assessLongTxn(own);

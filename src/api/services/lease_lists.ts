@@ -1,4 +1,6 @@
-/** The responses that list all leases, or the keys of one. They are encoded in steps, and count as they grow. */
+/**
+ * The responses that list all leases, or the keys of one. They are encoded in steps, and reserve memory as they grow.
+ */
 import type { Handles } from "../../base/handles.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { beginJob, type JobState, type Steps } from "../../base/steps.ts";
@@ -76,7 +78,7 @@ export function replyWithLeases(context: ListContext): void {
   });
 }
 
-/** A response that finds no memory is dropped, and written again once there is enough. */
+/** If memory runs out, the partial response is dropped, and encoded again once enough memory is free. */
 function replyInSteps(context: ListContext, write: ListWriter, granted?: Reservation): void {
   const { facade, call } = context, held = granted ?? new Reservation(call.budget, Use.RESULT);
   const writer = new WireWriter(), steps = write(writer);

@@ -33,20 +33,20 @@ import type { LocalClient } from "./local_client.ts";
 const SESSION_TTL = 60n;
 
 /**
- * The caller's lease, or for 0 a new one. etcd keeps neither alive, also not while the call waits: a caller that may have
- * to wait for longer than a minute brings its own.
+ * Returns `lease`, or grants a new lease if it is 0. As in etcd, the server keeps neither alive, even while the call
+ * waits. A caller that may wait for more than a minute must pass its own lease.
  */
 export async function sessionLease(client: LocalClient, lease: bigint): Promise<bigint> {
   return lease !== 0n ? lease : (await client.call(Lease.method.leaseGrant, { TTL: SESSION_TTL })).ID;
 }
 
-/** A key that has reached the head. */
+/** A key that has reached the head of its queue. */
 export interface Acquired {
   readonly key: Uint8Array;
   readonly createRevision: bigint;
-  /** Of the write by which the call joined the queue. */
+  /** The header of the write by which the call joined the queue. */
   readonly joined: ResponseHeader;
-  /** Of the request that found the key at the head. */
+  /** The header of the response that showed the key at the head. */
   readonly header: ResponseHeader;
 }
 
@@ -78,8 +78,9 @@ export class LeaseQueue {
   }
 
   /**
-   * Joins the queue, or takes up the lease's place again, and waits for the head. Undefined: the key was deleted meanwhile. A call
-   * that fails or is cancelled leaves the queue. Without `value`, an existing key keeps its own.
+   * Joins the queue, or resumes the lease's existing place, and waits until the key is at the head. Returns undefined
+   * if the key was deleted meanwhile. A call that fails or is canceled leaves the queue. Without `value`, an existing
+   * key keeps its value.
    */
   async acquire(lease: bigint, value?: Uint8Array): Promise<Acquired | undefined> {
     const client = this.#client, key = concatBytes([this.#prefix, utf8(lease.toString(16))]);
@@ -102,7 +103,7 @@ export class LeaseQueue {
       client.throwIfCancelled();
       if (found?.createRevision !== createRevision) return undefined;
       if (found.modRevision === modRevision) return { ...acquired, header };
-      // Another call has written the key, and could delete it until it is written again.
+      // Another call has written the key since. Writing it again keeps that call from deleting it (rule 1).
       const written = await client.call(KV.method.txn, {
         compare: [createdAt(key, createRevision)],
         success: [put({ key, lease, ignoreValue: true })],
@@ -132,15 +133,17 @@ export class LeaseQueue {
         sortTarget: RangeRequest_SortTarget.CREATE,
         maxCreateRevision: createRevision - 1n,
         keysOnly: true,
-        serializable: isMember, // Only a member's own state includes the write before.
+        // A member has applied this call's write. A proxy's serializable read may not include it.
+        serializable: isMember,
       });
       if (kvs.length === 0) return;
-      // A start in the future saves a look at the history, but would block the progress requests on a proxy's shared stream.
+      // Starting at the next revision avoids reading history, but would block progress requests on a proxy's shared
+      // stream.
       await this.#waitForDeletion(kvs[0].key, header.revision + (isMember ? 1n : 0n));
     }
   }
 
-  /** Also returns if a compaction may hide the deletion. */
+  /** Waits until the key is deleted, or until a compaction may have hidden its deletion. */
   async #waitForDeletion(key: Uint8Array, startRevision: bigint): Promise<void> {
     try {
       for await (const { events } of this.#client.watch({ key, startRevision })) {
@@ -152,7 +155,7 @@ export class LeaseQueue {
   }
 }
 
-/** Holds when the key was created at this revision; 0: when it does not exist. */
+/** A comparison that is true if the key was created at `revision`. With 0, it is true if the key does not exist. */
 export function createdAt(key: Uint8Array, revision: bigint): MessageInitShape<typeof CompareSchema> {
   return {
     key,

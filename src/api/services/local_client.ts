@@ -30,7 +30,7 @@ import { ApiError } from "../errors.ts";
 import type { CallContext } from "../implementation.ts";
 import type { LocalServices } from "./local_services.ts";
 
-/** The memory that a call of Lock or Election counts besides its request. */
+/** The bytes reserved for a Lock or Election call, in addition to the size of its request. */
 export const LOCAL_CLIENT_COST = 8 * 1024;
 
 const TOO_MANY_CALLS = tryLater("TOO_MANY_LOCK_CALLS");
@@ -48,7 +48,7 @@ export class LocalClient {
   readonly #services: LocalServices;
   readonly #call: Call;
   #caller: Caller;
-  /** The caller of the requests after the first one that succeeds. */
+  /** Replaces `#caller` once the first request has succeeded. */
   readonly #laterCaller: Caller;
   #stream: LocalStreamCall | undefined;
   #cancelCause: RpcError | undefined;
@@ -77,8 +77,8 @@ export class LocalClient {
     rpc: DescMethodUnary<In, Out>,
     request: MessageInitShape<In>,
   ): Promise<WithHeader<MessageShape<Out>>> {
-    // Local requests pass no socket, so only this keeps thousands of them out of one event-loop iteration. A canceled call
-    // does not wait, since others are queued behind the key that it is about to delete.
+    // Local requests pass through no socket, so without this wait thousands could run in one event-loop iteration. A
+    // canceled call does not wait, since other calls are queued behind the key that it is about to delete.
     if (this.#cancelCause === undefined) await this.#services.scheduler.wait(this.#call.budget.time);
     const bytes = toBinary(rpc.input, create(rpc.input, request));
     const response = await callUnary(this.#services.unary(rpc, this.#caller), bytes, this.#options(this.#call.budget));

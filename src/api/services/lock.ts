@@ -20,7 +20,7 @@ export const lockService = implement(Lock, ({ local }: DerivedHost) => ({ local 
       return { header: acquired.header, key: acquired.key };
     }),
   },
-  // As in etcd, it succeeds even if nothing was locked.
+  // As in etcd, Unlock succeeds even if nothing was locked.
   unlock: {
     access: "request",
     effect: "write",

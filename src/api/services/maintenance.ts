@@ -100,18 +100,18 @@ export const maintenanceService = implement(Maintenance, setUp, {
       };
     },
   },
-  // Gigabytes pass through one reused buffer.
+  // This method is `encoded` so that gigabytes can pass through one reused buffer.
   snapshot: encoded(decoderOf(SnapshotRequestSchema), {
     access: "admin",
-    // It discloses all keys, values and password hashes.
+    // A snapshot discloses all keys, values and password hashes, so it is audited like a write.
     effect: "write",
     onLearner: true,
     whileBehind: true,
-    // Its contents were fixed when it began.
+    // A snapshot's contents are fixed when it begins, so the stream needs no leader.
     withoutLeader: "stream_continues",
     handle: (_, { snapshots, call }) => snapshots.send(call),
   }),
-  // Without a deadline it times out, where etcd waits forever.
+  // A call without a deadline times out, whereas etcd waits forever.
   moveLeader: {
     access: "admin",
     effect: "write",
@@ -165,7 +165,10 @@ function memberStatus(member: Member): MessageInitShape<typeof StatusResponseSch
   };
 }
 
-/** `endpoint health` lists the alarms, and a caller who is no user must not cause an entry. */
+/**
+ * Reads the alarms without a proposal. `endpoint health` lists them, and a caller without a user must not cause a WAL
+ * entry.
+ */
 async function readAlarms(
   type: number,
   { facade, call }: WriteContext,

@@ -30,10 +30,10 @@ import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
 import type { CallContext } from "../implementation.ts";
 
-/** Children in one response. */
+/** The maximum number of child namespaces in one response. */
 const CHILDREN_PAGE_MAX = 1000;
 
-/** Parts and leases of one plan: twice the children that a namespace keeps apart. */
+/** The limit on parts, and on leases, in a CheckPlan request: twice the number of children that a namespace tracks. */
 const PLAN_PARTS_MAX = 20_000;
 const PLAN_KEYS_SIZE_MAX = 16 * 1024 * 1024;
 
@@ -45,7 +45,7 @@ const PROBLEM_REASONS: Readonly<Record<NamespaceProblem, OwnReason>> = {
   contended: "NAMESPACE_CONTENDED",
 };
 
-/** Bytes of a name or prefix that the audit log turns into text. */
+/** The audit log records at most this many bytes of a name or prefix. */
 const AUDITED_SIZE_MAX = 1024;
 
 const setUp = ({ member: { facade } }: MemberHost) => ({
@@ -227,7 +227,7 @@ function childOf(tenant: Tenant, measures: Measures): MessageInitShape<typeof Na
   };
 }
 
-/** The sum over `tenants`, with the share of `sharer`. */
+/** Sums the usage of `tenants`. The fields about the quota share and shared leases describe `sharer` alone. */
 function usageOf(
   tenants: readonly Tenant[],
   { nowMs, shareOf, isShareExceeded, sharedLeaseCountOf }: Measures,

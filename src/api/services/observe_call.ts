@@ -6,8 +6,8 @@ import { Code, errorWithDetails, factsOf, ownError, type RpcError } from "../../
 import type { Positions } from "./positions.ts";
 
 /**
- * Metadata of `/kv?watch`, which converts each message without knowing the others. Every page of the state then has its revision,
- * the last one is `synced`, and no revision is divided.
+ * `/kv?watch` sets this metadata because it converts each message independently. Every page of the state then carries
+ * its revision, the last page is marked `synced`, and the events of one revision are never split across messages.
  */
 export const SELF_CONTAINED_METADATA = "keelson-self-contained";
 
@@ -23,7 +23,7 @@ export interface Observation {
   readonly isSelfContained: boolean;
 }
 
-/** By reason, where the status that etcd's clients expect would mislead a client that knows only the standard ones. */
+/** Replacement status codes, by error reason. etcd's codes for these errors would mislead a generic gRPC client. */
 const STANDARD_CODES: Readonly<Record<string, Code>> = {
   USER_NAME_IS_EMPTY: Code.UNAUTHENTICATED,
   REVISION_OF_AUTH_STORE_IS_OLD: Code.UNAUTHENTICATED,

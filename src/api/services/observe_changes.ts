@@ -1,4 +1,4 @@
-/** The second phase of an Observe call: one watcher, whose events are passed on as they are encoded, behind a position. */
+/** The second phase of an Observe call: it forwards one watcher's encoded events, with a position in front of them. */
 import { create, toBinary } from "@bufbuild/protobuf";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Handles } from "../../base/handles.ts";
@@ -21,7 +21,7 @@ true satisfies Handles<
   typeof ObserveResponseField,
   "reset" | "entries" | "events" | "synced" | "progress" | "position" | "revision"
 >;
-// An event is encoded with the tag of its field.
+// Encoded events include their field tag, so both messages must use the same field number.
 `${ObserveResponseField.events}` as const satisfies `${WatchResponseField.events}`;
 
 /** One buffer for all small responses: a call copies a message before the next one is written. */
@@ -30,7 +30,7 @@ const reader = new WireReader(EMPTY_BYTES);
 
 export class ObservedChanges extends BrowserWatch {
   readonly #positions: Positions;
-  /** That of the client's position; 0 while it has only a part of a revision. */
+  /** The revision of the client's position, or 0 while the client has only some of a revision's events. */
   #revision: number;
   #refusal: RpcError | undefined = undefined;
 
@@ -43,12 +43,16 @@ export class ObservedChanges extends BrowserWatch {
     this.#revision = revision;
   }
 
-  /** The watcher's cancellation follows. The audit log then records the end of the call. */
+  /**
+   * Saves the reason for `end`, which runs when the watcher is canceled next. The audit log records the refusal then.
+   */
   override refused(_request: Uint8Array, reason: RpcError): void {
     this.#refusal = reason;
   }
 
-  /** The watcher was canceled. Unless it was refused, a compaction has passed it. */
+  /**
+   * Fails the call because its watcher was canceled. Unless the watcher was refused, its revision has been compacted.
+   */
   override end(): void {
     fail(this, withStandardCode(this.#refusal ?? ApiError.COMPACTED));
   }
@@ -93,8 +97,8 @@ export class ObservedChanges extends BrowserWatch {
 }
 
 /**
- * Undefined for a response without events. The revision is that of the last event, because the header has the store's, which is
- * ahead while a watcher catches up.
+ * Returns the offset of a response's events and the last event's revision, or undefined if it has no events. The
+ * header's revision is not used, because it is the MVCC store's, which is ahead while a watcher catches up.
  */
 function eventsOf(response: Uint8Array): Pick<WatchBody, "headSize" | "completeRevision"> | undefined {
   let headSize = 0, lastEvent = 0;

@@ -13,7 +13,7 @@ import { fromRead, fromRefusal } from "../errors.ts";
 import { fail, isCopied } from "../response.ts";
 import { type Observation, withStandardCode } from "./observe_call.ts";
 
-// A record is stored with the tag of its field.
+// Stored records include their field tag, so both messages must use the same field number.
 `${ObserveResponseField.entries}` as const satisfies `${RangeResponseField.kvs}`;
 
 const PAGE_LENGTH_MAX = 1000;
@@ -44,8 +44,9 @@ export class ObservedState {
   }
 
   /**
-   * The first read is linearizable, so a member that is behind does not take a position for one in the future. It also checks the
-   * permission for the whole range before anything is sent. All reads together are one request of their tenant.
+   * The first read is linearizable, so that a lagging member does not mistake a valid position for a future one. That
+   * read also checks the permission for the whole range before anything is sent. All reads together count as one
+   * request against the tenant's rate limit.
    */
   start(position: string): void {
     const { range: { key, rangeEnd }, positions } = this.#observation;
@@ -66,7 +67,7 @@ export class ObservedState {
     });
   }
 
-  /** `knownRevision` is 0 for the first page, whose revision all others have too. */
+  /** `knownRevision` is 0 for the first page. Later pages are read at the first page's revision. */
   #readPage(key: Uint8Array, knownRevision: number): void {
     const { positions, isSelfContained } = this.#observation, isFirst = knownRevision === 0;
     const page = {
@@ -80,7 +81,7 @@ export class ObservedState {
       if (typeof found === "string") return this.#fail(found);
       const revision = knownRevision || found.headerRevision;
       const nextKey = found.more ? keyAfter(found as FoundRange) : undefined;
-      // Without a revision, equal pages share one encoding, however often other keys are written.
+      // Pages normally omit the revision, so that equal pages can share one encoding even while other keys are written.
       scratch.reset();
       if (isSelfContained && nextKey === undefined) scratch.raw(positions.synced(revision));
       else if (isSelfContained) scratch.integerField(ObserveResponseField.revision, revision);
@@ -119,7 +120,7 @@ export class ObservedState {
     });
   }
 
-  /** Thousands of reads may end at once, so each step runs in its own client's time. */
+  /** Runs `next` as a job that is charged to the client's CPU time, because thousands of reads may complete at once. */
   #inTurn(next: () => void): void {
     this.#facade.runJob({ step: () => (this.#call.isClosed || next(), "done") }, this.#call.budget.time);
   }

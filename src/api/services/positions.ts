@@ -1,10 +1,10 @@
 /**
  * The positions of Observe, which are also the event IDs of `/kv?watch` (frozen: clients keep them): `CLUSTER-MARKS-REVISION`.
  *
- * A cluster that is wiped or restored repeats its ID and its revisions, but not the marks of its initial members
- * (cluster/membership/incarnation.ts). Each mark is four digits of a member's ID and eight of its own. Members may know different
- * ones, or none, so only two marks of one member prove two clusters. An older copy of a data directory has the same marks, so it
- * accepts the positions of the newer one.
+ * A cluster that is wiped or restored reuses its ID and its revisions, but its initial members get new marks
+ * (cluster/membership/incarnation.ts). MARKS has, for each member, four digits of its ID and eight of its mark. A
+ * member may know only some of the marks, so only two different marks for the same member prove that the clusters
+ * differ. An older copy of a data directory has the same marks, so it accepts the positions of the newer copy.
  */
 import { utf8 } from "../../base/bytes.ts";
 import { parseNatural } from "../../base/text/scalars.ts";
@@ -19,10 +19,10 @@ const known = new WeakMap<Marks, Positions>();
 export class Positions {
   readonly #clusterId: string;
   readonly #marks: readonly string[];
-  /** The observers of one event follow each other, and so do their heartbeats. */
+  /** The last encoding is cached, because all observers of an event or a heartbeat request the same one in a row. */
   #last: { readonly flag: number; readonly revision: number; readonly fields: Uint8Array } | undefined = undefined;
 
-  /** All streams of a member share one object, until it learns another mark. */
+  /** Returns the instance that all streams of a member share. It is replaced when the member learns another mark. */
   static of({ clusterId, marks }: { readonly clusterId: bigint; readonly marks: Marks }): Positions {
     const positions = known.get(marks) ?? new Positions(idText(clusterId), marks);
     known.set(marks, positions);
@@ -34,7 +34,9 @@ export class Positions {
     this.#marks = Object.entries(marks).map(([member, mark]) => member.padStart(4, "0").slice(-4) + mark.slice(0, 8));
   }
 
-  /** Undefined for a position that is malformed, or known to be of another cluster. */
+  /**
+   * Returns the revision of a position, or undefined if the position is malformed or known to be from another cluster.
+   */
   revisionOf(position: string): number | undefined {
     const [, cluster, marks, revision] = /^(\w{1,16})-([\w.]{0,4096})-([1-9]\d*)$/.exec(position) ?? [];
     const contradicts = (mark: string): boolean =>
@@ -60,7 +62,7 @@ export class Positions {
     return writer.view();
   }
 
-  /** The revision comes first, where the hash of a shared encoding finds it. */
+  /** The revision is written first, so that it is among the bytes that the cache of shared encodings hashes. */
   #fields(flag: number, revision: number): Uint8Array {
     if (this.#last?.flag === flag && this.#last.revision === revision) return this.#last.fields;
     const writer = new WireWriter(128);

@@ -1,6 +1,6 @@
 import type { MessageBody } from "../../transport/rpc/call/mod.ts";
 
-/** A large message with another beginning: `prefix` takes the place of its first `skippedSize` bytes. */
+/** A message body whose first `skippedSize` bytes are replaced by `prefix`. */
 export class PrefixedBody implements MessageBody {
   readonly size: number;
   readonly rewind: (() => void) | undefined;

@@ -19,7 +19,7 @@ true satisfies Handles<
 true satisfies Handles<typeof RangeStreamResponseField, "rangeResponse">;
 true satisfies Handles<typeof RangeResponseField, "header" | "kvs" | "more" | "count">;
 
-/** Keys in the first chunk of a RangeStream; the following ones adapt to the size of their responses. */
+/** The number of keys in the first chunk. The limit for later chunks adapts to the size of the responses. */
 const FIRST_CHUNK_LIMIT = 10;
 
 /**
@@ -34,8 +34,8 @@ export class RangeStream {
   readonly #call: StreamCall;
   readonly #limit: number;
   /**
-   * A target without an order sorts, as in Range, and needs the whole range for it. etcd sorts and cuts each chunk by itself:
-   * from the eleventh key on it loses some.
+   * As in Range, a sort target without a sort order still sorts, which needs the whole range in one chunk. etcd sorts
+   * and limits each chunk separately, and so loses keys if there are more than ten.
    */
   readonly #isSorted: boolean;
   /** The next request. The first chunk fixes the revision, so the others need not wait for a newer state. */
@@ -61,12 +61,12 @@ export class RangeStream {
   }
 
   #read(held: Reservation, limit: number, countOnly: boolean, onFound: (found: FoundRange) => void): void {
-    // The chunks are counted as they are sent; only what a limit leaves out is counted by the store.
+    // Keys are counted as their chunks are sent. The MVCC store counts only the keys beyond the request's limit.
     const withCount = countOnly || this.#isSorted;
     const request = { ...this.#request, limit, countOnly };
     this.#facade.rangePart(this.#caller, this.#call, request, { withCount, held }, (found) => {
       if (typeof found !== "string") return onFound(found);
-      // Only the read of a chunk needs space; a count holds nothing.
+      // Only the read of a chunk can run out of memory. A count-only read holds none.
       if (found === "response_too_large" && retryWithRoom(this.#call, held, this.#facade, (room) => this.next(room))) {
         return;
       }

@@ -47,7 +47,7 @@ async function* reflect<Request extends ServerReflectionRequest>(
 class Registry {
   readonly #serviceNames: string[];
   readonly #files = new Map<string, DescFile>();
-  /** Files as they are sent: encoding one takes far longer than asking for it. */
+  /** A cache of encoded files, because encoding a file costs far more than requesting it. */
   readonly #encoded = new Map<DescFile, Uint8Array>();
   readonly #symbols = new Map<string, DescFile>();
   /** Numbers of the extensions of a message, with the files that define them. */

@@ -1,7 +1,7 @@
 /**
- * Maintenance.Snapshot: the database as a stream of messages, from a file that does not change meanwhile. A block of it is
- * read when the client has taken enough of the one before, so that a slow client holds a file and two blocks.
- * Hashing and copying are throttled while the member is busy.
+ * Maintenance.Snapshot: streams the database from a file that does not change meanwhile. The next block is read only
+ * when the client has consumed enough of the previous one, so a slow client holds one file and two blocks. Hashing and
+ * copying are throttled while the member is busy.
  *
  *   SnapshotResponse { 10 remaining_bytes  1a size blob  22 size version }     32 KiB of the file in each
  *   ...
@@ -26,10 +26,10 @@ true satisfies Handles<typeof SnapshotResponseField, "header" | "remainingBytes"
 
 /** A stream whose client reads nothing for this long ends, which releases the file. */
 export const SNAPSHOT_STALL_MS = 5 * 60 * 1000;
-/** Maintenance.Snapshot: streams at once, each of which holds a file and two blocks; one more is rejected with RESOURCE_EXHAUSTED. */
+/** The limit on concurrent snapshot streams, each of which holds a file and two blocks. More get RESOURCE_EXHAUSTED. */
 export const SNAPSHOT_STREAMS_MAX = 16;
 
-/** etcd's: bytes of the file in one message. */
+/** The number of file bytes in one message, as in etcd. */
 const CHUNK_SIZE = 32 * 1024;
 
 export interface SnapshotOptions {
@@ -122,12 +122,12 @@ class SnapshotStream {
       }
       const filled = block.subarray(0, count);
       [block, spare] = [spare, block];
-      // The next block is read while this one is sent; if that fails it is found out when its turn comes.
+      // The next block is read while this one is sent. A read error is thrown when the next iteration awaits it.
       const end = position + count;
       reading = end < size ? this.#snapshot.read(block, end) : Promise.resolve(0);
       reading.catch(() => {});
       if (!await this.#sendBlock(filled, position)) {
-        // The caller closes the file next.
+        // The pending read must finish, because the caller closes the file next.
         await reading.catch(() => {});
         return false;
       }
@@ -154,7 +154,7 @@ class SnapshotStream {
     return true;
   }
 
-  /** Sends a piece. Returns false while the client has not taken enough of the earlier ones. */
+  /** Sends one chunk. Returns false under backpressure. */
   #send(remaining: number, blob: Uint8Array): boolean {
     const writer = this.#writer;
     writer.reset();
@@ -164,7 +164,7 @@ class SnapshotStream {
     return this.#call.send(writer.view());
   }
 
-  /** Rejects when the client takes nothing for too long. */
+  /** Rejects when the client reads nothing for too long. */
   async #untilDrained(): Promise<void> {
     const drained = new Promise<true>((resolve) => this.#wake = () => resolve(true));
     const isDrained = await within(this.#options.clock, SNAPSHOT_STALL_MS, drained);

@@ -26,7 +26,7 @@ const TEXTS: Record<Objection, ApiError> = {
   key_not_found: ApiError.KEY_NOT_FOUND,
 };
 
-/** Each check: undefined if there is nothing to object to. */
+/** Like the other checks in this file, it returns undefined for a valid request. */
 export function checkRange(request: RangeRequest): ApiError | undefined {
   return inWords(objectionToRange(request));
 }

@@ -20,7 +20,7 @@ import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
 import { encoded } from "../implementation.ts";
 
-/** What a response that is sent under a reservation counts: its bytes up to the size of a block, and its objects. */
+/** Under memory pressure, a response reserves its size up to this limit, plus RESPONSE_COST for its objects. */
 const RESPONSE_SIZE_MAX = 256 * 1024;
 const RESPONSE_COST = 512;
 
@@ -38,11 +38,14 @@ const NO_ROOM: Record<LastingLimit, RpcError> = {
 /** Clients resume their watchers after UNAVAILABLE, and give them up after any other code or a cancel response. */
 const REAUTHENTICATE = ownError("WATCH_CREDENTIALS_EXPIRED");
 const NOT_RESUMED = tryLater("WATCH_NOT_RESUMED");
-/** For so long after a stream began, a watcher with a start revision is taken to continue one from a stream that was lost. */
+/** For this long after a stream opens, a watcher with a start revision is assumed to be resuming from a lost stream. */
 const RESUMING_MS = 5000;
-/** Go's client hides NOT_RESUMED and tries again. A connection that has come back for so long finds no other member. */
+/**
+ * Go's client silently retries after NOT_RESUMED. If one connection keeps retrying for this long, its client is assumed
+ * to have no other member to fail over to.
+ */
 const RETRYING_MS = 3000;
-/** The latest series of such refusals, by the budget of a connection. */
+/** When each connection's latest series of NOT_RESUMED refusals began and ended. The key is the connection's budget. */
 const retries = new WeakMap<object, { readonly firstMs: number; readonly lastMs: number }>();
 
 export const watchService = implement(Watch, (host: MemberHost) => ({ host }), {
@@ -67,14 +70,14 @@ class WatchSession implements WatchOwner {
   readonly #call: StreamCall;
   readonly #stream: WatchStream;
   readonly #tenantWatchers: TenantWatchers;
-  /** The call has told us to hold back. */
+  /** True while the call applies backpressure. */
   #isBlocked = false;
   /** Requests are not read while the outbox is full, since each gets a response. */
   #isPaused = false;
-  /** Memory that the watchers take of the call's budget. */
+  /** The memory that the watchers hold in the call's budget. */
   readonly #watchers: Reservation;
   #counted = 0;
-  /** Space for the next response, from the wait for it until it is used. */
+  /** The memory reservation for the next response, from when it is requested until it is used. */
   #room: Reservation | undefined = undefined;
   #isWaiting = false;
   #resumesUntilMs: number;
@@ -105,7 +108,7 @@ class WatchSession implements WatchOwner {
       this.#isBlocked = false;
       this.drain();
     });
-    // A client that has sent its last request still gets its events, as etcd sees it: the call ends when the client does.
+    // As in etcd, a client that half-closes its stream still gets its events.
     call.onHalfClose(() => {});
     call.onCancel((cause) => {
       host.metrics.streamCancelled("watch", cause);
@@ -135,7 +138,7 @@ class WatchSession implements WatchOwner {
     this.#facade.serveWatchers();
   }
 
-  /** Hands over what the client has space for. Returns the number of events in it. */
+  /** Sends queued responses until the call applies backpressure. Returns the number of events sent. */
   #send(): number {
     const before = this.#stream.sentEventCount;
     while (!this.#isBlocked && !this.#isWaiting) {
@@ -154,8 +157,9 @@ class WatchSession implements WatchOwner {
   }
 
   /**
-   * The client holds much already, so each response waits for space, and keeps it until it is sent. Events that do not fit
-   * into the outbox meanwhile are read from the history later. Returns whether a response was sent.
+   * Sends one response for a client that is near its memory limit. The response waits for a reservation, and holds it
+   * until it is sent. Events that overflow the outbox meanwhile are read from the history later. Returns whether a
+   * response was sent.
    */
   #sendWithRoom(): boolean {
     if (this.#stream.queuedSize === 0) return false;
@@ -168,7 +172,7 @@ class WatchSession implements WatchOwner {
     this.#room = undefined;
     room.tryHold(size);
     const message = this.#stream.next();
-    // A large response is a position in the history, and needs no space.
+    // A large response only points into the history, so it needs no reservation.
     if (!(message instanceof Uint8Array)) room.end();
     else room.give(Math.max(0, size - RESPONSE_COST - message.length));
     if (message === undefined) return false;
@@ -181,7 +185,7 @@ class WatchSession implements WatchOwner {
     this.#isWaiting = false;
     if (!this.#call.isClosed) this.drain();
     if (this.#isWaiting) return;
-    // It could not be used, and others may be waiting for it.
+    // Release a reservation that was not used, since other calls may be waiting for the memory.
     this.#room?.end();
     this.#room = undefined;
   }
@@ -210,7 +214,7 @@ class WatchSession implements WatchOwner {
     seconds.observe((clock.monotonicMs() - startMs) / 1000);
   }
 
-  /** Watchers cost memory for as long as their client likes, so each has to fit into its share. */
+  /** A watcher holds memory until its client cancels it, so it must fit into the client's share of the budget. */
   #create(request: WatchCreateRequest, bytes: Uint8Array): void {
     const cost = watcherCost(request.key, request.rangeEnd);
     if (this.#caller.proof === "guest" && !this.#admitGuest(request, bytes, cost)) return;
@@ -232,7 +236,10 @@ class WatchSession implements WatchOwner {
     if (!isOver) this.#tenantWatchers.add(id, tenant);
   }
 
-  /** False: the watcher was refused, with the reason after which clients create it again. Throws if the stream has no other. */
+  /**
+   * Returns false if a guest's watcher was refused; the cancel reason makes clients retry. If the stream has no other
+   * watcher, it throws instead, which ends the stream.
+   */
   #admitGuest(request: WatchCreateRequest, bytes: Uint8Array, cost: number): boolean {
     const limit = this.#call.budget.admitGuestMemory?.(cost, this.#host.clock.monotonicMs());
     if (limit === undefined) return true;
@@ -243,20 +250,24 @@ class WatchSession implements WatchOwner {
     return false;
   }
 
-  /** Another member may have space, but clients take a cancellation as final. So this throws, unless watchers run on the stream. */
+  /**
+   * Ends the stream by throwing, if it is being resumed or has no watchers. The client can then try another member,
+   * which may have memory, whereas it would treat the cancellation of a watcher as final.
+   */
   #refuseStream(): void {
     const nowMs = this.#host.clock.monotonicMs(), { budget, path } = this.#call;
     if (nowMs < this.#resumesUntilMs) {
       const known = retries.get(budget);
       const firstMs = known !== undefined && nowMs - known.lastMs < RETRYING_MS ? known.firstMs : nowMs;
-      // The clients of keelson.v1.Watch see the error, and many may share a proxy's connection.
+      // Retries of keelson.v1.Watch are not tracked: its clients see the error, and many may share a proxy's
+      // connection.
       if (path === pathOf(Watch.method.watch)) retries.set(budget, { firstMs, lastMs: nowMs });
       if (nowMs - firstMs < RETRYING_MS) throw NOT_RESUMED;
     }
     if (this.#stream.watcherCount === 0) throw NO_ROOM.server;
   }
 
-  /** Gives back what was counted for watchers that were refused or cancelled. */
+  /** Releases the memory that was reserved for watchers that were refused or canceled. */
   #releaseUnused(): void {
     const unused = this.#counted - this.#stream.watchersCost;
     if (unused <= 0) return;

@@ -25,7 +25,7 @@ export interface ChangeableStream extends Call {
 interface Changeable {
   readonly stream: ChangeableStream;
   readonly opener: Caller;
-  /** That of the last change that has created watchers, since a token may expire while the stream is open. */
+  /** The caller of the last Change that created watchers. It replaces the opener, whose token may have expired. */
   readonly caller: ReplaceableCaller;
   sequence: bigint;
 }
@@ -42,7 +42,10 @@ export class WatchChanges {
     member?.watchRelay.onChange((change, credentials) => this.#apply(change, credentials));
   }
 
-  /** Returns the caller of the stream's creates, or undefined if the ID is taken. Throws an RpcError. */
+  /**
+   * Registers a stream. Returns the caller for its create requests, or undefined if the ID is taken. Throws an
+   * RpcError.
+   */
   add(id: Uint8Array, stream: ChangeableStream, opener: Caller): Caller | undefined {
     if (id.length !== STREAM_ID_SIZE) {
       throw ownError("INVALID_REQUEST", { detail: `a stream_id must have ${STREAM_ID_SIZE} bytes` });

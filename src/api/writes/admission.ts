@@ -76,7 +76,7 @@ const respond: OnSettled<UnaryCall> = (result, call, facade, memory) => {
   else replyWithHeader(call, facade, result.revision, result.body, memory);
 };
 
-/** A put copies its previous record without counting it. */
+/** Applying a put copies the previous record without reserving memory for it, so the memory is reserved here. */
 const respondToPut: OnSettled<UnaryCall> = (result, call, facade, memory) => {
   const isHeld = memory === undefined || result instanceof RpcError || memory.tryHold(sizeOf(result.body));
   respond(isHeld ? result : RESPONSE_DROPPED, call, facade, memory);

@@ -8,14 +8,16 @@ import { Admission } from "./admission.ts";
 import type { Demand, Write, WriteContext } from "./demand.ts";
 import { LongRequests } from "./long_requests.ts";
 
-/** Callbacks, because a promise would let other writes be admitted before this one is proposed. */
+/** Receives the result of admission. A promise would let other writes be admitted before this one is proposed. */
 export interface AdmissionListener<Context extends WriteContext> {
-  /** It must use the admission before it returns. */
+  /** The callback must use the admission before it returns. */
   readonly onAdmitted: (admission: Admission<Context["call"]>) => void;
   readonly onRefused: (error: RpcError, context: Context) => void;
 }
 
-/** Admits a request, nearly always before this returns. The listener hears nothing if the call ends while it waits. */
+/**
+ * Admits a request, nearly always synchronously. The listener is not called if the call ends while the request waits.
+ */
 export function admit<Request, Subject, Context extends WriteContext>(
   write: Write<Request, Subject, NoInfer<Context>>,
   request: Request,
@@ -55,7 +57,8 @@ class PendingWrite<Request, Subject, Context extends WriteContext> {
   #admit(demand: Demand<Subject>, granted: Reservation | undefined): void {
     const { facade, call, caller } = this.#context, { cost, resultSize, objection } = demand;
 
-    // 1. Space in the quota, on the disk and in memory. A waiting write may cause a compaction, so only a user's may wait.
+    // 1. Space in the quota, on disk and in memory. A waiting write may cause a compaction, so only authenticated
+    //    callers may wait.
     if (
       !demand.skipsSpaceWait && facade.capacity.mustWait(call, cost) && facade.access.checkUser(caller) === undefined
     ) {

@@ -11,20 +11,23 @@ export interface WriteContext<OwnCall extends Call = Call> extends CallContext<O
 /** A kind of request that needs admission. After a wait it is decoded and assessed again, since the state has changed. */
 export interface Write<Request, Subject = Request, Context extends WriteContext = WriteContext> {
   readonly decode: (bytes: Uint8Array) => Request;
-  /** Reserves nothing. It returns steps if it needs more than one time slice, and those must own the request's bytes. */
+  /**
+   * Computes what a request needs, without reserving it. If that takes more than one time slice, it returns steps,
+   * which must have their own copy of the request's bytes.
+   */
   readonly assess: (request: Request, context: Context) => Demand<Subject> | Steps<Demand<Subject>>;
   /** Counts the request against the limits of its tenants, or refuses it. */
   readonly admitTenants: (subject: Subject, context: Context) => AdmittedWrite | NamespaceRefusal | undefined;
 }
 
-/** What one request needs. */
+/** The resources that one request needs, and the proposal that it becomes. */
 export interface Demand<Subject = unknown> {
   /** A `RaftOperation`, and the request as it will stand in the WAL. */
   readonly operation: number;
   readonly bytes: Uint8Array;
   /** The comparisons and operations in the request, from which the CPU time for applying it is estimated. */
   readonly operationCount: number;
-  /** Bytes of the quota. */
+  /** The bytes that the request counts against the storage quota. */
   readonly cost: number;
   /** Bytes of memory for the records in the response. Undefined if it cannot have any. */
   readonly resultSize: number | undefined;
@@ -32,10 +35,12 @@ export interface Demand<Subject = unknown> {
   readonly subject: Subject;
   /** Why the request is invalid. As in etcd, an exceeded quota is reported first. */
   readonly objection?: RpcError;
-  /** It is refused at once if the quota has no space, without waiting for a compaction. */
+  /** The request is refused at once if the quota has no space, without waiting for a compaction. */
   readonly skipsSpaceWait?: boolean;
   /** A repair by root, which may exceed the quota. */
   readonly isMaintenance?: boolean;
-  /** A transaction that only reads, decoded from bytes of its own. It is executed without a WAL entry. */
+  /**
+   * Set for a read-only transaction, which runs without a WAL entry. It is decoded from a copy of the request's bytes.
+   */
   readonly readOnlyTxn?: TxnRequest;
 }

@@ -1,5 +1,5 @@
 /**
- * The way of a write from its handler to the WAL: it is admitted, and then proposed.
+ * The path of a write from its handler to the WAL: it is admitted, and then proposed.
  *
  * It knows nothing of particular requests. A service describes each kind by a `Write`.
  *

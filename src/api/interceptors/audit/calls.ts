@@ -16,7 +16,10 @@ import type { DeclaredMethod, ServiceMethod } from "../../service.ts";
 import { type AuditOptions, AuditRecord, isRefusal } from "./record.ts";
 import { subjectText } from "./subject.ts";
 
-/** Requests of reads that are kept until their response, in case that is a refusal; of a larger one its text is made at once. */
+/**
+ * A read request up to this size is kept until its response, and formatted only if it is refused. A larger request is
+ * formatted immediately.
+ */
 const AUDIT_REQUEST_KEPT_SIZE_MAX = 4 * 1024;
 
 const NO_AUDIT = tryLater("AUDIT_LOG_UNAVAILABLE");
@@ -76,7 +79,7 @@ function isChange({ effect }: DeclaredMethod, request: Uint8Array): boolean {
   }
 }
 
-/** Empty for a malformed request. */
+/** Returns the audit fields of a request, or an empty string if it is malformed. */
 function describe({ audit }: DeclaredMethod, request: Uint8Array): string {
   try {
     return audit === undefined ? "" : subjectText(audit(request));
@@ -85,7 +88,7 @@ function describe({ audit }: DeclaredMethod, request: Uint8Array): string {
   }
 }
 
-/** Runs a handler. What it throws or rejects with is written down before the transport hears of it. */
+/** Runs a handler. If it throws or rejects, the error is recorded before it reaches the transport. */
 function watched(call: AuditedUnaryCall | AuditedStreamCall, handle: () => void | Promise<void>): void | Promise<void> {
   try {
     return handle()?.catch((reason) => call.rethrow(reason));
@@ -95,8 +98,8 @@ function watched(call: AuditedUnaryCall | AuditedStreamCall, handle: () => void 
 }
 
 /**
- * A change is written down with what became of it, also where its client has left meanwhile: every handler of one responds in the
- * end, whether or not a client listens.
+ * Records the outcome of a unary call. A write is recorded even if its client has disconnected, because every write
+ * handler eventually responds whether or not the client is still there.
  */
 class AuditedUnaryCall extends ForwardedUnaryCall {
   readonly #record: AuditRecord;

@@ -1,13 +1,12 @@
 /**
- * The audit log's lines: who has changed what, and who was refused what.
+ * Produces the lines of the audit log: one for each write and for each refused call.
  *
- * It knows nothing of files: a line is handed to io/audit. While there is no audit log nothing of this exists in the way of a
- * call.
+ * It knows nothing of files: it passes each line to io/audit. Without an audit log, this interceptor is not installed.
  *
  * Invariants
- * 1. A call is written down once, however many requests it makes inside this member (Lock, Election, keelson.v1).
- * 2. Only what a method's `audit` names of a request is written: no value, password or token.
- * 3. A line has a limit, whatever the client has sent.
+ * 1. A call is recorded once, however many requests it makes inside this member (Lock, Election, keelson.v1).
+ * 2. Only the request fields that a method's `audit` selects are written, never a value, password or token.
+ * 3. The size of a line is limited, whatever the client has sent.
  *
  * Read: subject, record, calls.
  */

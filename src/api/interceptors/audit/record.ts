@@ -15,20 +15,20 @@ export interface AuditOptions {
   readonly access: StateFacade["access"];
 }
 
-/** What became of a call. */
+/** The outcome of a call. */
 export interface Ending {
   readonly code: Code;
-  /** Why it failed; empty where it went well. */
+  /** The error message, or empty if the call succeeded. */
   readonly error: string;
-  /** 0: the response has none. */
+  /** The revision in the response, or 0 if it has none. */
   readonly revision: number;
-  /** False: the client had left before it was told. */
+  /** False if the client left before the response. */
   readonly isHeard: boolean;
 }
 
 const CODE_NAMES = Object.fromEntries(Object.entries(Code).map(([name, code]) => [code, name]));
 
-/** Endings of reads that are not refusals: the client left, waited too long, or asked for what is not there. */
+/** Status codes of reads that are not audited as refusals, such as a cancellation, a timeout or missing data. */
 const NO_REFUSALS: ReadonlySet<Code> = new Set([
   Code.OK,
   Code.CANCELED,
@@ -42,17 +42,17 @@ export function isRefusal(code: Code): boolean {
   return !NO_REFUSALS.has(code);
 }
 
-/** One call on its way into the log. */
+/** The pending audit log line of one call. */
 export class AuditRecord {
   readonly #options: AuditOptions;
   readonly #method: DeclaredMethod;
   readonly #call: Call;
   readonly #caller: Caller;
   readonly #startMs: number;
-  /** Who calls, as it was at the start: a change may delete its own user. */
+  /** The user's name at the start of the call. It is saved because a write may delete its own user. */
   readonly #username: string | undefined;
 
-  /** `isChange`: it will be written, whatever becomes of the call. */
+  /** `isChange` is true for a write, which is recorded whatever its outcome. */
   constructor(options: AuditOptions, method: DeclaredMethod, call: Call, caller: Caller, isChange: boolean) {
     this.#options = options;
     this.#method = method;
@@ -65,7 +65,7 @@ export class AuditRecord {
   /** `fields`: what the request is about, as JSON without braces. */
   write(fields: string, { code, error, revision, isHeard }: Ending): void {
     const { log, clock } = this.#options;
-    // The request decides as which of several users the caller acts.
+    // A caller may map to several users, and the request decides which one acts. So the name is resolved again here.
     const username = usernameOf(this.#caller) || this.#username || "";
     const ms = Math.round((clock.monotonicMs() - this.#startMs) * 1000) / 1000;
     const about = fields === "" ? "" : `${fields},`;
@@ -80,7 +80,10 @@ export class AuditRecord {
     );
   }
 
-  /** For a line without a user. It is always written if the call may have changed something. */
+  /**
+   * Returns the category in which a line without a user is sampled. Returns undefined if the call may have changed
+   * something, so that the line is always written.
+   */
   #sampledKind(code: Code): SampledKind | undefined {
     if (this.#caller.refusal !== undefined) return "request";
     if (code === Code.OK) return undefined;
@@ -90,7 +93,7 @@ export class AuditRecord {
   }
 }
 
-/** Empty where the caller is not authenticated. */
+/** Returns an empty string if the caller is not authenticated. */
 function usernameOf(caller: Caller): string {
   const requester = caller.identify();
   return typeof requester === "string" ? "" : requester.username;

@@ -2,9 +2,9 @@
 import { base64, utf8Text } from "../../../base/bytes.ts";
 import type { AuditedKey, AuditSubject } from "../../declaration.ts";
 
-/** Characters or bytes of one name or key that are written; the rest is left out, and the size told. */
+/** Names and keys are truncated to this many characters or bytes. The line gives the full size of a truncated key. */
 export const AUDIT_NAME_SIZE_MAX = 1024;
-/** Text of a call's keys after which no further one is written; how many were left out is told. */
+/** Once a line's keys take this many characters, further keys are omitted and only their number is written. */
 export const AUDIT_RANGES_SIZE_MAX = 8 * 1024;
 
 /** JSON without braces, such as `"about":{"role":"r"},"keys":[{"do":"revoke","key":"a","end":"b"}]`. It may be empty. */
@@ -28,18 +28,20 @@ function keysText(keys: Iterable<AuditedKey>): string {
   return text && `"keys":[${text}]${leftOutCount === 0 ? "" : `,"keysLeftOut":${leftOutCount}`}`;
 }
 
-/** A text of a client, cut where it is too long for a line. */
+/** Truncates a string from a client to AUDIT_NAME_SIZE_MAX. */
 export function nameText(text: string): string {
   return text.length <= AUDIT_NAME_SIZE_MAX ? text : `${text.slice(0, AUDIT_NAME_SIZE_MAX)}...`;
 }
 
-/** As text where the bytes are one, else under "key64" in base64. A long key is cut, and its size is told. */
+/**
+ * Formats a key as text if it is valid UTF-8, or else in base64 as `<name>64`. A truncated key also gets `<name>Size`.
+ */
 function bytesField(name: string, bytes: Uint8Array): string {
   const isCut = bytes.length > AUDIT_NAME_SIZE_MAX;
   const shown = isCut ? bytes.subarray(0, AUDIT_NAME_SIZE_MAX) : bytes;
   const size = isCut ? `,"${name}Size":${bytes.length}` : "";
   const text = utf8Text(shown);
-  // What stands for invalid bytes: a decoder that throws instead takes ten times as long where it does.
+  // U+FFFD replaces invalid bytes. A decoder that throws on them would take ten times as long for such keys.
   if (text.includes("\uFFFD")) return `"${name}64":"${base64(shown)}"${size}`;
   return `"${name}":${JSON.stringify(text)}${size}`;
 }
