@@ -24,9 +24,9 @@ import { SimpleTokens, type TokenTable } from "./tokens/mod.ts";
 export interface Foundation extends Pick<OpenedState, "options" | "keyspace" | "membership" | "statistics"> {
   readonly bootstrapped: Bootstrapped;
   readonly applier: Applier;
-  /** It has the logins that the start has replayed. */
+  /** The token table, already filled with the logins that were replayed at startup. */
   readonly tokenTable: TokenTable;
-  /** The member cannot continue. */
+  /** Called when the member cannot continue. */
   readonly onFatal: (reason: Error) => void;
   /** See Member.onOutOfService. */
   readonly onOutOfService: () => void;
@@ -83,7 +83,7 @@ export function assemble(
     checkpoint,
     recordSnapshot: (snapshot) => loop.recordSnapshot(snapshot),
     beforeCheckpoint: () => tokens.save(),
-    // Otherwise the tokens of open streams would be refused for a moment.
+    // Fetch the peers' tokens first, or the tokens of open streams would be refused briefly after the install.
     beforeInstall: () => tokens.fetchAll(),
     onInstalled,
   });
@@ -173,7 +173,7 @@ export function assemble(
     ...core,
     table: tokenTable,
     history,
-    // Fences and logouts came with the same release.
+    // Proposal fences and logouts came with the same release, so a peer that supports one supports both.
     knowsLogouts: (id) => options.transport?.honorsFences(id),
     replicatesWith: (id) =>
       peers.isActiveSince(id, Infinity) && integrity.firstContact.admits(id) && !integrity.forkGuard.isForked(id),
@@ -252,7 +252,7 @@ export function assemble(
     cluster.versions.consider();
   }
 
-  /** A snapshot has replaced the state, in which a compaction may have been scheduled. */
+  /** Updates the subsystems after a snapshot has replaced the state, and resumes that state's compaction. */
   function onInstalled(compaction: CompactionJob | undefined): void {
     database.eviction.onStoreReplaced();
     publication.onInstalled();
@@ -263,7 +263,7 @@ export function assemble(
     if (compaction !== undefined) space.compactions.start(compaction);
   }
 
-  /** Brings slow watchers forward a step and hands every stream's owner what it may send. True: some are still behind. */
+  /** Advances unsynced watchers by one step and flushes the watch streams. Returns true if work remains. */
   function serveWatchers(catchesUp: boolean): boolean {
     const { watchHub } = keyspace;
     if (catchesUp && watchHub.hasWork) watchHub.step(JOB_STEP_BUDGET);

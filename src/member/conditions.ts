@@ -11,7 +11,7 @@ import type { IntegritySubsystem } from "./integrity/mod.ts";
 import type { LeadershipSubsystem } from "./leadership/mod.ts";
 import { capacityConditions, type SpaceSubsystem } from "./space/mod.ts";
 
-/** More committed entries to apply are worth a warning. */
+/** A member warns if more committed entries than this wait to be applied. */
 const APPLY_BACKLOG_MAX = 1000;
 const PREFIXES_NAMED_MAX = 3;
 

@@ -1,4 +1,4 @@
-/** How a member begins and ends. */
+/** Starts and stops the subsystems of a member in the right order. */
 import { idText } from "../cluster/membership/mod.ts";
 import { WriteGivenUp } from "../storage/database.ts";
 import type { Subsystems } from "./assemble.ts";
@@ -6,20 +6,19 @@ import { advanceElection, defragmentAtStart } from "./startup/mod.ts";
 import { CorruptionError } from "./integrity/mod.ts";
 import type { MemberDatabase } from "./database/mod.ts";
 
-/** Milliseconds between two looks at files that may be purged (etcd's value). */
+/** The interval between purges of old files (etcd's value). */
 const PURGE_INTERVAL_MS = 30_000;
-/** Checkpoints and capacity follow from writes, so an idle member that has space looks at them only this often. */
+/** An idle member with enough space checks checkpoints and capacity only this often, since both depend on writes. */
 const IDLE_UPKEEP_MS = 450;
 
-/** How a member ends. */
 export interface StopOptions {
-  /** A leader hands over first, so that no client waits for an election. Default: it does not. */
+  /** Whether a leader transfers leadership first, so that no client waits for an election. Default: false. */
   readonly transfersLeadership?: boolean;
   /** Monotonic time until which the database may be written. Default: a second from now. */
   readonly endMs?: number;
 }
 
-/** For which a stop keeps writing the database. */
+/** The default time that a stop may spend writing the database. */
 const SAVE_MS = 1000;
 
 export class Lifecycle {
@@ -42,7 +41,7 @@ export class Lifecycle {
     return this.#ready.promise;
   }
 
-  /** The caller cannot hear of a failure before the member is started, so until then the start itself fails. */
+  /** Starts the member. A fatal error during the start rejects the promise instead of calling `onFatal`. */
   async begin(): Promise<void> {
     const failure = new Promise<never>((_, reject) => this.#onFailure = reject);
     try {
@@ -54,7 +53,7 @@ export class Lifecycle {
     }
   }
 
-  /** The member cannot continue. Nothing is settled: whether what is pending reached the disk is not known. */
+  /** Handles a fatal error. Pending requests are not settled, since it is unknown whether they reached the disk. */
   fail(reason: Error): void {
     this.#hasFailed = true;
     this.#stopDuties();
@@ -75,7 +74,7 @@ export class Lifecycle {
     await lineage.load();
     await quarantine.load();
     await this.#parts.tokens.load();
-    // Before any entry is taken: the leader sends what this member has missed at once.
+    // Measure before accepting any entry, because the leader immediately sends all that this member has missed.
     await this.#parts.database.space.measure();
     if (bootstrapped.breakage !== undefined) {
       const { replica } = this.#parts.core;
@@ -103,7 +102,10 @@ export class Lifecycle {
     this.#onFailure = options.onFatal;
   }
 
-  /** A member that differs from a majority of the others starts in quarantine; any other that differs does not start. */
+  /**
+   * Checks the data against the peers. If it differs from a majority's, the member starts in quarantine. Any other
+   * mismatch fails the start.
+   */
   async #checkData(): Promise<void> {
     const { checks: corruptionChecks, quarantine } = this.#parts.integrity;
     try {
@@ -124,7 +126,7 @@ export class Lifecycle {
     this.#throwIfStopped();
   }
 
-  /** Throws once the start has failed elsewhere: nothing may be begun then that would never be stopped. */
+  /** Throws if the start has already failed, so that no further work begins that nothing would stop. */
   #throwIfStopped(): void {
     if (this.#parts.loop.isStopped) throw new Error("the member is stopped");
   }
@@ -136,8 +138,8 @@ export class Lifecycle {
   }
 
   /**
-   * Entries acknowledged before the restart count as committed only once this member leads, which the read waits for. The rest
-   * of the log may bring other voters, and the election then take them too; so the read may also time out.
+   * Elects the only voter. Entries acknowledged before the restart count as committed only once it leads, so a
+   * linearizable read waits for that. The read may time out if the rest of the log adds voters whose votes are needed.
    */
   async #electItself(): Promise<void> {
     const { options: { log }, memberId } = this.#parts.core;
@@ -164,9 +166,9 @@ export class Lifecycle {
     const { publication } = this.#parts;
     const { versions } = this.#parts.cluster;
     await publication.run();
-    // A leader decides on the cluster version; for any other member this is at once.
+    // A leader first decides the cluster version. On any other member this resolves at once.
     await new Promise<void>((resolve) => versions.start(resolve));
-    // Otherwise the first requests would meet no namespace's limits while the definitions are read from the disk.
+    // Wait for the namespace definitions, or the first requests would bypass the namespaces' limits.
     await this.#parts.serving.facade.namespaces.directory.loading;
     await this.#parts.tokens.start();
     defragmentAtStart(this.#database, options.bootstrapDefragThresholdSize ?? 0, options.log);
@@ -189,7 +191,8 @@ export class Lifecycle {
     reconfiguration.expire(nowMs, timeoutMs, leadership.whyTimedOut);
     appliedWaits.expire(nowMs, timeoutMs);
     this.#parts.database.eviction.tick(nowMs);
-    // Not part of the upkeep: a member that waits for a quorum may be idle, and an election may follow a new connection at once.
+    // This runs on every tick, unlike the upkeep: a member that waits for a quorum may be idle, and an election may
+    // follow a new connection at once.
     this.#parts.integrity.forkGuard.tick();
     if (!loop.isIdle || this.#parts.space.capacity.isLimited || nowMs - this.#upkeepMs >= IDLE_UPKEEP_MS) {
       this.#upkeep(nowMs);
@@ -217,7 +220,7 @@ export class Lifecycle {
     if (compaction !== undefined) compactions.start(compaction);
   }
 
-  /** Everything that a timer starts. */
+  /** Stops all timers and background tasks. */
   #stopDuties(): void {
     this.#parts.core.tasks.stop(new WriteGivenUp("the member is stopped"));
   }

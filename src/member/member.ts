@@ -56,7 +56,7 @@ export class Member implements MemberDatabase {
   readonly keyspace: Keyspace;
   readonly membership: Membership;
   readonly statistics: Statistics;
-  /** How the use of the quota is watched. */
+  /** Monitors the usage of the quota. */
   readonly space: SpaceMonitor;
   /** The cluster version, and downgrades. */
   readonly versions: Versions;
@@ -95,7 +95,7 @@ export class Member implements MemberDatabase {
     const tokenTable = new TokenTable(options, keyspace);
     const applier = new Applier(keyspace, membership, tokenTable);
     const statistics = new Statistics(options);
-    // Until there is a member, the error of the read ends the start.
+    // Before the member exists, damage needs no handler: the failed read ends the start.
     let started: Member | undefined = undefined;
     const measured: MemberOptions = {
       ...options,
@@ -118,7 +118,10 @@ export class Member implements MemberDatabase {
     return member;
   }
 
-  /** What tells this founding or restore of the cluster from others with its ID: see membership/incarnation.ts. */
+  /**
+   * Random marks that distinguish this bootstrap or restore from others with the same cluster ID. See
+   * membership/incarnation.ts.
+   */
   get marks(): Readonly<Record<string, string>> {
     return this.#parts.bootstrapped.data.file.record.history.marks;
   }
@@ -128,7 +131,7 @@ export class Member implements MemberDatabase {
     return this.#parts.loop.turnLongestMs;
   }
 
-  /** Where the time went of the request that is being served, and that came at `sinceMs`; undefined if it wrote nothing. */
+  /** Breaks down the latency of the current request, which arrived at `sinceMs`. See `EntryTimeline.phases`. */
   readonly phases = (sinceMs: number): Phases | undefined => this.#parts.loop.timeline.phases(sinceMs);
 
   /** How long turns of the loop took. */
@@ -136,7 +139,7 @@ export class Member implements MemberDatabase {
     return this.#parts.loop.turnSeconds;
   }
 
-  /** A snapshot of the leader's is taking the place of this member's state. */
+  /** Whether a snapshot from the leader is replacing this member's state. */
   get isInstallingSnapshot(): boolean {
     return this.#parts.core.replica.phase === "installing";
   }
@@ -158,8 +161,8 @@ export class Member implements MemberDatabase {
   }
 
   /**
-   * On the leader, the last entry that each other member has acknowledged. One that has acknowledged nothing in this term
-   * is left out, since the leader does not know where its log ends.
+   * On the leader, the last entry that each other member has acknowledged. A member that has acknowledged nothing in
+   * this term is left out, since the leader does not know where its log ends.
    */
   get acknowledgedIndexes(): { readonly id: bigint; readonly index: number }[] {
     const { raft } = this.#parts.bootstrapped;
@@ -187,22 +190,22 @@ export class Member implements MemberDatabase {
     this.#parts.requests.linearizableRead(read, call);
   }
 
-  /** This member has told the cluster its name and client URLs, and so takes part. Rejects if it never came to that. */
+  /** Resolves once this member has published its name and client URLs. Rejects if it stops or fails before that. */
   get whenReady(): Promise<void> {
     return this.#lifecycle.whenReady;
   }
 
-  /** This member leads, and holds all that was committed before. */
+  /** Whether this member is the leader and has applied everything committed before its term. */
   get isLeader(): boolean {
     return this.#parts.leading.leadership.isLeading;
   }
 
-  /** Calls `listener` each time that there has been no leader for a while. */
+  /** Calls `listener` each time that there has been no leader for three election timeouts. */
   onLeaderLost(listener: () => void): void {
     this.#parts.leading.leadership.onLost(listener);
   }
 
-  /** There has been no leader for that while. */
+  /** Whether there has been no leader for three election timeouts. */
   get isLeaderLost(): boolean {
     return this.#parts.leading.leadership.isLost;
   }
@@ -212,7 +215,7 @@ export class Member implements MemberDatabase {
     return electionTicks * tickMs;
   }
 
-  /** For how long there has been no leader; 0: there is one. */
+  /** How long there has been no leader; 0 if there is one. */
   get leaderlessMs(): number {
     return this.#parts.leading.leadership.leaderlessTicks * this.#parts.core.options.tickMs;
   }
@@ -246,7 +249,6 @@ export class Member implements MemberDatabase {
     this.#outOfServiceListeners.push(listener);
   }
 
-  /** This member receives everything and has no vote. */
   get isLearner(): boolean {
     return this.#parts.cluster.ownMembership.isLearner;
   }
@@ -257,8 +259,8 @@ export class Member implements MemberDatabase {
   }
 
   /**
-   * How a member is doing, as it says itself: undefined where it does not. Of a member of etcd that can be reached only the
-   * version is known.
+   * Returns the state that a member reports about itself, or undefined if it does not respond. For a reachable etcd
+   * member, only the version is known.
    */
   async stateOf(id: bigint): Promise<MemberState | undefined> {
     const { metrics } = this.#parts;
@@ -270,7 +272,7 @@ export class Member implements MemberDatabase {
     return version === undefined ? undefined : create(MemberStateSchema, { memberId: id, isUp: true, version });
   }
 
-  /** When a revision came to be, in milliseconds since 1970; 0: not known. */
+  /** Returns when a revision was written, in milliseconds since 1970, or 0 if that is unknown. */
   timeOf(revision: number): number {
     return this.#parts.serving.revisionTimes.timeOf(revision);
   }
@@ -286,7 +288,7 @@ export class Member implements MemberDatabase {
     return this.#parts.cluster.peerClient.watchRelay;
   }
 
-  /** How a member has done in the last hour, or day. */
+  /** Returns a member's metric series for the last hour, or for the last day. */
   async seriesOf(id: bigint, isDay: boolean): Promise<SeriesResponse | undefined> {
     const { metrics } = this.#parts;
     const { peerClient } = this.#parts.cluster;
@@ -298,7 +300,7 @@ export class Member implements MemberDatabase {
     this.#parts.serving.headers.write(writer, 0);
   }
 
-  /** Adds a member that others reach at these URLs; it may start once this has settled. Returns its id. */
+  /** Adds a member with these peer URLs and returns its ID. The new member may start once `settle` is called. */
   addMember(peerUrls: readonly string[], isLearner: boolean, settle: ReconfigurationSettle): bigint {
     return this.#parts.cluster.reconfiguration.add(peerUrls, isLearner, settle);
   }
@@ -313,7 +315,7 @@ export class Member implements MemberDatabase {
     return this.membership.isRemoved(id);
   }
 
-  /** Makes a voter of a learner that has caught up with the leader, for the user of that token. */
+  /** Promotes a learner that has caught up with the leader. `token` authenticates the caller to the leader. */
   promoteMember(id: bigint, token: string | undefined, settle: ReconfigurationSettle): void {
     this.#parts.cluster.promotions.begin(id, token, settle);
   }
@@ -326,10 +328,7 @@ export class Member implements MemberDatabase {
     this.#parts.cluster.reconfiguration.remove(id, settle);
   }
 
-  /**
-   * The revision at which the store can be read now where a request asks for the newest: 0, the head itself, or while an
-   * entry is half applied the newest complete one.
-   */
+  /** The revision to read when a request asks for the newest. See `Replica.headRevision`. */
   get headRevision(): number {
     return this.#parts.core.replica.headRevision;
   }
@@ -344,7 +343,7 @@ export class Member implements MemberDatabase {
     return storageVersionOf(this.membership.clusterVersion);
   }
 
-  /** Milliseconds for which the disk has not finished a write to the log; 0: it works. */
+  /** How long the current WAL write has been stalled, in milliseconds; 0 if the disk works. */
   get diskStalledMs(): number {
     return this.#parts.leading.diskWatch.stalledMs;
   }
@@ -369,22 +368,22 @@ export class Member implements MemberDatabase {
     return this.#parts.database.checkpointer.reclaimableSize;
   }
 
-  /** How full its disk and memory are, and whether it refuses puts. */
+  /** How full this member's disk and memory are, and whether it refuses puts. */
   get capacity(): CapacityView {
     return this.#parts.space.capacity.view;
   }
 
   /**
-   * Fails what is pending, finishes the append in flight and closes the files. Called again, it is the same stop. A leader
-   * may hand over before (`handOver`).
+   * Fails pending requests, finishes the append in flight and closes the files. Further calls return the same promise.
+   * A leader may transfer its leadership first (`handOver`).
    */
   stop(options: StopOptions = {}): Promise<void> {
     return this.#lifecycle.stop(options);
   }
 
   /**
-   * Where this member leads, the voter that has been reachable for the longest time takes over, if there is one. Whatever
-   * comes of it is only logged, and not waited for longer than for a request.
+   * If this member leads, transfers leadership to the voter that has been reachable longest. It waits at most for the
+   * request timeout, and only logs a failure.
    */
   handOver(): Promise<void> {
     return this.#parts.leading.handOver();

@@ -1,6 +1,6 @@
 import type { ClusterMember } from "../../cluster/membership/mod.ts";
 
-/** Why a member must not take part in a cluster with more learners than its own `--max-learners`; undefined: it may. */
+/** Returns an error message if the cluster has more learners than this member's `--max-learners` allows. */
 export function learnersProblem(members: readonly ClusterMember[], learnersMax: number): string | undefined {
   const count = members.filter(({ isLearner }) => isLearner).length;
   if (count <= learnersMax) return undefined;

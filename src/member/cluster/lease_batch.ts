@@ -1,5 +1,6 @@
 /**
- * The bodies of a batch of renewals or of queries (frozen). Each is a row of signed 64-bit integers, big-endian:
+ * The bodies of a batch of lease renewals or TTL queries (frozen). Each is a sequence of signed 64-bit integers,
+ * big-endian:
  *
  *   request    | lease ID          | lease ID          | ...
  *   response   | TTL | granted TTL | TTL | granted TTL | ...     see LeaseTime

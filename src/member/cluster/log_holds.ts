@@ -7,14 +7,14 @@ import type { Clock, Timer } from "../../io/clock.ts";
 export const SNAPSHOT_RELEASE_DELAY_MS = 30_000;
 /** A leader is not told when an installation ends. It allows for one that takes this many times as long as the transfer. */
 const INSTALLATION_FACTOR = 4;
-/** A receiver has caught up when it lags by less than this. */
+/** The interval between checks of a receiver's progress. It has caught up when it lags by less than this. */
 const LOOK_MS = 1000;
 
 /** Entries that must stay in memory. */
 export interface LogHold {
-  /** The entries after this one. */
+  /** The entries after this index are held. */
   readonly index: number;
-  /** Bytes of the snapshot that they follow; 0 while that is not known. */
+  /** The size of the snapshot that precedes the entries; 0 while it is unknown. */
   readonly snapshotSize: number;
 }
 
@@ -32,8 +32,9 @@ interface Receiver extends LogHold {
 }
 
 /**
- * Keeps the entries behind a snapshot from the moment it is requested until its receiver has installed it and caught up,
- * however long that takes. A receiver that found them gone would need another snapshot, and under steady writes would never catch up.
+ * Keeps the entries after a snapshot from the moment it is requested until its receiver has installed it and caught up,
+ * however long that takes. A receiver that found them gone would need another snapshot, and under steady writes would
+ * never catch up.
  */
 export class LogHolds {
   readonly #parts: LogHoldsParts;
@@ -43,7 +44,7 @@ export class LogHolds {
     this.#parts = parts;
   }
 
-  /** What all receivers together still need; undefined: nothing. */
+  /** The combined hold of all receivers; undefined if there are none. */
   get current(): LogHold | undefined {
     if (this.#receivers.size === 0) return undefined;
     let index = Infinity;
@@ -55,7 +56,7 @@ export class LogHolds {
     return { index, snapshotSize };
   }
 
-  /** A snapshot is being prepared or sent. */
+  /** Starts or replaces the hold for a peer whose snapshot is being prepared or sent. */
   hold(id: bigint, hold: LogHold): void {
     this.release(id);
     this.#receivers.set(id, { ...hold, sinceMs: this.#parts.clock.monotonicMs() });

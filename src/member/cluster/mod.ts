@@ -12,8 +12,8 @@
  * steady writes it would otherwise need one snapshot after another.
  *
  * Read: reconfiguration (reconfiguration_checks, learners_limit, promotions), own_membership, versions, peers
- * (proposal_checks, snapshot_context, snapshot_sender, log_holds, snapshot_receiver), peer_client and peer_service (peer_texts,
- * peer_hash, watch_relay); assemble.
+ * (proposal_checks, snapshot_context, snapshot_sender, log_holds, snapshot_receiver), peer_client and peer_service
+ * (peer_texts, peer_hash, lease_batch, watch_relay); assemble.
  *
  * Differences from etcd:
  * - Concurrent membership changes are executed one after another; etcd executes one, and the others time out. If two

@@ -8,9 +8,9 @@ import type { Reconfiguration } from "./reconfiguration.ts";
 export interface OwnMembershipParts extends Pick<Core, "tasks" | "log" | "raft" | "membership"> {
   readonly peers: Peers;
   readonly reconfiguration: Reconfiguration;
-  /** A change is in force. */
+  /** Called after a membership change has taken effect. */
   readonly onConfState: (confState: ConfState) => void;
-  /** This member was removed, and the others have had the time to hear of it. */
+  /** Called when this member was removed and its peers have had time to learn that. */
   readonly onRemoved: (reason: MemberRemovedError) => void;
 }
 
@@ -22,12 +22,12 @@ export class MemberRemovedError extends Error {
   }
 }
 
-/** A member that was removed continues for so long, so that the others hear of it (etcd's value). */
+/** A removed member keeps running this long, so that its peers learn of the removal (etcd's value). */
 const REMOVAL_DELAY_MS = 1000;
-/** As long as no other member has said that it knows, for so many times that. */
+/** The delay is repeated up to this many times, until a peer confirms the removal. */
 const REMOVAL_DELAYS_MAX = 60;
 
-/** Follows what the log says of the cluster: who belongs to it, and whether this member still does. */
+/** Applies membership changes, and stops this member when it is removed. */
 export class OwnMembership {
   readonly #parts: OwnMembershipParts;
   #isLearner = false;
@@ -38,12 +38,11 @@ export class OwnMembership {
     this.#parts = parts;
   }
 
-  /** This member receives everything and has no vote. */
   get isLearner(): boolean {
     return this.#isLearner;
   }
 
-  /** Brings a committed change into force. */
+  /** Applies a committed membership change. */
   apply({ data }: Entry): void {
     const { log, raft, membership, reconfiguration, onConfState } = this.#parts;
     const applied = applyConfChange(membership, data);
@@ -54,7 +53,7 @@ export class OwnMembership {
     reconfiguration.onApplied(applied);
   }
 
-  /** The membership has changed. */
+  /** Updates the peers and this member's own status after the membership has changed. */
   update(): void {
     const { raft, membership, peers } = this.#parts;
     peers.update();
@@ -79,8 +78,8 @@ export class OwnMembership {
   }
 
   /**
-   * Where one of two members is removed, the other may lose its power before it hears that. It then needs this member's vote to
-   * lead again, and without it the cluster would have no leader any more.
+   * Delays the exit until a peer confirms the removal. If one of two members is removed, the other may crash before it
+   * learns that. It then needs this member's vote, or the cluster would never have a leader again.
    */
   #awaitOthers(count: number): void {
     const { tasks, onRemoved } = this.#parts;

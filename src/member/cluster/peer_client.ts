@@ -52,13 +52,13 @@ import {
 } from "../integrity/mod.ts";
 import { WatchRelay } from "./watch_relay.ts";
 
-/** Milliseconds in which another member has to say how it is. */
+/** The timeout for asking a peer for its state, metrics or tokens. */
 const PEER_STATE_MS_MAX = 1000;
-/** Milliseconds in which other members have to hash all that they hold, and in which one has to send its database. */
+/** The timeouts for a peer to hash all its data, and to send its database. */
 const PEER_REPAIR_MS_MAX = 120_000;
 const PEER_DATABASE_MS_MAX = 3_600_000;
 
-/** For requests that take no work, such as a position or an origin. */
+/** The timeout for cheap requests, such as those for a position or an origin. */
 const REPORT_TIMEOUT_MS = 5000;
 
 const NO_BODY = { method: "GET", contentType: "", body: EMPTY_BYTES } as const;
@@ -77,7 +77,7 @@ export interface PeerClientParts {
   readonly requestTimeoutMs: number;
 }
 
-/** Everything here resolves to undefined where there is no response, or none that makes sense; nothing rejects. */
+/** Sends requests to peers. No method rejects; most resolve to undefined if the response is missing or invalid. */
 export class PeerClient {
   readonly watchRelay: WatchRelay = new WatchRelay((to, request) => this.#ask(to, request, REPORT_TIMEOUT_MS));
   readonly #parts: PeerClientParts;
@@ -86,7 +86,7 @@ export class PeerClient {
     this.#parts = parts;
   }
 
-  /** Asks a member, as the leader, to renew leases or for their times. etcd and 0.3.0 do not know the request. */
+  /** Asks the leader to renew leases or to report their TTLs. etcd and Keelson 0.3.0 do not support the request. */
   async leaseBatch(
     to: bigint,
     kind: keyof typeof LEASE_BATCH_PATHS,
@@ -99,7 +99,7 @@ export class PeerClient {
     return ids.map((_, i) => ({ ttl: Number(numbers[2 * i]), grantedTtl: Number(numbers[2 * i + 1]) }));
   }
 
-  /** Asks a member, as the leader, to renew a lease. */
+  /** Asks the leader to renew a lease. */
   async renewLease(to: bigint, ID: bigint): Promise<LeaseTime | undefined> {
     const body = toBinary(LeaseKeepAliveRequestSchema, create(LeaseKeepAliveRequestSchema, { ID }));
     const reply = await this.#askForLease(to, LEASES_PATH, body);
@@ -108,7 +108,7 @@ export class PeerClient {
     return response?.ID === ID ? { ttl: Number(response.TTL) } : undefined;
   }
 
-  /** Asks a member, as the leader, how many seconds a lease has left: negative where there is no such lease. */
+  /** Asks the leader for a lease's remaining TTL in seconds, which is negative if the lease does not exist. */
   async remainingTtl(to: bigint, ID: bigint): Promise<LeaseTime | undefined> {
     const request = create(LeaseInternalRequestSchema, { LeaseTimeToLiveRequest: { ID } });
     const reply = await this.#askForLease(to, LEASES_INTERNAL_PATH, toBinary(LeaseInternalRequestSchema, request));
@@ -117,10 +117,7 @@ export class PeerClient {
     return response?.ID === ID ? { ttl: Number(response.TTL), grantedTtl: Number(response.grantedTTL) } : undefined;
   }
 
-  /**
-   * Asks a member, as the leader, to make a voter of a learner, for the user of that token. Undefined also where it is worth asking
-   * again.
-   */
+  /** Asks the leader to promote a learner, with the caller's token. Returns undefined if a retry may help. */
   async promote(
     to: bigint,
     id: bigint,
@@ -129,8 +126,8 @@ export class PeerClient {
   ): Promise<PromotionResponse | undefined> {
     const request = { method: "POST", path: `${PROMOTE_PATH}${id}`, contentType: "", body: EMPTY_BYTES } as const;
     const response = await this.#ask(to, { ...request, authorization }, timeoutMs);
-    // This member has seen that the user may do it. Where that was by a certificate, there is nothing to show to the leader; a
-    // token is one that the leader does not know, as after a restart of etcd.
+    // This member has already authorized the user. If that was by certificate, there is no token to forward. Otherwise
+    // the leader does not know the token, as after a restart of etcd.
     if (response?.status === 401) return authorization === undefined ? "not_leader" : "invalid_auth_token";
     if (response?.status === 404) return "member_not_found";
     if (response?.status === 412) return errorIn(PROMOTION_TEXTS, response);
@@ -142,12 +139,12 @@ export class PeerClient {
     }
   }
 
-  /** Asks a member for the hash of its revisions up to one. Hashing a great many takes a while. */
+  /** Asks a member for the hash of its revisions up to `revision`. That takes a while for a large store. */
   async hashKv(to: bigint, revision: number): Promise<KvHash | PeerHashError> {
     return readHashKv(await this.#ask(to, hashKvRequest(revision), this.#parts.requestTimeoutMs));
   }
 
-  /** The same from the rows as they are now. A member of etcd does not know the request. */
+  /** Like `hashKv`, but always hashes the current rows, and uses no cached hash. etcd does not support the request. */
   async hashRows(to: bigint, revision: number): Promise<KvHash | PeerHashError | "other_program"> {
     const response = await this.#ask(to, hashKvRequest(revision, ROWS_HASH_PATH), PEER_REPAIR_MS_MAX);
     return response?.status === 404 ? "other_program" : readHashKv(response);
@@ -165,7 +162,7 @@ export class PeerClient {
     return response?.status === 404 ? "other_program" : asOriginReport(readJson(response));
   }
 
-  /** Tells a member that its data differs from that of the majority. It looks for itself, and says what it makes of it. */
+  /** Tells a member that its data differs from that of the majority. The member verifies that before it responds. */
   async repair(to: bigint): Promise<RepairResponse> {
     const request = { method: "POST", path: REPAIR_PATH, contentType: "", body: EMPTY_BYTES } as const;
     const response = await this.#ask(to, request, PEER_REPAIR_MS_MAX);
@@ -173,7 +170,7 @@ export class PeerClient {
     return response.status === 200 ? "accepted" : "refused";
   }
 
-  /** Asks a member to send this one its database, and returns the last entry in it, or why it did not arrive. */
+  /** Asks a peer to send its database. Returns the database's last log index, or why it did not arrive. */
   async database(to: bigint): Promise<number | string> {
     const body = utf8(idText(this.#parts.memberId));
     const request = { method: "POST", path: DATABASE_PATH, contentType: "text/plain", body } as const;
@@ -184,17 +181,14 @@ export class PeerClient {
     return response.status === 200 && Number.isSafeInteger(index) && index > 0 ? index : `it responded "${text}"`;
   }
 
-  /**
-   * Asks a member how it is. One of etcd does not know the request: of it only the version is known, and only while it can
-   * be reached.
-   */
+  /** Asks a member for its state. etcd does not support the request. */
   async state(to: bigint): Promise<MessageShape<typeof MemberStateSchema> | undefined> {
     const response = await this.#ask(to, { ...NO_BODY, path: STATE_PATH }, PEER_STATE_MS_MAX);
     const state = read(MemberStateSchema, response);
     return state?.memberId === to ? state : undefined;
   }
 
-  /** Tells a member of this one's capacity, and returns its own report. */
+  /** Sends this member's capacity report to a peer, and returns the peer's report. */
   async capacity(to: bigint, body: Uint8Array): Promise<Uint8Array | undefined> {
     const request = { method: "POST", path: CAPACITY_PATH, contentType: JSON_TYPE, body } as const;
     const response = await this.#ask(to, request, PEER_STATE_MS_MAX);
@@ -209,13 +203,13 @@ export class PeerClient {
     return response?.status === 200 ? response.body : undefined;
   }
 
-  /** Asks a member how it has done in the last hour, or day. */
+  /** Asks a member for its metric series of the last hour, or of the last day. */
   async series(to: bigint, isDay: boolean): Promise<MessageShape<typeof SeriesResponseSchema> | undefined> {
     const path = isDay ? SERIES_PATH + DAY_QUERY : SERIES_PATH;
     return read(SeriesResponseSchema, await this.#ask(to, { ...NO_BODY, path }, PEER_STATE_MS_MAX));
   }
 
-  /** Asks a member for its own records around a time in milliseconds since 1970. */
+  /** Asks a member for the revisions that it has recorded around a time in milliseconds since 1970. */
   async revisionAt(to: bigint, ms: number): Promise<RevisionAtResponse | undefined> {
     const body = toBinary(RevisionAtRequestSchema, create(RevisionAtRequestSchema, { timeMs: BigInt(ms) }));
     const request = { method: "POST", path: REVISION_AT_PATH, contentType: PROTOBUF_TYPE, body } as const;
@@ -254,7 +248,7 @@ function readJson(response: PeerResponse | undefined): Record<string, unknown> |
   return response?.status === 200 ? parseObject(utf8Text(response.body)) : undefined;
 }
 
-/** The error whose text the response contains, of several with the same status. */
+/** Distinguishes errors that share a status code by the text in the response's body. */
 function errorIn<E extends string>(texts: Readonly<Record<E, string>>, { body }: PeerResponse): E | undefined {
   const text = utf8Text(body);
   return (Object.keys(texts) as E[]).find((error) => text.includes(texts[error]));

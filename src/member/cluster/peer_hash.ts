@@ -24,7 +24,7 @@ const MISMATCH_TEXT = "cluster ID mismatch";
 /** Revisions beyond this do not exist, in any member. */
 const INT64_MAX = 2 ** 63;
 
-/** `path`: also that of our own request, which has the same form. */
+/** Builds a hash request. ROWS_HASH_PATH takes the same body, and can be given as `path`. */
 export function hashKvRequest(revision: number, path: string = HASH_KV_PATH): PeerRequest {
   const body = utf8(JSON.stringify({ revision }));
   return { method: "GET", path, contentType: "application/json", body };
@@ -59,7 +59,7 @@ export function serveHashKv(
       const { hash, compactRevision } = result;
       const text = JSON.stringify({
         header: { revision: storeRevision },
-        // Go leaves out what is zero.
+        // Go's JSON omits fields that are zero.
         ...hash !== 0 && { hash },
         ...compactRevision !== 0 && { compact_revision: compactRevision },
         // A negative revision stands for the newest and is echoed as it came.
@@ -70,7 +70,7 @@ export function serveHashKv(
   );
 }
 
-/** Go takes names in any case, and null for nothing; undefined: it would refuse this. */
+/** Parses the request as Go does: field names ignore case, and null means 0. Returns undefined if it is invalid. */
 function requestedRevision(text: string): number | undefined {
   const value = parseJson(text);
   if (value === null) return 0;

@@ -51,11 +51,11 @@ import {
 } from "./peer_texts.ts";
 import { decodeBatch, encodeBatch } from "./lease_batch.ts";
 
-/** Body of a request about a lease (etcd's limit); a larger one is rejected with 413. */
+/** The maximum body size of a lease request (etcd's limit). A larger one is rejected with 413. */
 const LEASE_REQUEST_SIZE_MAX = 64 * 1024;
 /**
- * Requests of other members that take work in proportion to what is stored (hashes, the keys of a lease) and are served
- * at the same time; one more is rejected with 503, and asked again, or not counted.
+ * Maximum concurrent peer requests whose cost grows with the stored data (hashes, the keys of a lease). Further ones
+ * get 503, and the peer either retries or does without this member's response.
  */
 export const LONG_REQUESTS_MAX = 16;
 /** Keys of a lease copied into a response in one step. */
@@ -65,7 +65,9 @@ type BatchKind = keyof typeof LEASE_BATCH_PATHS;
 
 export interface PeerServiceParts
   extends Pick<Core, "linearizableRead" | "runJob" | "membership" | "keyspace" | "nowMs"> {
-  /** Renews a lease in the name of another member: its TTL, 0 where there is no such lease; undefined: not the leader. */
+  /**
+   * Renews a lease for a peer. Returns its TTL, 0 if it does not exist, or undefined if this member is not the leader.
+   */
   readonly renewLease: (id: bigint) => Promise<number | undefined>;
   /** See LeaseDuties.serveBatch. */
   readonly serveBatch: (kind: BatchKind, ids: readonly bigint[]) => Promise<LeaseTime[] | undefined>;
@@ -75,20 +77,20 @@ export interface PeerServiceParts
   readonly isAdministrator: (token: string | undefined) => Promise<boolean | undefined>;
   readonly promote: (id: bigint, token: string | undefined, settle: ReconfigurationSettle) => void;
   readonly hashKv: (revision: number, settle: KvHashSettle) => void;
-  /** The same from the rows as they are now. */
+  /** Like `hashKv`, but always hashes the current rows, and uses no cached hash. */
   readonly hashRows: (revision: number, settle: KvHashSettle) => void;
   readonly position: () => Promise<StatePosition>;
   /** See FirstContact.report. */
   readonly origin: (inviter: bigint | undefined) => OriginReport;
-  /** A peer says that this member's data differs. */
+  /** Handles a peer's report that this member's data differs. */
   readonly repair: () => Promise<RepairResponse>;
   /** See SnapshotSender. */
   readonly sendDatabase: (to: bigint) => Promise<number | undefined>;
-  /** This member's data is known to be wrong: it says nothing of it. */
+  /** Whether this member's data is known to be wrong. Requests about the data are then refused. */
   readonly isInQuarantine: () => boolean;
-  /** Empty as long as it is not known. */
+  /** Returns the schema version, or "" while it is unknown. */
   readonly storageVersion: () => string;
-  /** This member as people are shown it. */
+  /** Returns this member's state for status reports. */
   readonly state: () => MessageShape<typeof MemberStateSchema>;
   readonly series: (isDay: boolean) => MessageInitShape<typeof SeriesResponseSchema>;
   readonly revisionAt: (ms: number) => RevisionAtResponse;
@@ -123,7 +125,7 @@ export class PeerService {
       [ROWS_HASH_PATH, ["GET", (request) => this.#ofData(() => serveHashKv(request, parts.hashRows))]],
       [POSITION_PATH, ["GET", () => this.#ofData(position)]],
       [ORIGIN_PATH, ["POST", ({ body }) => jsonResponse(JSON.stringify(parts.origin(idFromText(utf8Text(body)))))]],
-      // All who ask share one comparison, so there may be any number of them.
+      // Concurrent repair requests share one comparison, so their number needs no limit.
       [REPAIR_PATH, ["POST", () => this.#repair()]],
       [DATABASE_PATH, ["POST", (request) => this.#ofData(() => this.#sendDatabase(request))]],
       [STATE_PATH, ["GET", () => protobufResponse(MemberStateSchema, parts.state())]],
@@ -205,7 +207,7 @@ export class PeerService {
     const { authorization } = request;
     const isAdministrator = await this.#parts.isAdministrator(authorization);
     if (isAdministrator === undefined) return textResponse(503, MEMBER_ERROR_TEXTS.timeout);
-    // etcd returns 500, and is asked again until the time is over.
+    // etcd returns 500 here, which makes the peer retry until its timeout.
     if (!isAdministrator) return textResponse(401, "etcdserver: invalid auth token");
     return await new Promise((resolve) =>
       this.#parts.promote(id, authorization, (members, error) => {
@@ -243,7 +245,7 @@ export class PeerService {
     const request = readRequest(LeaseInternalRequestSchema, peerRequest);
     if ("status" in request) return request;
     const { LeaseTimeToLiveRequest: asked } = request;
-    // etcd's server breaks off here.
+    // etcd's server drops the connection in this case.
     if (asked === undefined) return textResponse(400, "error unmarshalling request");
     const obstacle = await this.#parts.whenQueryable();
     if (obstacle === "not_leader") return textResponse(500, LEASE_TEXTS.NOT_PRIMARY);
@@ -263,7 +265,7 @@ export class PeerService {
     });
   }
 
-  /** There may be very many. */
+  /** Collects the keys of a lease in steps, since there may be very many. */
   #keysOf(lease: bigint): Promise<Uint8Array[]> {
     const nextKeys = this.#parts.keyspace.lessor.keyPortions(lease);
     const keys: Uint8Array[] = [];
@@ -280,13 +282,13 @@ export class PeerService {
     );
   }
 
-  /** Who asks what a member in quarantine holds would take its response for a vote, or raise an alarm. */
+  /** Serves a request about the data, except in quarantine: the peer would count wrong data, or raise an alarm. */
   #ofData(respond: () => Promise<PeerResponse>): Promise<PeerResponse> {
     if (this.#parts.isInQuarantine()) return Promise.resolve(IN_QUARANTINE);
     return this.#long(respond);
   }
 
-  /** Continues when the peer has hung up, so that there may be only so many. */
+  /** Limits concurrent expensive requests. The limit is needed because their work continues after the peer hangs up. */
   async #long(respond: () => Promise<PeerResponse>): Promise<PeerResponse> {
     if (this.#longCount >= LONG_REQUESTS_MAX) return textResponse(503, "too many requests at once");
     this.#longCount++;
@@ -311,7 +313,7 @@ function pathOf({ path }: PeerRequest): string {
   return end < 0 ? path : path.slice(0, end);
 }
 
-/** The request, or the response to what is none. */
+/** Decodes the request, or returns an error response if the body is too large or invalid. */
 function readRequest<Desc extends DescMessage>(schema: Desc, { body }: PeerRequest): MessageShape<Desc> | PeerResponse {
   if (body.length > LEASE_REQUEST_SIZE_MAX) return textResponse(413, "request body too large");
   try {

@@ -1,16 +1,16 @@
 /**
- * What a request between members and its response have in common: paths, types and the texts of errors (frozen: the asking
- * member tells some errors apart by their texts). Source: etcd 3.7.1.
+ * Constants shared by PeerClient and PeerService: paths, types and the texts of errors (frozen: the asking member tells
+ * some errors apart by their texts). Source: etcd 3.7.1.
  */
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import type { PeerResponse } from "../../cluster/peer/mod.ts";
 
 export const LEASES_PATH = "/leases";
 export const LEASES_INTERNAL_PATH = "/leases/internal";
-/** Followed by the member's id in decimal. */
+/** This path is followed by the member's id in decimal. */
 export const PROMOTE_PATH = "/members/promote/";
 
-/** Ours: no etcd knows them. */
+/** The following paths are Keelson's own. etcd does not serve them. */
 export const LEASE_BATCH_PATHS = { renewal: "/keelson/v1/renewals", query: "/keelson/v1/lease-times" } as const;
 export const STATE_PATH = "/keelson/state";
 export const SERIES_PATH = "/keelson/series";
@@ -23,7 +23,7 @@ export const TOKENS_PATH = "/keelson/v1/tokens";
 /** The body is a WatchChangeRequest. */
 export const WATCH_CHANGE_PATH = "/keelson/v1/watch-change";
 export const DAY_QUERY = "?day";
-/** The hash of the rows as they are; the way to tell a member that its data differs; the way to a whole database. */
+/** The paths to hash the current rows, to tell a member that its data differs, and to request a whole database. */
 export const ROWS_HASH_PATH = "/keelson/v1/hash";
 export const REPAIR_PATH = "/keelson/v1/repair";
 export const DATABASE_PATH = "/keelson/v1/database";
@@ -47,7 +47,7 @@ export const LEASE_TEXTS = {
   TIMEOUT: "waiting for node to catch up its applied index has timed out",
 } as const;
 
-/** As Go's http.Error writes it. */
+/** Builds a plain-text response as Go's http.Error does. */
 export function textResponse(status: number, text: string): PeerResponse {
   return { status, contentType: "text/plain; charset=utf-8", body: text === "" ? EMPTY_BYTES : utf8(`${text}\n`) };
 }

@@ -37,7 +37,7 @@ export interface PeersParts
   readonly respond: (request: PeerRequest) => Promise<PeerResponse>;
 }
 
-/** The other members: what goes to them and comes from them, and who they are. */
+/** Connects this member to the transport: keeps the list of peers, and checks the messages to and from them. */
 export class Peers implements TransportHandler {
   readonly #parts: PeersParts;
   readonly #holds: LogHolds;
@@ -47,7 +47,7 @@ export class Peers implements TransportHandler {
   /** Peers that the transport knows, with their URLs as one text. */
   readonly #known = new Map<bigint, string>();
   #isRunning = false;
-  /** The last heartbeat was one that this member's log is too short for. */
+  /** Whether the last heartbeat's commit index was beyond the end of this member's log. */
   #isBehindHeartbeats = false;
 
   constructor(parts: PeersParts) {
@@ -76,7 +76,7 @@ export class Peers implements TransportHandler {
     });
   }
 
-  /** Begins to take in what others send. `others` are reached too, as long as the membership itself is empty. */
+  /** Starts the transport. While the membership is still empty, it connects to `others`. */
   start(clusterId: bigint, others: readonly ClusterMember[]): void {
     const { transport, memberId, membership } = this.#parts;
     if (transport === undefined) return;
@@ -92,13 +92,13 @@ export class Peers implements TransportHandler {
     await this.#parts.transport?.stop();
   }
 
-  /** The membership has changed. */
+  /** Adds, updates and removes the transport's peers after a membership change. */
   update(): void {
     const { transport, memberId, membership } = this.#parts;
     if (transport === undefined || !this.#isRunning) return;
     for (const { id, peerUrls } of membership.list()) if (id !== memberId) this.#know(transport, id, peerUrls);
     for (const id of this.#known.keys()) {
-      // One that the log has not come to yet is not gone.
+      // Keep a peer that is missing only because this member has not applied its addition yet.
       if (!membership.isRemoved(id)) continue;
       this.#known.delete(id);
       transport.removePeer(id);
@@ -147,14 +147,14 @@ export class Peers implements TransportHandler {
     return activeSinceMs !== undefined && activeSinceMs < sinceMs;
   }
 
-  /** This member and enough others to make a quorum could reach each other all the time. */
+  /** Whether this member has been connected to a quorum without interruption since `sinceMs`. */
   isQuorumActiveSince(sinceMs: number): boolean {
     const members = this.#parts.membership.list();
     const active = members.filter(({ id }) => id === this.#parts.memberId || this.isActiveSince(id, sinceMs));
     return active.length >= quorumOf(members.length);
   }
 
-  /** The one of these that has been reachable without a break for the longest time; undefined: none is. */
+  /** Returns the member of `ids` that has been connected longest without interruption, or undefined if none is. */
   longestActive(ids: readonly bigint[]): bigint | undefined {
     let longest: bigint | undefined;
     let longestSinceMs = Infinity;
@@ -167,10 +167,10 @@ export class Peers implements TransportHandler {
     return longest;
   }
 
-  // --- what the transport tells
+  // --- TransportHandler
 
   receive(message: Message): void {
-    // A snapshot without its database is of no use, and no peer speaks in this member's own name.
+    // Drop a snapshot message that comes without its database, and messages with a wrong sender or receiver.
     if (isSnapshot(message) || !this.#isForThisMember(message)) return;
     this.#parts.forkGuard.receive(message, this.#receiveCompared);
   }
@@ -180,7 +180,7 @@ export class Peers implements TransportHandler {
     // This member has lost entries that it acknowledged. Its vote could elect a leader that lacks them.
     if (this.#isBehindHeartbeats && asksForVote(message)) return;
     if (message.type !== MessageType.PROPOSAL) return this.#take(message);
-    // A long check may end after the next comparison of the logs.
+    // A long check takes several turns, in which the sender may be found to have forked.
     this.#proposalChecks.check(message, (sound) => this.#parts.forkGuard.isForked(sound.from) || this.#take(sound));
   };
 
@@ -234,8 +234,9 @@ export class Peers implements TransportHandler {
   }
 
   /**
-   * A leader tells a follower to commit what the follower has acknowledged, and no more. A peer that says otherwise is no
-   * leader, or speaks to a member that has lost a part of its log: raft, as etcd, would end the process.
+   * Returns true for a heartbeat whose commit index is beyond this member's log. A leader sends only an index that the
+   * follower has acknowledged, so either the sender is no leader or this member has lost entries. Raft would end the
+   * process on such a message, as etcd does.
    */
   #rejectCommitBeyondLog({ type, from, term, commit }: Message): boolean {
     // Raft ignores heartbeats of earlier terms, so they are no reason not to vote.

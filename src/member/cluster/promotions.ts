@@ -7,9 +7,9 @@ import type { Core } from "../core/mod.ts";
 export interface PromotionParts extends Pick<Core, "tasks" | "memberId" | "timeoutMs" | "statistics"> {
   /** The leader as this member knows it. */
   readonly leader: () => bigint;
-  /** Promotes as the leader: "not_leader" where this member is none. */
+  /** Promotes the learner locally. Fails with "not_leader" unless this member is the leader. */
   readonly promote: (id: bigint, settle: ReconfigurationSettle) => void;
-  /** Asks another member, as the leader, to do it; undefined: no response, or none that is final. */
+  /** Forwards the promotion to the leader. Returns undefined if it should be retried. */
   readonly ask: (
     to: bigint,
     id: bigint,
@@ -23,13 +23,13 @@ const RETRY_MS = 50;
 
 interface Promotion {
   readonly id: bigint;
-  /** What its user has shown: the leader wants to see it, too. */
+  /** The caller's auth token, which the leader verifies too. */
   readonly token: string | undefined;
   readonly settle: ReconfigurationSettle;
   readonly untilMs: number;
 }
 
-/** Promotions through any member: only the leader knows whether a learner is ready, so that it is asked. */
+/** Accepts a promotion on any member and forwards it to the leader, which alone knows whether a learner is ready. */
 export class Promotions {
   readonly #parts: PromotionParts;
 
@@ -51,7 +51,7 @@ export class Promotions {
     });
   }
 
-  /** As the leader, which decided: under etcd's texts, where there is one. */
+  /** Counts the outcome on the leader. A failure is labeled with etcd's error text, if there is one. */
   #count(error: string | undefined): void {
     const { statistics } = this.#parts;
     if (error === undefined) {
@@ -69,7 +69,7 @@ export class Promotions {
     const to = leader();
     if (tasks.isStopped) return settle(undefined, "stopped");
     if (leftMs <= 0) return settle(undefined, to === NO_MEMBER ? "no_leader" : "timeout");
-    // One that has just come to lead here will know in a moment.
+    // Retry if there is no leader, or if this member was just elected and is not ready yet.
     if (to === NO_MEMBER || to === memberId) return this.#retry(promotion);
     ask(to, id, token, leftMs).then((response) => {
       if (response === undefined) this.#retry(promotion);

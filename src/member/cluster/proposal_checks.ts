@@ -6,17 +6,17 @@ import type { Core } from "../core/mod.ts";
 
 /** Bytes of other members' proposals that wait to be checked in steps, beyond which further ones are lost. */
 export const LONG_PROPOSALS_SIZE_MAX = 128 * 1024 * 1024;
-/** Milliseconds for which a proposal that cannot be executed is refused without a line in the log, after one with. */
+/** Rejected proposals are logged at most once in this interval. */
 const PROPOSAL_COMPLAINT_MS = 60_000;
 
 export type ProposalChecksParts = Pick<Core, "clock" | "log" | "membership" | "runJob">;
 
-/** Looks at proposals that other members pass on. An entry that no member can apply would end all of them. */
+/** Validates the proposals that peers forward. An entry that cannot be applied would crash every member. */
 export class ProposalChecks {
   readonly #parts: ProposalChecksParts;
-  /** Monotonic milliseconds at which a proposal was last complained of. */
+  /** When a rejected proposal was last logged, on the monotonic clock. */
   #complainedMs = -Infinity;
-  /** Checked one at a time, since a decoded transaction takes many times its bytes. */
+  /** Long checks run one at a time, since a decoded transaction takes many times its encoded size. */
   readonly #waiting: Job[] = [];
   #waitingSize = 0;
 
@@ -24,7 +24,9 @@ export class ProposalChecks {
     this.#parts = parts;
   }
 
-  /** Calls back with the entries that may be taken, nearly always at once. Only transactions of many operations take several turns. */
+  /**
+   * Calls back with the valid entries, nearly always at once. Only transactions of many operations take several turns.
+   */
   check(message: Message, take: (sound: Message) => void): void {
     const takeSound = (entries: readonly Entry[]): void => {
       if (entries.length > 0) take(entries.length === message.entries.length ? message : { ...message, entries });
@@ -33,7 +35,7 @@ export class ProposalChecks {
     const { done, value: sound } = steps.next();
     if (done === true) return takeSound(sound);
     const size = message.entries.reduce((sum, { data }) => sum + data.length, 0);
-    // As if it had been lost on its way: its client gets a timeout.
+    // Drop the message as if the network had lost it. Its client gets a timeout.
     if (this.#waitingSize >= LONG_PROPOSALS_SIZE_MAX) return;
     this.#waitingSize += size;
     const job = jobOf(steps, (sound) => {

@@ -27,8 +27,8 @@ import {
 } from "./reconfiguration_checks.ts";
 
 /**
- * Membership changes that wait for a response; more are rejected with "too many requests". Also changes that wait to be proposed,
- * those that other members have passed on included; of more, these are lost, and their clients told that it took too long.
+ * Maximum membership changes that wait for a response; more are rejected with "too many requests". It also limits the
+ * queue of changes to propose: forwarded changes beyond it are dropped, and their clients time out.
  */
 const MEMBERSHIP_CHANGES_MAX = 64;
 
@@ -56,7 +56,7 @@ export interface ReconfigurationParts extends ReconfigurationChecksParts {
 interface Pending {
   readonly settle: ReconfigurationSettle;
   readonly sinceMs: number;
-  /** See `admit`. */
+  /** Whether the change skips the quorum checks. See `admit`. */
   readonly isExempt: boolean;
 }
 
@@ -64,17 +64,17 @@ interface Pending {
 interface Queued {
   readonly requestId: bigint;
   readonly change: MembershipChange;
-  /** The entry. */
+  /** The data of the conf change entry. */
   readonly data: Uint8Array;
   readonly sinceMs: number;
-  /** Another member was asked for it, judged it, and passed it on. */
+  /** Whether another member received the request, checked it and forwarded it. */
   readonly isForwarded: boolean;
   readonly survey?: LinkSurvey | undefined;
 }
 
 /**
- * Changes are proposed one after the other, and each is judged again at that moment: the one before it may have left too few
- * voters that work. A leader does so for all members, since two of them may be asked at once.
+ * Proposes membership changes one at a time, and checks each again at that moment, since the previous change may have
+ * left too few healthy voters. A leader also checks forwarded changes: two members may be asked at once.
  */
 export class Reconfiguration {
   readonly #parts: ReconfigurationParts;
@@ -104,15 +104,15 @@ export class Reconfiguration {
   }
 
   /**
-   * Proposes a learner under an id that it has drawn itself. The strict check is skipped: it would refuse while a voter is
-   * down, which is when a replacement is needed, and a learner does not change the quorum.
+   * Proposes a learner under an ID that the learner has chosen. The strict check is skipped: it would refuse while a
+   * voter is down, which is when a replacement is needed, and a learner does not change the quorum.
    */
   admit(id: bigint, peerUrls: readonly string[], settle: ReconfigurationSettle): void {
     const context = utf8(memberJson({ id, name: "", peerUrls, clientUrls: [], isLearner: true }));
     this.#request(ChangeType.ADD_LEARNER_NODE, id, context, settle, true);
   }
 
-  /** Only a leader can: elsewhere it is not made because of "not_leader". */
+  /** Promotes a learner. Fails with "not_leader" on any member but the leader. */
   promote(id: bigint, settle: ReconfigurationSettle): void {
     this.#parts.whenCaughtUp((isCaughtUp) => {
       if (!isCaughtUp) return settle(undefined, "timeout_applied_index");
@@ -130,8 +130,8 @@ export class Reconfiguration {
   }
 
   /**
-   * Takes over changes that another member has passed on to this one. False: the message brings none. Changes for which there
-   * is no space are lost, as on the way.
+   * Queues the membership changes in a forwarded proposal. Returns false if the message has none. If the queue is full,
+   * they are dropped as if the network had lost them.
    */
   take({ type, entries }: Message): boolean {
     if (type !== MessageType.PROPOSAL || entries.every((entry) => entry.type === EntryType.NORMAL)) return false;
@@ -144,7 +144,7 @@ export class Reconfiguration {
     return true;
   }
 
-  /** Proposes what may be proposed now: to be called while there is a leader. */
+  /** Proposes the next queued change, unless one is in progress. Call it only while there is a leader. */
   propose(): void {
     const { raft } = this.#parts;
     while (this.#queue.length > 0 && !this.#isUnderWay) {
@@ -159,7 +159,7 @@ export class Reconfiguration {
     }
   }
 
-  /** A change was applied, or refused when it came to that. */
+  /** Responds to the caller of a change that was applied, or rejected at apply time. */
   onApplied({ type, memberId, requestId, error }: AppliedConfChange): void {
     const { log, membership, nowMs } = this.#parts;
     this.#appliedMs = nowMs();
@@ -173,7 +173,7 @@ export class Reconfiguration {
     this.#settle(requestId, membership.list(), undefined);
   }
 
-  /** As PendingProposals.expire. */
+  /** Fails the changes that are older than `timeoutMs`. See PendingProposals.expire. */
   expire(nowMs: number, timeoutMs: number, error: (sinceMs: number) => MemberError): void {
     for (const [id, { sinceMs }] of this.#pending) {
       if (nowMs - sinceMs < timeoutMs) return;
@@ -210,14 +210,15 @@ export class Reconfiguration {
       if (surveying === undefined) enqueue();
       else void surveying.then(enqueue);
     };
-    // The leader trusts this member's judgement, which may be of long ago: it is judged again once the state is up to date.
+    // The leader trusts this member's check, which may have used stale state. So a follower catches up first, and the
+    // change is checked again when it is proposed.
     if (raft.role === "leader" || raft.leader === NO_MEMBER) add();
     else linearizableRead(add);
   }
 
   /**
-   * A change was proposed, and what it does is not known here yet. Raft makes one at a time, and refuses the others without a
-   * word. Where another leader has come since, the change may have been lost on the way.
+   * Whether a proposed change has not been applied here yet. Raft allows one at a time, and silently drops others. A
+   * change forwarded in an earlier term does not count, since it may have been lost.
    */
   get #isUnderWay(): boolean {
     const { raft } = this.#parts;
@@ -225,7 +226,7 @@ export class Reconfiguration {
     return raft.isChangePending || (term === raft.term && this.#pending.has(requestId));
   }
 
-  /** A caller still waits for it: a caller that was told that it took too long may have asked for something else since. */
+  /** Whether a caller still waits for the change. After a timeout, the caller may have requested a different one. */
   #isWanted({ requestId, sinceMs, isForwarded }: Queued): boolean {
     return isForwarded ? this.#parts.nowMs() - sinceMs < FORWARDED_HELD_MS_MAX : this.#pending.has(requestId);
   }
@@ -233,13 +234,14 @@ export class Reconfiguration {
   #whyNot({ requestId, change, isForwarded, survey }: Queued): ReconfigurationError | undefined {
     const { raft, nowMs } = this.#parts;
     if (this.#pending.get(requestId)?.isExempt) return undefined;
-    // The other member has judged the change, by its own flags, but perhaps without knowing of one that was just made.
+    // The forwarding member has checked the change under its own flags. The leader checks again only shortly after
+    // another change, which that member may have missed.
     const isJudged = isForwarded && (raft.role !== "leader" || nowMs() - this.#appliedMs >= FORWARDED_HELD_MS_MAX);
     return isJudged ? undefined : this.#checks.whyNot(change, survey);
   }
 
   #refuse({ requestId, change, isForwarded }: Queued, error: ReconfigurationError): void {
-    // Promotions then are forwarded to the leader.
+    // "not_leader" is not logged, because the promotion is then forwarded to the leader.
     if (error !== "not_leader") {
       const { log, memberId } = this.#parts;
       log.warn(`rejecting member ${nameOf(change)} request`, {

@@ -1,4 +1,7 @@
-/** Checks of a membership change before it is proposed: etcd's, in its order, and for a removal the links of all voters. */
+/**
+ * Checks a membership change before it is proposed. These are etcd's checks, in etcd's order. A removal also depends on
+ * the connections between all voters.
+ */
 import {
   canAddVoter,
   canPromoteLearner,
@@ -14,29 +17,31 @@ import {
 } from "../../cluster/membership/mod.ts";
 import type { Core } from "../core/mod.ts";
 
-/** Why a change is not made, besides what may befall any request. */
+/** The errors that are specific to membership changes. */
 export type ReconfigurationError =
   | ChangeError
   /** The learner has not caught up with the leader yet. */
   | "learner_not_ready"
   /** Only the leader knows whether a learner is ready. */
   | "not_leader"
-  /** The leader does not know the token of the user for whom another member asks. */
+  /** The leader does not know the auth token of a forwarded request. */
   | "invalid_auth_token"
   /** There would be no quorum of voters that have ever started. */
   | "not_enough_started_members"
-  /** So few voters have been within reach for a while that the change might leave no quorum. */
+  /** Too few voters have been continuously reachable, so the change might leave no quorum. */
   | "unhealthy_cluster"
-  /** This member has much to apply before it can judge. */
+  /** This member did not apply the committed entries in time to check the change. */
   | "timeout_applied_index";
 
-/** How far the log of a learner is: the part of the leader's, or why it is not known. */
+/** The fraction of the leader's log that a learner has, or why that is unknown. */
 export type LearnerProgress = number | "not_leader" | "member_not_found";
 
 export interface ReconfigurationChecksParts extends Pick<Core, "memberId" | "membership" | "nowMs"> {
-  /** Refuse what might cost the cluster its quorum. */
+  /** Whether to refuse changes that might cost the cluster its quorum. */
   readonly isStrict: boolean;
-  /** Another member can be reached, and could without a break since before `sinceMs`; Infinity: since whenever. */
+  /**
+   * Whether a peer has been reachable continuously since before `sinceMs`. With Infinity, whether it is reachable now.
+   */
   readonly isActiveSince: (id: bigint, sinceMs: number) => boolean;
   readonly learnerProgress: (id: bigint) => LearnerProgress;
   /** Asks another member whom it reaches. Undefined if it does not say. Never rejects. */
@@ -46,9 +51,9 @@ export interface ReconfigurationChecksParts extends Pick<Core, "memberId" | "mem
 /** What the other voters have said of their connections, by member ID. */
 export type LinkSurvey = ReadonlyMap<bigint, Connections | undefined>;
 
-/** A learner that has so much of the leader's log may vote (etcd's value). */
+/** A learner can be promoted once it has this fraction of the leader's log (etcd's value). */
 const READY_PROGRESS = 0.9;
-/** A member that could be reached for so long counts as healthy (etcd's value). */
+/** A member that has been reachable this long counts as healthy (etcd's value). */
 const HEALTH_INTERVAL_MS = 5000;
 
 export class ReconfigurationChecks {
@@ -100,7 +105,7 @@ export class ReconfigurationChecks {
     const members = membership.list();
     if (membership.get(id)?.isLearner === true) return undefined;
     const voters = votersOf(members);
-    // Without a voter nothing could ever be decided again. etcd panics here when it is told not to check.
+    // The last voter is never removed, since nothing could be committed again. Without its strict check, etcd panics.
     if (!isStrict) return voters.length === 1 && voters[0].id === id ? "not_enough_started_members" : undefined;
     if (!canRemoveVoter(members, id)) return "not_enough_started_members";
     if (survey !== undefined) {

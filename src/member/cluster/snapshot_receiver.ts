@@ -14,15 +14,15 @@ const SNAPSHOT_RECEIVES_MAX = 2;
 
 export interface SnapshotReceiverParts extends Pick<Core, "clock" | "log" | "statistics"> {
   readonly snapshots: SnapshotDirectory;
-  /** Takes in the message, once its database is safe. */
+  /** Delivers the snapshot message, once its database is durable. */
   readonly receive: (message: Message) => void;
   /** Frees space for the sender's next attempt. Never rejects. */
   readonly makeSpace: () => Promise<void>;
-  /** The leader's snapshot at `index` does not fit, by at least so many bytes. */
+  /** Called when the leader's snapshot at `index` lacks at least `missingSize` bytes of disk space. */
   readonly onNoSpace: (index: number, missingSize: number) => void;
 }
 
-/** Takes in databases that other members send, before raft hears of the snapshots that they belong to. */
+/** Saves the database of an incoming snapshot, and only then passes the snapshot message to Raft. */
 export class SnapshotReceiver {
   readonly #parts: SnapshotReceiverParts;
   #count = 0;
@@ -70,7 +70,7 @@ export class SnapshotReceiver {
   }
 }
 
-/** Whether the database is the one that belongs to the snapshot. */
+/** Throws unless the database's consistent index is the snapshot's index. */
 async function check(file: File, index: number): Promise<void> {
   const meta = await readMeta(await BoltDatabase.open(file));
   if (meta.index === index) return;

@@ -11,7 +11,7 @@ import type { OriginReport } from "../integrity/mod.ts";
 import type { LogHolds } from "./log_holds.ts";
 import { contextOf, isRepair, REPAIR_CONTEXT } from "./snapshot_context.ts";
 
-/** Snapshots on their way to other members at once (etcd's value); of another one raft is told that it failed. */
+/** Maximum concurrent snapshot transfers (etcd's value). A further one is reported to Raft as failed. */
 const SNAPSHOT_SENDS_MAX = 16;
 /**
  * Raft requests the next snapshot within a heartbeat of a failure, and each one costs a checkpoint. So after this many
@@ -30,8 +30,8 @@ export interface SnapshotSenderParts {
 }
 
 /**
- * Sends members what their log lacks: the state as a file, as it is when it is sent. Raft's message only says that it is
- * wanted; what leaves carries the position and the configuration of the file.
+ * Sends the current database file to a member whose log is too far behind. Raft's message only requests a snapshot. The
+ * message that is sent carries the file's own position and configuration.
  */
 export class SnapshotSender {
   readonly #parts: SnapshotSenderParts;
@@ -79,8 +79,8 @@ export class SnapshotSender {
   }
 
   /**
-   * Sends a member this one's database because it asks for it, to rebuild its own from it. Returns the last entry in it;
-   * undefined: it has not arrived.
+   * Sends the database to a peer that has requested it for a repair. Returns the database's last log index, or
+   * undefined if the transfer failed.
    */
   async sendDatabase(from: bigint, to: bigint): Promise<number | undefined> {
     if (this.#tasks.isStopped || this.#sendCount >= SNAPSHOT_SENDS_MAX) return undefined;
@@ -95,7 +95,7 @@ export class SnapshotSender {
     this.#parts.holds.releaseAll();
   }
 
-  /** Returns the position of what has arrived. */
+  /** Returns the log index of the snapshot that was sent, or undefined if the transfer failed. */
   async #send(message: Message, onOpened?: (view: PositionedSnapshot) => void): Promise<number | undefined> {
     const { log, transport, openSnapshot, origin } = this.#parts;
     let view: PositionedSnapshot | undefined;
@@ -106,7 +106,7 @@ export class SnapshotSender {
       const fields = { "snapshot-index": index, "to": idText(message.to), "bytes": size, "size": formatSize(size) };
       log.info("sending database snapshot", fields);
       const snapshot = { index, term, confState, data: v2Store };
-      // Taken after the file is opened, so that its failover log reaches as far as the file does.
+      // The origin is read after the file is opened, so that its failover log covers all entries in the file.
       const context = isRepair(message) ? message.context : contextOf(origin());
       const progress = new ProgressLog(this.#parts, "still sending database snapshot", {
         "snapshot-index": index,

@@ -1,9 +1,9 @@
 /**
- * The version that the members of a cluster agree on, and the way back to an older one: both follow from what the members
- * say they are, and change through the log.
+ * Manages the cluster version and downgrades. Both depend on the versions that the members report, and change through
+ * the Raft log.
  *
- * The cluster version rises to the oldest member's, by the leader. A downgrade that was asked for lowers it by one minor
- * version, so that members of that version may join; it is over once all members are of that version.
+ * The leader raises the cluster version to that of the oldest member. A downgrade that was asked for lowers it by one
+ * minor version, so that members of that version may join; it is over once all members are of that version.
  */
 import { create, toBinary } from "@bufbuild/protobuf";
 import { ETCD_VERSION } from "../../base/version.ts";
@@ -19,13 +19,13 @@ export interface VersionsParts extends
   > {
   /** The versions that all members report, such as "3.7.1"; undefined for a member that cannot be asked now. */
   readonly memberVersions: () => readonly (string | undefined)[];
-  /** Brings the state as it is now, and so the version of its schema, into the database file. */
+  /** Writes the current state, including its storage version, to the database file. */
   readonly saveState: () => Promise<void>;
-  /** Time between looks at a running downgrade; 0: it is never looked at, and so never ends by itself. */
+  /** The interval between checks of a running downgrade. With 0, a downgrade never ends by itself. */
   readonly downgradeCheckMs: number;
 }
 
-/** Why a downgrade is refused, besides what may befall any request. */
+/** The errors that are specific to downgrades. */
 export type DowngradeError =
   | "cluster_version_unavailable"
   | "wrong_downgrade_version_format"
@@ -36,7 +36,7 @@ export type DowngradeSettle = (error: DowngradeError | MemberError | undefined) 
 
 /** The version of a new cluster until all of its members can be asked (etcd's). */
 const OLDEST_VERSION = "3.0.0";
-/** etcd's: a second less than the write timeout between members. */
+/** The interval between checks of the cluster version. As in etcd, it is a second less than the peer write timeout. */
 const CHECK_INTERVAL_MS = 4000;
 
 export class Versions {
@@ -62,7 +62,7 @@ export class Versions {
     return this.#parts.membership.downgrade;
   }
 
-  /** Calls back once the cluster version has been looked at for the first time. */
+  /** Starts the periodic checks. Calls back after the first check of the cluster version. */
   start(onSettled: () => void): void {
     const { tasks, downgradeCheckMs, membership } = this.#parts;
     this.#known = membership.clusterVersion;
@@ -72,12 +72,12 @@ export class Versions {
     this.#update(onSettled);
   }
 
-  /** This member leads now: what is to be decided need not wait for the next look. */
+  /** Checks the cluster version at once. Call it when this member has become the leader. */
   consider(): void {
     if (this.#isStarted && !this.#parts.tasks.isStopped) this.#update(() => {});
   }
 
-  /** A cluster version is in force here. A program of that version has to find it in the database file, on every member. */
+  /** Saves the database after the cluster version has changed, so that a program of that version can open the file. */
   onApplied(): void {
     const { membership: { clusterVersion }, log } = this.#parts;
     const previous = this.#known;
@@ -115,7 +115,7 @@ export class Versions {
     });
   }
 
-  /** Only logs the result, as etcd does. */
+  /** Cancels a running downgrade. A failure is only logged, as in etcd. */
   cancelDowngrade(settle: () => void): void {
     const { membership, linearizableRead, log } = this.#parts;
     const finish = (error: string | undefined): void => {
@@ -183,12 +183,12 @@ export class Versions {
     );
   }
 
-  /** The cluster version that should be, where it is not what it is. */
+  /** Returns the cluster version to propose, or undefined if it should not change. */
   #decide(): string | undefined {
     const { membership, log } = this.#parts;
     const { clusterVersion, downgrade } = membership;
     const oldest = this.#oldestMember();
-    // A cluster begins whether or not all of its members are there.
+    // A new cluster gets a version even if some of its members are unreachable.
     if (clusterVersion === "") return oldest === undefined ? OLDEST_VERSION : versionText(oldest);
     if (oldest === undefined) return undefined;
     if (downgrade?.isEnabled !== true) {
@@ -226,13 +226,13 @@ export class Versions {
   }
 }
 
-/** A version as the cluster counts it: without the patch release. Undefined where the text is no version. */
+/** Parses a version and drops its patch number. Returns undefined if the text is not a version. */
 function minorVersion(text: string): Version | undefined {
   const version = parseVersion(text);
   return version === undefined ? undefined : { ...version, patch: 0, suffix: "" };
 }
 
-/** The same of a text that may leave the patch release out. */
+/** Like `minorVersion`, but also accepts a version without a patch number. */
 function parseTarget(text: string): Version | undefined {
   return minorVersion(text) ?? minorVersion(`${text}.0`);
 }
@@ -241,7 +241,7 @@ function versionText({ major, minor }: Version): string {
   return `${major}.${minor}.0`;
 }
 
-/** "3.7": how etcd names the version of a cluster to people. */
+/** Shortens a version to the form "3.7", which etcd uses in messages. */
 export function shortVersion(version: string): string {
   return version.split(".").slice(0, 2).join(".");
 }

@@ -4,7 +4,7 @@ import type { ProgressTracker } from "../../cluster/raft/mod.ts";
 import type { Core } from "../core/mod.ts";
 import { successorOf } from "./successor.ts";
 
-/** The parts of raft that the watch reads. */
+/** The parts of Raft that DiskWatch reads. */
 export interface WatchedRaft {
   readonly id: bigint;
   readonly commitIndex: number;
@@ -25,11 +25,10 @@ export interface DiskWatchParts extends Pick<Core, "log" | "statistics" | "isLea
 }
 
 /**
- * Notices that the disk does not finish a write to the log. A leader keeps sending and being heard meanwhile, so no follower
- * else would take over; but its own clients wait for its disk. Where the others have made durable what it has not, it
- * hands over to one of them.
+ * Detects a stalled WAL write. A leader keeps sending heartbeats meanwhile, so no follower would take over, but its own
+ * clients wait for its disk. If the others have committed entries that it has not stored, it transfers leadership.
  *
- * Time is counted in ticks: after a standstill of the whole process, the disk has not had that time either.
+ * Time is counted in ticks, so that a pause of the whole process is not mistaken for a stalled disk.
  */
 export class DiskWatch {
   readonly #parts: DiskWatchParts;
@@ -44,7 +43,7 @@ export class DiskWatch {
     this.#ticksMax = Math.max(2, Math.floor(parts.electionTicks / 2));
   }
 
-  /** Milliseconds for which the disk has not finished a write, at least; 0: it works. */
+  /** How long the current write has been stalled at least, in milliseconds; 0 if the disk works. */
   get stalledMs(): number {
     return this.#isStalled ? this.#ticks * this.#parts.tickMs : 0;
   }

@@ -1,4 +1,4 @@
-/** What elections bring, in the words of etcd's raft: people and alerts search logs for them. */
+/** Logs changes of role and leader in the words of etcd's raft, because operators and alerts search for them. */
 import type { Logger } from "../../io/log.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import { NO_MEMBER, type SoftState } from "../../cluster/raft/mod.ts";

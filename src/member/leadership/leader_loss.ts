@@ -1,9 +1,9 @@
-/** So many election timeouts without a leader are a while (etcd's value). */
+/** The leader counts as lost after this many election timeouts without one (etcd's value). */
 const ELECTIONS_MAX = 3;
 
 /**
- * Tells its listeners that there has been no leader for a while. Not at once: most elections are short, and who is
- * told gives up what it has open.
+ * Notifies listeners when there has been no leader for ELECTIONS_MAX election timeouts. It waits because most elections
+ * are short, and the listeners end their open streams.
  */
 export class LeaderLoss {
   readonly #ticksMax: number;

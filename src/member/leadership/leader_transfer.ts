@@ -5,9 +5,9 @@ import type { Core } from "../core/mod.ts";
 export interface LeaderTransferParts extends Pick<Core, "tasks" | "log" | "membership" | "memberId" | "timeoutMs"> {
   /** The leader as this member knows it. */
   readonly leader: () => bigint;
-  /** Asks raft, which may fail silently. */
+  /** Asks Raft to transfer leadership, which may fail silently. */
   readonly transfer: (target: bigint) => void;
-  /** Time between looks at whether it has come about. */
+  /** The interval between checks of whether the transfer has finished. */
   readonly tickMs: number;
 }
 
@@ -22,7 +22,7 @@ export class LeaderTransfer {
     this.#parts = parts;
   }
 
-  /** Settles once the target leads, at once where it does already; `timeoutMs` is all it waits. */
+  /** Starts a transfer. Settles as soon as the target is the leader, or with an error after `timeoutMs`. */
   begin(target: bigint, settle: TransferSettle): void {
     const { tasks, log, membership, memberId, leader, transfer } = this.#parts;
     if (leader() !== memberId) return settle("not_leader");

@@ -8,11 +8,11 @@ import type { LearnerProgress } from "../cluster/mod.ts";
 export interface LeadershipParts extends Pick<Core, "clock" | "log" | "raft" | "replica" | "statistics"> {
   readonly tickMs: number;
   readonly electionTicks: number;
-  /** This member has been in touch with another one since before `sinceMs`, without a break. */
+  /** Whether a peer has been connected without interruption since before `sinceMs`. */
   readonly isActiveSince: (id: bigint, sinceMs: number) => boolean;
-  /** The same for a quorum. */
+  /** Whether a quorum has been connected without interruption since before `sinceMs`. */
   readonly isQuorumActiveSince: (sinceMs: number) => boolean;
-  /** This member has become the leader, and its state holds all that was committed before. */
+  /** Called when this member has become the leader and has applied everything committed before its term. */
   readonly onLeading: () => void;
 }
 
@@ -30,7 +30,7 @@ export class Leadership {
   #leader = NO_MEMBER;
   /** Monotonic milliseconds at which the present leader was heard of; -Infinity: none yet. */
   #sinceMs = -Infinity;
-  /** The term in which this member led when the first entry of that term was applied; 0: none. */
+  /** The last term in which this member, as the leader, applied the term's first entry; 0 if there is none. */
   #ledTerm = 0;
   /** Where the log ended when this member was left as the only voter: others may have acknowledged entries up to there. */
   #aloneFromIndex = 0;
@@ -55,8 +55,8 @@ export class Leadership {
   }
 
   /**
-   * A read at the applied state is linearizable without asking anyone. Learners may be ahead of it, so where there are any,
-   * all that is committed has to be applied here first.
+   * Whether a read at the applied state is linearizable without asking anyone. Learners may be ahead of that state, so
+   * where there are any, all that is committed has to be applied here first.
    */
   get canReadAlone(): boolean {
     const { raft, replica } = this.#parts;
@@ -65,16 +65,17 @@ export class Leadership {
     return replica.appliedIndex >= Math.max(fromIndex, this.#aloneFromIndex);
   }
 
-  /** There is a leader, here or elsewhere, that takes proposals. A removed one cannot be reached any more. */
+  /** Whether there is a leader that accepts proposals. A leader that was removed cannot be reached any more. */
   get takesProposals(): boolean {
     const { raft: { leader, transferee }, replica } = this.#parts;
     return leader !== NO_MEMBER && transferee === NO_MEMBER && !replica.membership.isRemoved(leader);
   }
 
   /**
-   * No other leader was elected before half an election timeout ago. A successor extends every lease by a whole election
-   * timeout, so a renewal that this member acknowledges now is honoured. The role alone does not show that: after a refused
-   * connection, a leadership transfer or a restart, followers vote without waiting for their election timeout.
+   * Whether a quorum has confirmed this leader within the last half election timeout. A successor extends every lease
+   * by a whole election timeout, so a renewal that this member acknowledges now is honoured. The role alone does not
+   * show that: after a refused connection, a leadership transfer or a restart, followers vote without waiting for their
+   * election timeout.
    */
   get isConfirmed(): boolean {
     const { clock, raft } = this.#parts;
@@ -84,8 +85,8 @@ export class Leadership {
   }
 
   /**
-   * Call it before a ReadIndex round is requested, and call the function that it returns when the round has succeeded. That
-   * returns false if another leader responded.
+   * Call it before a ReadIndex round is requested, and call the function that it returns when the round has succeeded.
+   * That function returns false if another leader responded.
    */
   beginConfirming(): () => boolean {
     const { clock, raft } = this.#parts;
@@ -104,8 +105,8 @@ export class Leadership {
   }
 
   /**
-   * What a new leader adds to every lease: one election timeout, as etcd, plus what an early election has saved. A predecessor
-   * that is etcd acknowledges renewals without a quorum for up to two election timeouts.
+   * The time that a new leader adds to every lease: one election timeout, as etcd, plus what an early election has
+   * saved. A predecessor that is etcd acknowledges renewals without a quorum for up to two election timeouts.
    */
   get leaseExtensionMs(): number {
     const savedMs = this.#leaderGoneMs + this.#electionTimeoutMs - this.#parts.clock.monotonicMs();
@@ -153,7 +154,7 @@ export class Leadership {
     this.#loss.tick(this.#leader !== NO_MEMBER);
   }
 
-  /** This member has another role, or another leader, than before. */
+  /** Handles a change of this member's role or leader. */
   onSoftState(state: SoftState): void {
     const { leader } = state;
     const { clock, raft, replica: { keyspace: { lessor } }, statistics } = this.#parts;
@@ -166,7 +167,7 @@ export class Leadership {
     statistics.leaderChangeCount++;
   }
 
-  /** A leader's first entry is empty; refused changes of the membership become empty entries too. */
+  /** Detects that a new leader's first entry was applied. Later empty entries are refused membership changes. */
   onEmptyEntry({ term }: Entry): void {
     const { raft, onLeading } = this.#parts;
     if (raft.role !== "leader" || term !== raft.term || this.#ledTerm === raft.term) return;
@@ -174,12 +175,12 @@ export class Leadership {
     onLeading();
   }
 
-  /** The membership has changed in a way that may leave this member alone. */
+  /** Records the end of the log if a membership change leaves a single voter. */
   onConfState({ voters }: ConfState): void {
     if (voters.length === 1) this.#aloneFromIndex = this.#parts.raft.log.lastIndex;
   }
 
-  /** Why a request that came at `sinceMs` got no response in time, as etcd puts it. */
+  /** Chooses etcd's timeout error for a request that arrived at `sinceMs`. */
   readonly whyTimedOut = (sinceMs: number): MemberError => {
     const { raft, electionTicks, tickMs, isActiveSince, isQuorumActiveSince } = this.#parts;
     const previousLostMs = this.#sinceMs - 2 * electionTicks * tickMs;

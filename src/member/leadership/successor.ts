@@ -1,9 +1,9 @@
 import type { Raft } from "../../cluster/raft/mod.ts";
 
-/** The parts of raft that this needs. */
+/** The parts of Raft that `successorOf` reads. */
 export type WatchedProgress = Pick<Raft, "id" | "progress">;
 
-/** The voter within reach that lacks least of this leader's log; undefined: there is none. */
+/** Returns the reachable voter with the most complete log, or undefined if there is none. */
 export function successorOf(raft: WatchedProgress, isActive: (id: bigint) => boolean): bigint | undefined {
   let best: { readonly id: bigint; readonly match: number } | undefined;
   for (const progress of raft.progress.members) {

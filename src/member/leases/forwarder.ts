@@ -16,7 +16,7 @@ export interface ForwarderParts extends Pick<Core, "tasks" | "memberId" | "timeo
   };
 }
 
-/** While requests wait, this is how often they are looked at. A leader that gave no response is asked again then (etcd's value). */
+/** The interval at which waiting requests are checked, and failed ones retried (etcd's value). */
 const RETRY_MS = 50;
 /** Leases in one batch. Its body stays below the limit of the peer port. */
 const BATCH_LEASES_MAX = 4096;
@@ -45,7 +45,7 @@ export class LeaseForwarder {
   #takesBatches = true;
   #isSendDue = false;
   #isTickDue = false;
-  /** A request has failed since the last tick. */
+  /** Set when a request fails. Nothing is sent until the next tick. */
   #isPausing = false;
 
   /** `serveHere` takes a request back when this member has become the leader. */
@@ -123,7 +123,7 @@ export class LeaseForwarder {
     }
   }
 
-  /** `hasResponded` resolves once the response, if any, has been handled. */
+  /** Tracks a request to the leader until it ends. `hasResponded` resolves once any response has been handled. */
   #fly(lane: Lane, awaited: readonly Group[], hasResponded: Promise<boolean>): void {
     const flight: Flight = { sentMs: this.#parts.tasks.monotonicMs(), awaited };
     lane.flights.add(flight);
@@ -172,7 +172,7 @@ function mayBeginBatch({ flights }: Lane): boolean {
   return flights.size < BATCHES_MAX && flights.values().every(({ awaited }) => awaited.length === 0);
 }
 
-/** The requests that still wait. The caller settles them, or passes them on. */
+/** Marks a group as finished, and returns the requests that were still waiting, to be settled or passed on. */
 function finish(group: Group): LeaseRequest[] {
   const waiting = group.filter(({ isOver }) => !isOver);
   for (const forwarded of waiting) forwarded.isOver = true;

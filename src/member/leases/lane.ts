@@ -6,30 +6,30 @@ export interface LeaseRequest {
   readonly id: bigint;
   readonly call: Patience;
   readonly sinceMs: number;
-  /** Gets seconds, or the reason why they are not known. A query also gets those that the lease was granted for. */
+  /** Receives the TTL in seconds, or an error. A query also receives the granted TTL. */
   readonly settle: (ttl: number, error: MemberError | undefined, grantedTtl?: number) => void;
 }
 
 /** A request at a follower. */
 export interface Forwarded {
   readonly request: LeaseRequest;
-  /** It has had its result. It may still be queued, or on its way a second time. */
+  /** Whether the request has its result. It may still be queued, or in flight a second time. */
   isOver: boolean;
 }
 
-/** The requests for one lease that share a response. All had arrived when it was asked for. */
+/** Requests for one lease that share a response. All of them arrived before the leader was asked. */
 export type Group = readonly Forwarded[];
 
 /** One request to the leader that awaits its response. */
 export interface Flight {
   readonly sentMs: number;
-  /** Emptied when they are queued again. */
+  /** The requests that wait for this response. The list is emptied when they are queued again. */
   awaited: readonly Group[];
 }
 
 /**
- * Requests of one kind in the order of their turns, and those on their way. Unsent requests for the same lease share a turn:
- * Go's client repeats a renewal every 500 ms until it has a response, so a backlog would otherwise feed itself.
+ * The queued and in-flight requests of one kind. Unsent requests for the same lease are sent as one: Go's client
+ * repeats a renewal every 500 ms until it has a response, so a backlog would otherwise feed itself.
  */
 export class Lane {
   readonly flights = new Set<Flight>();
@@ -52,7 +52,7 @@ export class Lane {
     flight.awaited = [];
   }
 
-  /** The same for all flights, whose failures then count for nothing. */
+  /** Queues the requests of all flights again, and forgets the flights, so that their failures are ignored. */
   recall(): void {
     for (const flight of this.flights) this.repeat(flight);
     this.flights.clear();

@@ -8,14 +8,17 @@ import { type ForwarderParts, LeaseForwarder } from "./forwarder.ts";
 import type { LeaseRequest } from "./lane.ts";
 import { RenewalRecord } from "./renewal_record.ts";
 
-/** Leases whose waiting renewals are looked at again in one round; the others follow in the next one, half a second later. */
+/** Maximum leases whose waiting renewals are retried in one round. The rest follow half a second later. */
 const LEASES_RETRIED_MAX = 4096;
 
 export interface LeaseDutiesParts
   extends ForwarderParts, Pick<Core, "clock" | "keyspace" | "statistics" | "linearizableRead" | "whenCaughtUp"> {
   /** This member leads, and its state holds all that was committed before. */
   readonly isLeader: () => boolean;
-  /** Raft drops proposals meanwhile. If the handover fails, a dropped revocation would be repeated only after 7 s. */
+  /**
+   * Whether leadership is being transferred. Raft drops proposals meanwhile, and if the transfer failed, a dropped
+   * revocation would be repeated only after 7 s.
+   */
   readonly isHandingOver: () => boolean;
   /** See Leadership.isConfirmed. */
   readonly isConfirmed: () => boolean;
@@ -23,16 +26,18 @@ export interface LeaseDutiesParts
   readonly confirmLeadership: (settle: (isConfirmed: boolean) => void) => void;
   /** The state holds everything that is known to be committed. */
   readonly isCaughtUp: () => boolean;
-  /** Proposes in this member's own log, and only if it leads then: no other member may decide by its clock. */
+  /** Proposes only as the leader, and never forwards, because the proposal depends on this member's clock. */
   readonly proposeAsLeader: (operation: number, body: Uint8Array) => void;
 }
 
-/** The lease's TTL in seconds, 0 where there is no such lease; or why that is not known. */
+/** Receives the lease's TTL in seconds (0 if the lease does not exist), or an error. */
 export type RenewalSettle = LeaseRequest["settle"];
 
 /** etcd looks for expired leases this often. */
 const LEASE_INTERVAL_MS = 500;
-/** While more have expired than one batch holds, the leader checks this often whether the last batch was applied. */
+/**
+ * While more leases have expired than one batch holds, the leader checks this often whether the last batch was applied.
+ */
 const BATCH_POLL_MS = 2;
 
 interface Renewal extends LeaseRequest {
@@ -40,18 +45,15 @@ interface Renewal extends LeaseRequest {
   readonly isCurrent?: boolean;
 }
 
-/**
- * The work for leases: the leader has expired leases revoked and renews others, and every other member asks the leader
- * to.
- */
+/** On the leader, revokes expired leases and serves renewals. Other members forward renewals to the leader. */
 export class LeaseDuties {
   readonly #parts: LeaseDutiesParts;
   readonly #forwarder: LeaseForwarder;
   readonly record: RenewalRecord;
   #batchTimer: Timer | undefined;
-  /** Renewals, by lease, that wait until it is revoked, granted or checkpointed. */
+  /** Renewals that wait until their lease is revoked, granted or checkpointed, keyed by lease ID. */
   readonly #waiting = new Map<bigint, Renewal[]>();
-  /** Leases whose checkpoints are about to be forgotten, so that they can be renewed. */
+  /** Leases for which a reset of the checkpointed TTL has been proposed, so that they can be renewed. */
   readonly #forgetting = new Set<bigint>();
 
   constructor(parts: LeaseDutiesParts) {
@@ -82,7 +84,7 @@ export class LeaseDuties {
     this.#renew({ kind: "renewal", id, call, sinceMs, settle });
   }
 
-  /** The same for another member, which took this one for the leader; undefined: it is not. */
+  /** Renews a lease for a peer. Returns undefined if this member is not the leader, or if the renewal fails. */
   renewLeaseFor(id: bigint): Promise<number | undefined> {
     if (!this.#parts.isLeader()) return Promise.resolve(undefined);
     return new Promise((resolve) => {
@@ -92,8 +94,9 @@ export class LeaseDuties {
   }
 
   /**
-   * Serves another member's requests, and responds once a quorum has confirmed this leader; undefined: it does not lead. A lease
-   * that cannot be served at once gets no granted TTL, which says nothing about it, so that the others need not wait.
+   * Serves a peer's batch once a quorum has confirmed this leader. Returns undefined if this member is not the leader.
+   * A lease that cannot be served at once gets no granted TTL, so that it does not delay the others. The peer then asks
+   * for that lease singly.
    */
   async serveBatch(kind: LeaseRequest["kind"], ids: readonly bigint[]): Promise<LeaseTime[] | undefined> {
     const { clock, keyspace: { lessor }, statistics, isLeader } = this.#parts;
@@ -135,7 +138,7 @@ export class LeaseDuties {
     return this.#waiting.size > 0;
   }
 
-  /** A lease was granted, revoked or checkpointed. */
+  /** Retries the waiting renewals of a lease that was granted, revoked or checkpointed. */
   retryRenewals(id: bigint): void {
     const waiting = this.#waiting.get(id);
     if (waiting === undefined) return;
@@ -144,8 +147,8 @@ export class LeaseDuties {
   }
 
   /**
-   * A lease may also have become known, or its leader another one. Those looked at and still waiting go to the end of the map,
-   * so the next round begins with the others.
+   * Retries waiting renewals periodically, since a lease may have appeared or the leader may have changed. Renewals
+   * that still wait move to the end of the map, so the next round begins with the others.
    */
   #retrySome(): void {
     const ids = this.#waiting.keys().take(LEASES_RETRIED_MAX).toArray();
@@ -166,7 +169,7 @@ export class LeaseDuties {
     else if (result.kind === "not_primary") this.#forwarder.add(renewal);
     else if (result.kind === "checkpointed") this.#forgetCheckpoint(renewal);
     else if (result.kind === "not_found" && renewal.isCurrent !== true) this.#readAndRenew(renewal);
-    // The member that was asked may know of a lease that is not applied here yet.
+    // Report a missing lease only when caught up: the forwarding member may know one that is not applied here yet.
     else if (result.kind === "not_found" && isCaughtUp()) renewal.settle(0, undefined);
     else this.#wait({ ...renewal, isCurrent: true });
   }
@@ -180,7 +183,7 @@ export class LeaseDuties {
     });
   }
 
-  /** A successor of which this member has not heard yet may have granted the lease. */
+  /** Retries after a linearizable read, since a newer leader, still unknown here, may have granted the lease. */
   #readAndRenew(renewal: Renewal): void {
     this.#parts.linearizableRead((error) => {
       if (error === undefined) this.#renew({ ...renewal, isCurrent: true });
@@ -188,13 +191,13 @@ export class LeaseDuties {
     });
   }
 
-  /** This member may not lead any more. If it does, the forwarder hands the request back after a pause. */
+  /** Passes the request to the forwarder, which returns it after a pause if this member is still the leader. */
   #forward(request: LeaseRequest): void {
     if (this.#parts.tasks.isStopped) request.settle(0, "stopped");
     else this.#forwarder.add(request);
   }
 
-  /** A leader that comes after this one must not expire the lease by what was left of it before the renewal. */
+  /** Resets the checkpointed TTL before renewing. Otherwise the next leader would expire the lease by the old value. */
   #forgetCheckpoint(renewal: Renewal): void {
     this.#wait(renewal);
     if (this.#forgetting.has(renewal.id)) return;
@@ -230,7 +233,7 @@ export class LeaseDuties {
     const { clock, keyspace, proposeAsLeader, statistics } = this.#parts;
     const expired = keyspace.lessor.expired(clock.monotonicMs());
     for (const ID of expired) {
-      // One that gets lost is reported by the lessor again.
+      // If a revocation gets lost, the lessor reports the lease again.
       const body = toBinary(LeaseRevokeRequestSchema, create(LeaseRevokeRequestSchema, { ID }));
       proposeAsLeader(RaftOperation.LEASE_REVOKE, body);
       statistics.leasesExpiredCount++;
@@ -248,7 +251,7 @@ export class LeaseDuties {
     });
   }
 
-  /** Writes down what is left of long leases, so that a new leader does not begin their time again. */
+  /** Checkpoints the remaining TTLs of long leases, so that a new leader does not restart them. */
   #checkpoint(): void {
     const { clock, keyspace } = this.#parts;
     const due = keyspace.lessor.dueCheckpoints(clock.monotonicMs(), LEASE_CHECKPOINTS_MAX);

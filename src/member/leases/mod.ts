@@ -6,8 +6,8 @@
  *
  * Invariant: a renewal is acknowledged only if a confirmed leader renewed the lease after the request arrived.
  *
- * `LeaseForwarder` sends the renewals that have arrived as one batch. What the leader cannot renew at once, and
- * everything for a leader that is etcd, travels singly by etcd's protocol.
+ * `LeaseForwarder` sends the renewals that have arrived as one batch. Leases that the leader cannot renew at once are
+ * sent one by one in etcd's protocol, as are all leases if the leader runs etcd.
  *
  * Read: lease_duties, lane, forwarder, renewal_record.
  */

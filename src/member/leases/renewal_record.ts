@@ -5,7 +5,10 @@ import type { MemberError, Statistics } from "../core/mod.ts";
 const RECENT_MS = 60_000;
 /** Clients renew after this part of the TTL. A renewal that takes longer is late: the next one is already due. */
 const LATE_FRACTION = 1 / 3;
-/** "Not found" after more election timeouts counts as a failure: the lease may have expired while its renewal waited. */
+/**
+ * "Not found" after this many election timeouts counts as a failure: the lease may have expired while its renewal
+ * waited.
+ */
 const NOT_FOUND_ELECTIONS_MAX = 2;
 
 export interface RenewalTrouble {
@@ -27,12 +30,12 @@ export class RenewalRecord {
     this.#notFoundWaitMsMax = NOT_FOUND_ELECTIONS_MAX * electionTimeoutMs;
   }
 
-  /** The counts since the last minute without trouble; undefined if that is the last minute. */
+  /** The counts since the trouble began; undefined if there has been none for RECENT_MS. */
   get trouble(): RenewalTrouble | undefined {
     return this.#clock.monotonicMs() - this.#lastMs < RECENT_MS ? this.#trouble : undefined;
   }
 
-  /** A renewal that arrived at `sinceMs` has its result. */
+  /** Records the result of a renewal that arrived at `sinceMs`. */
   add(sinceMs: number, ttl: number, error: MemberError | undefined): void {
     const nowMs = this.#clock.monotonicMs();
     if (error === undefined && nowMs - sinceMs <= (ttl > 0 ? LATE_FRACTION * ttl * 1000 : this.#notFoundWaitMsMax)) {

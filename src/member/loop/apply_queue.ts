@@ -16,25 +16,25 @@ export interface ApplyQueueParts {
   readonly applier: Applier;
   readonly proposals: PendingProposals;
   readonly timeline: EntryTimeline;
-  /** The log ended here at the start: entries up to it were applied in an earlier life too. */
+  /** The last log index at startup. Entries up to it may have been applied before the restart too. */
   readonly replayEndIndex: number;
   /** Whether a restart would find this entry committed. */
   readonly isCommitDurable: (index: number) => boolean;
-  /** Values that an entry waited for have been read. */
+  /** Called when the values that an entry waited for have been read. */
   readonly onLoaded: () => void;
-  /** An entry needs a damaged value, so the state is broken. If this throws, the loop ends. */
+  /** Called when an entry needs a damaged value, so the state is broken. If this throws, the loop ends. */
   readonly onBroken: (error: DamagedValueError) => void;
-  /** A change of the membership was committed. */
+  /** Applies a committed membership change. */
   readonly applyConfChange: (entry: Entry) => void;
-  /** An entry without an operation was applied, as each leader's first one is. */
+  /** Called after an empty entry, such as a new leader's first, was applied. */
   readonly onEmptyEntry: (entry: Entry) => void;
-  /** Rows [firstRow, endRow) are visible now: every watcher gets them queued before their writer hears. */
+  /** Queues the new rows [firstRow, endRow) for all watchers. It is called before the writer gets its response. */
   readonly publish: (firstRow: number, endRow: number) => void;
-  /** A compaction was scheduled: its deletions are to be executed in the background. */
+  /** Runs the deletions of a scheduled compaction in the background. */
   readonly startCompaction: (job: CompactionJob) => void;
-  /** An operation was applied, from its first step to its last, in so many milliseconds. */
+  /** Called after an operation was applied. `durationMs` spans all of its steps. */
   readonly onApplied: (operation: number, body: Uint8Array, outcome: Outcome, durationMs: number) => void;
-  /** An entry's outcome is "no space"; calls back when its client may hear of it. */
+  /** Called when an entry exceeded the quota. It must call `done` once the client may be told. */
   readonly onNoSpace: (done: () => void) => void;
 }
 
@@ -44,18 +44,18 @@ interface Running {
   readonly request: RaftRequest;
   readonly startMs: number;
   readonly steps: Steps<Outcome>;
-  /** Its next step needs values that are being read. */
+  /** Whether the next step waits for values from the disk. */
   isLoading: boolean;
 }
 
-/** Reading the clock costs as much as a small entry does. */
+/** The clock is read only once per this many entries, because a reading costs as much as applying a small entry. */
 const ENTRIES_PER_CLOCK_READING = 32;
 
 /**
- * Committed entries on their way into the state, one after the other.
+ * Applies committed entries to the state, one after the other.
  *
- * They wait in the pages in which raft hands them out. A page is let go of as soon as its last entry is taken, also while
- * others follow without a break; and raft hands out no more than COMMITTED_SIZE_MAX ahead of what is applied.
+ * Entries wait in the batches (pages) that Raft hands out. A page is released as soon as its last entry is taken, even
+ * if the queue never empties. Raft hands out at most COMMITTED_SIZE_MAX bytes beyond the applied index.
  */
 export class ApplyQueue {
   readonly #parts: ApplyQueueParts;
@@ -70,7 +70,7 @@ export class ApplyQueue {
     this.#prefetch = new ValuePrefetch(parts.replica, parts.onLoaded);
   }
 
-  /** These entries are being appended, and will probably be committed. */
+  /** Prefetches the values for entries that are being appended and will probably be committed. */
   expect(entries: readonly Entry[]): void {
     if (!this.#parts.replica.isBroken) this.#prefetch.add(entries);
   }
@@ -81,12 +81,12 @@ export class ApplyQueue {
     this.#parts.timeline.onCommitted(page[page.length - 1].index);
   }
 
-  /** Something can be applied now. */
+  /** Whether an entry can be applied now. */
   get hasWork(): boolean {
     if (this.#parts.replica.phase === "installing") return false;
     if (this.#running !== undefined) return !this.#running.isLoading;
     if (this.#pages.size === 0 || this.isCommitAwaited) return false;
-    // An entry waits before it begins, where it can: the state stays whole, so checkpoints and lease queries continue.
+    // Waiting for values before an entry begins keeps the state whole, so checkpoints and lease queries continue.
     return !this.#prefetch.isLoading(this.#pages.peek()![this.#position].index);
   }
 
@@ -104,18 +104,18 @@ export class ApplyQueue {
   run(isTimeUp: () => boolean): void {
     for (let count = 1; this.hasWork; count++) {
       if (this.#running !== undefined) {
-        // However short its last step was: one entry of steps may be as much work as hundreds of others.
+        // Check the time after every multi-step entry, which may be as much work as hundreds of ordinary ones.
         if (!this.#continue(this.#running, isTimeUp) || isTimeUp()) return;
       } else this.#apply(this.#take());
       if (count % ENTRIES_PER_CLOCK_READING === 0 && isTimeUp()) return;
     }
   }
 
-  /** A snapshot replaces the state: it holds what waits here, and what is half applied. */
+  /** Drops the queued entries and a half-applied one, because a snapshot that contains them replaces the state. */
   clear(): void {
     this.#pages.clear();
     this.#position = 0;
-    // The entry releases its pins, which would keep the old database file open.
+    // Ending the generator releases the entry's pins, which would keep the old database file open.
     this.#running?.steps.return(undefined as never);
     this.#running = undefined;
     this.#prefetch.clear();
@@ -183,7 +183,7 @@ export class ApplyQueue {
     }
   }
 
-  /** Undefined if the entry has broken the state. */
+  /** Runs one step of an entry. Returns undefined if the entry needs a damaged value, which breaks the state. */
   #step({ entry, steps }: Running): ReturnType<Steps<Outcome>["next"]> | undefined {
     try {
       return steps.next();
@@ -208,7 +208,7 @@ export class ApplyQueue {
     onApplied(request.operation, request.body, outcome, nowMs - startMs);
     timeline.servedIndex = entry.index;
     if (outcome.error === "no_space") {
-      // With a closure here, every entry would allocate its variables.
+      // `bind` avoids a closure, whose captured variables would be allocated for every entry.
       onNoSpace(proposals.settle.bind(proposals, request.member, request.sequence, outcome, nowMs));
     } else proposals.settle(request.member, request.sequence, outcome, nowMs);
     timeline.servedIndex = 0;

@@ -2,7 +2,7 @@ import { FORWARDED_HELD_MAX, FORWARDED_HELD_MS_MAX, FORWARDED_HELD_SIZE_MAX } fr
 
 interface Held {
   readonly data: Uint8Array;
-  /** The term of its message. */
+  /** The only term in which the proposal may be appended; 0 allows any term. */
   readonly fence: number;
   readonly sinceMs: number;
 }
@@ -26,7 +26,7 @@ export class LeaderlessQueue {
     this.#size += data.length;
   }
 
-  /** Hands out what is there, in its order; not what no caller waits for any more. */
+  /** Passes the held proposals to `propose` in order, and drops those that have waited too long. */
   release(nowMs: number, propose: (data: Uint8Array, fence: number) => void): void {
     const held = this.#held;
     if (held.length === 0) return;

@@ -14,11 +14,11 @@ export interface LogMemoryParts {
   readonly snapshotCatchUpEntries: number;
   /** The entries that are needed to continue from a snapshot. */
   readonly logHold: () => LogHold | undefined;
-  /** The entries up to this one are about to leave memory. */
+  /** Called just before the entries up to `index` leave memory. */
   readonly onCompacting: (index: number) => void;
 }
 
-/** How much of the log stays in memory for followers, and what they get instead of the rest. */
+/** Decides how much of the Raft log stays in memory for followers, and offers a snapshot in place of the rest. */
 export class LogMemory {
   readonly #parts: LogMemoryParts;
 
@@ -27,18 +27,20 @@ export class LogMemory {
     this.offerSnapshot();
   }
 
-  /** Tells raft what a member gets whose log ends before ours begins: a snapshot that is made when it is sent. */
+  /**
+   * Tells Raft that a snapshot is available for followers that are too far behind. Its data is read when it is sent.
+   */
   offerSnapshot(): void {
     const { raft, replica } = this.#parts;
     const { index, term } = replica.applied;
     if (index > 0) raft.offerSnapshot({ index, term, confState: raft.confState, data: EMPTY_BYTES });
   }
 
-  /** Lets go of applied entries beyond those that followers may still ask for. */
+  /** Drops applied entries beyond those that followers may still ask for. */
   compact(): void {
     const { options, raft: { log, progress }, replica, snapshotCatchUpEntries, logHold, onCompacting } = this.#parts;
     const sizeMax = logMemorySizeMax(options), isLarge = log.size > sizeMax;
-    // A member that is alone keeps none. A member that joins later begins with a snapshot, as it would with a longer log.
+    // A member without peers keeps no applied entries. A new member begins with a snapshot in any case.
     const index = replica.appliedIndex - (progress.members.length > 1 ? snapshotCatchUpEntries : 0);
     if (!isLarge && index - log.offset <= LOG_COMPACTION_SLACK) return;
     const hold = logHold();
@@ -52,7 +54,7 @@ export class LogMemory {
     log.compact(offset);
   }
 
-  /** The entry up to which the log has to go for so many bytes to be left. */
+  /** Returns the index up to which entries must be dropped to leave `sizeMax` bytes, but at most `indexMax`. */
   #indexAtSize(sizeMax: number, indexMax: number): number {
     const { log } = this.#parts.raft;
     let { size, offset: index } = log;

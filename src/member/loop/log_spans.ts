@@ -2,7 +2,7 @@ import type { RaftLog } from "../../cluster/raft/mod.ts";
 
 /** Bytes of entries after which a new span begins: the precision of `forget`. */
 const LOG_SPAN_SIZE = 1024 * 1024;
-/** Bytes that an entry takes in the WAL or in a message besides its data, about. */
+/** The approximate bytes that an entry takes in the WAL or in a message besides its data. */
 const ENTRY_OVERHEAD_SIZE = 32;
 
 /** Consecutive entries of one term. */
@@ -25,7 +25,7 @@ export class LogSpans {
   #firstTerm = 0;
   #size = 0;
 
-  /** Begins after this position. */
+  /** `index` and `term` are the position just before the first entry to record. */
   constructor(index: number, term: number) {
     this.reset(index, term);
   }

@@ -9,20 +9,20 @@ export interface LogWriterParts {
   readonly wal: Wal;
   readonly replica: Replica;
   readonly timeline: EntryTimeline;
-  /** Makes durable what stands before a snapshot's record in the log. */
+  /** Writes the `.snap` file, which must be durable before the WAL records the snapshot. */
   readonly saveSnapshot: (snapshot: Snapshot) => Promise<void>;
-  /** The log is about to begin again behind a snapshot. */
+  /** Called before a received snapshot replaces the log. */
   readonly onReplacing: () => void;
-  /** The log now continues behind the snapshot, so the state must follow. */
+  /** Called once the WAL continues after the snapshot, so that the snapshot's state gets installed. */
   readonly onReplaced: (snapshot: Snapshot) => void;
-  /** A write is durable. These messages, to this member and to others, waited for it. */
+  /** Called when a write is durable, with the messages that waited for it. Some are for this member itself. */
   readonly onWritten: (messages: readonly Message[]) => void;
   readonly onFailed: (reason: Error) => void;
 }
 
 /** The content of the next write. Several Readys may have been merged into it. */
 interface Append {
-  /** Takes the place of the log, before the entries. */
+  /** A snapshot that replaces the log. It is written before the entries. */
   snapshot: Snapshot | undefined;
   entries: Entry[];
   hardState: HardState | undefined;
@@ -47,7 +47,7 @@ export class LogWriter {
   #record: PendingRecord | undefined;
   #isWriting = false;
   #writeCount = 0;
-  /** The newest commit index that the log was given, and the newest that is durable there. */
+  /** The newest commit index given to the WAL, and the newest that is durable there. */
   #loggedCommit: number;
   #durableCommit: number;
   /** The commit index at the last tick. */
@@ -66,26 +66,26 @@ export class LogWriter {
     return this.#isWriting;
   }
 
-  /** Writes that were begun. */
+  /** The number of writes begun so far. */
   get writeCount(): number {
     return this.#writeCount;
   }
 
-  /** A restart would find a log that has begun: at least a term is durable there. */
+  /** Whether the WAL has a durable hard state, so that a restart would not be treated as a first start. */
   get hasBegun(): boolean {
     return this.#hasBegun;
   }
 
-  /** A restart would find this entry committed. */
+  /** Whether a restart would find this entry committed. */
   isCommitDurable(index: number): boolean {
     return this.#durableCommit >= index;
   }
 
-  /** Takes up what raft wants to have written. */
+  /** Merges the snapshot, entries and hard state of a Ready into the next write. */
   add({ snapshot, entries, hardState, mustSync }: Ready): void {
     const next = this.#next;
     if (snapshot !== undefined) {
-      // The entries that were waiting to be written are not part of the log any more. The messages that wait still leave.
+      // The snapshot supersedes the entries that were waiting to be written. Waiting messages are still sent.
       next.entries = [];
       next.snapshot = snapshot;
       this.#dropRecord(new StateReplaced());
@@ -118,9 +118,8 @@ export class LogWriter {
   }
 
   /**
-   * A commit index that no sync has taken along for a whole tick is worth one of its own. A restart does not need it, but
-   * an operator who forces a new cluster out of this log keeps what it is known to have committed, and no more (etcd's database
-   * holds the applied index after as long).
+   * Syncs a commit index that has not become durable for a whole tick. A restart does not need it, but
+   * `--force-new-cluster` keeps only entries that are known to be committed. etcd saves its applied index as quickly.
    */
   tick(): void {
     const { raft } = this.#parts;
@@ -132,8 +131,8 @@ export class LogWriter {
   }
 
   /**
-   * Records in the log that the state at an applied index is durable elsewhere, between two appends, and releases the
-   * segments that are not needed any more. One at a time. Rejects if a snapshot replaces the log, or if the log fails.
+   * Records a checkpoint in the WAL, between two appends, and releases the segments that are no longer needed. Only one
+   * call may be pending. Rejects if a snapshot replaces the log, or if the WAL fails.
    */
   record(snapshot: WalSnapshot): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -160,19 +159,20 @@ export class LogWriter {
   }
 
   /**
-   * The log continues behind a snapshot whose database has arrived. What it replaces is not touched before a hard state
-   * commits the record: a crash before that leaves the old state and its log, one after it the new.
+   * Continues the WAL after a snapshot whose database has arrived. The old state is not touched until a hard state
+   * commits the snapshot's record. A crash before that leaves the old state and log, and a later crash the new ones.
    */
   #replaceLog(append: Append, snapshot: Snapshot): void {
     const { replica, wal, saveSnapshot, onReplacing, onReplaced } = this.#parts;
-    // The one before has to be in its place first.
+    // The previous snapshot has to be installed first.
     if (replica.phase === "installing") return;
     this.#next = newAppend();
     onReplacing();
     const save = async (): Promise<void> => {
       await saveSnapshot(snapshot);
       await wal.saveSnapshot(snapshot);
-      // A write has its entries before its hard state. If it were torn between them, they would continue the old log.
+      // Commit the snapshot in a write of its own. A write has its entries before its hard state, so if it were torn
+      // between them, the entries would appear to continue the old log.
       if (append.entries.length > 0) await wal.append({ ...append.hardState!, commit: snapshot.index }, [], true);
       // Forces a sync: an append without entries would leave the commit index in memory.
       await wal.append(append.hardState, append.entries, true);
@@ -182,7 +182,7 @@ export class LogWriter {
     this.#write(save(), { ...append, mustSync: true });
   }
 
-  /** A snapshot counts for a reader of the log once it is committed there, so the commit index goes before it. */
+  /** Writes the commit index and then the snapshot's record, since readers of the WAL ignore an uncommitted record. */
   #saveRecord({ snapshot, resolve, reject }: PendingRecord): void {
     const { raft, replica, wal } = this.#parts;
     this.#record = undefined;
@@ -223,7 +223,7 @@ export class LogWriter {
   #noteDurable({ hardState, entries, mustSync }: Append): void {
     if (hardState === undefined || !mustSync) return;
     this.#hasBegun = true;
-    // The log does not commit an entry by the write that brings it.
+    // In the WAL, a commit index does not count for the entries of the same write.
     this.#durableCommit = Math.min(hardState.commit, entries.length > 0 ? entries[0].index - 1 : Infinity);
   }
 

@@ -25,11 +25,11 @@ export interface LoopParts
   readonly walCatchUp: WalCatchUp;
   /** Puts the received state in the place of the present one. A rejection ends the loop. */
   readonly installSnapshot: (snapshot: Snapshot) => Promise<void>;
-  /** Brings slow watchers forward a step if `catchesUp`, and hands streams what is to be sent; true while some are behind. */
+  /** Flushes the watch streams, and advances unsynced watchers if `catchesUp`. Returns true if work remains. */
   readonly serveWatchers: (catchesUp: boolean) => boolean;
-  /** Once a turn, when entries may have been applied; with the turn's beginning on the monotonic clock. */
+  /** Called once per turn after applying entries, with the turn's monotonic start time. */
   readonly onProgress: (nowMs: number) => void;
-  /** After that, if entries were applied or a job has taken a step. Most turns of a single request do neither. */
+  /** Called after `onProgress` if entries were applied or a job took a step. Most turns of a request do neither. */
   readonly onStateChanged: (nowMs: number) => void;
   readonly onFatal: (reason: Error) => void;
 }
@@ -50,7 +50,7 @@ export class Loop {
   readonly #turn: TurnClock;
   readonly #scheduler: Scheduler;
   #isScheduled = false;
-  /** Not in the turn that follows an append at once: its responses would wait for watchers that catch up. */
+  /** Whether this turn advances unsynced watchers. The turn right after an append does not, to keep latency low. */
   #isCatchUpDue = false;
   #hasJobStepped = false;
   #quietTicks = 0;
@@ -92,7 +92,7 @@ export class Loop {
     });
   }
 
-  /** No more turns are taken: it was stopped, or has failed. */
+  /** Whether the loop was stopped or has failed. */
   get isStopped(): boolean {
     return this.#isStopped;
   }
@@ -112,14 +112,14 @@ export class Loop {
     return this.#turn.seconds;
   }
 
-  /** Asks for a turn, after the input that is there has been read. */
+  /** Schedules a turn, which runs after pending I/O has been read. */
   wake(): void {
     if (this.#isScheduled || this.#isStopped) return;
     this.#isScheduled = true;
     this.#parts.clock.defer(this.#scheduledTurn);
   }
 
-  /** One unit of raft's time. */
+  /** Advances Raft's logical clock by one tick. */
   tick(): void {
     this.#quietTicks++;
     this.#parts.raft.tick();
@@ -130,7 +130,7 @@ export class Loop {
     this.wake();
   }
 
-  /** A change of the membership is in force. */
+  /** Called after a membership change has taken effect. */
   onConfState(confState: ConfState): void {
     this.#parts.leadership.onConfState(confState);
     this.#memory.offerSnapshot();
@@ -145,7 +145,7 @@ export class Loop {
     return recorded;
   }
 
-  /** Stops taking turns once the write to the log and the reads of it that are under way have ended. */
+  /** Stops taking turns. Resolves once the WAL write and the WAL reads in progress have ended. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#scheduler.setApplyBehind(false);
@@ -170,7 +170,7 @@ export class Loop {
     this.#turn.end();
   }
 
-  /** One turn. True: there is more to do. */
+  /** Runs one turn. Returns true if more work remains. */
   #work(): boolean {
     const { raft, replica, reads, inbox, walCatchUp, serveWatchers } = this.#parts;
     this.#messages.receive();
@@ -221,7 +221,7 @@ export class Loop {
     if (changesState) this.#parts.onStateChanged(this.#turn.startMs);
   }
 
-  /** An append is durable: what waited for it leaves, and the next turn begins at once. */
+  /** Sends the messages that waited for an append to be durable, and runs the next turn at once. */
   #onWritten(messages: readonly Message[]): void {
     try {
       this.#messages.sendWritten(messages);
@@ -246,7 +246,7 @@ export class Loop {
     }, (error) => this.#isStopped || this.#fail(error as Error));
   }
 
-  /** Ends the loop for good; the reason is told once. */
+  /** Ends the loop permanently. Only the first error is reported. */
   #fail(error: Error): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;

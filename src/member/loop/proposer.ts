@@ -8,8 +8,8 @@ import type { Capacity } from "../space/mod.ts";
 import type { Reconfiguration } from "../cluster/mod.ts";
 
 /**
- * Bytes of a follower's proposals that may be on their way. After an election it would otherwise send all that have waited at once,
- * and its stream or the leader's inbox would drop some. Four followers share that inbox.
+ * Bytes of a follower's proposals that may be in flight. After an election the follower would otherwise send all that
+ * have waited at once, and its stream or the leader's inbox would drop some. Four followers share that inbox.
  */
 const FORWARD_WINDOW_SIZE = INBOX_SIZE_MAX / 4;
 
@@ -25,7 +25,7 @@ export interface ProposerParts {
   readonly honorsFences: (id: bigint) => boolean;
 }
 
-/** Hands raft all that is to enter the log: what clients of this member ask for, and what other members pass on. */
+/** Gives Raft the proposals of this member's clients and those that other members forward. */
 export class Proposer {
   readonly #parts: ProposerParts;
   readonly #forwarded = new LeaderlessQueue();
@@ -40,7 +40,10 @@ export class Proposer {
     this.#ofLeader.push(data);
   }
 
-  /** Keeps a message for later: raft would refuse it now, or it has to be judged before. False: it is raft's. */
+  /**
+   * Intercepts a forwarded proposal that Raft would drop now, or that must be checked first. Returns false if the
+   * caller should pass the message to Raft.
+   */
   hold(message: Message, nowMs: number): boolean {
     const { raft, leadership, reconfiguration, capacity } = this.#parts;
     if (message.type !== MessageType.PROPOSAL) return false;
@@ -53,7 +56,8 @@ export class Proposer {
       this.#forwarded.release(nowMs, this.#proposeForwarded);
       return false;
     }
-    // A delete may share its message with puts. What cannot be held is dropped, and its client times out.
+    // Entries are admitted one by one, since a delete may share its message with puts. An entry that cannot be held is
+    // dropped, and its client times out.
     for (const entry of message.entries) {
       if (hasLeader && capacity.admitProposal(entry)) this.#proposeForwarded(entry.data, message.term);
       else this.#forwarded.hold(entry.data, message.term, nowMs);
@@ -62,9 +66,9 @@ export class Proposer {
   }
 
   /**
-   * Proposals wait for a leader that takes them, and until this member has a log. A member that has just joined tells the
-   * others its name by a proposal. If it lost its power before its log has begun, they would take it for one that has lost
-   * its disk, and it could never start again (see joining).
+   * Proposes what is queued, once a leader accepts proposals and this member's WAL has a hard state. A new member
+   * publishes its name by a proposal. If it then crashed with an empty WAL, it would look like a member that has lost
+   * its disk, and could never start again (see startup/joining.ts).
    */
   propose(nowMs: number): void {
     const { raft, leadership, log, proposals, reconfiguration, capacity, copies } = this.#parts;

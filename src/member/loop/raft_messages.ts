@@ -11,7 +11,7 @@ export interface RaftMessagesParts extends Pick<Core, "directory" | "statistics"
   readonly log: LogWriter;
   readonly proposer: Proposer;
   readonly turn: TurnClock;
-  /** Messages for other members, in order. */
+  /** Sends messages to other members, in order. */
   readonly send: (messages: readonly Message[]) => void;
 }
 
@@ -41,7 +41,7 @@ export class RaftMessages {
       const message = inbox.next();
       if (message === undefined) return;
       this.#noteCommitIndex(message);
-      // As after a lost message, the leader probes with one append for each heartbeat.
+      // The leader treats a dropped append as a lost message, and probes with one append per heartbeat.
       const isDropped = message.type === MessageType.APPEND && !capacity.admitAppend(message);
       if (message.type === MessageType.SNAPSHOT) this.#offerSnapshot(message);
       else if (!isDropped && !proposer.hold(message, turn.startMs)) raft.step(message);
@@ -49,7 +49,7 @@ export class RaftMessages {
     }
   }
 
-  /** A heartbeat does not tell the leader's commit index: its own is capped at what this member has acknowledged. */
+  /** Records the leader's commit index. Heartbeats are ignored: theirs is capped at what this member acknowledged. */
   #noteCommitIndex({ type, term, commit, snapshot }: Message): void {
     const { raft, statistics } = this.#parts;
     if (term < raft.term) return;
@@ -57,7 +57,7 @@ export class RaftMessages {
     else if (type === MessageType.SNAPSHOT) statistics.announcedCommitIndex = snapshot!.index;
   }
 
-  /** If Raft takes it, the log starts again after it, and saving the snapshot keeps its database. */
+  /** Passes a snapshot to Raft. If Raft accepts it, the log's offset moves. Otherwise its database is discarded. */
   #offerSnapshot(message: Message): void {
     const { raft, directory } = this.#parts, { offset } = raft.log;
     raft.step(message);
@@ -65,8 +65,8 @@ export class RaftMessages {
   }
 
   /**
-   * A candidate asks for votes only once its term and its own vote are durable. The others alone may make it the leader. After
-   * a crash it would otherwise campaign for the same term again, and write other entries in it.
+   * A candidate asks for votes only once its term and its own vote are durable. The votes of the others can be enough
+   * to elect it. After a crash it would otherwise campaign for the same term again, and write other entries in it.
    */
   send(ready: readonly Message[]): void {
     const { raft, log, send } = this.#parts;
@@ -97,7 +97,7 @@ export class RaftMessages {
     this.#acknowledgement = undefined;
   }
 
-  /** The messages that waited for a write leave, to this member itself and to others. */
+  /** Delivers the messages that waited for a WAL write, both to this member's Raft and to peers. */
   sendWritten(messages: readonly Message[]): void {
     const { raft, send } = this.#parts;
     for (const message of messages) if (message.to === raft.id) raft.step(message);

@@ -44,9 +44,9 @@ export interface RequestsParts {
 /** Writes and linearizable reads, of clients and of this member's own duties. */
 export class Requests {
   readonly #parts: RequestsParts;
-  /** When `expire` last ended waits. */
+  /** When `expire` last checked for timeouts. */
   #expiredMs = Infinity;
-  /** After a pause of the process: the time until which no wait ends. */
+  /** After the process was paused, no request times out before this time. */
   #graceEndMs: number | undefined;
   /** The applied index, and the tick at which it was first seen. */
   #applied = { index: 0, sinceMs: 0 };
@@ -65,21 +65,21 @@ export class Requests {
     if (refusal !== undefined) return settle(undefined, refusal);
     // A leader's proposals share their bytes with its log once they are appended.
     const keptSize = raft.role === "leader" ? proposals.queuedSize : proposals.pendingSize;
-    // The backlog that a pause has left is no sign of overload.
+    // The backlog that a pause of the process has left is no sign of overload.
     const isBehind = raft.commitIndex - replica.appliedIndex > UNAPPLIED_ENTRIES_MAX && this.#graceEndMs === undefined;
     if (isBehind || keptSize > PROPOSALS_SIZE_MAX) return settle(undefined, "too_many_requests");
     proposals.add(operation, body, settle, source, raft.leader === NO_MEMBER ? 0 : raft.term);
     wake();
   };
 
-  /** Proposes in this member's own log, and only if it leads then. */
+  /** Proposes only if this member is the leader at the next turn. The proposal is never forwarded. */
   readonly proposeAsLeader = (operation: number, body: Uint8Array): void => {
     const { ids, replica, addAsLeader, wake } = this.#parts;
     addAsLeader(encodeRaftRequest(operation, body, ids.next(), encodeRequester(replica.keyspace.auth.ownRequester)));
     wake();
   };
 
-  /** A linearizable read would be called back at once. */
+  /** Whether a linearizable read can be served at once, without asking a quorum. */
   get canReadNow(): boolean {
     return this.#parts.leadership.canReadAlone;
   }

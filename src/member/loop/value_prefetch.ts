@@ -13,7 +13,7 @@ const PREFETCHED_SIZE_MAX = 16 << 20;
 export class ValuePrefetch {
   readonly #replica: Replica;
   readonly #onLoaded: () => void;
-  /** By log index. */
+  /** The loads, keyed by log index. */
   readonly #loads = new Map<number, Load>();
   #size = 0;
 
@@ -22,7 +22,7 @@ export class ValuePrefetch {
     this.#onLoaded = onLoaded;
   }
 
-  /** Entries are being appended, perhaps in the place of others. */
+  /** Starts the reads for entries that are being appended, which may overwrite uncommitted ones. */
   add(entries: readonly Entry[]): void {
     const { store } = this.#replica.keyspace;
     if (!store.hasStubs || this.#replica.phase === "installing") return;
@@ -44,7 +44,7 @@ export class ValuePrefetch {
     return this.#loads.size > 0 && this.#loads.get(index)?.isDone === false;
   }
 
-  /** The entry is applied, or replaced. */
+  /** Releases the values of an entry that was applied or overwritten. */
   release(index: number): void {
     const load = this.#loads.size === 0 ? undefined : this.#loads.get(index);
     if (load === undefined) return;

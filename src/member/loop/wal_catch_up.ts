@@ -16,22 +16,22 @@ import type { MemberOptions } from "../core/mod.ts";
 import { LogSpans } from "./log_spans.ts";
 import { WalFeed } from "./wal_feed.ts";
 
-/** A smaller snapshot is sent and installed in about a second, so the WAL is not read in its place. */
+/** Below this size a snapshot is sent and installed in about a second, so followers are not served from the WAL. */
 const CATCH_UP_SNAPSHOT_SIZE_MIN = 100_000_000;
-/** Bytes of entries that are sent instead of a snapshot, or the size of that snapshot if it is larger. */
+/** At most this many bytes of entries are sent instead of a snapshot, or the snapshot's size if that is larger. */
 const CATCH_UP_SIZE = 256 * 1024 * 1024;
-/** Ticks after which the file and the block of a follower that no longer asks are released. */
+/** A follower's WalFeed is closed after this many ticks without a request for entries. */
 const CATCH_UP_IDLE_TICKS = 100;
-/** After a failed read, followers get snapshots for this long, and the entries behind those stay in memory. */
+/** After a failed read, followers get snapshots for this long, and the entries after those snapshots stay in memory. */
 const CATCH_UP_PAUSE_MS = 600_000;
-/** Free space that retained segments leave beyond what the backup leaves, so that catching up gives way first. */
+/** Retaining segments for followers requires this much more free space than for the backup, so it stops first. */
 const EXTRA_RESERVE_SIZE = 4 * SEGMENT_SIZE;
 
 export interface WalCatchUpParts {
   readonly options: Pick<MemberOptions, "disk" | "clock" | "log">;
   readonly raft: Raft;
   readonly walDirectory: string;
-  /** Bytes that a snapshot would have now, about. */
+  /** Estimates the current size of a snapshot, in bytes. */
   readonly snapshotSize: () => number;
   /** The entries that receivers of snapshots still need. */
   readonly snapshotHold: () => LogHold | undefined;
@@ -74,7 +74,7 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
     return isOnDisk ? undefined : hold;
   }
 
-  /** The entries up to `index` are about to leave the log in memory. */
+  /** Records the terms and sizes of the entries up to `index`, which are about to leave memory. */
   onCompacting(index: number): void {
     const { raft, snapshotSize, snapshotHold } = this.#parts;
     const spans = this.#currentSpans();
@@ -121,7 +121,7 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
   async firstRetainedIndex(): Promise<number> {
     const { options: { disk, log }, raft, walDirectory, snapshotSize } = this.#parts;
     if (raft.role !== "leader" || raft.progress.members.length === 1) return Infinity;
-    // Where the free space is unknown, there is taken to be none: a failure here must not stop the purge.
+    // Unknown free space counts as none, because a failure here must not stop the purge.
     const space = await disk.space(walDirectory).catch(() => ({ freeSize: 0, totalSize: 0 }));
     const { freeSize } = space;
     const reserve = retentionReserve(space, snapshotSize()) + EXTRA_RESERVE_SIZE;
@@ -160,7 +160,7 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
     return Math.max(this.#firstIndex, snapshotHold()?.index ?? Infinity);
   }
 
-  /** Followers may ask for the entries after this position; Infinity: for none. */
+  /** The index after which followers may still need entries; Infinity if they need none. */
   get #neededIndex(): number {
     const { raft } = this.#parts;
     if (raft.role !== "leader") return Infinity;
@@ -173,7 +173,7 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
     return index;
   }
 
-  /** They begin again where a received snapshot has replaced the log. */
+  /** Returns the spans, after resetting them if a received snapshot has replaced the log. */
   #currentSpans(): LogSpans {
     const { log } = this.#parts.raft;
     if (this.#spans.lastIndex !== log.offset) this.#spans.reset(log.offset, log.term(log.offset));

@@ -20,13 +20,13 @@ export class WalFeed {
     return this.#reading !== undefined;
   }
 
-  /** Whether the entry after `index` is in the block or the next to be read. Not during a read. */
+  /** Whether the entry after `index` is in the block or the next to be read. Do not call it during a read. */
   continues(index: number): boolean {
     const { nextIndex } = this.#cursor;
     return index + 1 >= nextIndex - this.#entries.length && index + 1 <= nextIndex;
   }
 
-  /** The block's entries after `index`, which it `continues`: up to `sizeMax` bytes, or a single larger one. */
+  /** Returns the entries after `index`: up to `sizeMax` bytes, or one larger entry. Requires `continues(index)`. */
   after(index: number, sizeMax: number): readonly Entry[] {
     const entries = this.#entries;
     const start = entries.length - (this.#cursor.nextIndex - 1 - index);

@@ -1,8 +1,9 @@
 /**
- * From a directory to a state: creates the log of a new member, or replays that of an existing one.
+ * Loads the state from the data directory: creates the WAL of a new member, or replays that of an existing one.
  *
- * A new cluster's log begins as etcd's does: one conf change per member at term 1, already committed. A member that joins
- * a cluster begins with an empty log. A start that broke off before anything was known to be durable is made again.
+ * A new cluster's log begins as etcd's does: one conf change per member at term 1, already committed. A member that
+ * joins a cluster begins with an empty log. A first start that was interrupted before anything was known to be durable
+ * is repeated.
  */
 import { create, toBinary } from "@bufbuild/protobuf";
 import { type Applier, readEntry, refuseOldRequest } from "../../state/apply/mod.ts";
@@ -74,11 +75,11 @@ interface Started {
   readonly compaction: CompactionJob | undefined;
   /** Entries of the log that were executed again; 0 for a new member. */
   readonly replayedCount: number;
-  /** Why one of them could not be applied: see Replica.isBroken. */
+  /** The damaged value that prevented an entry from being replayed. See Replica.isBroken. */
   readonly breakage?: DamagedValueError | undefined;
-  /** There was a log already. */
+  /** Whether the member has resumed from an existing WAL. */
   readonly isRestart: boolean;
-  /** The members of the cluster that this one joins, as long as its own log says nothing of them. */
+  /** The members of the cluster being joined. They are needed until this member's own log lists them. */
   readonly others: readonly ClusterMember[];
 }
 
@@ -87,7 +88,7 @@ export interface BootstrapTarget {
   readonly applier: Applier;
   readonly keyspace: Keyspace;
   readonly membership: Membership;
-  /** Told of every write to the log. Default: none. */
+  /** Observes every write to the WAL. Default: none. */
   readonly walObserver?: WalObserver;
 }
 
@@ -129,7 +130,7 @@ async function initialize(
   directory: DataDirectory,
   target: BootstrapTarget,
 ): Promise<Started> {
-  // Before anything is written: a member that is refused leaves an empty directory.
+  // Ask the peers before writing anything, so that a member that is refused leaves an empty directory.
   const origin = await originOf(options);
   const metadata = metadataOf(options, origin);
   const checkpoint = await createDatabase(options, directory, target);
@@ -178,7 +179,7 @@ function metadataOf(options: MemberOptions, origin: ClusterOrigin): WalMetadata 
   };
 }
 
-/** The first steps of a member whose log has nothing but a head, or a part of what `beginCluster` writes. */
+/** Starts a member whose WAL has only its header, or only part of what `beginCluster` writes. */
 async function begin(
   options: MemberOptions,
   opened: Opened,
@@ -195,7 +196,7 @@ async function begin(
     const raft = await beginCluster(options, wal, memberId, initialMembers(options, origin.initial));
     return { ...opened, ...identity, raft, others: [] };
   }
-  // The leader brings everything else: who the members are, too.
+  // A joining member gets everything from the leader, including the membership.
   const raft = makeRaft(options, memberId, new RaftLog(), NO_HARD_STATE, EMPTY_CONF_STATE, 0);
   return { ...opened, ...identity, raft, others: origin.existing.members };
 }
@@ -246,7 +247,8 @@ async function restart(
   try {
     await supersedeUncommitted(opened, snapshot);
     const state = { directory, checkpoint, compaction: replay.compaction };
-    // A refresh may have saved the first entries' effect while the WAL still lacks their commit index.
+    // The database must be empty too: it may hold the first entries' effect while the WAL still lacks their commit
+    // index.
     if (checkpoint.index === 0 && isUnbegun(opened)) return await beginAgain(options, state, opened);
     const fault = faultOf(directory, checkpoint.index, opened.lastIndex) ??
       learnersProblem(target.membership.list(), options.learnersMax ?? Infinity);
@@ -269,8 +271,8 @@ async function supersedeUncommitted({ wal, snapshots }: OpenedWal, start: WalSna
 }
 
 /**
- * The process ended before it knew that the first entries are durable, or before a leader reached it: nothing was
- * acknowledged and no vote was cast, since the first election of a cluster brings term 2.
+ * Whether the first start ended before the initial entries were known to be durable, or before a leader reached this
+ * member. Then nothing was acknowledged and no vote was cast, since a cluster's first election is in term 2.
  */
 function isUnbegun({ hardState, tail }: OpenedWal): boolean {
   return hardState.commit === 0 && hardState.term <= FIRST_TERM && tail.every(isInitial);
@@ -289,7 +291,7 @@ async function beginAgain(options: MemberOptions, state: Opened, { wal, metadata
   );
 }
 
-/** Continues where the log ends, or, alone, where it is known to be committed. */
+/** Resumes at the end of the WAL. With `--force-new-cluster`, it resumes alone, at the last committed entry. */
 async function resume(
   options: MemberOptions,
   state: Opened,
@@ -317,7 +319,7 @@ async function resume(
     });
     for (const entry of entries) replay.log.append(entry);
     commit += entries.length;
-    // The entries first, since a hard state commits only what is durable: from then on this is a cluster of one member.
+    // Write the entries first, since a hard state commits only durable ones. After that, the cluster has one member.
     if (entries.length > 0) await wal.append(undefined, entries, true);
     await wal.append({ ...hardState, commit }, [], true);
   }
@@ -340,7 +342,7 @@ function tellDiscarded({ log }: MemberOptions, count: number, commit: number): v
   });
 }
 
-/** Why what was read must not be served; undefined: it may. */
+/** Returns an error message if the WAL ends before the database's last entry, and otherwise undefined. */
 function faultOf(
   { walPath, database }: DataDirectory,
   databaseIndex: number,
@@ -361,14 +363,14 @@ function isInitial({ term, type }: Entry): boolean {
 
 const NO_HARD_STATE: HardState = { term: 0, vote: 0n, commit: 0 };
 
-/** Where a log is read from that has no snapshot. */
+/** The starting position for reading a WAL that has no snapshot. */
 const NO_SNAPSHOT: WalSnapshot = { index: 0, term: 0, confState: undefined };
 
 /** Applies committed entries as the log hands them out, and keeps the last ones for followers. */
 class Replay {
   readonly log: RaftLog;
   count = 0;
-  /** From here on, only membership changes are applied. */
+  /** Set when an entry needs a damaged value. After that, only membership changes are applied. */
   breakage: DamagedValueError | undefined;
   readonly #options: MemberOptions;
   readonly #state: ReplayedState;
@@ -391,7 +393,7 @@ class Replay {
     this.#loggedMs = clock.monotonicMs();
   }
 
-  /** See ReplayedState. It continues when the member has started. */
+  /** The unfinished compaction, which the member continues after its start. See ReplayedState. */
   get compaction(): CompactionJob | undefined {
     return this.#state.compaction;
   }
@@ -403,7 +405,7 @@ class Replay {
       log.info("replaying the WAL", { "index": entry.index, "applied-entries": this.count }, "notable");
     }
     this.log.append(entry);
-    // The entry at hand is applied before the next one comes: as far as memory goes it is already.
+    // The current entry is applied before the next one arrives, so it may already be dropped from the log.
     if (this.log.size > logMemorySizeMax(this.#options)) this.log.compact(entry.index);
     else if (entry.index % 1024 === 0) this.log.compact(entry.index - this.#options.snapshotCatchUpEntries);
     if (entry.index <= this.#appliedIndex) return;
@@ -418,7 +420,7 @@ class Replay {
   }
 }
 
-/** The conf change, as an entry's data, by which a cluster gets a member that it begins with. */
+/** Encodes the data of the conf change entry that adds one of a new cluster's initial members. */
 export function encodeAddMember(member: ClusterMember): Uint8Array {
   return toBinary(
     ConfChangeSchema,
@@ -446,7 +448,7 @@ function makeRaft(
     applied,
     random: randomSource(options.entropy),
     electionTicks: options.electionTicks,
-    // Alone there is no peer to ask, and no quorum to lose.
+    // Without a transport there is no peer to ask, and no quorum to lose.
     preVote: options.transport !== undefined && (options.preVote ?? true),
     checkQuorum: options.transport !== undefined,
     committedSizeMax: COMMITTED_SIZE_MAX,

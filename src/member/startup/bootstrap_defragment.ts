@@ -4,8 +4,8 @@ import { sizeFields } from "../core/mod.ts";
 import type { MemberDatabase } from "../database/mod.ts";
 
 /**
- * Rewrites the database file, in the background, if that frees as many bytes as the operator asked for. 0: never. etcd
- * does it before it serves any client.
+ * Defragments in the background if that frees at least `thresholdSize` bytes; 0 disables it. etcd instead defragments
+ * before it serves any client.
  */
 export function defragmentAtStart(database: MemberDatabase, thresholdSize: number, log: Logger): void {
   if (thresholdSize === 0) return;

@@ -52,7 +52,10 @@ export class FailoverFile {
   readonly #file: RecordFile<Summary & { readonly owner: string }>;
   #owner = "";
   #log: RaftLog | undefined;
-  /** Ends at a committed entry that is in memory or right before it, unless a snapshot has just replaced the log. */
+  /**
+   * The summary of the committed entries. It ends within the log in memory or right before it, unless a snapshot has
+   * just replaced the log.
+   */
   #committed = EMPTY;
   #savedDigest = "";
   #snapshotRanges: readonly TermRange[] = [];
@@ -71,7 +74,7 @@ export class FailoverFile {
     return new FailoverFile(new RecordFile(disk, directory, NAME, record));
   }
 
-  /** What the file says of the log of this WAL. */
+  /** Returns the ranges in the file, or none if the file belongs to another member or cluster. */
   storedRanges(metadata: WalMetadata): readonly TermRange[] {
     return this.#file.record.owner === ownerOf(metadata) ? this.#file.record.ranges : [];
   }
@@ -108,7 +111,7 @@ export class FailoverFile {
     await this.save(commit);
   }
 
-  /** A member whose disk is full must still run, so a failure is ignored. */
+  /** Writes the file. Disk errors are ignored, because a member whose disk is full must still run. */
   async save(commit: number): Promise<void> {
     this.#advance(commit);
     await this.#file.update(() => ({ owner: this.#owner, ...this.#committed })).catch((error) => {

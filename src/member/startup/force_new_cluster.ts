@@ -7,7 +7,7 @@ import { type DataDirectory, DataDirectoryError } from "../../storage/data_direc
 import type { Disk } from "../../io/disk.ts";
 import { readQuarantine } from "../integrity/mod.ts";
 
-/** Rejects with DataDirectoryError, before anything is changed: alone, this member could never have its data verified. */
+/** Rejects with DataDirectoryError if the member is in quarantine. Without peers, its data could never be verified. */
 export async function refuseQuarantined(disk: Disk, { snapshots, database }: DataDirectory): Promise<void> {
   if ((await readQuarantine(disk, snapshots.path)).isOver) return;
   throw new DataDirectoryError(
@@ -18,9 +18,9 @@ export async function refuseQuarantined(disk: Disk, { snapshots, database }: Dat
 }
 
 /**
- * The entries, behind `last`, that leave a member alone in its cluster (`--force-new-cluster`): as etcd's, one conf change
- * for each of the others, and before them what makes a voter of this one where it is none, since there must always be one.
- * Throws DataDirectoryError where it can never be a member again.
+ * Returns the entries after `last` that make this member the only one (`--force-new-cluster`). As in etcd, there is one
+ * removal for each other member. If this member is not a voter, an entry that makes it one comes first, since there
+ * must always be a voter. Throws DataDirectoryError if this member was removed.
  */
 export function entriesOfLoneMember(
   memberId: bigint,

@@ -2,8 +2,9 @@
  * `member/history`: an IncarnationRecord as one line of JSON. etcd ignores the file. A directory without it, or with a damaged
  * one, is known by its cluster ID alone.
  *
- * An operator resolves a hold by the empty file `member/resolve-keep` or `member/resolve-discard`. The member acts on it and
- * removes it, so it may be running meanwhile, and only the member ever moves its data.
+ * A member whose data conflicts with its cluster's is on hold. An operator resolves that by creating the empty file
+ * `member/resolve-keep` or `member/resolve-discard`. The member acts on it and removes it, so it may be running
+ * meanwhile, and only the member ever moves its data.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import {
@@ -21,7 +22,7 @@ import { readJsonFile, RecordFile } from "../integrity/mod.ts";
 const NAME = "history";
 const RESOLUTIONS: readonly Resolution[] = ["keep", "discard"];
 
-/** All methods reject with DiskError. */
+/** The file `member/history`. All methods reject with DiskError. */
 export class IncarnationFile extends RecordFile<IncarnationRecord> {
   readonly #disk: Disk;
   readonly #directory: string;
@@ -32,7 +33,7 @@ export class IncarnationFile extends RecordFile<IncarnationRecord> {
     this.#directory = directory;
   }
 
-  /** `clusterId` is that of the WAL: a file of another cluster is ignored. Without it, the file is believed. */
+  /** Reads the file. If the WAL's `clusterId` is given, a file of another cluster is ignored. */
   static async open(disk: Disk, dataDirectory: string, clusterId?: string): Promise<IncarnationFile> {
     const directory = `${dataDirectory}/member`;
     const bare: Incarnation = { clusterId: clusterId ?? "", marks: {}, ancestors: [] };
@@ -44,14 +45,14 @@ export class IncarnationFile extends RecordFile<IncarnationRecord> {
     return new IncarnationFile(disk, directory, { history, starts: starts.map(String), ...held });
   }
 
-  /** Replaces a resolution that the member has not taken yet. */
+  /** Writes the operator's resolution, replacing one that the member has not acted on yet. */
   async resolve(resolution: Resolution): Promise<void> {
     await this.takeResolution();
     const path = this.#pathOf(resolution);
     await writeAtomically(this.#disk, path, `${path}.tmp`, EMPTY_BYTES);
   }
 
-  /** The removal is durable, so a resolution never applies to a later hold. */
+  /** Returns and removes the pending resolution. The removal is durable, so it never applies to a later hold. */
   async takeResolution(): Promise<Resolution | undefined> {
     for (const resolution of RESOLUTIONS) {
       if (await this.#disk.stat(this.#pathOf(resolution)) === undefined) continue;

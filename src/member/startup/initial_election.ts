@@ -9,13 +9,13 @@ export interface InitialElectionParts extends Pick<Core, "clock" | "log" | "memb
   readonly loop: Loop;
 }
 
-/** etcd looks every 50 ms, for 5 s, whether it can reach others. */
+/** Like etcd, a starting member checks every 50 ms, for 5 s, whether it can reach its peers. */
 const LOOK_MS = 50;
 const LOOKS = 100;
 
 /**
- * A member that finds others at its start has waited long enough for a leader when a heartbeat or two have passed, as in
- * etcd: it need not wait a whole election timeout before it campaigns.
+ * Fast-forwards the election timer once peers are reachable, as etcd does. A starting member then waits only about two
+ * heartbeats for a leader, instead of a whole election timeout.
  */
 export function advanceElection({ clock, log, memberId, electionTicks, peers, loop }: InitialElectionParts): void {
   log.info("starting initial election tick advance", { "election-ticks": electionTicks });

@@ -1,6 +1,6 @@
 /**
- * Before a member has a log of its own: it asks the others of its cluster who they are, as etcd does, so that no member
- * begins a cluster that is there already, and none takes a place in one that is not its own.
+ * A member without a WAL first asks its peers for the membership, as etcd does. That keeps it from bootstrapping a
+ * cluster that already exists, and from joining the wrong cluster.
  */
 import { EMPTY_BYTES, utf8Text } from "../../base/bytes.ts";
 import { parseObject } from "../../base/text/json_text.ts";
@@ -30,17 +30,17 @@ export interface JoiningParts {
   readonly network: Pick<Network, "resolve">;
   readonly ask: AskUrl;
 
-  /** This member's name; one of `initial` has it. */
+  /** This member's name, which must appear in `initial`. */
   readonly name: string;
   /** The members of the cluster, as the operator lists them. */
   readonly initial: readonly InitialMember[];
   readonly clusterToken: string;
   readonly learnersMax: number;
-  /** How long others get to say which version they are. */
+  /** The timeout for asking a peer for its version. */
   readonly requestTimeoutMs: number;
 }
 
-/** This member must not start like this; the text says why, in etcd's words where etcd would refuse too, and what to do. */
+/** The member must not start as configured. The message gives the reason, in etcd's words if it has any, and advice. */
 export class JoiningError extends Error {
   constructor(message: string) {
     super(message);
@@ -48,21 +48,21 @@ export class JoiningError extends Error {
   }
 }
 
-/** How long others are waited for, and whether to ask again after this response. */
+/** How long to wait for a peer, and which responses cause a retry. */
 interface Patience {
   readonly timeoutMs: number;
   readonly asksAgain: (response: PeerResponse | undefined) => boolean;
 }
 
 /**
- * A member that begins a cluster can do nothing before the others are there, and they may just be starting too: it asks
- * until it hears from them, as long as etcd waits for a response.
+ * When bootstrapping, the peers may just be starting too, and nothing can be done without them. So the member retries
+ * until they respond, for as long as etcd waits.
  */
 const BEGINNING: Patience = {
   timeoutMs: 1000,
   asksAgain: (response) => response === undefined || isStarting(response),
 };
-/** One that joins does not wait for an address at which no member listens. */
+/** When joining, the member does not retry an address at which nothing listens. */
 const JOINING: Patience = {
   timeoutMs: 10_000,
   asksAgain: (response) => response !== undefined && isStarting(response),
@@ -77,14 +77,14 @@ const REPLACE =
   "and start it with an empty data directory and --initial-cluster-state=existing";
 
 /**
- * The cluster that this member begins together with the others. Rejects with JoiningError if one of them knows that it has
- * begun before: without its log this member has forgotten what it voted for and what it promised to keep.
+ * Returns the origin of a new cluster. Rejects with JoiningError if a peer knows that this member has run before:
+ * without its WAL, the member has forgotten its votes and the entries that it acknowledged.
  */
 export async function beginNewCluster(parts: JoiningParts): Promise<ClusterOrigin> {
   const { initial, name, clusterToken, crypto } = parts;
   const own = initial.find((member) => member.name === name)!;
   const id = bootstrapMemberId(own.peerUrls, clusterToken, (data) => crypto.sha1(data));
-  // All of them: one whose disk was wiped as well, and that has begun again, would not know.
+  // Ask every peer: one whose disk was wiped too would not know that this member has run before.
   await Promise.all(
     otherUrls(parts).map(async (url) => {
       const told = await askForCluster(parts, url, BEGINNING);
@@ -94,7 +94,7 @@ export async function beginNewCluster(parts: JoiningParts): Promise<ClusterOrigi
   return { initial };
 }
 
-/** The cluster that is there already and that this member was added to. Rejects with JoiningError. */
+/** Returns the existing cluster to which this member was added. Rejects with JoiningError. */
 export async function joinExistingCluster(parts: JoiningParts): Promise<ClusterOrigin> {
   const { clusterId, members } = await fetchCluster(parts);
   const memberId = await findOwnId(parts, clusterId, members);
@@ -109,7 +109,7 @@ export async function joinExistingCluster(parts: JoiningParts): Promise<ClusterO
   return { existing: { clusterId, memberId, members } };
 }
 
-/** A member that has told the cluster its client URLs has run before. */
+/** Throws if the member has run before, which its published client URLs show. */
 function checkNotStarted(members: readonly ClusterMember[], id: bigint): void {
   const known = members.find((member) => member.id === id);
   if (known === undefined || known.clientUrls.length === 0) return;
@@ -148,7 +148,7 @@ async function fetchCluster(parts: JoiningParts): Promise<TellsCluster> {
   );
 }
 
-/** A text: why there is no response. */
+/** Asks one peer for the cluster's ID and members. A string result is the reason for a failure. */
 async function askForCluster(parts: JoiningParts, url: string, patience: Patience): Promise<TellsCluster | string> {
   const { ask, clock } = parts;
   const request = { method: "GET", path: "/members", contentType: "", body: EMPTY_BYTES } as const;
@@ -178,7 +178,7 @@ function clusterOf(response: PeerResponse | undefined): TellsCluster | string {
   }
 }
 
-/** Matches the members of both sides by their peer URLs: each that is there must be named, and no other. */
+/** Finds this member's ID by its peer URLs. `--initial-cluster` must list exactly the cluster's members. */
 async function findOwnId(
   parts: JoiningParts,
   clusterId: bigint,
@@ -223,12 +223,12 @@ function describe({ id, name, peerUrls }: ClusterMember): string {
   return `${idText(id)} ${name === "" ? "unstarted" : name} ${peerUrls.join(",")}`;
 }
 
-/** What it takes to ask members at their peer URLs. */
+/** The dependencies for sending requests to peer URLs. */
 export type AskingParts = Pick<JoiningParts, "ask" | "log" | "requestTimeoutMs">;
 
 /**
- * Whether this program can take part in the cluster of these members, as they say at their peer URLs. "silent": none says
- * which version the cluster has.
+ * Asks these members for the cluster version, and checks that this program supports it. Returns "silent" if no member
+ * reports a version.
  */
 export async function askForVersion(
   parts: AskingParts,

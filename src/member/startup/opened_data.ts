@@ -1,4 +1,7 @@
-/** What a member's data shows of its incarnation and its log, from before it contacts a peer until it stops. */
+/**
+ * Builds `OpenedData`, which describes a member's incarnation (the bootstrap or restore that its data comes from) and
+ * its log. It is available from before the first contact with a peer until the member stops.
+ */
 import { hex } from "../../base/bytes.ts";
 import { Floor, hasServed, idFromText, idText, type OpenedData } from "../../cluster/membership/mod.ts";
 import { EntryType } from "../../cluster/raft/mod.ts";
@@ -11,15 +14,18 @@ const MARK_SIZE = 8;
 export interface OpenedDataParts extends Pick<Core, "clusterId" | "raft" | "keyspace" | "membership"> {
   readonly dataDirectory: string;
   readonly failover: FailoverFile;
-  /** Also true if its first start broke off: peers may know its mark already. */
+  /** Whether a WAL existed, even from an interrupted first start. Peers may then already know this member's mark. */
   readonly hadWal: boolean;
 }
 
-/** An initial member draws its mark here, whichever program has founded or restored it. Rejects with DiskError. */
+/**
+ * Opens the incarnation file. An initial member generates its random mark here, whichever program bootstrapped or
+ * restored its data. Rejects with DiskError.
+ */
 export async function openData({ disk, entropy, clock }: MemberOptions, parts: OpenedDataParts): Promise<OpenedData> {
   const { dataDirectory, clusterId, raft, keyspace, membership, failover } = parts;
   const file = await IncarnationFile.open(disk, dataDirectory, idText(clusterId));
-  // What an operator has left behind of a deleted member says nothing of the new one.
+  // Without a WAL, an existing file is left over from a deleted member, and does not describe this one.
   if (!parts.hadWal) {
     await file.update(({ history }) => ({
       history: { ...history, marks: {}, ancestors: [] },
@@ -29,13 +35,13 @@ export async function openData({ disk, entropy, clock }: MemberOptions, parts: O
     }));
   }
   const memberId = idText(raft.id);
-  // A member that joins has no entry yet, or has heard of a leader's term.
+  // This excludes a joining member, which either has no entry yet or has seen a leader's term.
   const isInitial = raft.log.lastIndex > 0 && raft.term > 0 && !hasServed(raft.term);
   if (isInitial && file.record.history.marks[memberId] === undefined) {
     const mark = hex(entropy.fill(new Uint8Array(MARK_SIZE)));
     const { revision } = keyspace.store;
     const memberIds = membership.list().map(({ id }) => idText(id));
-    // etcdutl records no ancestor. A restore with its command line has these member IDs.
+    // etcdutl records no ancestor, so one is inferred. A restore with the same command line has these member IDs.
     const unrecorded = revision > 1
       ? [{ clusterId: "", marks: {}, memberIds, term: 0, index: 0, revision: 0, ms: clock.wallMs() }]
       : [];

@@ -1,4 +1,4 @@
-/** Whether two lists of peer URLs name the same addresses: a name and what it stands for are the same, as in etcd. */
+/** Compares lists of peer URLs. As in etcd, a host name equals the address that it resolves to. */
 import { type Clock, sleep } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import type { Network } from "../../io/net.ts";
@@ -9,25 +9,25 @@ export interface PeerUrlParts {
   readonly network: Pick<Network, "resolve">;
 }
 
-/** Names that cannot be resolved yet are tried again for so long by default, and so often (etcd's values). */
+/** The default time limit and the interval for retrying failed DNS lookups (etcd's values). */
 const RESOLVE_MS_MAX = 30_000;
 const RESOLVE_RETRY_MS = 1000;
 
-/** A URL that has a host and a port; others (Unix sockets) stand for themselves. */
+/** Matches a URL with a host and a port. Other URLs (Unix sockets) are compared as text. */
 const URL_PATTERN = /^(https?):\/\/(\[[^\]/]*\]|[^:/]*):(\d+)$/;
 
-/** Compares lists of peer URLs. All of the comparisons that one object makes share the time there is for names. */
+/** Compares lists of peer URLs. All comparisons of one object share one deadline for DNS lookups. */
 export class PeerUrlComparison {
   readonly #parts: PeerUrlParts;
   readonly #endMs: number;
 
-  /** `forMs`: how long names are tried again that cannot be resolved. */
+  /** Failed DNS lookups are retried for `forMs`. */
   constructor(parts: PeerUrlParts, forMs = RESOLVE_MS_MAX) {
     this.#parts = parts;
     this.#endMs = parts.clock.monotonicMs() + forMs;
   }
 
-  /** Why they are not the same, in etcd's words; undefined: they are. */
+  /** Describes how the lists differ, in etcd's words. Returns undefined if they are equal. */
   async difference(a: readonly string[], b: readonly string[]): Promise<string | undefined> {
     if (a.length !== b.length) return `len(${list(a)}) != len(${list(b)})`;
     // Equal texts need no lookup: the names of a future cluster may not be known yet.
@@ -84,7 +84,7 @@ function firstDifference(a: readonly string[], b: readonly string[]): string | u
   return index < 0 ? undefined : `resolved urls: ${JSON.stringify(a[index])} != ${JSON.stringify(b[index])}`;
 }
 
-/** Addresses of IPv6 can be written in several ways. */
+/** Normalizes the IPv6 address in a URL, since it can be written in several ways. */
 function canonical(url: string): string {
   const match = /^(https?:\/\/)(\[[0-9a-fA-F:.]+\])(:\d+)$/.exec(url);
   if (match === null || !URL.canParse(url)) return url;
@@ -95,7 +95,7 @@ function sorted(texts: readonly string[]): string[] {
   return [...texts].sort();
 }
 
-/** As Go's %q shows a list. */
+/** Formats a list as Go's %q does. */
 function list(texts: readonly string[]): string {
   return `[${texts.map((text) => JSON.stringify(text)).join(" ")}]`;
 }

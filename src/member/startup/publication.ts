@@ -7,7 +7,7 @@ import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { Core, MemberError } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 
-/** A proposal may be refused at once, for as long as a snapshot is being installed and the entries behind it applied. */
+/** The pause before a retry. Proposals may fail at once while the member installs a snapshot and catches up. */
 const RETRY_MS = 250;
 
 export interface PublicationParts extends Pick<Core, "tasks" | "log" | "memberId" | "clusterId" | "timeoutMs"> {
@@ -16,7 +16,7 @@ export interface PublicationParts extends Pick<Core, "tasks" | "log" | "memberId
   readonly requests: Requests;
 }
 
-/** Tells the cluster, and so the log, this member's name and client URLs. */
+/** Publishes this member's name and client URLs through the Raft log. */
 export class AttributePublication {
   readonly #parts: PublicationParts;
   #again: () => void = () => {};
@@ -25,7 +25,7 @@ export class AttributePublication {
     this.#parts = parts;
   }
 
-  /** Resolves once it is done. Rejects if the member stops before. */
+  /** Resolves once the attributes are published. Rejects if the member stops first. */
   async run(): Promise<void> {
     const { tasks, log, memberId, clusterId, name, clientUrls, timeoutMs } = this.#parts;
     const request = create(ClusterMemberAttrSetRequestSchema, {
@@ -57,8 +57,8 @@ export class AttributePublication {
   }
 
   /**
-   * A snapshot has replaced the state. If it holds the proposal, this member never sees that applied, and would wait for the
-   * whole timeout.
+   * Proposes again after a snapshot was installed. If the snapshot contains the proposal, this member never sees it
+   * applied, and would wait for the whole timeout.
    */
   onInstalled(): void {
     this.#again();

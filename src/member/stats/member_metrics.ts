@@ -23,7 +23,7 @@ export interface MemberMetricsParts extends Pick<Core, "tasks" | "raft" | "membe
   readonly sources: () => Omit<Sources, "host">;
 }
 
-/** Latencies cover this much time, so that a finding ends with its cause. */
+/** Latency quantiles cover only this window, so that a warning about them ends soon after its cause. */
 const LATENCY_WINDOW_MS = 300_000;
 
 const ROLES: Readonly<Record<Raft["role"], Role>> = {
@@ -33,7 +33,7 @@ const ROLES: Readonly<Record<Raft["role"], Role>> = {
   "pre-candidate": Role.CANDIDATE,
 };
 
-/** How this member is doing, now and in the last day: for people, and for the other members, who show it to theirs. */
+/** Reports this member's current state and its metrics of the last day, to its own clients and to peers. */
 export class MemberMetrics {
   readonly #parts: MemberMetricsParts;
   readonly #readings = new Readings();
@@ -52,7 +52,7 @@ export class MemberMetrics {
     this.#parts.tasks.every(SERIES_HOUR_STEP_MS, () => this.#read());
   }
 
-  /** This member as the others see it; how far it is behind them, only they know. */
+  /** Returns this member's state. Its lag is left out, since that takes the other members' states to compute. */
   state(): MessageShape<typeof MemberStateSchema> {
     const { raft, memberId, membership } = this.#parts;
     const { usage, statistics, sizes, appliedIndex } = this.#parts.sources();
@@ -69,7 +69,7 @@ export class MemberMetrics {
       isUp: true,
       isLearner,
       conditions: JSON.stringify(conditions),
-      // Earlier releases read these four, and the autopilot's refusal.
+      // Earlier releases read these four fields, and the autopilot's refusal.
       isDamaged: find(conditions, "DAMAGED") !== undefined,
       diskError: errorsOf("DISK_LOW", "DISK_FULL")[0],
       capacityErrors: statusErrorsOf(
@@ -116,7 +116,7 @@ export class MemberMetrics {
     });
   }
 
-  /** The last hour, or the last day. */
+  /** Returns the metric series of the last hour, or of the last day. */
   series(isDay: boolean): MessageInitShape<typeof SeriesResponseSchema> {
     const { startMs, stepMs, lines } = this.#series.view(isDay);
     const { memberId } = this.#parts;

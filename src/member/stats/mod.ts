@@ -1,11 +1,10 @@
 /**
- * How a member is doing: what it says of itself, and some dozen statistics of the last hour and day, so that charts need no
- * Prometheus.
+ * A member's report of its own state, and its metrics of the last hour and day, so that charts need no Prometheus.
  *
- * 1. Reading costs some dozen additions every 5 seconds; nothing is counted here that is not counted anyway.
+ * 1. A sample costs a few dozen additions every 5 seconds, and uses only counters that exist anyway.
  * 2. Memory is bounded from the start, and does not grow.
  *
- * Read: process, readings, series, statistics.
+ * Read: limits, readings, series, member_metrics, raft_details.
  */
 export { MemberMetrics } from "./member_metrics.ts";
 export { raftDetails } from "./raft_details.ts";
