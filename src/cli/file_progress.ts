@@ -10,7 +10,7 @@ interface Phase {
   done: number;
 }
 
-/** Shows on a terminal how far a command is, by the bytes that it reads from or writes to the files that are watched. */
+/** Shows a progress bar on a terminal, by counting the bytes read from or written to the files passed to `watch`. */
 export class FileProgress {
   /** Called with every step of a phase. It throws to end the command. */
   readonly check: () => void;

@@ -1,11 +1,11 @@
 /** How every command treats signals, as a Go program does. */
 
-/** By POSIX's numbers. */
+/** The signals that stop the process, with their POSIX numbers. */
 const STOP_SIGNALS = { SIGINT: 2, SIGTERM: 15 } as const;
 
 /** Call it before any command registers handlers of its own. */
 export function handleProcessSignals(): void {
-  // Log rotation rules send these to every daemon they know.
+  // Ignore SIGUSR1 and SIGUSR2, because log rotation scripts commonly send them to daemons.
   if (process.platform !== "win32") {
     for (const signal of ["SIGUSR1", "SIGUSR2"]) process.on(signal, () => {});
   }

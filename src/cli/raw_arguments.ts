@@ -1,6 +1,6 @@
 /**
- * The runtime decodes arguments and variables as UTF-8, and replaces other bytes with U+FFFD. Linux still has the originals
- * in /proc; they are returned as in `base/text/raw_text`.
+ * The runtime decodes arguments and variables as UTF-8, and replaces other bytes with U+FFFD. Linux still has the
+ * originals in /proc; they are returned as in `base/text/raw_text`.
  */
 
 import { rawText } from "../base/text/raw_text.ts";
@@ -15,7 +15,7 @@ export function recoverBytes(
   environment: Environment,
   read: (file: "cmdline" | "environ") => string[] | undefined = readOriginals,
 ): [argv: readonly string[], environment: Environment] {
-  // There they are UTF-16 from the start.
+  // Windows passes arguments and variables as UTF-16, so no bytes are lost.
   if (process.platform === "win32") return [argv, environment];
   const originals = argv.slice(1).some(isSuspect) ? read("cmdline") : undefined;
   // The runtime's own arguments come first, so count from the end.

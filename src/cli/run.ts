@@ -4,11 +4,11 @@ import { recoverBytes } from "./raw_arguments.ts";
 import { findKeyTool, hasMemberFlags } from "./tool_root.ts";
 
 /**
- * Runs the command and returns the exit code of the process. The server, and what works on files, is loaded only where it
- * is meant: that takes longer than a whole `get`.
+ * Runs the command and returns the exit code of the process. The server and the offline tools are imported only when
+ * needed, because loading them takes longer than a whole `get`.
  *
- * `argv` is the name the program was called by, then its arguments. `added` names the variables that are options for our
- * own runtime. Tools do not get them, since `lock` and `watch` pass their environment to the user's program.
+ * `argv` is the name the program was called by, then its arguments. `added` names the variables that are options for
+ * our own runtime. Tools do not get them, since `lock` and `watch` pass their environment to the user's program.
  */
 export async function run(
   argv: readonly string[],
@@ -44,13 +44,13 @@ async function dispatch(argv: readonly string[], environment: Environment, added
 }
 
 async function runServer(argv: readonly string[], environment: Environment): Promise<number> {
-  // The server resumes it.
+  // The server re-enables the JIT compiler later.
   deferJit();
   return await (await import("../server/mod.ts")).run(argv, environment);
 }
 
 function without(environment: Environment, names: readonly string[]): Environment {
-  // On Windows, where nothing is added, a copy would make the names case-sensitive.
+  // Avoid a copy, which would make the names case-sensitive on Windows. `names` is always empty there.
   if (names.length === 0) return environment;
   return Object.fromEntries(Object.entries(environment).filter(([name]) => !names.includes(name)));
 }

@@ -8,7 +8,7 @@ import {
 } from "../terminal/command_line/mod.ts";
 import { faultText, print, processConsole, written } from "../terminal/mod.ts";
 
-/** Runs a tool in this process and returns the exit code. What is thrown and not caught ends the process with a line. */
+/** Runs a tool in this process and returns the exit code. An uncaught error is printed, and ends the process. */
 export async function runTool(
   root: Command,
   args: readonly string[],
@@ -30,7 +30,10 @@ export async function runTool(
   return code;
 }
 
-/** Commands on a data directory make its path absolute, and would then use another directory. */
+/**
+ * Whether a command with --data-dir runs in a working directory whose path is not UTF-8. The runtime alters such a
+ * path, so a relative --data-dir would resolve to another directory.
+ */
 function hasLossyDirectory(root: Command, args: readonly string[]): boolean {
   if (!process.cwd().includes("\ufffd")) return false;
   const command = findCommand(root, args).path.at(-1)!;
@@ -40,7 +43,7 @@ function hasLossyDirectory(root: Command, args: readonly string[]): boolean {
   return statSync(process.cwd(), { throwIfNoEntry: false })?.ino !== statSync(".").ino;
 }
 
-/** Under their own names the tools log in the formats of etcd's. */
+/** When invoked as etcdctl or etcdutl, the program logs in that tool's format. */
 async function openCommandLog(program: string, environment: Console["environment"]): Promise<CommandLog> {
   const format = program === "etcdctl" ? "json" : program === "etcdutl" ? "console" : "auto";
   const { openLog } = await import("../observability/log/mod.ts");

@@ -11,30 +11,34 @@ const SNAPSHOT_WRITES_MAX = 2;
 /** The SHA-256 at the end of a saved snapshot. */
 export const DIGEST_SIZE = 32;
 
-/** A snapshot on its way from a member into a file: in large pieces, some of them on their way to the disk while the next is filled. */
+/**
+ * Writes a snapshot stream to a file in large buffers. The next buffer is filled while earlier writes are in flight.
+ */
 export class SnapshotFile {
   readonly #file: File;
   readonly #digest = systemCrypto.sha256Stream();
   #filling = new Uint8Array(SNAPSHOT_WRITE_SIZE);
   #filled = 0;
   readonly #spare: Uint8Array<ArrayBuffer>[] = [];
-  /** Bytes given to the disk. */
+  /** The file offset of the next write. */
   #position = 0;
   #writing: Promise<void> = Promise.resolve();
   #pendingCount = 0;
-  /** What may be the digest: it is hashed once something else follows it. */
+  /** The last chunk, if it has the size of the trailing digest. It is hashed as data only if another chunk follows. */
   #last: Uint8Array = new Uint8Array(0);
 
   constructor(file: File) {
     this.#file = file;
   }
 
-  /** Bytes taken so far. */
+  /** The number of bytes added so far. */
   get size(): number {
     return this.#position + this.#filled;
   }
 
-  /** Takes the next piece, copied before it returns. A promise where the disk has to be waited for; it may reject. */
+  /**
+   * Copies the next chunk. Returns a promise if the caller must wait for the disk. It rejects if a write has failed.
+   */
   add(blob: Uint8Array): Promise<void> | undefined {
     this.#digest.update(this.#last);
     this.#last = this.#last.subarray(0, 0);
@@ -59,7 +63,7 @@ export class SnapshotFile {
     });
     this.#pendingCount++;
     this.#writing = Promise.all([this.#writing, write]).then(() => {});
-    // The next wait reports its failure.
+    // Avoid an unhandled rejection. The error surfaces when `#writing` is next awaited.
     this.#writing.catch(() => {});
     this.#position += this.#filled;
     this.#filled = 0;

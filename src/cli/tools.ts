@@ -1,6 +1,6 @@
 /**
- * etcd's tools, under their own names and as commands of `keelson`. Loaded before anything is known of the command line, so
- * it only says what there is; what a command does is loaded when it is called.
+ * The command trees of `keelson`, `etcdctl` and `etcdutl`. This file is loaded before the command is known, so it has
+ * only declarations. Each implementation is imported when it runs.
  */
 
 import { CLUSTER_VERSION, ETCD_VERSION } from "../base/version.ts";
@@ -54,7 +54,7 @@ const OPTIONS: Command = {
   },
 };
 
-/** `etcdctl version` and `etcdutl version`: etcd's two lines. */
+/** Returns the `version` command of etcdctl or etcdutl, which prints the same two lines as the original. */
 function versionCommand(program: string): Command {
   const apiVersion = CLUSTER_VERSION.split(".").slice(0, 2).join(".");
   return {
@@ -70,7 +70,7 @@ function versionCommand(program: string): Command {
   };
 }
 
-/** etcdctl 3.6 dropped `restore` and `status`, but many runbooks are older. */
+/** etcdctl 3.6 dropped `restore` and `status`. They are kept here, because many runbooks still use them. */
 const SNAPSHOT: Command = {
   name: "snapshot",
   group: "Cluster",
@@ -113,12 +113,12 @@ const ETCDUTL: Command = {
   ],
 };
 
-/** A command that works on files, with the flags that etcdutl has for all of them. */
+/** Adds etcdutl's global flags to an offline command. */
 function withFileFlags(command: Command): Command {
   return { ...command, flags: [...command.flags ?? [], ...FILE_FLAGS.filter((flag) => !CLIENT_FLAGS.includes(flag))] };
 }
 
-/** Takes the flags of a member, as it does without a command: see `command.ts`. */
+/** Lists `keelson config` in the help. The command takes a member's flags, so the server's code runs it. */
 const CONFIG: Command = {
   name: "config",
   group: "Utility",
@@ -199,7 +199,7 @@ const KEELSON: Command = {
   ],
 };
 
-/** The tool that `program`, called with `args`, asks for; undefined where it is the server. */
+/** Returns the command tree for `program` and `args`, or undefined if the server should handle them. */
 export function findTool(program: string, args: readonly string[]): Command | undefined {
   if (program === "etcdctl") return ETCDCTL;
   if (program === "etcdutl") return ETCDUTL;

@@ -1,4 +1,4 @@
-/** The clusters and timelines that a command is about. */
+/** Opens a backup, and selects the clusters and timelines that a command reads from it. */
 
 import { randomUUID } from "node:crypto";
 import { tmpdir } from "node:os";
@@ -35,7 +35,9 @@ import { PatientObjects } from "./patient_objects.ts";
 
 export { recordRestoredFrom } from "./lineage.ts";
 
-/** `isPatient`: it waits for an object store that fails. Rejects with BackupError if there is no backup. */
+/**
+ * If `isPatient` is set, reads wait out an outage of the object store. Rejects with BackupError if there is no backup.
+ */
 export async function openArchive(
   address: string,
   keyFile: string,
@@ -57,9 +59,9 @@ export async function openArchive(
 
 export interface BackupEnds {
   readonly timelines: readonly ArchivedTimeline[];
-  /** The highest revision that any cluster has handed out. Clients may have seen it, whichever is restored. */
+  /** The highest revision of any cluster in the backup. Clients may have seen it, whichever cluster is restored. */
   readonly revision: number;
-  /** When the backup of a cluster ends; 0 if there is none. */
+  /** Returns the time at which a cluster's backup ends, or 0 if the cluster has no backup. */
   endMsOf(clusterId: string): number;
 }
 
@@ -82,7 +84,7 @@ export async function recordingsIn(archive: Archive, cluster?: string): Promise<
   throw new CommandError(ExitCode.ERROR, `${archive.address} holds no cluster ${cluster}${list}`);
 }
 
-/** `all`: the recordings that `--cluster` allows. `selected`: those among them that `--timeline` allows. */
+/** Returns the recordings that match `--cluster` as `all`, and the ones that also match `--timeline` as `selected`. */
 export async function selectedRecordings(
   { flags, console }: Invocation,
 ): Promise<{ archive: Archive; all: Recording[]; selected: Recording[] }> {
@@ -97,14 +99,15 @@ export async function selectedRecordings(
   throw new CommandError(ExitCode.ERROR, `${address} holds no timeline ${JSON.stringify(wanted)}\nIt has ${ids}.`);
 }
 
-/** Whether the operator has chosen the state, which may then be an empty one. */
+/** Whether the operator has selected a state explicitly. Such a state is restored even if it is empty. */
 export function isChosenBy(flags: FlagValues, target: Target): boolean {
   return target.kind !== "newest" || flags.isSet("cluster") || flags.isSet("timeline");
 }
 
 /**
- * Chooses the state of every restore, by a command or by a member. `read` replays one of the recordings that it is given. Rejects
- * with BackupError if the newest state is empty although `selected` has data, as after a start on a wiped disk.
+ * Chooses the state to restore, for commands and for members that restore themselves. `read` replays one of the
+ * recordings that it is given. Rejects with BackupError if the newest state is empty although `selected` has data, as
+ * after a start on a wiped disk.
  */
 export async function chooseState<Found extends Pick<Replayed, "state">>(
   { selected, isChosen, ends }: { selected: readonly Recording[]; isChosen: boolean; ends: BackupEnds },
@@ -137,7 +140,7 @@ export async function loadParts(flags: FlagValues, console: Console): Promise<Lo
   };
 }
 
-/** Turns what a store, an archive or a disk may do into the error with which a command ends. */
+/** Converts expected errors of the object store, the archive and the disk to a CommandError. */
 export function asCommandError(error: unknown): unknown {
   const isExpected = [BackupError, DamagedObjectError, ObjectsError, DiskError, OldRequestError]
     .some((kind) => error instanceof kind);

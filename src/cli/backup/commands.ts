@@ -1,4 +1,4 @@
-/** The commands of `keelson backup` with their flags. What a command does is loaded when it is called. */
+/** Declares the commands of `keelson backup` and their flags. Each implementation is imported when it runs. */
 
 import { RECOVERY_REVISION_BUMP } from "../../cluster/membership/mod.ts";
 import type { Command, Flag } from "../../terminal/command_line/mod.ts";
@@ -133,7 +133,7 @@ const TEMPORARY: Flag = {
   completes: "file",
 };
 
-/** What another command needs, besides `--from`, to read a state from a backup. */
+/** The flags, besides `--from`, with which other commands read a state from a backup. */
 export const ARCHIVE_FLAGS: readonly Flag[] = [CLUSTER, TIMELINE, KEY_FILE, TEMPORARY];
 
 const RESTORED_FLAGS = ["data-dir", "wal-dir", "name", "initial-cluster", "initial-advertise-peer-urls"];

@@ -1,4 +1,4 @@
-/** Runs an archiver until it is stopped, whatever fails meanwhile. */
+/** Runs an archiver until it is stopped, and retries after every failure. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Archiver } from "../../backup/mod.ts";
@@ -6,7 +6,10 @@ import { formatDuration } from "../../base/text/duration.ts";
 import { BACKUP_LAST_ROUND_MS, BACKUP_POLL_MS, BACKUP_RETRY_MS, BACKUP_RETRY_MS_MAX } from "../../base/limits.ts";
 import type { Logger } from "../../io/log.ts";
 
-/** Between two attempts to store the last entries, and how many may fail. The store retries each request itself. */
+/**
+ * The pause between attempts to upload the last entries, and the maximum number of failed attempts. The object store's
+ * client also retries each request.
+ */
 const FINISH_PAUSE_MS = 250;
 const FINISH_FAILURES_MAX = 8;
 
@@ -48,7 +51,7 @@ export async function keepBackup(
     }
   };
 
-  /** Times of entries and the member's free space must not wait for a slow store, or for the next retry. */
+  /** Keeps recording entry times and checking free disk space while an upload is slow or waits for a retry. */
   const poll = async (): Promise<void> => {
     while (!stop.aborted) {
       await pause(BACKUP_POLL_MS / 4, stop);

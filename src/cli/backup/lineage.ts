@@ -1,6 +1,6 @@
 /**
- * A restored data directory names the cluster that it came from. If it is backed up to the same URL, its archiver then lets
- * that cluster's timelines expire. Without this, the backups of another cluster ID are never touched.
+ * A restored data directory names the cluster that it came from. If it is backed up to the same URL, its archiver then
+ * lets that cluster's timelines expire. Without this, the backups of another cluster ID are never touched.
  */
 
 import { chown, mkdir, readFile, stat, writeFile } from "node:fs/promises";
@@ -11,7 +11,10 @@ import { systemDisk } from "../../io/system/mod.ts";
 import { FailoverFile, IncarnationFile } from "../../member/mod.ts";
 import type { WalMetadata } from "../../storage/wal/mod.ts";
 
-/** Undefined for etcd, and where the archiver may not read the file: the timeline is then known by its cluster ID. */
+/**
+ * Reads the member's incarnation. Returns undefined for etcd, or if the file is unreadable. The cluster ID alone then
+ * identifies the timeline.
+ */
 export async function recordedIncarnation(dataDirectory: string, cluster: string): Promise<Incarnation | undefined> {
   const history = await IncarnationFile.open(systemDisk, dataDirectory, cluster).then(
     ({ record }) => record.history,
@@ -20,7 +23,7 @@ export async function recordedIncarnation(dataDirectory: string, cluster: string
   return history && Object.keys(history.marks).length + history.ancestors.length > 0 ? history : undefined;
 }
 
-/** Empty in the same cases. */
+/** Reads the term ranges that the member has recorded. Returns none for etcd, or if the file is unreadable. */
 export function rangesOf(dataDirectory: string, member: WalMetadata): Promise<readonly TermRange[]> {
   return FailoverFile.open(systemDisk, dataDirectory).then((file) => file.storedRanges(member), () => []);
 }
@@ -29,7 +32,7 @@ function pathOf(dataDirectory: string): string {
   return join(dataDirectory, "backup", "restored-from");
 }
 
-/** The data directory is complete without it, so a failure only means that old backups are kept. */
+/** Records the source cluster in a restored data directory, on a best-effort basis. */
 export async function recordRestoredFrom(dataDirectory: string, cluster: string): Promise<void> {
   const path = pathOf(dataDirectory);
   try {
@@ -39,11 +42,11 @@ export async function recordRestoredFrom(dataDirectory: string, cluster: string)
     if (process.getuid?.() === 0) await chown(dirname(path), uid, gid);
     await writeFile(resolve(path), `${cluster}\n`, { flag: "wx" });
   } catch {
-    // See above.
+    // The data directory works without this file. The source cluster's backups then just do not expire.
   }
 }
 
-/** Empty if the directory was not restored from a backup. */
+/** Returns the ID of the source cluster, or "" if the directory was not restored from a backup. */
 export async function restoredFrom(dataDirectory: string): Promise<string> {
   const text = await readFile(pathOf(dataDirectory), "latin1").catch(() => "");
   return /^([0-9a-f]{1,16})\n$/.exec(text)?.[1] ?? "";

@@ -1,4 +1,4 @@
-/** `backup list`: what can be restored. */
+/** `backup list` prints the periods and revisions that can be restored. */
 
 import {
   type Archive,
@@ -46,7 +46,7 @@ export async function listBackups({ flags, console }: Invocation): Promise<numbe
   }
 }
 
-/** None if there is no backup yet. Any other failure rejects: it says nothing about what the backup holds. */
+/** Returns no timelines if there is no backup yet. Other errors reject, since they do not prove an empty backup. */
 async function summariesOf(opening: Promise<Archive>): ReturnType<typeof summarizeTimelines> {
   try {
     return await summarizeTimelines(await opening);
@@ -89,7 +89,7 @@ function breakText(before: Span, span: Span): string {
   return `${cause}: revisions ${before.lastRevision}-${span.firstRevision} can be restored only with --to-revision`;
 }
 
-/** Rounded inwards, so that `--to-time` accepts both. */
+/** Formats the start and the end of a span. Both are rounded towards the middle, so that `--to-time` accepts them. */
 function timesOf({ isTimed, from: [, , fromMs], to: [, , toMs] }: Span): string {
   if (!isTimed) return "no time yet";
   const rounded = [Math.ceil(fromMs / 1000) * 1000, Math.floor(toMs / 1000) * 1000];

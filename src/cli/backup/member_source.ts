@@ -1,4 +1,4 @@
-/** What the archiver asks of a member, over gRPC. */
+/** Gives the archiver a member's status and database over gRPC. */
 
 import type { BackupSource } from "../../backup/mod.ts";
 import { Cluster, KV, Maintenance, type Member } from "../../client/messages/mod.ts";
@@ -9,7 +9,10 @@ import { DIGEST_SIZE, SnapshotFile } from "../snapshot_file.ts";
 export function memberSource(session: Pick<Session, "caller" | "deadline">): BackupSource {
   const { caller } = session;
   let { transport } = caller, moveCount = 0;
-  /** A member cannot restart without the connection ending. The caller then reconnects, or moves to another transport. */
+  /**
+   * Identifies the current connection, to detect restarts: a member that restarts drops its connections, so the caller
+   * reconnects or moves to another transport.
+   */
   const connectionOf = (): string => {
     if (transport !== caller.transport) moveCount++;
     transport = caller.transport;
@@ -19,7 +22,7 @@ export function memberSource(session: Pick<Session, "caller" | "deadline">): Bac
   const read = async (signal: AbortSignal): Promise<{ connection: string; members?: readonly Member[] }> => {
     const list = await caller.call(Cluster.memberList, { linearizable: true }, { signal });
     if (listsMembers(list)) return { connection: connectionOf(), members: list.members };
-    // A gRPC proxy has responded by itself, which proves nothing of the member. It always forwards a linearizable range.
+    // A gRPC proxy has served MemberList without contacting the member. It always forwards a linearizable Range.
     await caller.call(KV.range, { key: Uint8Array.of(0), range_end: Uint8Array.of(0, 0), count_only: true }, {
       signal,
     });
@@ -55,7 +58,7 @@ export function memberSource(session: Pick<Session, "caller" | "deadline">): Bac
       const target = new SnapshotFile(file);
       try {
         for await (const { blob, remaining_bytes } of caller.stream(Maintenance.snapshot, {})) {
-          // XFS would allocate as much again beyond the end of a growing file.
+          // Set the final size first, because XFS preallocates up to twice the size of a growing file.
           if (target.size === 0) await file.truncate(blob.length + Number(remaining_bytes) + DIGEST_SIZE);
           await target.add(blob);
         }

@@ -1,4 +1,4 @@
-/** The store that an address names. */
+/** Opens the object store that a backup URL names. */
 
 import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -12,7 +12,7 @@ import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
 
 const KEY_SIZE = 32;
 
-/** `keyFile` is empty where nothing is encrypted. `onRetry` gets the reason when an outage begins. Throws a CommandError. */
+/** An empty `keyFile` disables encryption. `onRetry` gets the reason when an outage begins. Throws a CommandError. */
 export function openObjects(
   address: string,
   keyFile: string,

@@ -10,7 +10,7 @@ export class ParentMember implements BackupSource {
   readonly #waiting = new Map<number, PromiseWithResolvers<MemberResponse | undefined>>();
   #lastId = 0;
 
-  /** `onStop` is called when the member asks for the end. When it is gone, this process ends. */
+  /** `onStop` is called when the member asks the archiver to stop. If the member exits, this process exits too. */
   constructor(onStop: () => void) {
     receive<ToArchiver>(process.stdin, (message) => {
       if (message.kind === "stop") return onStop();
@@ -26,7 +26,7 @@ export class ParentMember implements BackupSource {
 
   async status(waitMs: number) {
     const response = (await this.#ask((id) => send(process.stdout, { kind: "status", id, waitMs })))!;
-    // This process does not outlive the member.
+    // The connection ID can be constant, because this process never outlives the member and so sees no restart.
     return {
       ...response,
       connection: "parent",

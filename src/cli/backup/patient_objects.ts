@@ -1,6 +1,6 @@
 /**
- * A store for long reads. Each request already retries for a short time; this waits out a longer outage, and then resumes
- * with the object that failed, so that a restore does not lose what it has loaded.
+ * Wraps an object store for long-running reads. Each request already retries for a short time; this waits out a longer
+ * outage, and then resumes with the object that failed, so that a restore does not lose what it has loaded.
  */
 
 import { Backoff } from "../../base/backoff.ts";
@@ -17,7 +17,7 @@ export class PatientObjects implements Objects {
   readonly address: string;
   readonly #objects: Objects;
   readonly #console: Pick<Console, "error" | "onInterrupt">;
-  /** A store that has never responded is more likely misconfigured than down. */
+  /** Outages are waited out only after a first response. Until then, a misconfiguration is the more likely cause. */
   #hasResponded = false;
   #waitingCount = 0;
 

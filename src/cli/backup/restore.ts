@@ -1,4 +1,4 @@
-/** `backup restore`: the state of a moment, as a data directory or a snapshot file. */
+/** `backup restore` writes the state at a point in time to a data directory or a snapshot file. */
 
 import { randomUUID } from "node:crypto";
 import {
@@ -28,7 +28,7 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
   }
   const isDry = flags.boolean("dry-run");
   if (!isDry) refuseUnclear(flags);
-  // With the old cluster's ID, its surviving members could reach the new one.
+  // A random token gives a new cluster ID. With the old ID, surviving members could connect to the new cluster.
   if (!flags.isSet("initial-cluster-token")) flags.set(flags.find("initial-cluster-token")!, randomUUID());
   const beganMs = performance.now();
   const line = new LiveLine(console);
@@ -49,7 +49,7 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
       line.clear();
       return found.state.buckets();
     };
-    // No client may see a revision again that it has seen of the old cluster.
+    // The new cluster must not reuse a revision that clients have seen in the old cluster.
     const bump = () => {
       const { revision } = found!.state;
       const more = flags.integer("bump-revision");
@@ -125,7 +125,9 @@ function readTarget(flags: FlagValues): Target {
   }
 }
 
-/** Members that begin with different states would never agree again. */
+/**
+ * Refuses to restore one of several members directly. Each could get a different state, and they would stay diverged.
+ */
 function refuseUnclear(flags: FlagValues): void {
   const members = flags.string("initial-cluster").split(",");
   if (flags.string("output") !== "" || members.length === 1) return;

@@ -1,4 +1,4 @@
-/** `backup run`: an archiver beside a member. */
+/** `backup run` runs an archiver on the machine of a member. */
 
 import { constants, setPriority } from "node:os";
 import { join } from "node:path";
@@ -13,9 +13,12 @@ import { memberSource } from "./member_source.ts";
 import { openObjects } from "./objects.ts";
 import { ParentMember } from "./parent.ts";
 
-/** Bytes of log behind a base that a new one is always allowed to wait for. */
+/** Growth of the WAL triggers a new base backup only after at least this many bytes since the last one. */
 const BACKUP_BASE_LOG_SIZE = 1024 * 1024 * 1024;
-/** A member next to `backup run` may get its SIGTERM at the same time, and acknowledges writes while it drains. */
+/**
+ * How long to keep archiving after SIGTERM. The member may get its SIGTERM at the same time, and it acknowledges writes
+ * while it drains.
+ */
 const LINGER_MS = 3000;
 
 export async function runBackup(invocation: Invocation): Promise<number> {
@@ -76,11 +79,11 @@ export async function runBackup(invocation: Invocation): Promise<number> {
   }
 }
 
-/** The archiver can wait where the member beside it cannot. */
+/** Lowers the archiver's CPU priority, because only the member on the same machine is sensitive to latency. */
 function giveWay(): void {
   try {
     setPriority(constants.priority.PRIORITY_BELOW_NORMAL);
   } catch {
-    // This system has no priorities.
+    // This system does not support process priorities.
   }
 }

@@ -1,4 +1,4 @@
-/** `backup verify`: restores everything, and compares it with itself. */
+/** `backup verify` replays the WAL from each base backup to the next, and compares the two states. */
 
 import { type Finding, verifyRecording } from "../../backup/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";

@@ -1,6 +1,7 @@
 /**
- * A line as bash is typing it. bash cuts words also at characters like ":" and "=", and replaces only what follows the last
- * of them, so it gets the rest of a candidate from there on, quoted as the word was begun.
+ * A partly typed bash command line. bash also splits words at characters such as ":" and "=", and replaces only the
+ * text after the last of them. A completion must therefore be only that part of a candidate, in the word's quoting
+ * style.
  */
 
 export interface BashLine {
@@ -10,18 +11,18 @@ export interface BashLine {
   readonly current: string;
   /** Quote that is open at the cursor; "" for none. */
   readonly quote: string;
-  /** Characters of `current` that stay as they are. */
+  /** The number of leading characters of `current` that bash does not replace. */
   readonly keptLength: number;
 }
 
-/** `breaks`: COMP_WORDBREAKS. */
+/** Splits a line into words. `breaks` is bash's COMP_WORDBREAKS. */
 export function readBashLine(line: string, breaks: string): BashLine {
   const words: string[] = [];
   let current = "", quote = "", keptLength = 0, isWord = false;
   for (let at = 0; at < line.length; at++) {
     const char = line[at];
     if (quote === "'" ? char !== "'" : char === "\\" && at + 1 < line.length) {
-      // Inside single quotes a backslash is one.
+      // Inside single quotes, a backslash is a literal character.
       current += quote === "'" ? char : line[++at];
       isWord = true;
     } else if (char === quote) {
@@ -44,7 +45,7 @@ export function readBashLine(line: string, breaks: string): BashLine {
   return { before: words.slice(1), current, quote, keptLength };
 }
 
-/** What bash puts in the place of the last part of the word. Undefined: it cannot be written inside the open quote. */
+/** Returns the text that replaces the last part of the word, or undefined if the open quote cannot contain it. */
 export function bashReply(candidate: string, { quote, keptLength }: BashLine): string | undefined {
   const rest = candidate.slice(keptLength);
   if (quote === "'") return rest.includes("'") ? undefined : rest;

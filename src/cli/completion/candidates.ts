@@ -1,4 +1,4 @@
-/** What can stand at the end of a command line. */
+/** Finds the completion candidates for the last word of a command line. */
 
 import {
   type Command,
@@ -16,14 +16,14 @@ export interface Candidate {
   readonly about?: string;
 }
 
-/** Where names come from that only a member knows. The flags say which member, and who asks. */
+/** Fetches names, such as keys or users, from a member. `flags` supply the endpoints and the credentials. */
 export type NameSource = (
   kind: Exclude<Completed, "file" | readonly string[]>,
   prefix: string,
   flags: FlagValues,
 ) => Promise<readonly Candidate[]>;
 
-/** `before` are the words between the program and the one at the cursor, `current`. */
+/** `current` is the word at the cursor. `before` holds the words between the program's name and `current`. */
 export async function candidatesFor(
   root: Command,
   before: readonly string[],
@@ -43,7 +43,7 @@ export async function candidatesFor(
   const open = flagBefore(args, flags);
   const plain = readLeniently(open === undefined ? args : args.slice(0, -1), flags);
   if (open !== undefined) return await values(open.completes, current);
-  // Behind two dashes stands a command to run.
+  // The words after `--` are an external command, so files are completed.
   if (args.includes("--")) return "files";
   const named = /^--([^=]+)=(.*)$/s.exec(current);
   if (named !== null) return await values(flags.find(named[1])?.completes, named[2], `--${named[1]}=`);
@@ -64,7 +64,7 @@ function flagCandidate({ name, usage }: Flag): Candidate {
   return { text: `--${name}`, about: usage };
 }
 
-/** The flag whose value is being typed, if the word before is one that still needs it. */
+/** Returns the flag in the last of `args` if it takes a value, since the user is then typing that value. */
 function flagBefore(args: readonly string[], flags: FlagValues): Flag | undefined {
   const last = args.at(-1) ?? "";
   const flag = last.startsWith("--")
@@ -75,7 +75,7 @@ function flagBefore(args: readonly string[], flags: FlagValues): Flag | undefine
   return flag?.kind === "bool" ? undefined : flag;
 }
 
-/** A line that is not finished may have flags that cannot be read yet. */
+/** Parses the flags and ignores usage errors, because the line is still being typed. */
 function readLeniently(args: readonly string[], flags: FlagValues): readonly string[] {
   try {
     return parseFlags(args, flags);

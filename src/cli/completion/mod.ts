@@ -1,12 +1,12 @@
 /**
- * Completion of command lines for bash, zsh, fish and PowerShell: commands, flags, files, and what a member knows (keys,
- * leases, members, users, roles).
+ * Completion of command lines for bash, zsh, fish and PowerShell: commands, flags, files, and names fetched from a
+ * member (keys, leases, members, users, roles).
  *
- * Knows nothing of what commands do; `Command.completes` and `Flag.completes` say what may stand where. The scripts only
- * pass the words to the hidden command `__complete` and show what it prints.
+ * Knows nothing of what commands do; `Command.completes` and `Flag.completes` declare the candidates for each argument.
+ * The scripts only pass the words to the hidden command `__complete` and show what it prints.
  *
  * Invariants
- * 1. Nothing is asked of the user, nothing but candidates is printed, and a member that does not respond costs a second.
+ * 1. Completion never prompts, prints only candidates, and waits at most a second for a member.
  * 2. Keys that a shell could not show in one line are not offered.
  *
  * Read in this order: scripts, bash_line, candidates, names, response.
@@ -16,7 +16,7 @@ import type { Command } from "../../terminal/command_line/mod.ts";
 
 const SHELLS = ["bash", "zsh", "fish", "powershell"];
 
-/** `completion`, and the command that its scripts call. `root` has what can be completed. */
+/** Returns `completion` and the hidden command that its scripts call. `root` returns the command tree to complete. */
 export function completionCommands(program: string, root: () => Command): readonly Command[] {
   return [{
     name: "completion",

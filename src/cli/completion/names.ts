@@ -1,4 +1,4 @@
-/** Keys, leases, members, namespaces, users and roles, as a member knows them. */
+/** Fetches keys, leases, members, namespaces, users and roles from a member, as completion candidates. */
 
 import { utf8 } from "../../base/bytes.ts";
 import { keyText } from "../../base/text/key_text.ts";
@@ -9,14 +9,14 @@ import { leaseIdText } from "../../terminal/output/mod.ts";
 import type { Candidate, NameSource } from "./candidates.ts";
 import { openCaller, readSettings } from "../../connection/mod.ts";
 
-/** Candidates that a shell is offered, keys read at once for them, and milliseconds after which it gets none. */
+/** The maximum number of candidates, the number of keys per request, and the timeout of a completion. */
 const COMPLETIONS_MAX = 200;
 const COMPLETION_PAGE = 50;
 const COMPLETION_MS_MAX = 1000;
 
 const strictDecoder = new TextDecoder("utf-8", { fatal: true });
 
-/** Nothing where no member responds in time, or where the caller may not read them. */
+/** The source returns no candidates if no member responds in time, or if the user lacks permission. */
 export function namesFrom(console: Console): NameSource {
   return async (kind, prefix, flags) => {
     const signal = AbortSignal.timeout(COMPLETION_MS_MAX);
@@ -32,7 +32,7 @@ export function namesFrom(console: Console): NameSource {
         }
         case "member": {
           const { members } = await caller.call(Cluster.memberList, {}, { signal });
-          // A proxy lists proxies, which have no IDs.
+          // A gRPC proxy lists proxies instead of members, with ID 0.
           return members.filter(({ ID }) => ID !== 0n).map(({ ID, name }) => ({
             text: ID.toString(16),
             about: name || "not started yet",
@@ -56,8 +56,8 @@ export function namesFrom(console: Console): NameSource {
 }
 
 /**
- * Keys that begin with `prefix`, up to their next slash. Keys below a slash are jumped over, so a folder with a million of
- * them costs one request more.
+ * Returns the keys that begin with `prefix`, each cut off after its next slash. The rest of a folder is skipped, so
+ * even a million keys in it cost only one more request.
  */
 export async function keysBelow(caller: Caller, prefix: string, signal: AbortSignal): Promise<Candidate[]> {
   const found: Candidate[] = [];
@@ -79,7 +79,7 @@ export async function keysBelow(caller: Caller, prefix: string, signal: AbortSig
   return found.slice(0, COMPLETIONS_MAX);
 }
 
-/** Undefined: a shell could not show it in a line. */
+/** Decodes a key. Returns undefined if it is not printable UTF-8, which a shell could not show on one line. */
 function textOf(key: Uint8Array): string | undefined {
   try {
     const text = strictDecoder.decode(key);

@@ -27,7 +27,7 @@ export async function respond(root: Command, { arguments: args, console }: Invoc
   return 0;
 }
 
-/** A user who presses Tab is asked nothing and told nothing. */
+/** Returns a console that neither prompts nor prints, since either would disturb the line that is being completed. */
 function silent({ environment, program }: Console): Console {
   return {
     program,

@@ -1,9 +1,10 @@
 /**
- * What a shell has to know: how to hand over the words, and what to do with the response. Its lines are candidates, with a tab
- * and what they mean behind; the line ":files" asks for files. No space follows a candidate that ends with a slash.
+ * The completion script of each shell, which passes the typed words to `__complete` and shows its output. Each line of
+ * output is a candidate, optionally followed by a tab and a description. The line ":files" requests file completion. No
+ * space is appended to a candidate that ends with a slash.
  */
 
-/** A dot stands before the word to complete, since PowerShell loses empty arguments. */
+/** The scripts prefix the word to complete with a dot, because PowerShell drops empty arguments. */
 const SCRIPTS: Readonly<Record<string, string>> = {
   bash: `# bash completion for PROGRAM
 _PROGRAM() {
@@ -83,7 +84,7 @@ Register-ArgumentCompleter -Native -CommandName PROGRAM -ScriptBlock {
 `,
 };
 
-/** `program` is a name of letters only. */
+/** `program` must consist of letters only, because it is inserted into the script without quoting. */
 export function scriptFor(shell: string, program: string): string {
   return SCRIPTS[shell].replaceAll("PROGRAM", program);
 }

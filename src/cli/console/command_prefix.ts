@@ -1,4 +1,4 @@
-/** How the commands that the page suggests reach the cluster: as `keelson console` itself does. */
+/** Gives the commands that the web console suggests the same connection settings as `keelson console` itself. */
 
 import { resolve } from "node:path";
 import process from "node:process";
@@ -14,8 +14,9 @@ const REPEATED: readonly string[] = [
 ];
 
 /**
- * The program with its connection flags and variables, without a password or a token. Call it before the environment is read into
- * `flags`: a variable must stay one, because a command refuses a flag whose variable is also set.
+ * Returns the program's name with its connection flags and variables, without a password or a token. Call it before the
+ * environment is read into `flags`: a variable must not be printed as a flag, because a command refuses a flag whose
+ * variable is also set.
  */
 export function commandPrefixOf(flags: FlagValues, environment: Console["environment"]): string {
   const variables: string[] = [], words: string[] = [];
@@ -27,7 +28,7 @@ export function commandPrefixOf(flags: FlagValues, environment: Console["environ
       words.push(name === "discovery-srv" ? `-d ${value}` : `--${name}=${value}`);
     } else if (text) variables.push(`${variable}=${shownValue(name, text, variable)}`);
   }
-  // The shells of Windows cannot set a variable for one command, so there it is still set.
+  // Windows shells cannot set a variable for one command only, so the user's shell still has these variables.
   return [...process.platform === "win32" ? [] : variables, typedCommand(), ...words].join(" ");
 }
 

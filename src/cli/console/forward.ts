@@ -17,7 +17,7 @@ import type { Links } from "./links.ts";
 
 const NO_SESSION = ownError("CONSOLE_SESSION_MISSING");
 
-/** Messages are passed on as they are. */
+/** A codec that passes messages through without decoding them. */
 const BYTES = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes };
 
 export interface ForwardOptions {
@@ -44,7 +44,7 @@ function admit(call: Call, links: Links) {
   if (!links.admits(call.metadata.get("token"))) throw NO_SESSION;
   const abort = new AbortController();
   call.onCancel(() => abort.abort());
-  // The page retries what may be retried.
+  // Nothing is retried here, because the client in the browser has its own retries.
   const method = { path: call.path, request: BYTES, response: BYTES, isRepeatable: false };
   return {
     method: method as unknown as ClientMethod<object, Uint8Array>,
@@ -60,7 +60,7 @@ async function forwardUnary(call: UnaryCall, request: Uint8Array, forward: Forwa
   const { method, options } = admit(call, forward.links);
   const response = await forward.caller.call(method, request.slice(), options).catch(rethrow);
   if (call.path !== Inspect.whoAmI.path) return call.reply(response);
-  // The member's --console and --http-keys are about what the member serves.
+  // Report this process's settings, because the member's --console and --http-keys apply only to its own port.
   const schema = Inspect.whoAmI.response;
   const mode = forward.isReadOnly ? ConsoleMode.READ_ONLY : ConsoleMode.ON;
   const own = { console_mode: mode, has_http_keys: false, command_prefix: forward.commandPrefix };

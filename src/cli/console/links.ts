@@ -3,8 +3,9 @@ import { hash, randomBytes } from "node:crypto";
 const SECRET_SIZE = 32;
 
 /**
- * Who may use the command line's credentials. Other users of this machine can reach the port, so a browser first trades the code
- * in a link for a session. A code works once, because links stay in histories and process lists.
+ * Controls which browsers may use the command line's credentials. Other users of this machine can reach the port, so a
+ * browser first trades the code in a link for a session. A code works once, because links stay in histories and process
+ * lists.
  */
 export class Links {
   /** Secrets are kept as digests, so that comparing them reveals nothing by its timing. */
@@ -18,7 +19,7 @@ export class Links {
     return code;
   }
 
-  /** The token of a new session. Undefined: the code is wrong or was used. */
+  /** Exchanges a code for the token of a new session. Returns undefined if the code is wrong or already used. */
   redeem(code: string): string | undefined {
     if (hash("sha256", code) !== this.#code) return undefined;
     this.#code = undefined;

@@ -1,6 +1,6 @@
 /**
- * `keelson console`: the console on this machine, for a cluster that a browser cannot reach, such as one that requires client
- * certificates. The page's requests go to the cluster over gRPC, with the command line's credentials.
+ * `keelson console`: the console on this machine, for a cluster that a browser cannot reach, such as one that requires
+ * client certificates. The page's requests go to the cluster over gRPC, with the command line's credentials.
  *
  * Invariants
  * 1. It listens on loopback only, and serves no API besides the console's.

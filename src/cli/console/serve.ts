@@ -13,9 +13,9 @@ import { forwardedMethods } from "./forward.ts";
 import { Links } from "./links.ts";
 
 const HOST = "127.0.0.1";
-/** Bytes. The command line's --max-request-bytes and the member's limit apply as well. */
+/** The request size limit in bytes. The command line's --max-request-bytes and the member's limit apply as well. */
 const REQUEST_SIZE_MAX = 16 * 1024 * 1024;
-/** Milliseconds that calls in progress have after Ctrl-C. */
+/** How long calls in progress may continue after Ctrl-C. */
 const DRAIN_MS = 500;
 
 export async function serveConsole(invocation: Invocation): Promise<number> {
@@ -61,7 +61,7 @@ export async function serveConsole(invocation: Invocation): Promise<number> {
   return ExitCode.SUCCESS;
 }
 
-/** Throws a CommandError where the page could show nothing. */
+/** Throws a CommandError if the console cannot work: the endpoint is not Keelson, or a required login is missing. */
 async function checkCluster(session: Session): Promise<void> {
   const who = await session.checked(
     session.caller.call(Inspect.whoAmI, {}, session.deadline()).catch((error) => {
@@ -91,7 +91,7 @@ async function listen(port: number): Promise<ClientServer> {
   }
 }
 
-/** The page presents a link's code as the password of a user without a name. */
+/** Implements login and logout. The page logs in with an empty user name, and a link's code as the password. */
 function centralOf(links: Links, onRedeemed: () => void): Central {
   const seen = new SeenRequests();
   return {

@@ -1,4 +1,4 @@
-/** `auth`, `user` and `role`. */
+/** Implements the `auth`, `user` and `role` commands. */
 
 import { hasRawBytes, rawBytes, rawText } from "../../base/text/raw_text.ts";
 import { EtcdError, prefixEnd } from "../../client/mod.ts";
@@ -16,15 +16,15 @@ import { expectArguments } from "./numbers.ts";
 import { openSession } from "../../connection/mod.ts";
 
 const ZERO = new Uint8Array(1);
-/** Numbers of etcd's protocol. */
+/** The values of etcd's enum Permission.Type. */
 const PERMISSIONS: Readonly<Record<string, number>> = { READ: 0, WRITE: 1, READWRITE: 2 };
-/** Roles that tutorials describe as built in. */
+/** Advice for roles that tutorials describe as built in, although they are not. */
 const ASSUMED_ROLES: ReadonlyMap<string, string> = new Map([
   ["etcd-cluster", "Members need no role: they authenticate each other by TLS, with --peer-client-cert-auth."],
   ["guest", "For reads without a login, run `role add guest`, and start the members with --auth-guest-role=guest."],
 ]);
 
-/** Runs a command about `role`, and explains its absence if it is an assumed one. */
+/** Awaits a command, and adds advice to its error if `role` does not exist and is in ASSUMED_ROLES. */
 async function aboutRole<Result>(role: string, command: Promise<Result>): Promise<Result> {
   try {
     return await command;
@@ -37,7 +37,7 @@ async function aboutRole<Result>(role: string, command: Promise<Result>): Promis
   }
 }
 
-/** A call that returns nothing but a header, and the sentence that says what was done. */
+/** Calls an RPC whose response has only a header, and prints `sentence` as the confirmation. */
 async function change<Request>(
   invocation: Invocation,
   method: Method<Request, HeaderResponse>,
@@ -50,7 +50,7 @@ async function change<Request>(
   return ExitCode.SUCCESS;
 }
 
-/** Makes the role "root" and gives it to the user where they have not met yet. */
+/** Enables authentication. If the user root lacks the role root, this first creates and grants that role. */
 export async function enableAuth(invocation: Invocation): Promise<number> {
   expectArguments(invocation, 0, "auth enable command does not accept any arguments");
   const session = await openSession(invocation);
@@ -105,7 +105,7 @@ export async function addUser(invocation: Invocation): Promise<number> {
   return await change(invocation, Auth.userAdd, request, `User ${name} created`);
 }
 
-/** A new password, typed twice, or with --interactive=false the first word of standard input. */
+/** Prompts twice for a new password. With --interactive=false, reads the first word of standard input instead. */
 async function ask(name: string, flags: FlagValues, console: Console): Promise<string> {
   if (!flags.boolean("interactive")) {
     const [, word] = /^[^\S\n]*(\S*)/.exec(rawText(await readAll(console.input())))!;
@@ -227,7 +227,7 @@ export async function revokePermission(invocation: Invocation): Promise<number> 
   return await aboutRole(role, change(invocation, Auth.roleRevokePermission, { role, ...range }, sentence));
 }
 
-/** What a permission is for: an end of one byte 0 means all keys behind the first. */
+/** Returns the key range of a permission. A `range_end` of one zero byte means all keys from `key` on. */
 function permittedRange([key, end]: readonly string[], flags: FlagValues): { key: Uint8Array; range_end: Uint8Array } {
   const isPrefix = flags.boolean("prefix"), isFromKey = flags.boolean("from-key");
   if (isPrefix && isFromKey && (key === "" || end === undefined)) {

@@ -18,7 +18,9 @@ export function spawnProgram(program: string, args: readonly string[], options: 
   });
 }
 
-/** Plain words get no quotes, since `%1` would include them. Backslashes are escaped for a program that is given `%*`. */
+/**
+ * Plain words get no quotes, since `%1` would include them. Backslashes are escaped for a program that is given `%*`.
+ */
 export function batchLine(words: readonly string[]): string {
   return words.map((word) => {
     if (/[\r\n]/.test(word)) throw new Error("an argument of a batch file cannot contain a line break");

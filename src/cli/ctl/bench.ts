@@ -1,4 +1,4 @@
-/** `keelson bench`: how fast a cluster responds, with percentiles. */
+/** `keelson bench` measures a cluster's throughput and latency percentiles. */
 
 import { randomBytes } from "node:crypto";
 import { utf8 } from "../../base/bytes.ts";
@@ -9,7 +9,7 @@ import { LiveLine } from "../../terminal/output/mod.ts";
 import { type Measured, openConnections, runLoad } from "./load.ts";
 import { openSession } from "../../connection/mod.ts";
 
-/** Clients that `bench` plays at once. */
+/** The maximum number of concurrent clients that `bench` simulates. */
 const BENCH_CLIENTS_MAX = 10_000;
 
 const PREFIX = "keelson-bench/";
@@ -17,7 +17,7 @@ const KEY_COUNT = 10_000;
 const PERCENTILES = [50, 90, 99, 99.9];
 const HEADER = ["", "per second", ...PERCENTILES.map((percent) => `${percent} %`), "slowest", "errors"];
 
-/** What a client does again and again. */
+/** The request that each client repeats, by the name of the benchmark. */
 const KINDS: Readonly<Record<string, (caller: Caller, key: Uint8Array, value: Uint8Array) => Promise<unknown>>> = {
   put: (caller, key, value) => caller.call(KV.put, { key, value }),
   get: (caller, key) => caller.call(KV.range, { key }),

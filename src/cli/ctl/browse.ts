@@ -1,4 +1,4 @@
-/** `ls` and `history`. */
+/** Implements the `ls` and `history` commands. */
 
 import { concatBytes, latin1 } from "../../base/bytes.ts";
 import { keyText } from "../../base/text/key_text.ts";
@@ -58,7 +58,10 @@ export async function ls(invocation: Invocation): Promise<number> {
   return ExitCode.SUCCESS;
 }
 
-/** By name, for the largest folders. Measuring walks the whole history, so a listing does without if it takes too long. */
+/**
+ * Returns the sizes of the largest folders by name. Measuring scans the whole history, so it may time out. The result
+ * is then undefined, and the listing omits the sizes.
+ */
 async function folderSizes(
   session: Session,
   prefix: Uint8Array,
@@ -125,7 +128,7 @@ async function keyChanges(session: Session, key: Uint8Array, limit: number): Pro
   return { changes, more, compact_revision };
 }
 
-/** `key` or `keyBase64`, as an entry has it. */
+/** Returns the key as the field `key` or `keyBase64`, as in the JSON form of an Entry. */
 function keyField(kv: KeyValue): object {
   const contents = new Entry(kv).toJSON();
   return "key" in contents ? { key: contents.key } : { keyBase64: contents.keyBase64 };
@@ -144,8 +147,8 @@ async function openListing(invocation: Invocation): Promise<Session> {
 }
 
 /**
- * A session with a member that is Keelson; `instead` is what works with etcd. Inspection reads a member's local state, so a
- * linearizable read first makes that include every earlier write.
+ * Opens a session with a Keelson member. If there is none, the error suggests `instead`, a command that works with
+ * etcd. The Inspect service reads local state, so a linearizable read first makes the member apply all earlier writes.
  */
 async function openInspection(invocation: Invocation, key: Uint8Array, instead: string): Promise<Session> {
   const first = await openListing(invocation), { endpoints } = first.settings;
@@ -153,7 +156,7 @@ async function openInspection(invocation: Invocation, key: Uint8Array, instead: 
   const catchUp = (session: Session) =>
     session.checked(
       session.caller.call(KV.range, request, session.deadline()).catch((error: EtcdError) => {
-        // The user may still read some of the keys below it.
+        // A user who may not read this key may still read some keys that begin with it.
         if (error.status !== "PERMISSION_DENIED") throw error;
       }),
     );

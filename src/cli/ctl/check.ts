@@ -1,5 +1,5 @@
 /**
- * `check`: whether a cluster is fast enough, and how much memory data takes, by etcdctl's measures and in its words.
+ * `check` measures a cluster's performance and memory usage, with etcdctl's workloads, thresholds and output.
  *
  * `check` deletes its keys when interrupted.
  */
@@ -35,7 +35,7 @@ const WORKLOADS: Readonly<Record<string, Workload>> = {
 const NAMES: Readonly<Record<string, string>> = { small: "s", medium: "m", large: "l", xLarge: "xl" };
 
 const PERFORMANCE_SECONDS = 60;
-/** Limits of `check perf`. */
+/** The thresholds that a cluster must meet to pass `check perf`. */
 const SLOWEST_MS_MAX = 500;
 const DEVIATION_MS_MAX = 100;
 const RATE_SHARE_MIN = 0.9;
@@ -57,7 +57,7 @@ export async function checkPerformance(invocation: Invocation): Promise<number> 
   return isPassed ? ExitCode.SUCCESS : ExitCode.ERROR;
 }
 
-/** What `check perf` prints of a load that was to have `rate` writes a second. */
+/** Returns the report of `check perf` for a run whose target was `rate` writes per second. */
 export function verdict({ latencies, errors, perSecond }: Measured, rate: number): {
   readonly lines: readonly string[];
   readonly isPassed: boolean;
@@ -135,7 +135,10 @@ function workloadOf(flags: FlagValues): Workload {
   return WORKLOADS[known];
 }
 
-/** What is below the prefix would be deleted afterwards. Only one of etcdctl's two checks quotes the command that it names. */
+/**
+ * Fails if keys with the prefix exist, because the cleanup would delete them. `quote` is needed because only one of
+ * etcdctl's two checks quotes the command in this error.
+ */
 async function refuseOldKeys(session: Session, flags: FlagValues, quote: "'" | ""): Promise<void> {
   const prefix = flags.string("prefix");
   const { kvs } = await session.call(KV.range, { ...prefixRange(utf8(prefix)), limit: 1n, keys_only: true });
@@ -146,7 +149,7 @@ async function refuseOldKeys(session: Session, flags: FlagValues, quote: "'" | "
   );
 }
 
-/** Writes until the plan is complete, or returns the exit code where it is interrupted, with its keys deleted. */
+/** Runs the write load and returns its measurements. If interrupted, deletes the keys and returns an exit code. */
 async function write(
   session: Session,
   flags: FlagValues,
@@ -185,7 +188,7 @@ async function write(
   }
 }
 
-/** Deletes the keys; with flags also their history, and the space that they took. */
+/** Deletes the test keys, and then compacts and defragments if the flags ask for it. */
 async function cleanUp(session: Session, flags: FlagValues, console: Console): Promise<void> {
   const { header } = await session.call(KV.deleteRange, prefixRange(utf8(flags.string("prefix"))), {});
   if (flags.boolean("auto-compact")) {

@@ -1,4 +1,4 @@
-/** `defrag` of members that run. */
+/** Implements `defrag` for running members. */
 
 import { formatDuration } from "../../base/text/duration.ts";
 import { Maintenance } from "../../client/messages/mod.ts";

@@ -1,4 +1,4 @@
-/** `endpoint`, and what else asks members one by one. */
+/** Implements `endpoint` and `move-leader`, which query each endpoint separately. */
 
 import { formatDuration } from "../../base/text/duration.ts";
 import { EtcdError } from "../../client/mod.ts";
@@ -11,7 +11,7 @@ import { explain, headline, openSession, type Session, withFirstLine } from "../
 
 const ALARMS = ["UNKNOWN", "NOSPACE", "CORRUPT"];
 
-/** Those of `--endpoints`, or with `--cluster` the client URLs of all members. Throws a CommandError. */
+/** Returns `--endpoints`, or with `--cluster` the client URLs of all members. Throws a CommandError. */
 export async function endpointsOf(session: Session, isWholeCluster: boolean): Promise<readonly string[]> {
   if (!isWholeCluster) return session.settings.endpoints;
   try {
@@ -25,7 +25,7 @@ export async function endpointsOf(session: Session, isWholeCluster: boolean): Pr
 }
 
 export async function endpointHealth(invocation: Invocation): Promise<number> {
-  // Each member is asked by itself, the login included: one that is ill must not hide the others.
+  // Each endpoint gets its own connection and login, so that an unhealthy member cannot fail the others' checks.
   const session = await openSession(invocation, false);
   const endpoints = await endpointsOf(session, invocation.flags.boolean("cluster"));
   const checks = await Promise.all(endpoints.map((endpoint) => healthOf(endpoint, session.at(endpoint))));
@@ -38,18 +38,18 @@ export async function endpointHealth(invocation: Invocation): Promise<number> {
   }
   session.show("endpointHealth", list);
   if (ill.length === 0) return ExitCode.SUCCESS;
-  // Not for scripts: finding the cause takes time, which a probe with a deadline may not have.
+  // Causes are diagnosed only on a terminal, because that takes time, and a scripted probe may have a deadline.
   const causes = invocation.console.isTerminal ? await Promise.all(checks.map(({ findCause }) => findCause())) : [];
   throw new CommandError(ExitCode.ERROR, ["unhealthy cluster", ...new Set(causes.flat())].join("\n"));
 }
 
 interface HealthCheck {
   readonly health: Health;
-  /** The lines that other commands print below such a failure. */
+  /** Diagnoses the failure, and returns the explanation that other commands print below their error message. */
   readonly findCause: () => Promise<string[]>;
 }
 
-/** A member that reads any key can commit; one that forbids it as well. */
+/** A member is healthy if it has no alarm and serves a linearizable read. "Permission denied" counts as served. */
 async function healthOf(endpoint: string, session: Session): Promise<HealthCheck> {
   const beganMs = performance.now();
   const { caller } = session;

@@ -7,7 +7,7 @@ export async function readAll(input: AsyncIterable<Uint8Array>): Promise<Uint8Ar
   return concatBytes(pieces);
 }
 
-/** Lines without their ends. A last one that no line break ends is none, as etcdctl reads them. */
+/** Yields lines without their line breaks. As in etcdctl, an unterminated last line is dropped. */
 export async function* readLines(input: AsyncIterable<Uint8Array>): AsyncGenerator<string, void, undefined> {
   let rest: Uint8Array = new Uint8Array(0);
   for await (const piece of input) {

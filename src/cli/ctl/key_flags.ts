@@ -1,4 +1,4 @@
-/** Flags of the commands that lines of `txn` and `watch -i` can hold as well. */
+/** The flags of `get`, `put`, `del` and `watch`, which are also parsed in the input of `txn` and `watch -i`. */
 
 import type { Flag } from "../../terminal/command_line/mod.ts";
 

@@ -1,4 +1,4 @@
-/** `get`, `put`, `del` and `compaction`; the requests of the first three serve `txn`, too. */
+/** Implements `get`, `put`, `del` and `compaction`. `txn` reuses the request builders of the first three. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { rawBytes } from "../../base/text/raw_text.ts";
@@ -28,7 +28,7 @@ import { openSession, type Session } from "../../connection/mod.ts";
 const DELETE_GRACE_MS = 2000;
 
 const ZERO = new Uint8Array(1);
-/** Numbers of etcd's protocol. */
+/** The values of etcd's enums SortOrder and SortTarget. */
 const ORDERS: Readonly<Record<string, number>> = { "": 0, ASCEND: 1, DESCEND: 2 };
 const TARGETS: Readonly<Record<string, number>> = { "": 0, KEY: 0, VERSION: 1, CREATE: 2, MODIFY: 3, VALUE: 4 };
 
@@ -66,7 +66,7 @@ async function notePrefix(session: Session, request: Init<RangeRequest>, console
   );
 }
 
-/** The same in pieces, for responses that would be too large for one. */
+/** Reads a range with RangeStream and merges the chunks, for results that are too large for one response. */
 async function rangeStream(session: Session, request: Init<RangeRequest>): Promise<RangeResponse> {
   const kvs: RangeResponse["kvs"][number][] = [];
   let last: RangeResponse | undefined;
@@ -108,7 +108,7 @@ export function rangeRequest(args: readonly string[], flags: FlagValues): Init<R
     serializable,
     limit: flags.integer("limit"),
     revision: positive(flags.integer("rev")),
-    // Keys come in their order by themselves.
+    // Ascending key order is the server's default, and needs no sorting.
     sort_order: target === 0 && order === 1 ? 0 : order,
     sort_target: target,
     keys_only: flags.boolean("keys-only"),
@@ -136,7 +136,7 @@ function refuseBoth(flags: FlagValues, one: string, other: string): void {
   throw badArguments(`\`--${one}\` and \`--${other}\` cannot be set at the same time, choose one`);
 }
 
-/** The key, and with a second argument or a flag the end of a range. */
+/** Returns the key or range that the arguments, `--prefix` and `--from-key` select. */
 function rangeOf(args: readonly string[], flags: FlagValues): { key: Uint8Array; range_end?: Uint8Array } {
   const isPrefix = flags.boolean("prefix"), isFromKey = flags.boolean("from-key");
   const key = rawBytes(args[0]);
@@ -198,7 +198,7 @@ export async function del(invocation: Invocation): Promise<number> {
   return ExitCode.SUCCESS;
 }
 
-/** Waits a moment before a range that may be a mistake. Throws a CommandError. */
+/** A range end without `--range` may be a mistake, so this warns and waits briefly. Throws a CommandError. */
 export async function deleteRequest(
   args: readonly string[],
   flags: FlagValues,

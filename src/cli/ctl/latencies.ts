@@ -1,9 +1,9 @@
-/** How long requests took, within one percent, in the same memory for a thousand and for a billion of them. */
+/** A latency histogram of constant size, with a precision of one percent. */
 
 const MICROSECOND = 1e-3;
 const STEP = 1.01;
 const LOG_STEP = Math.log(STEP);
-/** Up to an hour. */
+/** The buckets cover latencies of up to an hour. */
 const BUCKET_COUNT = Math.ceil(Math.log(3600e6) / LOG_STEP);
 
 export class Latencies {
@@ -11,7 +11,7 @@ export class Latencies {
   #sum = 0;
   #squares = 0;
   count = 0;
-  /** Exact. */
+  /** The highest latency, not rounded to a bucket. */
   slowestMs = 0;
 
   add(ms: number): void {
@@ -31,7 +31,7 @@ export class Latencies {
     return this.count === 0 ? 0 : Math.sqrt(Math.max(0, this.#squares / this.count - this.meanMs ** 2));
   }
 
-  /** The time within which so many percent completed. */
+  /** Returns the latency within which `percent` percent of the requests completed. */
   percentileMs(percent: number): number {
     let left = Math.ceil(this.count * percent / 100);
     for (let bucket = 0; bucket <= BUCKET_COUNT; bucket++) {

@@ -1,4 +1,4 @@
-/** `lease`. */
+/** Implements the `lease` commands. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseDuration } from "../../base/text/duration.ts";

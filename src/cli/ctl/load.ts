@@ -1,18 +1,18 @@
-/** Many clients that ask at once, as fast as responses come or at a given rate, and what they see of it. */
+/** A load generator: runs concurrent clients, at full speed or at a given rate, and records latencies and errors. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Caller, EtcdError } from "../../client/mod.ts";
 import { Latencies } from "./latencies.ts";
 import { openCaller, type Session } from "../../connection/mod.ts";
 
-/** Calls of a load that share a connection, as those of a busy client do. */
+/** This many concurrent calls share one connection, as in a busy application. */
 const LOAD_CALLS_PER_CONNECTION = 10;
 
 export interface LoadPlan {
   readonly clientCount: number;
   /** Requests a second, of all clients together. Undefined: as fast as responses come. */
   readonly rate?: number;
-  /** Where the load ends, whichever comes first. */
+  /** The load ends after `requestCount` requests or after `durationMs`, whichever comes first. */
   readonly requestCount?: number;
   readonly durationMs?: number;
   readonly signal: AbortSignal;
@@ -20,7 +20,7 @@ export interface LoadPlan {
 
 export class Measured {
   readonly latencies = new Latencies();
-  /** How often each error came. */
+  /** The number of errors, by message. */
   readonly errors = new Map<string, number>();
   readonly #beganMs = performance.now();
   #endedMs: number | undefined;
@@ -38,7 +38,7 @@ export class Measured {
   }
 }
 
-/** Calls `request` again and again. Its EtcdErrors are counted; whatever else it throws ends the load. */
+/** Calls `request` repeatedly. An EtcdError is counted, and any other error ends the load. */
 export async function runLoad(
   { clientCount, rate, requestCount = Infinity, durationMs = Infinity, signal }: LoadPlan,
   request: (client: number) => Promise<unknown>,
@@ -51,7 +51,7 @@ export async function runLoad(
   const runClient = async (client: number) => {
     while (sentCount < requestCount && !signal.aborted) {
       sentCount++;
-      // Requests that a slow server has held up are made up for, but not more than one for each client.
+      // After a slow period the load catches up with its schedule, but by at most one request per client.
       dueMs = Math.max(dueMs + intervalMs, performance.now() - clientCount * intervalMs);
       const waitMs = dueMs - performance.now();
       if (intervalMs > 0 && waitMs > 0) await sleep(waitMs);
@@ -72,7 +72,7 @@ export async function runLoad(
   return measured;
 }
 
-/** Connections for so many clients. The session logs in once for all. */
+/** Opens enough connections for `clientCount` clients. They all share the session's auth token. */
 export async function openConnections(session: Session, clientCount: number): Promise<readonly Caller[]> {
   const { settings, caller } = session;
   const token = (await caller.headers(session.deadline().signal))[0]?.[1];

@@ -1,4 +1,4 @@
-/** `lock` and `elect`. */
+/** Implements the `lock` and `elect` commands. */
 
 import { formatDuration } from "../../base/text/duration.ts";
 import { rawBytes, rawText } from "../../base/text/raw_text.ts";
@@ -64,13 +64,13 @@ interface Wanted {
   readonly name: string;
   readonly value: string;
   readonly ttl: number;
-  /** How long to wait for it. 0: without a limit. */
+  /** How long to wait for the lock or the leadership. 0 means no limit. */
   readonly timeoutMs: number;
 }
 
 interface Held {
   readonly key: Uint8Array;
-  /** At which it was won. */
+  /** The revision at which the lock was acquired. */
   readonly revision: bigint;
   /** Aborted when the lease may have expired, or the key is deleted. */
   readonly lost: AbortSignal;
@@ -78,7 +78,7 @@ interface Held {
   isHeld(): Promise<boolean>;
 }
 
-/** Holds a name until this process is told to end, or for as long as `work` takes. */
+/** Holds a lock or a leadership while `work` runs or, without `work`, until the process is interrupted. */
 async function holding(
   session: Session,
   console: Console,
@@ -110,7 +110,7 @@ async function holding(
       });
       return ExitCode.SUCCESS;
     } finally {
-      // With the lease the key goes.
+      // Revoking the lease also deletes the key, which releases the lock.
       if (!lease.lost.aborted) await lease.revoke(session.deadline());
     }
   };
@@ -123,7 +123,7 @@ function interruption(console: Console): AbortSignal {
   return abort.signal;
 }
 
-/** Undefined where `action` was given up because this process is told to end. */
+/** Awaits `action`. Returns undefined if an interrupt of the process has canceled it. */
 async function unlessInterrupted<Result>(action: Promise<Result>, interrupted: AbortSignal) {
   try {
     return await action;

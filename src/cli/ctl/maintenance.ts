@@ -1,11 +1,11 @@
-/** `alarm` and `downgrade`. */
+/** Implements the `alarm` and `downgrade` commands. */
 
 import { Maintenance } from "../../client/messages/mod.ts";
 import { badArguments, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { expectArguments } from "./numbers.ts";
 import { openSession } from "../../connection/mod.ts";
 
-/** Numbers of etcd's protocol. */
+/** The values of etcd's enums AlarmAction and DowngradeAction. */
 const GET = 0, DEACTIVATE = 2;
 const ACTIONS = ["validate", "enable", "cancel"] as const;
 
@@ -16,7 +16,7 @@ export async function listAlarms(invocation: Invocation): Promise<number> {
   return ExitCode.SUCCESS;
 }
 
-/** All of them; prints those that there were. */
+/** Disarms all active alarms, and prints them. */
 export async function disarmAlarms(invocation: Invocation): Promise<number> {
   expectArguments(invocation, 0, "alarm disarm command accepts no arguments");
   const session = await openSession(invocation);

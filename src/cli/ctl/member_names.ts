@@ -7,8 +7,8 @@ import { parseMemberId } from "./numbers.ts";
 const LIKELY_ID = /^[0-9a-f]{12,16}$/i;
 
 /**
- * Reads the argument that names a member, and returns what finds its ID. `keelson` also takes a member's name; etcdctl does not,
- * and refuses anything but an ID at once, through `refuse`. Both throw a CommandError.
+ * Reads the argument that names a member, and returns a function that resolves it to an ID. `keelson` takes an ID or a
+ * name. etcdctl takes only an ID, and throws the error from `refuse` before it connects. All errors are CommandErrors.
  */
 export function memberNamed(
   { arguments: [text], console }: Invocation,

@@ -1,4 +1,4 @@
-/** `member`. */
+/** Implements the `member` commands. */
 
 import { Cluster } from "../../client/messages/mod.ts";
 import { parseUrls } from "../../cluster/membership/mod.ts";
@@ -79,7 +79,7 @@ function memberOf(invocation: Invocation): ReturnType<typeof memberNamed> {
   return memberNamed(invocation);
 }
 
-/** Throws a CommandError for what no member can be reached at. */
+/** Splits a list of peer URLs. Throws a CommandError if one is invalid. */
 function peerUrlsOf(text: string): string[] {
   const urls = text.split(",");
   try {

@@ -1,4 +1,4 @@
-/** `make-mirror`: the keys of one cluster in another, first as they are, then every change in its order. */
+/** `make-mirror` copies the current keys to another cluster, and then replicates every change in order. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { concatBytes } from "../../base/bytes.ts";
@@ -25,15 +25,15 @@ import {
   tlsOf,
 } from "../../connection/mod.ts";
 
-/** Bytes that `make-mirror` asks for at once, more or less, and puts into one transaction. */
+/** The approximate size in bytes of one page read from the source, and of one transaction at the destination. */
 const MIRROR_PAGE_SIZE = 4 * 1024 * 1024;
 const MIRROR_TXN_SIZE = 512 * 1024;
-/** Milliseconds before `make-mirror` tries again where the destination does not respond. */
+/** The delay before a retry while the destination is unavailable. */
 const MIRROR_RETRY_MS = 1000;
 
-/** etcdctl prints how many changes there were so often. */
+/** The interval at which the number of copied changes is printed (etcdctl's value). */
 const REPORT_INTERVAL_MS = 30_000;
-/** Entries asked for at first; later as many as fill a page. */
+/** The number of keys in the first page. Later pages are sized to fill MIRROR_PAGE_SIZE. */
 const FIRST_PAGE = 100;
 const PAGE_MAX = 10_000;
 const DELETE = 1;
@@ -92,7 +92,7 @@ async function mirror(
     : prefixRange(rawBytes(prefix));
   const line = new LiveLine(console);
   const show = () => line.show(() => `${destination.changeCount} changes, up to revision ${next - 1n}`);
-  /** The first revision that is not at the destination yet; 0: nothing is. */
+  /** The next revision to copy, or 0 if the initial copy is not complete. */
   let next = flags.integer("rev") > 1n ? flags.integer("rev") : 0n;
   const copy = async () => {
     if (next === 0n) next = await copyAll(session.caller, range, destination, show, signal) + 1n;
@@ -104,7 +104,7 @@ async function mirror(
         const reason = compact_revision > 0n ? "mvcc: required revision has been compacted" : cancel_reason;
         throw new EtcdError("OUT_OF_RANGE", `etcdserver: ${reason.replace("etcdserver: ", "")}`);
       }
-      // What one revision changes stays together.
+      // The changes of one revision are written together.
       for (const [revision, changes] of Map.groupBy(events, ({ kv }) => kv!.mod_revision)) {
         await destination.write(changes.map(({ type, kv }) => ({ kv: kv!, isDeleted: type === DELETE })), signal);
         next = revision + 1n;
@@ -127,7 +127,7 @@ async function mirror(
   }
 }
 
-/** Copies all keys as they are at one revision, and returns that. */
+/** Copies all keys as of one revision, and returns that revision. */
 async function copyAll(
   source: Caller,
   { key, range_end }: { readonly key: Uint8Array; readonly range_end: Uint8Array },
@@ -154,7 +154,7 @@ interface Change {
   readonly isDeleted: boolean;
 }
 
-/** The other cluster. What is written twice there is as if written once, so nothing is lost where it does not respond. */
+/** The destination cluster. The writes are idempotent, so they can be retried if it does not respond. */
 class Destination {
   readonly #caller: Caller;
   readonly #settings: ClientSettings;
@@ -177,7 +177,7 @@ class Destination {
     this.#console = console;
   }
 
-  /** In transactions that are neither too long nor too large. */
+  /** Writes the changes in transactions that stay within --max-txn-ops and MIRROR_TXN_SIZE. */
   async write(changes: readonly Change[], signal: AbortSignal): Promise<void> {
     let operations: Init<RequestOp>[] = [], size = 0;
     for (const { kv, isDeleted } of changes) {
@@ -195,7 +195,7 @@ class Destination {
     if (operations.length > 0) await this.#commit(operations, signal);
   }
 
-  /** Once it has responded, it is waited for, however long it is away. */
+  /** Commits one transaction. After the first successful write, an unavailable destination is retried forever. */
   async #commit(success: readonly Init<RequestOp>[], signal: AbortSignal): Promise<void> {
     for (;;) {
       try {

@@ -4,11 +4,12 @@
  * Knows nothing of what is in a database. The client is `src/client`, over gRPC.
  *
  * Invariants
- * 1. What a command needs is loaded when it is called: `get` of a key takes no longer than etcdctl's.
- * 2. A file appears under its name only complete, compared with its digest, and durable.
+ * 1. A command's code is imported only when it runs, so that `get` is as fast as etcdctl's.
+ * 2. A snapshot file gets its final name only when it is complete, verified against its digest, and durable.
  *
- * Read in this order: key_flags, commands/; numbers, input, words; keys, browse, txn, watch, leases, locks, members, endpoints,
- * maintenance, access, defrag, snapshot_save, mirror; latencies, load, check, bench; namespace/.
+ * Read in this order: key_flags, commands/; numbers, input, words; keys, browse, prefix_changes, batch_file,
+ * run_command, txn, watch, leases, locks, member_names, members, endpoints, maintenance, access, defrag, snapshot_save,
+ * mirror; latencies, load, check, bench; namespace/.
  *
  * Output: password prompts go to standard error, an invalid `ETCDCTL_*` value draws a warning, and an unknown flag
  * prints similar ones. On a terminal, control characters are escaped; `keelson`, but not `etcdctl`, also indents JSON

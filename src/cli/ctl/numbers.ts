@@ -1,7 +1,7 @@
 import { leaseIdOf, parseInteger } from "../../base/text/scalars.ts";
 import { badArguments, CommandError, type Invocation } from "../../terminal/command_line/mod.ts";
 
-/** Go's `strconv` for one base. Throws its text, from which `refuse` makes the whole sentence. */
+/** Parses an integer as Go's `strconv` does. On failure, passes Go's error text to `refuse` and throws the result. */
 function parse(text: string, base: 10 | 16, type: "Int" | "Uint", refuse: (reason: string) => CommandError): bigint {
   const value = parseInteger(text, base, type);
   if (typeof value === "string") throw refuse(`strconv.Parse${type}: parsing ${JSON.stringify(text)}: ${value}`);
@@ -24,7 +24,7 @@ export function parseMemberId(
   return parse(text, 16, "Uint", refuse);
 }
 
-/** The arguments, of which there must be exactly `count`. Throws a CommandError with `usage`. */
+/** Returns the arguments. Throws a CommandError with `usage` unless there are exactly `count`. */
 export function expectArguments({ arguments: args }: Invocation, count: number, usage: string): readonly string[] {
   if (args.length !== count) throw badArguments(usage);
   return args;

@@ -5,7 +5,10 @@ import { EtcdError, prefixRange, watchResponses } from "../../client/mod.ts";
 import type { Session } from "../../connection/mod.ts";
 import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
 
-/** Revisions that are read first, and how much further each later round goes back: few changes must not cost the whole history. */
+/**
+ * The number of recent revisions that are searched first, and the factor by which that window grows. This avoids
+ * reading the whole history for a few changes.
+ */
 const WINDOW_FIRST = 1000n, WINDOW_GROWTH = 16n;
 /** A member ignores a request for progress while the watcher is behind, so it is repeated. */
 const PROGRESS_INTERVAL_MS = 20;
@@ -13,7 +16,7 @@ const EVENT_DELETE = 1;
 
 export type Changes = Pick<HistoryResponse, "changes" | "more" | "compact_revision">;
 
-/** The newest first. Throws a CommandError. */
+/** Returns up to `limit` changes, the newest first. Throws a CommandError. */
 export async function prefixChanges(session: Session, prefix: Uint8Array, limit: number): Promise<Changes> {
   const range = prefixRange(prefix);
   const upTo = (await session.call(KV.range, { ...range, count_only: true })).header!.revision;
@@ -31,7 +34,10 @@ export async function prefixChanges(session: Session, prefix: Uint8Array, limit:
   }
 }
 
-/** At least the last `count` changes up to a revision, the oldest first; or the compact revision, if the start is before it. */
+/**
+ * Returns the changes up to revision `upTo`, the oldest first. All but the last `count` may be dropped. If the start
+ * revision is compacted, returns the compact revision instead.
+ */
 async function replay(
   { caller, settings }: Session,
   create: ReturnType<typeof prefixRange> & { readonly start_revision: bigint },
@@ -60,7 +66,10 @@ async function replay(
   }
 }
 
-/** Times are to the second and follow revisions, so all changes between two of the same time share it. etcd has none. */
+/**
+ * Adds each change's time by bisection. Times have a resolution of one second and grow with the revision, so all
+ * changes between two with equal times share that time. etcd records no times.
+ */
 async function withTimes(session: Session, changes: readonly Change[]): Promise<Change[]> {
   const times: bigint[] = [];
   const timeAt = async (index: number): Promise<bigint> => {

@@ -12,13 +12,16 @@ const STOP_POLL_MS = 50;
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Why a command failed, with the exit code for ours. */
+/** Why the child command failed, and the exit code that this process should return. */
 export interface Problem {
   readonly message: string;
   readonly exitCode: number;
 }
 
-/** Runs a program with this process's outputs. Undefined: it exited with 0. `stop` ends it and its descendants. */
+/**
+ * Runs a program with this process's stdout and stderr. Returns undefined if it exits with 0. Aborting `stop` kills the
+ * program and its descendants.
+ */
 export async function runCommand(
   command: readonly string[],
   environment: Environment,
@@ -52,7 +55,7 @@ function startProblem(program: string, error: NodeJS.ErrnoException): Problem {
   return { message: `exec: ${JSON.stringify(program)}: ${reason}`, exitCode: 1 };
 }
 
-/** `spawn` passes only UTF-8, so a shell has to produce other bytes. */
+/** Wraps the command in a shell if an argument or variable is not UTF-8, because `spawn` cannot pass such bytes. */
 function withRawBytes(command: readonly string[], environment: Environment): readonly string[] {
   const variables = Object.entries(environment).filter(([name, text = ""]) =>
     /^[a-z_]\w*$/i.test(name) && hasRawBytes(text)
@@ -65,7 +68,10 @@ function withRawBytes(command: readonly string[], environment: Environment): rea
   return ["/bin/sh", "-c", `${exports}exec ${command.map((word) => quote(word)).join(" ")}`];
 }
 
-/** The command stays in our process group, so that it keeps the terminal. Its descendants are therefore looked up. */
+/**
+ * Stops a process and its descendants one by one. The command shares our process group, in order to keep the terminal,
+ * so the group cannot be signaled.
+ */
 async function stopTree(root: number): Promise<void> {
   if (process.platform === "win32") return void spawn("taskkill", ["/T", "/F", "/PID", String(root)]);
   let tree = withDescendants([root]);
@@ -87,7 +93,7 @@ function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
   }
 }
 
-/** Those of `pids` that still run, and their descendants, parents first. */
+/** Returns the processes in `pids` that still run, and their descendants, parents first. */
 function withDescendants(pids: readonly number[]): number[] {
   let parents: Map<number, number>;
   try {

@@ -1,4 +1,4 @@
-/** `snapshot save`: the database of a member, as it is now, into a file of this machine. */
+/** `snapshot save` downloads a member's current database to a local file. */
 
 import { formatDuration } from "../../base/text/duration.ts";
 import { formatSize } from "../../base/text/size.ts";
@@ -58,7 +58,7 @@ export async function saveSnapshot(invocation: Invocation): Promise<number> {
   }
 }
 
-/** Returns the version of the server's storage. Throws a CommandError; the file under its name is then as it was. */
+/** Returns the server's storage version. On failure, throws a CommandError and leaves the file at `path` unchanged. */
 async function save(path: string, session: Session, console: Console, signal: AbortSignal): Promise<string> {
   const partPath = `${path}.part`;
   let file: File;
@@ -124,7 +124,7 @@ async function fetchSnapshot(
     signal.throwIfAborted();
     if (!(error instanceof EtcdError)) throw error;
     const reason = await explain(error, settings);
-    // Until --dial-timeout is over it was tried again. (etcdctl tries for ever.)
+    // An unsent request has already been retried until --dial-timeout expired. etcdctl retries forever.
     const text = error.isUnsent
       ? withFirstLine(reason, (first) => {
         return `${endpoint} could not be reached within ${formatDuration(settings.dialTimeoutMs)} (${first})`;

@@ -29,7 +29,7 @@ const REQUESTS: Command = {
     { name: "del", summary: "", flags: DEL_FLAGS },
   ],
 };
-/** Numbers of etcd's protocol. */
+/** The values of etcd's enum CompareResult. */
 const RESULTS: Readonly<Record<string, number>> = { "=": 0, ">": 1, "<": 2, "!=": 3 };
 
 export async function txn(invocation: Invocation): Promise<number> {
@@ -49,7 +49,7 @@ export async function txn(invocation: Invocation): Promise<number> {
       try {
         items.push(await parse(line));
       } catch (error) {
-        // The user types the line again, rather than all of them.
+        // On a terminal, let the user retype the invalid line instead of the whole transaction.
         if (!isInputTerminal || !(error instanceof CommandError)) throw error;
         console.error(`${error.message}\nThis line does not count: type it again, or an empty one to continue.\n`);
       }
@@ -88,7 +88,7 @@ async function parseRequest(line: string, console: Console): Promise<Init<Reques
   }
 }
 
-/** `mod("key") > "0"` */
+/** Parses a condition such as `mod("key") > "0"`. */
 export function parseCompare(line: string): Init<Compare> {
   const open = line.indexOf("(");
   if (open < 0) throw invalidInput(`malformed comparison: ${line}`);

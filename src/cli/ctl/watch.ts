@@ -22,7 +22,7 @@ import { openSession, type Session } from "../../connection/mod.ts";
 
 interface Wanted {
   readonly create: Init<WatchCreateRequest>;
-  /** To run for each event. */
+  /** The command to run for each event, or empty for none. */
   readonly command: readonly string[];
 }
 
@@ -98,7 +98,7 @@ async function runForEvent(command: readonly string[], console: Console, variabl
   throw new CommandError(ExitCode.ERROR, `command ${JSON.stringify(command)} error (${problem.message})`);
 }
 
-/** Each line begins a watch, or asks how far the watches are. */
+/** Reads commands from standard input. Each line starts a watch or requests a progress notification. */
 async function watchInteractively(invocation: Invocation): Promise<number> {
   const { console } = invocation;
   const session = await openSession(invocation);
@@ -112,7 +112,7 @@ async function watchInteractively(invocation: Invocation): Promise<number> {
       console.error(`Invalid command ${line} (only support watch)\n`);
     } else {
       const wanted = wantedByLine(words, console);
-      // One that fails says so; the others continue.
+      // A watch that fails prints its error, and the other watches continue.
       void session.checked(follow(session, wanted, console)).catch((error: Error) =>
         console.error(`Error: ${error.message}\n`)
       );

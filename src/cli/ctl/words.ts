@@ -1,4 +1,4 @@
-/** Lines as `txn` and `watch -i` read them: words, some of them quoted. */
+/** Splits the input lines of `txn` and `watch -i` into words, which may be quoted. */
 
 import { rawBytes, rawText } from "../../base/text/raw_text.ts";
 
@@ -21,7 +21,7 @@ export function wordsOf(line: string): string[] {
   );
 }
 
-/** A text in Go's double quotes, or in backquotes. Undefined: it is none. */
+/** Decodes a Go string literal in double quotes or backquotes. Returns undefined if `text` is not one. */
 export function unquoted(text: string): string | undefined {
   if (/^`[^`]*`$/.test(text)) return text.slice(1, -1);
   if (!/^"(?:[^"\\]|\\.)*"$/s.test(text)) return undefined;
@@ -32,6 +32,6 @@ export function unquoted(text: string): string | undefined {
     if ((short ?? long) !== undefined) return String.fromCodePoint(parseInt(short ?? long, 16)).toWellFormed();
     return rawText(Uint8Array.of(byte === undefined ? parseInt(octal, 8) : parseInt(byte, 16)));
   });
-  // Bytes that are written one by one may form characters together.
+  // Decode again, because adjacent byte escapes may form a UTF-8 character.
   return rawText(rawBytes(escaped));
 }

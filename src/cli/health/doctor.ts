@@ -21,7 +21,7 @@ import {
 
 const DEFAULT_PORTS = [2379, 2380];
 
-/** Exit code 1 where there is a problem; warnings alone are no failure. */
+/** Returns exit code 1 if it finds a problem, and 0 if there are only warnings. */
 export async function examine(invocation: Invocation): Promise<number> {
   const { console, flags } = invocation;
   const style = styleOf(console.isOutputTerminal && console.environment.NO_COLOR === undefined);
@@ -82,7 +82,10 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
   ];
 }
 
-/** The reason, and where this very machine is asked also whether a member could be started. */
+/**
+ * Explains why the cluster is unreachable. If all endpoints are local and refuse connections, also checks that the
+ * default ports are free.
+ */
 async function unreachedFindings(error: EtcdError, settings: ClientSettings): Promise<Finding[]> {
   const [general, ...ofEndpoints] = await problemsOf(error, settings);
   const problems = ofEndpoints.length > 0 ? ofEndpoints : [general];

@@ -1,4 +1,4 @@
-/** This machine as a place for a member: its disk, its open files, its ports. */
+/** Checks whether this machine's disk, open-file limit and ports are suitable for a member. */
 
 import { randomBytes } from "node:crypto";
 import { closeSync, existsSync, fdatasyncSync, openSync, rmSync, statfsSync, writeSync } from "node:fs";
@@ -9,17 +9,17 @@ import { FSYNC_WARNING_MS } from "../../base/thresholds.ts";
 import { descriptorLimit, systemDisk } from "../../io/system/mod.ts";
 import { readQuarantine } from "../../member/mod.ts";
 
-/** Syncs by which `doctor` measures a disk, and the milliseconds that they may take together. */
+/** The maximum number of fsyncs with which `doctor` measures a disk, and their total time limit. */
 const DISK_PROBE_COUNT = 100;
 const DISK_PROBE_MS_MAX = 1000;
 
-/** An entry of a log that is little used. */
+/** The size in bytes of each test write, which resembles a WAL write under light load. */
 const PROBE_SIZE = 2304;
-/** From this 99th percentile of fsync latency on, leaders are lost. */
+/** If the 99th percentile of fsync latency exceeds this, the cluster tends to lose its leader. */
 const SYNC_MS_BAD = 100;
 const DESCRIPTORS_GOOD = 10_000;
 const FREE_SHARE_MIN = 0.1;
-/** Linux's numbers of file systems. */
+/** File system types, as Linux's statfs reports them. */
 const TMPFS = 0x01021994;
 const REMOTE_FILE_SYSTEMS: Readonly<Record<number, string>> = { 0x6969: "NFS", 0xff534d42: "CIFS", 0xfe534d42: "SMB" };
 
@@ -63,7 +63,10 @@ function volumeConditions(directory: string): Condition[] {
   }
 }
 
-/** Damage that the member of this data directory has recorded. A single member exits then, so only its directory shows it. */
+/**
+ * Reports the damage that a member has recorded in this data directory. The member of a single-member cluster exits on
+ * damage, so it cannot be queried.
+ */
 export function damageConditions(directory: string): Promise<Condition[]> {
   return readQuarantine(systemDisk, join(directory, "member", "snap")).then(
     ({ lost }) => lost?.length ? [condition("VALUES_LOST", { revisions: lost.map(({ main }) => `${main}`) })] : [],
@@ -71,7 +74,7 @@ export function damageConditions(directory: string): Promise<Condition[]> {
   );
 }
 
-/** Where a member of this machine would have its data, if nothing is said. */
+/** Returns the directory to examine: `given`, or else the default data directory, or else the working directory. */
 export function dataDirectory(given: string): string {
   if (given !== "") return given;
   return existsSync("default.etcd") ? "default.etcd" : resolve(".");
@@ -82,7 +85,7 @@ export function descriptorCondition(limitCount = descriptorLimit()): Condition {
   return condition(limitCount >= DESCRIPTORS_GOOD ? "OPEN_FILES_SUFFICE" : "OPEN_FILES_LOW", { limitCount });
 }
 
-/** For a machine on which no member responds: whether one could be started. */
+/** Checks whether a local port is free, so that a member could listen on it. */
 export function portCondition(port: number): Promise<Condition> {
   return new Promise((resolve) => {
     const server = createServer();

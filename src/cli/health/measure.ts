@@ -12,7 +12,7 @@ import type { Survey, SurveyedMember } from "../overview/mod.ts";
 
 /** Milliseconds that a TLS handshake may take. */
 const HANDSHAKE_MS_MAX = 3000;
-/** Of the Date header. */
+/** The resolution of HTTP's Date header. */
 const DATE_PRECISION_MS = 1000;
 
 const FSYNCS = "etcd_disk_wal_fsync_duration_seconds";
@@ -40,7 +40,7 @@ export async function measure(
   };
 }
 
-/** The survey with all that `status` reads from the metrics. */
+/** Adds to the survey the facts that `status` reads from each member's metrics. */
 export async function withMetrics(seen: Survey, settings: ClientSettings): Promise<Survey> {
   const members = await Promise.all(seen.members.map(async (one) => {
     const page = one.response && await readPage(settings, one.response.endpoint, "/metrics");
@@ -50,7 +50,10 @@ export async function withMetrics(seen: Survey, settings: ClientSettings): Promi
   return { ...seen, members };
 }
 
-/** Adds whom it reaches. A member without a list of conditions also shows some of those only in its metrics. */
+/**
+ * Adds a member's peer connections from its metrics page. If the member reports no list of conditions, also derives
+ * conditions from the metrics.
+ */
 export function withPage(one: SurveyedMember, page: Page | undefined): SurveyedMember {
   if (page === undefined) return one;
   const view = peerViewOf(page);
@@ -65,19 +68,19 @@ function featuresOf(page: string): Measurements {
   return { ...backupOf(page), ...namespacesOf(page) };
 }
 
-/** NaN if the page lacks it. */
+/** Returns a metric's value from a Prometheus page, or NaN if it is missing. */
 export function metricOf(page: string, name: string): number {
   return Number(new RegExp(`^${name} (\\S+)$`, "m").exec(page)?.[1].replace("Inf", "Infinity"));
 }
 
-/** From a page of Prometheus metrics. */
+/** Reads the state of the backup from a page of Prometheus metrics. */
 export function backupOf(page: string): Measurements {
   const valueOf = (name: string) => metricOf(page, `keelson_backup_${name}`);
   const lagMs = valueOf("lag_seconds") * 1000;
   return Number.isNaN(lagMs) ? {} : { backup: { lagMs, isRestorable: valueOf("restorable_timestamp_seconds") > 0 } };
 }
 
-/** From a page of Prometheus metrics. */
+/** Reads the state of the namespaces from a page of Prometheus metrics. */
 export function namespacesOf(page: string): Measurements {
   const valueOf = (name: string) => metricOf(page, `keelson_${name}`);
   const count = valueOf("namespaces"), committedRatio = valueOf("namespaces_committed_ratio");
@@ -87,7 +90,7 @@ export function namespacesOf(page: string): Measurements {
         count,
         ignoredCount: valueOf("namespaces_ignored"),
         committedRatio,
-        // The releases without that metric know only the limits on bytes, keys and requests.
+        // Releases without keelson_namespaces_committed_ratio know only the limits on bytes, keys and requests.
         lacksLimits: valueOf("namespaces_partly_enforced") > 0 || (count > 0 && Number.isNaN(committedRatio)),
       },
     };
@@ -95,7 +98,7 @@ export function namespacesOf(page: string): Measurements {
   return /^etcd_server_version\b/m.test(page) ? { namespaces: "unsupported" } : {};
 }
 
-/** From a page of Prometheus metrics. */
+/** Reads the fsync and peer latencies from a page of Prometheus metrics. */
 export function latenciesOf(page: string): Measurements {
   return {
     fsyncP99Ms: p99sOf(page, FSYNCS).get(""),
@@ -119,13 +122,16 @@ function p99sOf(page: string, name: string): Map<string, number> {
   return p99s;
 }
 
-/** Undefined without TLS, if the handshake fails, or if the member renews the certificate from its secret. */
+/**
+ * Returns when the member's certificate expires. Returns undefined without TLS, if the handshake fails, or if the
+ * member renews the certificate from its secret.
+ */
 function certificateEndMs(endpoint: string, settings: ClientSettings): Promise<number | undefined> {
   const { host, port, path, tls } = targetOf(endpoint, settings.tls ?? (settings.skipsVerification ? {} : undefined));
   if (tls === undefined) return Promise.resolve(undefined);
   const at = path === undefined ? { host, port, servername: isIP(host) === 0 ? host : undefined } : { path };
   return new Promise((resolve) => {
-    // Only the date is read, and an expired certificate would not pass.
+    // Verification is off, because it would reject an expired certificate, and only the expiry date is needed.
     const socket = connect({ ...at, ...tls, rejectUnauthorized: false, timeout: HANDSHAKE_MS_MAX }, () => {
       const { issuer, valid_to: end } = socket.getPeerCertificate();
       resolve(isDerivedCaName(String(issuer?.CN)) ? undefined : Date.parse(end) || undefined);

@@ -1,8 +1,8 @@
 /**
- * `keelson status`, the overview as it changes, and `keelson doctor`, which looks at this machine, too.
+ * `keelson status` shows the health of a cluster. `keelson doctor` also examines this machine.
  *
  * Invariants
- * 1. Nothing is changed but a small file, which is removed.
+ * 1. The commands change nothing, except that `doctor` writes and removes a small file to measure the disk.
  *
  * Read in this order: status, overview; machine, measure, sizing, doctor.
  */

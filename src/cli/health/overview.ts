@@ -1,4 +1,4 @@
-/** What any Keelson member tells of the whole cluster: conditions, the autopilots' actions, and the usage of namespaces. */
+/** Fetches cluster-wide data from any Keelson member: conditions, autopilot actions, and the usage of namespaces. */
 
 import { asConditions, isAutopilots, jsonOf } from "../../base/conditions/condition.ts";
 import { fromRefusal } from "../../base/conditions/older_texts.ts";
@@ -8,7 +8,10 @@ import { readTenants } from "../../client/rollback/mod.ts";
 import { type ClientSettings, openCaller } from "../../connection/mod.ts";
 import { shareConditions, type Survey, SURVEY_MS_MAX } from "../overview/mod.ts";
 
-/** `seen` has been measured, which shows the members that have no namespaces. */
+/**
+ * Adds the overview and the tenants' conditions to a survey. The survey must include metrics, which tell which members
+ * have namespaces.
+ */
 export async function complete(seen: Survey, settings: ClientSettings): Promise<Survey> {
   const keelsons = seen.members.filter(({ response }) => response !== undefined && response.keelsonVersion !== null);
   const hosts = keelsons.filter(({ measured: { namespaces } = {} }) =>
@@ -50,7 +53,10 @@ async function askAny<Result>(
   }
 }
 
-/** The overview needs a login, and so has the whole of what an autopilot says. It also has the members behind a proxy. */
+/**
+ * Merges the overview into a survey. The overview requires a login, so it includes the autopilot's full messages. It
+ * also covers members behind a proxy.
+ */
 export function withOverview(seen: Survey, overview: OverviewResponse | undefined): Survey {
   const members = seen.members.map((one) => {
     const state = overview?.members.find(({ member_id: id }) => id === one.id);

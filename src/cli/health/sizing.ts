@@ -10,14 +10,14 @@ import { neededMemory, needsOf } from "../../member/mod.ts";
 import { BoltDatabase, BoltError } from "../../storage/bolt/mod.ts";
 import { metricOf } from "./measure.ts";
 
-/** Less data says too little about the memory that a full quota would take. */
+/** With less data than this, the memory usage at a full quota cannot be extrapolated. */
 const PROJECTED_DATA_SIZE_MIN = 50e6;
-/** One thread accepts fewer TLS connections than this within about a second. */
+/** Front threads are suggested from this many connections on. One thread accepts fewer over TLS in about a second. */
 const FRONT_CONNECTIONS_MIN = 500;
 /** Bytes that a front thread takes under load. */
 const FRONT_MEMORY_SIZE = 50e6;
 
-/** Bytes, from a member's metrics. */
+/** A member's memory and data sizes in bytes, from its metrics. */
 interface MemoryUse {
   readonly limit: number;
   readonly unevictable: number;
@@ -27,7 +27,7 @@ interface MemoryUse {
   readonly fronts: number;
 }
 
-/** From a member's page of Prometheus metrics. None for etcd, and for a Keelson without a value cache. */
+/** Checks by a member's metrics whether it has enough memory. Skips etcd, and a Keelson without a value cache. */
 export function memoryConditions(page: string): Condition[] {
   const valueOf = (name: string) => metricOf(page, name);
   const use: MemoryUse = {
@@ -45,12 +45,15 @@ export function memoryConditions(page: string): Condition[] {
   const neededAtQuotaBytes = isProjected ? scaledMemory(use, quotaBytes / dataBytes) : undefined;
   const facts = { neededBytes, neededAtQuotaBytes, dataBytes, quotaBytes, limitBytes };
   if ((neededAtQuotaBytes ?? neededBytes) > limitBytes) return [condition("MEMORY_TOO_SMALL", facts)];
-  // A cache that is too large does no harm until the data fills it. One without a limit was asked for by --memory-mlock.
+  // A cache that is too large does no harm until the data fills it. An unlimited cache is intended: --memory-mlock
+  // requests it.
   const isCacheLarge = cacheBytes > limitBytes * VALUE_CACHE_WARNING_RATIO && cacheBytes !== Infinity;
   return [condition("MEMORY_SUFFICES", facts), ...isCacheLarge ? [condition("CACHE_TOO_LARGE", { cacheBytes })] : []];
 }
 
-/** For `scale` times the present data. A member holds two states while it installs a snapshot. */
+/**
+ * Returns the memory needed for `scale` times the present data. A member holds two states while it installs a snapshot.
+ */
 function scaledMemory({ unevictable, cacheMax, data, fronts }: MemoryUse, scale: number): number {
   const cached = Math.min(cacheMax, Math.max(0, data - unevictable) * scale);
   return neededMemory(unevictable * scale + cached) + fronts;
@@ -61,8 +64,8 @@ function frontCountOf(page: string): number {
 }
 
 /**
- * None for a member that has front threads, or whose machine or number of clients is too small for them to help. The clients
- * of all members count, because failovers can leave them all on one.
+ * Suggests front threads, unless the member has them, or has too few cores or clients to benefit. The clients of all
+ * members count, because failovers can leave them all on one.
  */
 export function frontConditions(page: string, allPages: readonly string[]): Condition[] {
   const threadCount = metricOf(page, "keelson_front_threads_auto");
@@ -71,11 +74,14 @@ export function frontConditions(page: string, allPages: readonly string[]): Cond
   return wouldHelp ? [condition("FRONT_THREADS_UNUSED", { connectionCount, threadCount })] : [];
 }
 
-/** etcd's quota counts the file, which may exceed ours once the data takes three quarters of it. None for etcd. */
+/**
+ * Warns if etcd would need a larger quota for this member's database. etcd counts the file size, which may exceed the
+ * quota once the data takes three quarters of it. Members that run etcd are skipped.
+ */
 export function etcdQuotaConditions(page: string): Condition[] {
   const quota = metricOf(page, "etcd_server_quota_backend_bytes");
   const size = metricOf(page, "etcd_mvcc_db_total_size_in_bytes");
-  // 0.3.0 counts tombstones as used.
+  // Keelson 0.3.0 includes tombstones in the first metric.
   const stored = metricOf(page, "keelson_quota_used_bytes") + (metricOf(page, "keelson_tombstone_bytes") || 0);
   const needed = Math.max(stored / QUOTA_COMPATIBLE_RATIO, size + 1);
   if (!(quota > 0 && needed > quota)) return [];
@@ -83,7 +89,7 @@ export function etcdQuotaConditions(page: string): Condition[] {
   return [condition("QUOTA_TOO_SMALL_FOR_ETCD", { fileBytes: size, quotaBytes: quota, neededQuota })];
 }
 
-/** None unless `directory` is a member's data directory that can be read. */
+/** Checks the free space for a database rewrite, if `directory` is a readable data directory. */
 export function rewriteConditions(directory: string): Condition[] {
   try {
     const { size } = statSync(join(directory, "member/snap/db"));
@@ -94,7 +100,7 @@ export function rewriteConditions(directory: string): Condition[] {
   }
 }
 
-/** What Keelson would need for the database in `directory`, if etcd wrote it last and it can be read. */
+/** Checks whether Keelson has enough memory and disk space to take over a database that etcd wrote in `directory`. */
 export async function takeoverConditions(directory: string): Promise<Condition[]> {
   const file = await systemDisk.open(join(directory, "member/snap/db")).catch(() => undefined);
   if (file === undefined) return [];

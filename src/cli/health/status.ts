@@ -10,7 +10,7 @@ import { inPlace, isJson, reportJson, screenOf, styleOf, type Survey, survey } f
 import { complete } from "./overview.ts";
 import { withMetrics } from "./measure.ts";
 
-/** A screen of its own, without a cursor, and back. */
+/** Escape sequences that enter and leave the terminal's alternate screen, and hide and show the cursor. */
 const ENTER = "\x1b[?1049h\x1b[?25l", LEAVE = "\x1b[?25h\x1b[?1049l";
 
 export async function showStatus(invocation: Invocation): Promise<number> {
@@ -39,7 +39,7 @@ async function statusOf(settings: ClientSettings): Promise<Survey> {
   return await complete(await withMetrics(await survey(settings), settings), settings);
 }
 
-/** Until Ctrl-C. What cannot be reached is waited for. */
+/** Refreshes the status until Ctrl-C, even while the cluster is unreachable. */
 async function watchStatus(session: Session, console: Console): Promise<number> {
   const { isOutputTerminal } = console;
   const style = styleOf(isOutputTerminal && console.environment.NO_COLOR === undefined);

@@ -1,13 +1,13 @@
 /**
- * A cluster as people see it: what its members say, what is wrong with them, and one screen that shows both.
+ * Collects the status of all members, and presents it with the problems found, as a screen or as JSON.
  *
- * Knows nothing but what every client may ask, so it works with members of etcd as well.
+ * It needs only the client API, so it also works with members that run etcd.
  *
  * Invariants
  * 1. A member that does not respond is a finding, not an error.
- * 2. Every finding but a good one says what to do.
+ * 2. Every warning or problem comes with a remedy.
  *
- * Read in this order: survey, screen, report. `cluster/membership` judges a survey.
+ * Read in this order: survey, screen, report, shares. `cluster/membership` judges a survey.
  */
 
 export { isJson, reportJson } from "./report.ts";

@@ -1,10 +1,10 @@
-/** The same for programs: `--write-out=json`. */
+/** Formats a survey of the cluster for `--write-out=json`. */
 
 import { findingsOf, summaryOf } from "../../cluster/membership/mod.ts";
 import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
 import type { Survey } from "./survey.ts";
 
-/** Whether JSON is asked for. Throws a CommandError for what an overview cannot be printed as. */
+/** Returns whether the output format is JSON. Throws a CommandError unless it is json, simple or table. */
 export function isJson(format: string): boolean {
   if (format === "json") return true;
   if (format === "simple" || format === "table") return false;

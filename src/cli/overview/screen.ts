@@ -1,4 +1,4 @@
-/** A cluster on one screen of 80 columns. */
+/** Formats a survey of the cluster for a screen of 80 columns. */
 
 import { formatDuration } from "../../base/text/duration.ts";
 import { formatSize } from "../../base/text/size.ts";
@@ -12,15 +12,15 @@ export interface Style {
   readonly warn: (text: string) => string;
 }
 
-/** Colors on a terminal, unless NO_COLOR is set. */
+/** Returns functions that add ANSI colors, or that leave the text unchanged if `isColoured` is false. */
 export function styleOf(isColoured: boolean): Style {
   const code = (number: number) => (text: string) => isColoured ? `\x1b[${number}m${text}\x1b[0m` : text;
   return { bold: code(1), good: code(32), bad: code(31), warn: code(33) };
 }
 
-/** Members respond one after the other: so many entries between them say nothing. */
+/** A lag of fewer entries is not shown, because members report their indexes at slightly different times. */
 const ON_THEIR_WAY = 100;
-/** `--write-out=json` has all that the members remember. */
+/** The screen shows only this many autopilot events. `--write-out=json` includes all of them. */
 const AUTOPILOT_EVENTS_SHOWN = 10;
 const HEADER = ["", "MEMBER", "ROLE", "VERSION", "LATENCY", "BEHIND", "DATA", "ENDPOINT"];
 
@@ -47,7 +47,7 @@ export function screenOf(survey: Survey, style: Style): string {
   ].map((line) => `${line}\n`).join("");
 }
 
-/** The oldest first, as in a log. */
+/** Formats the most recent autopilot events, the oldest first. */
 function autopilotLines({ autopilotEvents = [] }: Survey, style: Style): string[] {
   if (autopilotEvents.length === 0) return [];
   const lines = autopilotEvents.slice(0, AUTOPILOT_EVENTS_SHOWN).reverse().map(({ time_ms: timeMs, text, severity }) =>
@@ -56,7 +56,7 @@ function autopilotLines({ autopilotEvents = [] }: Survey, style: Style): string[
   return ["", style.bold("AUTOPILOT"), ...lines];
 }
 
-/** What is wrong, and below it what to do. */
+/** Formats a finding, with its remedy on a second line. */
 export function findingLines({ severity, about, text, remedy }: Finding, style: Style): string[] {
   const mark = { problem: style.bad("problem"), warning: style.warn("warning"), fine: style.good("ok     ") }[severity];
   return [`${mark}  ${about}: ${text}`, ...remedy === undefined ? [] : [`         ${remedy}`]];
@@ -81,10 +81,10 @@ function rowOf(member: SurveyedMember, newest: number): string[] {
   ];
 }
 
-/** To the upper left corner, and to the end of the line or screen. */
+/** Escape sequences that move the cursor to the top left, and erase to the end of the line or of the screen. */
 const HOME = "\x1b[H", CLEAR_LINE = "\x1b[K", CLEAR_BELOW = "\x1b[J";
 
-/** Over what stands on the terminal, without flickering. */
+/** Adds escape sequences that make `text` overwrite the terminal's contents without flicker. */
 export function inPlace(text: string): string {
   return HOME + text.replaceAll("\n", `${CLEAR_LINE}\n`) + CLEAR_BELOW;
 }

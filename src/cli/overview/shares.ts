@@ -1,4 +1,4 @@
-/** The namespaces whose writes are refused for their share of the cluster's quota, or for their history. */
+/** Reports tenants whose writes are refused because they exceed their share of the quota or their history limit. */
 
 import { type Condition, condition } from "../../base/conditions/condition.ts";
 import { equalBytes } from "../../base/bytes.ts";
@@ -9,7 +9,7 @@ import type { Tenants } from "../../client/rollback/mod.ts";
 
 const LISTED_COUNT_MAX = 3;
 
-/** About the namespace with `name`, or about all. */
+/** Returns the conditions of the namespace `name`, or of all namespaces if it is omitted. */
 export function shareConditions({ tenants: all, space }: Tenants, name?: Uint8Array): Condition[] {
   const tenants = all.filter((tenant) => name === undefined || equalBytes(tenant.name, name));
   const refused = tenants.filter(({ usage }) => usage!.is_share_exceeded).sort((a, b) => excessOf(b) - excessOf(a));

@@ -1,4 +1,4 @@
-/** What all members say of themselves and of each other, at one moment. */
+/** Collects the current status of every member of a cluster. */
 
 import {
   type Condition,
@@ -24,7 +24,7 @@ import {
   readConditions,
 } from "../../connection/mod.ts";
 
-/** Milliseconds in which a member has to connect and respond twice, unless --command-timeout is given. */
+/** The time limit for connecting to a member and making two Status calls, unless --command-timeout is given. */
 export const SURVEY_MS_MAX = 2500;
 
 export interface EndpointStatus extends NonNullable<MemberHealth["response"]> {
@@ -32,10 +32,10 @@ export interface EndpointStatus extends NonNullable<MemberHealth["response"]> {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   readonly revision: number;
-  /** Keelson's own version. Null: the member is etcd. Undefined: it did not tell. */
+  /** The member's Keelson version. It is null if the member is etcd, and undefined if the request for it failed. */
   readonly keelsonVersion?: string | null;
   readonly conditions: readonly Condition[];
-  /** They are the member's own list, and not only the errors of its status. */
+  /** Whether the member reported `conditions` itself. Otherwise they are derived from its Status errors. */
   readonly hasList?: boolean;
 }
 
@@ -44,7 +44,7 @@ interface Failure extends Stray {
 }
 
 export interface SurveyedMember extends MemberHealth {
-  /** Where it has responded, or else what it advertises. */
+  /** The endpoint at which the member responded or, if it did not, its first advertised client URL. */
   readonly endpoint: string | undefined;
   readonly response: EndpointStatus | undefined;
 }
@@ -53,13 +53,14 @@ export interface Survey extends ClusterHealth {
   readonly members: readonly SurveyedMember[];
   /** Undefined if there are no `members`. */
   readonly clusterId?: bigint;
-  /** The newest first. Undefined: no member has an autopilot, or none has responded. */
+  /** Autopilot events, the newest first. Undefined if no member has an autopilot, or none has responded. */
   readonly autopilotEvents?: readonly ClusterEvent[];
 }
 
 /**
- * Asks one endpoint for the member list, and then every member, at `--endpoints` and at the URLs that members advertise:
- * either may be out of reach from here. Rejects with an EtcdError if no endpoint lists them, or has a condition that says why not.
+ * Asks one endpoint for the member list, and then every member, at `--endpoints` and at the URLs that members
+ * advertise: either may be out of reach from here. Rejects with an EtcdError if the member list is unavailable and no
+ * endpoint reports a condition that explains why.
  */
 export async function survey(settings: ClientSettings): Promise<Survey> {
   const caller = openCaller(settings);
@@ -78,7 +79,7 @@ export async function survey(settings: ClientSettings): Promise<Survey> {
     const clusterId = header.cluster_id;
     const responses = await Promise.all(Array.from(endpoints, async (endpoint): Promise<EndpointStatus | Failure> => {
       let found = await ask({ ...settings, login, endpoints: [endpoint] });
-      // Another cluster does not know this one's token.
+      // The endpoint may belong to another cluster, which rejects our token, so log in there separately.
       if ("problem" in found && found.isTokenRefused) found = await ask({ ...settings, endpoints: [endpoint] });
       if ("problem" in found || found.clusterId === clusterId) return found;
       const other = { clusterId: found.clusterId.toString(16), otherRevision: found.revision };
@@ -103,7 +104,7 @@ export async function survey(settings: ClientSettings): Promise<Survey> {
   }
 }
 
-/** For when a proxy is among the endpoints: another one may be a member. */
+/** Requests the member list from one endpoint. It is used after a proxy has responded, to find a real member. */
 async function listAt(endpoint: string, settings: ClientSettings): Promise<MemberList | Stray> {
   const own = { ...settings, endpoints: [endpoint], dialTimeoutMs: 0 }, caller = openCaller(own);
   try {
@@ -127,7 +128,7 @@ function surveyed(
 ): SurveyedMember {
   const isAdvertised = ({ endpoint }: EndpointStatus | Failure): boolean => clientURLs.includes(endpoint);
   const own = responses.filter((one) => "memberId" in one).filter(({ memberId }) => memberId === id);
-  // By the address that it advertises, if that can be reached: the same at every run.
+  // Prefer the response from an advertised URL, so that every run shows the same endpoint.
   const response = own.find(isAdvertised) ?? own.at(0);
   const known = { id, name, isLearner, response, endpoint: response?.endpoint ?? clientURLs.at(0) };
   if (response !== undefined) return { ...known, problem: "", conditions: response.conditions };
@@ -137,7 +138,10 @@ function surveyed(
   return { ...known, problem: failure?.problem ?? unreached, conditions: failure?.conditions ?? [] };
 }
 
-/** An endpoint that fails may be another address of a member that fails too, and is then not reported twice. */
+/**
+ * Returns the endpoints that belong to no listed member. While a member is down, an endpoint that merely fails is
+ * omitted: it may be another address of that member, which would then be reported twice.
+ */
 export function straysOf(
   responses: readonly (EndpointStatus | Failure)[],
   members: readonly Member[],
@@ -148,7 +152,7 @@ export function straysOf(
     const { endpoint } = one;
     if ("memberId" in one) {
       const { memberId: id, leader, conditions } = one;
-      // One that follows this cluster's leader has just been added or removed.
+      // An unlisted member that follows this cluster's leader has just been added or removed, which is no problem.
       if (members.some(({ ID }) => ID === id || ID === leader)) return [];
       const memberId = id.toString(16);
       if (leader !== 0n) return strayFor(endpoint, condition("UNLISTED_MEMBER", { memberId }));
@@ -173,15 +177,15 @@ async function ask(
   const timeout = AbortSignal.timeout(settings.isCommandTimeoutSet ? settings.commandTimeoutMs : SURVEY_MS_MAX);
   const explained = new AbortController(), signal = AbortSignal.any([timeout, explained.signal]);
   let conditions: Condition[] = [];
-  // A member that does not serve yet lets the calls below wait, and responds only to this. It may be about to serve,
-  // but a longer timeout is meant for slow members, and this one has responded.
+  // A member that does not serve yet blocks the RPCs below, but still reports its conditions. It may be about to serve,
+  // so the RPCs get SURVEY_MS_MAX more. A longer --command-timeout does not apply, since it is meant for slow members.
   const reported = readConditions(endpoint, settings).then((report) => {
     conditions = report.conditions;
     if (obstaclesIn(conditions).length > 0) setTimeout(() => explained.abort(), SURVEY_MS_MAX).unref();
     return report.memberId;
   });
   try {
-    // The first response waits for the connection too.
+    // The first Status call includes connecting, so the latency is measured with a second call.
     const [keelsonVersion] = await Promise.all([
       caller.call({ ...Inspect.whoAmI, isRepeatable: false }, {}, { signal })
         .then(({ version }) => version, (error: EtcdError) => error.status === "UNIMPLEMENTED" ? null : undefined),
@@ -191,7 +195,7 @@ async function ask(
     const status = await caller.call(Maintenance.status, {}, { signal });
     const tookMs = performance.now() - beganMs;
     const { cluster_id: clusterId, member_id: memberId, revision } = status.header!;
-    // Behind a proxy or a load balancer the report may be another's.
+    // Behind a proxy or a load balancer, the conditions may have come from another member.
     const hasList = keelsonVersion !== null && await reported === memberId.toString(16);
     return {
       ...{ endpoint, clusterId, memberId, revision: Number(revision), leader: status.leader, tookMs },
@@ -202,11 +206,12 @@ async function ask(
     };
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
-    // A member that is behind refuses a login at once, and one in quarantine closes the connection.
+    // The RPC can fail before the conditions arrive: a lagging member refuses a login at once, and a quarantined member
+    // closes the connection.
     if (error.status === "UNAVAILABLE" && !timeout.aborted) await reported;
     const waitsFor = obstacleText(conditions);
     if (waitsFor !== "") return { endpoint, problem: `does not serve: ${waitsFor}`, conditions };
-    // Without a leader it cannot check a new token, but it has reported its conditions.
+    // A member without a leader cannot validate a new token, so the RPC times out. Its conditions give the cause.
     const silence = find(conditions, "NO_LEADER")?.text ?? "does not respond";
     if (error.status === "DEADLINE_EXCEEDED") return { endpoint, problem: silence, conditions };
     const [general, own] = await problemsOf(error, settings);

@@ -1,4 +1,4 @@
-/** `keelson demo`: a cluster of three on this machine, to kill members of and see what becomes of it. */
+/** `keelson demo` runs a local cluster of three members, which the user can kill and restart to observe failover. */
 
 import { rmSync } from "node:fs";
 import process from "node:process";
@@ -17,7 +17,7 @@ import { type ClientSettings, openCaller, readSettings } from "../../connection/
 import { inPlace, screenOf, type Style, styleOf, survey } from "../overview/mod.ts";
 
 const NAMES = ["a", "b", "c"];
-/** Between the ports of two members; each has one for clients and the next for the others. */
+/** The distance between the client ports of two members. A member's peer port is its client port plus one. */
 const PORT_STEP = 10;
 const DEMO_WRITE_INTERVAL_MS = 50;
 
@@ -67,7 +67,9 @@ class Demo {
     this.#style = styleOf(console.isOutputTerminal && console.environment.NO_COLOR === undefined);
   }
 
-  /** Until "q" is pressed. Without input, as in a container that has no terminal, it runs until it is interrupted. */
+  /**
+   * Runs until "q" is pressed. Without input, as in a container that has no terminal, it runs until it is interrupted.
+   */
   async run(): Promise<void> {
     await Promise.race([this.#readKeys(), this.#write(), this.#draw()]);
   }
@@ -77,24 +79,24 @@ class Demo {
     if (process.stdin.isTTY) process.stdin.setRawMode(false);
   }
 
-  /** 1, 2 and 3 end a member as a power cut does, or start it again. */
+  /** Handles key presses. 1, 2 and 3 kill that member with SIGKILL, or restart it. */
   async #readKeys(): Promise<void> {
     const { stdin } = process;
     if (stdin.isTTY) stdin.setRawMode(true);
     for await (const piece of this.#console.input()) {
       for (const key of new TextDecoder().decode(piece)) {
         const member = this.#members[Number(key) - 1];
-        // With its own editing off a terminal makes no signal of Ctrl-C.
+        // In raw mode, Ctrl-C arrives as a character instead of a signal.
         if (key === "q" || key === "\x03") return;
         if (member?.isRunning) void member.stop("SIGKILL");
-        // The screen shows whether it comes up.
+        // A failed start is ignored, because the screen shows the member as down.
         else member?.start().catch(() => {});
       }
     }
     await new Promise(() => {});
   }
 
-  /** A client that never stops writing, and notes for how long it could not. */
+  /** Writes continuously, and records the longest gap between two successful writes. */
   async #write(): Promise<void> {
     while (!this.#isOver) {
       try {
@@ -125,7 +127,7 @@ class Demo {
     }
   }
 
-  /** Of a member that runs. */
+  /** Returns the console URL of a running member. */
   #consoleUrl(): string {
     return `${this.#settings.endpoints[Math.max(0, this.#members.findIndex(({ isRunning }) => isRunning))]}/console/`;
   }

@@ -1,4 +1,4 @@
-/** A few keys of every kind that people keep in an etcd, to look at and to watch. */
+/** Sample keys for `dev` and `demo`, which cover the typical uses of etcd. */
 
 import { utf8 } from "../../base/bytes.ts";
 import type { Caller } from "../../client/mod.ts";
@@ -13,7 +13,7 @@ const DATA: Readonly<Record<string, string>> = {
   "deploy/web.yaml": "image: web:1.4.2\nreplicas: 2\nenv:\n  - LOG_LEVEL=info\n",
 };
 
-/** Nothing renews the lease, so it lasts longer than anyone plays: a year, in seconds. */
+/** Nothing renews this lease, so its TTL is a year. */
 const LEASE = { ID: 0x5eed0001n, TTL: 365n * 24n * 3600n } as const;
 
 /** Registered services, and a lock that one of them holds. */

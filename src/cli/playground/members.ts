@@ -1,4 +1,4 @@
-/** What `dev` and `demo` share: members of this very program, in a directory that goes with them. */
+/** Starts the members of `dev` and `demo` as child processes of this executable, in a temporary directory. */
 
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,10 +12,13 @@ const PORT_MAX = 65_535;
 const SHARED_MEMORY_ADVICE = "The data goes to /dev/shm, which is too small in most containers.\n" +
   "Set TMPDIR to a writable directory, or start the container with --tmpfs /tmp.";
 
-/** Not /dev/shm by choice: a container has 64 MiB there, and one WAL segment fills that. Throws a CommandError. */
+/**
+ * Creates a temporary directory. /dev/shm is only the fallback, because a container has 64 MiB there, which one WAL
+ * segment fills. Throws a CommandError.
+ */
 export function temporaryDirectory(prefix: string, console: Console): string {
   let failure: Error | undefined;
-  // The second is all that a container with a read-only file system has.
+  // In a container with a read-only file system, only /dev/shm is writable.
   for (const parent of [tmpdir(), "/dev/shm"]) {
     try {
       const directory = mkdtempSync(join(parent, prefix));
@@ -28,14 +31,14 @@ export function temporaryDirectory(prefix: string, console: Console): string {
   throw new CommandError(ExitCode.ERROR, `cannot create a temporary directory: ${failure?.message}`);
 }
 
-/** `--port`, above which `following` more are needed. Throws a CommandError. */
+/** Returns `--port`. Throws a CommandError unless it and the next `following` ports are valid port numbers. */
 export function firstPort(flags: FlagValues, following: number): number {
   const port = Number(flags.integer("port"));
   if (port >= 1 && port + following <= PORT_MAX) return port;
   throw new CommandError(ExitCode.BAD_ARGUMENTS, `--port must be from 1 to ${PORT_MAX - following}`);
 }
 
-/** They do not sync, since their data need not outlast the machine. */
+/** Creates members that skip fsync, since their data need not survive a crash of the machine. */
 export function ownMembers(
   directory: string,
   addresses: readonly MemberAddress[],

@@ -1,8 +1,8 @@
 /**
- * Members to play with: `keelson dev`, one that forgets everything, and `keelson demo`, three to break.
+ * Throwaway clusters: `keelson dev` runs one member for development, and `keelson demo` runs three to try out failures.
  *
  * Invariants
- * 1. Nothing is left: neither processes nor files, however this one ends. Only a file system that cannot remove open files,
+ * 1. No process or file is left behind, however the command ends. Only a file system that cannot remove open files,
  *    such as FAT or Wine's, keeps the directory of a process that was killed.
  *
  * Read in this order: members, demo_data, dev, demo.

@@ -1,6 +1,6 @@
 /**
- * Whether a cluster can spare a member. Before Kubernetes 1.37, the StatefulSet controller begins a rolling update of parallel
- * pods by deleting the highest one, even if another is down, and it does not consult the disruption budget.
+ * Whether a cluster can spare a member. Before Kubernetes 1.37, the StatefulSet controller begins a rolling update of
+ * parallel pods by deleting the highest one, even if another is down, and it does not consult the disruption budget.
  *
  * Only /readyz and /metrics are read: they need no login, and work under the NOSPACE alarm.
  */
@@ -12,7 +12,7 @@ import { type ClientSettings, type PeerView, peerViewOf, readPage, readSettings 
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 
 const POLL_MS = 500;
-/** Longer than an election or a quick restart, and well within the usual grace period of 30 s. */
+/** The default wait is longer than an election or a quick restart, and well within the usual grace period of 30 s. */
 const WAIT_MS_MAX = 10_000;
 
 const REMEDY = [
@@ -59,7 +59,7 @@ export async function delayStop({ flags, console }: Invocation): Promise<number>
   return ExitCode.SUCCESS;
 }
 
-/** The first verdict that allows it, or the last one within the time limit. */
+/** Polls `judge` until the cluster can spare a member or the time limit expires, and returns the last verdict. */
 async function awaitSpare(settings: ClientSettings, judge: () => Promise<Verdict>): Promise<Verdict> {
   const untilMs = performance.now() + (settings.isCommandTimeoutSet ? settings.commandTimeoutMs : WAIT_MS_MAX);
   for (;; await sleep(POLL_MS)) {

@@ -4,7 +4,7 @@ import { Cluster } from "../../client/messages/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import { systemClock } from "../../io/system/mod.ts";
 
-/** Asks the cluster for its members now and then, and calls those from then on. Returns what ends that. */
+/** Periodically replaces the proxy's endpoints with the members' client URLs. Returns a function that stops this. */
 export function followMembers(
   upstream: Upstream,
   client: Client,
@@ -17,7 +17,7 @@ export function followMembers(
     try {
       const deadline = { signal: AbortSignal.timeout(PROXY_SYNC_TIMEOUT_MS) };
       const { members } = await client.call(Cluster.memberList, { linearizable: true }, deadline);
-      // One without a name has not started yet.
+      // A member without a name has not started yet.
       const serving = members.filter(({ name, isLearner }) => name !== "" && !isLearner);
       const endpoints = serving.flatMap(({ clientURLs }) => clientURLs);
       const known = new Map(upstream.transports.map((transport) => [transport.endpoint, transport]));

@@ -1,4 +1,4 @@
-/** The endpoints of the cluster behind a proxy: from DNS where there is a domain, otherwise from `--endpoints`. */
+/** Finds the endpoints of the cluster behind a proxy: in DNS with `--discovery-srv`, otherwise in `--endpoints`. */
 
 import { readFileSync } from "node:fs";
 import { interfaceAddresses } from "../../config/mod.ts";
@@ -11,7 +11,7 @@ import type { FlagValues } from "../../terminal/command_line/mod.ts";
 import { discover, type Location, locationUrl } from "../../config/discovery/mod.ts";
 import type { Address } from "./listen_address.ts";
 
-/** Milliseconds in which a member that DNS has named must show its certificate (etcd's value). */
+/** The timeout of the TLS handshake with a member that was discovered through DNS (etcd's value). */
 const DISCOVERY_DIAL_MS = 5000;
 
 export interface EndpointQuery {
@@ -31,7 +31,10 @@ export function endpointQuery(flags: FlagValues, caFlag: string): EndpointQuery 
   };
 }
 
-/** Empty without a domain, or if DNS names no usable endpoint. Rejects with an Error for the operator. */
+/**
+ * Looks up the members in DNS. Returns none without a domain, or if DNS names no usable endpoint. Rejects with an Error
+ * for the operator.
+ */
 export async function discoverMembers(query: EndpointQuery, log: Logger): Promise<readonly Location[]> {
   const { domain, suffix, acceptsInsecure, caFile } = query;
   if (domain === "") return [];
@@ -51,7 +54,7 @@ export async function discoverMembers(query: EndpointQuery, log: Logger): Promis
   return valid;
 }
 
-/** The owner of the domain's DNS could name any host: its certificate must be for the domain itself. */
+/** SRV records can point to any host, so a member's certificate must be valid for the discovery domain itself. */
 function tlsFor(domain: string, caFile: string): TlsClient {
   const caBundle = caFile === "" ? systemCas().join("\n") : readFileSync(caFile, "utf8");
   const anchors = new TrustAnchors(caBundle);
@@ -72,8 +75,8 @@ async function problemOf(location: Location, tls: TlsClient): Promise<string | u
 }
 
 /**
- * Says so where one of the endpoints is the proxy itself: it would pass a call on to itself until there is no space for more.
- * Rejects with an Error for a name that does not resolve.
+ * Returns an error message if an endpoint is the proxy itself, which would forward calls in a loop until its resources
+ * run out. Rejects with an Error for a name that does not resolve.
  */
 export async function circleProblem(
   listenAt: Address,
@@ -91,7 +94,7 @@ export async function circleProblem(
   return undefined;
 }
 
-/** Those at which a server can be reached that listens on `host`. */
+/** Returns the IP addresses at which a server that listens on `host` is reachable. */
 async function ownAddresses(host: string): Promise<readonly string[]> {
   const addresses = await resolve(host, `failed to resolve listen host: ${host}`);
   if (!addresses.some(isWildcardHost)) return addresses;

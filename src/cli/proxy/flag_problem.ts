@@ -4,7 +4,7 @@ import type { FlagValues } from "../../terminal/command_line/mod.ts";
 
 const TLS_VERSIONS = ["", "TLS1.2", "TLS1.3"];
 
-/** The first thing that is wrong with the flags, in etcd's words where it has some. */
+/** Returns the first error in the flags, with etcd's message if etcd has the same check. */
 export function flagProblem(flags: FlagValues): string | undefined {
   const prefix = flags.string("resolver-prefix");
   const ttl = flags.integer("resolver-ttl");

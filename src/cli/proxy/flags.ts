@@ -1,4 +1,4 @@
-/** Flags of the proxies: the names and defaults of etcd's. */
+/** The flags of the proxies, with etcd's names and defaults. */
 
 import type { Flag } from "../../terminal/command_line/mod.ts";
 
@@ -17,7 +17,7 @@ function bool(name: string, usage: string): Flag {
   return { name, kind: "bool", defaultValue: false, usage };
 }
 
-/** Those that both proxies have. */
+/** The flags that the TCP gateway and the gRPC proxy share. */
 const ENDPOINT_FLAGS: readonly Flag[] = [
   { name: "endpoints", kind: "strings", defaultValue: ["127.0.0.1:2379"], usage: "members of the cluster" },
   { name: "discovery-srv", kind: "string", defaultValue: "", usage: "domain whose DNS SRV records list the members" },

@@ -1,4 +1,4 @@
-/** `gateway start`: one address in front of a cluster. */
+/** `gateway start` runs a TCP gateway that forwards connections to the members. */
 
 import { descriptorLimit, systemClock, systemNetwork } from "../../io/system/mod.ts";
 import { type ServiceEndpoint, TcpGateway } from "../../server/proxy/tcp/mod.ts";
@@ -26,7 +26,7 @@ export async function runGateway({ flags, console }: Invocation): Promise<number
       listenAt,
       endpoints,
       retryDelayMs: flags.duration("retry-delay") || DEFAULT_RETRY_DELAY_MS,
-      // Each takes two descriptors: the client's, and one to a member.
+      // Each forwarded connection takes two file descriptors: one to the client, and one to a member.
       connectionsMax: Math.floor(connectionsFor(descriptorLimit()) / 2),
       random: Math.random,
     }).catch((error) => Promise.reject(new Error(listenProblem(listenText, error))));
@@ -40,7 +40,7 @@ export async function runGateway({ flags, console }: Invocation): Promise<number
   }
 }
 
-/** What etcd takes 0 for. */
+/** As in etcd, this delay applies if --retry-delay is 0. */
 const DEFAULT_RETRY_DELAY_MS = 5 * 60_000;
 
 function endpointOf(text: string): ServiceEndpoint {
@@ -49,7 +49,7 @@ function endpointOf(text: string): ServiceEndpoint {
   return { ...address, priority: 0, weight: 0 };
 }
 
-/** One line without decoration, as etcd's. */
+/** Prints an error as a plain line, as etcd's gateway does, and returns the exit code. */
 function refuse(console: Console, text: string): number {
   console.error(`${text}\n`);
   return ExitCode.ERROR;

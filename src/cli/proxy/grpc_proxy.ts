@@ -1,4 +1,4 @@
-/** `grpc-proxy start`: serves a cluster's services, and spares the cluster work. */
+/** `grpc-proxy start` runs a gRPC proxy, which offloads the cluster by caching reads and coalescing watches. */
 
 import { hostname } from "node:os";
 import { Budget } from "../../transport/admission/mod.ts";
@@ -23,10 +23,10 @@ import { type Address, addressOf, listenProblem, withoutScheme } from "./listen_
 import { logFaults, openProxyLog } from "./log.ts";
 import { operationsPages, proxyStatus } from "./operations.ts";
 
-/** Size of a request that the proxy takes (grpc-go's default, as etcd's proxy has it). */
+/** The maximum request size in bytes (grpc-go's default, which etcd's proxy also uses). */
 const PROXY_REQUEST_SIZE_MAX = 4 * 1024 * 1024;
 
-/** Milliseconds that calls in progress have when the proxy is told to stop. */
+/** How long calls in progress may continue when the proxy stops. */
 const DRAIN_MS = 700;
 
 export async function runGrpcProxy({ flags, console }: Invocation): Promise<number> {
@@ -48,7 +48,7 @@ export async function runGrpcProxy({ flags, console }: Invocation): Promise<numb
 }
 
 export interface RunningGrpcProxy extends RunningServer {
-  /** "127.0.0.1:23790", with the port that the system chose; behind it that of `--metrics-addr`. */
+  /** The bound addresses, such as "127.0.0.1:23790": first the one for clients, then the one for `--metrics-addr`. */
   readonly addresses: readonly string[];
 }
 
@@ -163,33 +163,33 @@ function transportMaker(flags: FlagValues, { isAsked, options }: MemberSecurity)
   };
 }
 
-/** Where the members are. Rejects with an Error if it is nowhere, or here. */
+/** Returns the members' endpoints. Rejects with an Error if there are none, or if one is the proxy itself. */
 async function findEndpoints(flags: FlagValues, listenAt: Address, log: ProcessLogger): Promise<readonly string[]> {
   const discovered = await discoverMembers(endpointQuery(flags, "cacert"), log);
   const endpoints = discovered.length > 0 ? discovered.map(locationUrl) : flags.strings("endpoints");
   if (endpoints.length === 0) throw new Error("no endpoints found");
   const addresses = endpoints.flatMap((endpoint) => addressOf(withoutScheme(endpoint)) ?? []);
-  // A name that does not resolve yet may resolve when it is called.
+  // DNS errors are ignored here, because the name may resolve by the time it is needed.
   const circle = await circleProblem(listenAt, flags.string("listen-addr"), addresses).catch(() => undefined);
   if (circle !== undefined) throw new Error(circle);
   return endpoints;
 }
 
-/** Undefined: clients are told of the members themselves. */
+/** Returns undefined without --advertise-client-url. MemberList then returns the real members instead of proxies. */
 function advertisedAddress(flags: FlagValues): ProxyAddress | undefined {
   const address = flags.string("advertise-client-url");
   const prefix = flags.string("resolver-prefix");
   if (address === "") return undefined;
   return {
     address,
-    // As etcd's, it registers where its clients could read it.
+    // Like etcd's proxy, this one registers inside its namespace, where its clients can read the key.
     prefix: prefix === "" ? "" : flags.string("namespace") + prefix,
     ttl: Number(flags.integer("resolver-ttl")),
     hostName: hostname(),
   };
 }
 
-/** `flags` give the limits. Default: the usual ones. */
+/** Opens a listener with the connection and memory limits in `flags`, or with the default limits. */
 async function open(
   url: ListenUrl,
   security: Security | undefined,
@@ -197,7 +197,7 @@ async function open(
   flags?: FlagValues,
 ): Promise<ClientServer> {
   const limitOf = (name: string): number | undefined => Number(flags?.integer(name)) || undefined;
-  // Half of them, since calls need connections to members, too.
+  // Clients get only half of the file descriptors, because the proxy also needs connections to the members.
   const connectionsMax = Math.min(
     Math.floor(connectionsFor(descriptorLimit()) / 2),
     limitOf("max-connections") ?? Infinity,
@@ -218,7 +218,7 @@ async function open(
   }
 }
 
-/** Undefined without an address. */
+/** Opens the listener for --metrics-addr. Returns undefined if that flag is empty. */
 async function openMetrics(
   text: string,
   security: Security | undefined,

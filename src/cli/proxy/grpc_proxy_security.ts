@@ -1,4 +1,4 @@
-/** TLS of the gRPC proxy: what it shows its clients, and what it shows the members. */
+/** The gRPC proxy's TLS settings, for connections from clients and to members. */
 
 import { resolve } from "node:path";
 import type { TlsOptions } from "../../client/grpc/mod.ts";
@@ -24,7 +24,7 @@ const NOTHING: SecurityOptions = {
   ciphers: undefined,
 };
 
-/** Undefined: clients are served in cleartext. Rejects with an Error for the operator. */
+/** Returns undefined if clients are served without TLS. Rejects with an Error for the operator. */
 export async function clientSecurity(
   flags: FlagValues,
   hosts: readonly string[],
@@ -59,7 +59,7 @@ export async function clientSecurity(
 
 export interface MemberSecurity {
   readonly security: Security;
-  /** For gRPC. Files that change count with the next connection. */
+  /** The TLS options of the gRPC transport. Changed certificate files take effect with the next connection. */
   readonly options: TlsOptions;
   /** The flags ask for TLS even where an endpoint names no scheme. */
   readonly isAsked: boolean;
@@ -77,7 +77,7 @@ export function memberSecurity(flags: FlagValues, log: ProcessLogger): MemberSec
         "certificates. This option should be enabled only for testing purposes.",
     );
   }
-  // Members take the name for that of a user: all clients would be this one.
+  // Members treat the common name as a user name, so all clients of the proxy would act as that user.
   const name = security.commonName;
   if (name !== "") throw new Error(`cert has non empty Common Name (${name}): ${certificateFile}`);
   const client = security.client();

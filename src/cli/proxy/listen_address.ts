@@ -1,18 +1,18 @@
-/** Addresses as Go's net package reads and names them. */
+/** Parses listen addresses, and words listen errors, as Go's net package does. */
 
 export interface Address {
   readonly host: string;
   readonly port: number;
 }
 
-/** "host:port" or "[::1]:port"; undefined: it is something else. Without a host, all addresses of this machine. */
+/** Parses "host:port" or "[::1]:port", or returns undefined. An empty host means all local addresses. */
 export function addressOf(text: string): Address | undefined {
   const match = /^(?:\[([^\]]+)\]|([^:[\]]*)):(\d{1,5})$/.exec(text);
   if (match === null || Number(match[3]) > 65_535) return undefined;
   return { host: match[1] ?? (match[2] || "::"), port: Number(match[3]) };
 }
 
-/** The host and port of a URL; anything else as it is. */
+/** Returns the host and port of a URL. Text that is not a URL is returned unchanged. */
 export function withoutScheme(text: string): string {
   return /^[a-z][a-z0-9+.-]*:\/\/([^/?#]+)/i.exec(text)?.[1] ?? text;
 }

@@ -1,7 +1,7 @@
 /**
- * etcd's servers that are no members: `gateway` passes on connections, `grpc-proxy` calls.
+ * etcd's two proxies: `gateway` forwards TCP connections, and `grpc-proxy` forwards RPCs.
  *
- * Knows nothing of bytes: it reads flags, finds the cluster, and puts the parts of `src/server/proxy` together.
+ * Knows nothing of the protocols: it reads flags, finds the cluster, and puts the parts of `src/server/proxy` together.
  *
  * Read in this order: flags, log, listen_address, endpoints, gateway; flag_problem, grpc_proxy_security, operations,
  * endpoint_sync, grpc_proxy.
@@ -42,7 +42,7 @@ export const PROXY_COMMANDS: readonly Command[] = [{
   }],
 }];
 
-/** The tree for `program name ...`, without the flags that tools have; undefined: `name` is something else. */
+/** Returns the proxies' command tree, which lacks the global client flags, or undefined if `name` is not a proxy. */
 export function findProxy(program: string, name: string): Command | undefined {
   if (!PROXY_COMMANDS.some((command) => command.name === name)) return undefined;
   const root = program === "etcd" ? "etcd" : "keelson";

@@ -1,4 +1,7 @@
-/** The pages for operators: /health and /metrics tell of the cluster, /proxy/health and /proxy/metrics of the proxy itself. */
+/**
+ * The pages for operators: /health and /metrics describe the cluster, and /proxy/health and /proxy/metrics describe the
+ * proxy itself.
+ */
 
 import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
 import { ETCD_VERSION } from "../../base/version.ts";
@@ -25,7 +28,9 @@ import { type Metric, metricsText } from "../../observability/prometheus/mod.ts"
 const PROXY_HEALTH_MS = 1000;
 const PROXY_WATCH_HEALTH_MS = 3000;
 
-/** What a member's own pages ask for. A proxy has no state that could be ill, and is ready while the cluster responds. */
+/**
+ * Supplies the status for a member's standard probes. A proxy is always live, and is ready while the cluster responds.
+ */
 export function proxyStatus(client: Client): ServerStatus {
   return {
     conditions: () => [],
@@ -43,17 +48,16 @@ const RESPONSES: ReadonlySet<string | undefined> = new Set(["PERMISSION_DENIED",
 
 const METRICS_TYPE = { "content-type": "text/plain; version=0.0.4" };
 
-/** Any key will do. */
+/** The key that health checks read. It need not exist. */
 const HEALTH_KEY = utf8("a");
 
 export interface OperationsOptions {
   readonly proxy: GrpcProxy;
-  /** Calls the cluster. */
   readonly client: Client;
   readonly upstream: Upstream;
-  /** For members that serve their metrics over TLS. */
+  /** The TLS client for fetching metrics from members that use TLS. */
   readonly tls: TlsClient;
-  /** Of an endpoint that is given as host:port. */
+  /** The scheme to use for an endpoint that is given as host:port. */
   readonly scheme: "http" | "https";
   readonly log: Logger;
 }
@@ -83,7 +87,7 @@ async function pageOf(method: string, text: () => Promise<string | undefined>): 
   return found === undefined ? textError(500, "Internal server error") : textResponse(found, METRICS_TYPE);
 }
 
-/** Empty where the cluster responds. */
+/** Reads a key from the cluster. Returns the error text, or "" if the cluster responds. */
 async function clusterProblem(client: Client): Promise<string> {
   try {
     await client.get(HEALTH_KEY, { signal: AbortSignal.timeout(PROXY_HEALTH_MS) });
@@ -94,7 +98,7 @@ async function clusterProblem(client: Client): Promise<string> {
   }
 }
 
-/** Asks the proxy's own services, as a client would. */
+/** Tries a read and a watch through the proxy's own handlers. Returns the error text, or "" if both work. */
 async function proxyProblem(methods: readonly Method[]): Promise<string> {
   const range = methods.find(({ path }) => path === KV.range.path);
   const watch = methods.find(({ path }) => path === Watch.watch.path);
@@ -116,7 +120,7 @@ async function proxyProblem(methods: readonly Method[]): Promise<string> {
   }
 }
 
-/** Names, kinds and texts of etcd's proxy. */
+/** Returns the proxy's metrics, with the same names, types and help texts as in etcd's proxy. */
 function metricsOf({ statistics }: GrpcProxy): Metric[] {
   const of = (name: string, help: string, type: Metric["type"], value: number): Metric => ({
     name: `etcd_grpc_proxy_${name}`,

@@ -1,14 +1,15 @@
 /**
- * `keelson recover`: the survivor of a lost quorum becomes a cluster of its own, with everything that it and the archive
- * know. What may be missing is said before anything is done.
+ * After a quorum loss, `keelson recover` turns a surviving member into a new single-member cluster, with all writes
+ * from its disk and from the backup. It reports what may be lost before it changes anything.
  *
  * Invariants
- * 1. Nothing is changed while the member runs, or while a quorum could: then nothing is lost.
+ * 1. Nothing is changed while the member runs, or while enough members are reachable for a quorum, since the cluster
+ *    then needs no recovery.
  * 2. The old directory is kept as it was, and no member serves a directory that is half exchanged (places.ts).
- * 3. The new cluster has another id, so members of the old one cannot reach into it.
+ * 3. The new cluster has another ID, so members of the old one cannot connect to it.
  *
- * Read in this order: stopped_member, others, wal_in_place, places, run_record, omitted, recover. Beside it, `keelson resolve` decides on a
- * held member without making a new cluster.
+ * Read in this order: stopped_member, others, wal_in_place, places, run_record, omitted, recover. resolve implements
+ * `keelson resolve`, which keeps or discards the data of a held member without creating a new cluster.
  */
 
 import { RECOVERY_REVISION_BUMP } from "../../cluster/membership/mod.ts";

@@ -1,5 +1,6 @@
 /**
- * A second run reads only the new cluster's timelines, so it cannot add what the first one has omitted. It can only say so.
+ * Warns if an earlier `recover` left out entries that the backup has. A second run cannot add them, because it reads
+ * only the new cluster's timelines.
  *
  * Release 0.2.0 recorded no ancestor, so there is no warning if it made the first run.
  */
@@ -8,7 +9,10 @@ import { type Archive, hasForked, readRecordings } from "../../backup/mod.ts";
 import { compareLogs, type Incarnation } from "../../cluster/membership/mod.ts";
 import type { Console } from "../../terminal/command_line/mod.ts";
 
-/** Warns if the archive continues the log from which `history` was recovered without it. Returns whether it has warned. */
+/**
+ * Warns if the cluster was recovered without --archive although the archive had later entries. Returns whether it has
+ * warned.
+ */
 export async function warnOfOmitted(
   archive: Archive | undefined,
   history: Incarnation,
@@ -16,7 +20,7 @@ export async function warnOfOmitted(
 ): Promise<boolean> {
   const [source] = history.ancestors;
   if (archive === undefined || source?.commitWithoutArchive === undefined) return false;
-  // The timeline that --archive would have given it.
+  // Find the timeline that the earlier run would have used with --archive.
   const log = { ranges: source.ranges ?? [], commit: source.commitWithoutArchive };
   const later = (await readRecordings(archive, source.clusterId)).findLast((one) => !hasForked(one, log));
   if (later?.end === undefined || compareLogs(later.end, source) <= 0) return false;

@@ -3,12 +3,12 @@
 import type { ListenAddress, Network } from "../../io/net.ts";
 import { type ClusterMember, parseUrls } from "../../cluster/membership/mod.ts";
 
-/** Milliseconds in which a member has to take a connection, or `recover` counts it as lost. */
+/** `recover` counts a member as lost if it accepts no connection within this time. */
 const CONNECT_MS_MAX = 3000;
 
 /**
- * The members of whose peer URLs one takes connections. No request is sent: it would need the certificates of a member, and
- * a refused one would be taken for none.
+ * Returns the members that accept a connection on any of their peer URLs. No request is sent, because it would need a
+ * member's certificate, and a rejected request would make a running member look dead.
  */
 export async function reachableOf(
   members: readonly ClusterMember[],

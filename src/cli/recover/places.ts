@@ -1,13 +1,15 @@
 /**
- * Where the old directory goes. The new one is complete beside it before the two change places:
+ * Swaps the old directories with the recovered ones. The new data directory D and WAL directory W are first written in
+ * full at the paths on the right, which hold the old data after the swap:
  *
  *   D          <->  D.lost-<time>
  *   D/member   <->  D/lost-<time>/member    where D cannot be renamed (`mustStay`)
  *   W          <->  W.lost-<time>           with --wal-dir, first; where W is inside D, it goes with D
  *   W/*.wal    <->  W/lost-<time>/*.wal     where W cannot be renamed (wal_in_place)
  *
- * After a kill between the last two the new log stands beside the old database. A member refuses to start on these, since the
- * log ends before the database; the next call finds the record of this one (run_record), and does the rest.
+ * If the process is killed between the swaps of the WAL and of the data, the new WAL is paired with the old database. A
+ * member refuses to start then, because the WAL ends before the database. The next `recover` finds the record of the
+ * interrupted run (run_record), and completes it.
  */
 
 import * as fs from "node:fs/promises";
@@ -26,7 +28,7 @@ import { exchangeWalInPlace } from "./wal_in_place.ts";
 
 /** Whether the old data goes inside its directory or beside it, and under which name. */
 export interface Layout {
-  /** As in file names: "20261217T104500Z". */
+  /** The timestamp in the directory names, such as "20261217T104500Z". */
   readonly time: string;
   readonly isDataInside: boolean;
   readonly isWalInside: boolean;
@@ -35,34 +37,34 @@ export interface Layout {
 export interface Places {
   readonly layout: Layout;
   readonly dataDirectory: string;
-  /** Empty: where it is by default. */
+  /** Empty if the WAL is in its default location. */
   readonly walDirectory: string;
-  /** The path of that within the data directory; empty: it is elsewhere. */
+  /** `walDirectory` relative to the data directory. Empty if the WAL is outside it, or in its default location. */
   readonly walName: string;
-  /** Where the new directories are made, and the old ones are then found. */
+  /** The path at which the new data directory is built. After the swap, it holds the old data. */
   readonly lostData: string;
-  /** Empty: in `lostData`. */
+  /** The counterpart of `lostData` for the WAL. Empty if the WAL is inside the data directory. */
   readonly lostWal: string;
 }
 
 export const RUN_RECORD_NAME = "recovering";
-/** What stays in a data directory that cannot be renamed. */
+/** Matches the entries that are not moved aside from a data directory that cannot be renamed. */
 const STAYING = /^(?:member|lost\+found|(?:.+\.)?lost-\w+)$/;
 
 /** The canonical path of the WAL that --wal-dir names; empty if that is the default. `dataDirectory` is canonical. */
 export async function walDirectoryAt(path: string, dataDirectory: string): Promise<string> {
-  // A link inside the data directory is the old one's, as everything else there.
+  // A symlink inside the data directory is not resolved, because it is moved aside with the old data.
   const own = join(await canonicalPath(dirname(resolve(path))), basename(resolve(path)));
   if (own === join(dataDirectory, "member", "wal")) return "";
   return nameWithin(dataDirectory, own) === "" ? await canonicalPath(path) : own;
 }
 
-/** Empty: `path` is not in the directory. */
+/** Returns `path` relative to `directory`, or "" if it is outside. */
 function nameWithin(directory: string, path: string): string {
   return path === "" ? "" : pathWithin(directory, path) ?? "";
 }
 
-/** For a new run. Throws a CommandError. */
+/** Chooses unused paths for a new run. Throws a CommandError. */
 export async function placesOf(dataDirectory: string, walDirectory: string, time: string): Promise<Places> {
   const walName = nameWithin(dataDirectory, walDirectory);
   const walParts = walName.split("/").map((_, i, parts) => parts.slice(0, i + 1).join("/")).filter(Boolean);
@@ -78,7 +80,7 @@ export async function placesOf(dataDirectory: string, walDirectory: string, time
   }
   const isDataInside = await mustStay(dataDirectory);
   const isWalInside = walDirectory !== "" && walName === "" && await mustStay(walDirectory);
-  // A run that was interrupted in the same second has left these names.
+  // Add a counter if an interrupted run in the same second has left directories with these names.
   for (let count = 1;; count++) {
     const layout = { time: count === 1 ? time : `${time}_${count}`, isDataInside, isWalInside };
     const places = placesAt(dataDirectory, walDirectory, layout);
@@ -116,7 +118,7 @@ export async function exchange(places: Places): Promise<void> {
 /** The last step of `exchange`. */
 export async function exchangeData(places: Places): Promise<void> {
   const { layout, dataDirectory, walName, lostData } = places;
-  // What else is there, such as log that waits for its backup, is the old cluster's.
+  // All other files, such as WAL segments that await backup, belong to the old cluster and are moved aside.
   for (const name of layout.isDataInside ? await systemDisk.list(dataDirectory) : []) {
     if (STAYING.test(name) || name === RUN_RECORD_NAME || name === walName.split("/")[0]) continue;
     await systemDisk.rename(join(dataDirectory, name), join(lostData, name));
@@ -124,7 +126,7 @@ export async function exchangeData(places: Places): Promise<void> {
   await exchangeNames(...dataPair(places));
 }
 
-/** Undefined if the WAL changes places together with the data. */
+/** Returns the two WAL directories to swap, or undefined if the WAL is swapped as part of the data directory. */
 function walPair({ layout, walDirectory, walName, lostData, lostWal }: Places): [string, string] | undefined {
   if (lostWal !== "") return [walDirectory, lostWal];
   const isApart = layout.isDataInside && walName !== "" && !walName.startsWith("member/");
@@ -135,7 +137,10 @@ function dataPair({ layout, dataDirectory, lostData }: Places): [string, string]
   return layout.isDataInside ? [join(dataDirectory, "member"), join(lostData, "member")] : [dataDirectory, lostData];
 }
 
-/** Without an atomic exchange, as on NFS, a kill can leave a directory under a third name. This gives it the free one. */
+/**
+ * Repairs an interrupted swap. Without an atomic exchange, as on NFS, a kill can leave a directory under a temporary
+ * name. This renames it to whichever of the two final names is free.
+ */
 export async function settleExchanges(places: Places): Promise<void> {
   for (const [live, lost] of [walPair(places), dataPair(places)].filter((pair) => pair !== undefined)) {
     const [third, ...own] = await Promise.all(
@@ -158,12 +163,12 @@ async function mustStay(directory: string): Promise<boolean> {
     directory === await canonicalPath(".");
 }
 
-/** False for a link, wherever it leads, and for what is not there. */
+/** Returns false for a missing path, and for a symlink even if it points to a mount point. */
 async function isMountPoint(path: string): Promise<boolean> {
   const [own, parent] = await Promise.all([path, dirname(path)].map((one) => fs.lstat(one).catch(() => undefined)));
   if (own === undefined || parent === undefined || own.isSymbolicLink()) return false;
   if (own.dev !== parent.dev) return true;
-  // A folder that is mounted from the same file system, as containers have it.
+  // A bind mount from the same file system, common in containers, has its parent's device number.
   const mounts = await fs.readFile("/proc/self/mountinfo", "utf8").catch(() => "");
   const escaped = path.replace(
     /[ \t\n\\]/g,

@@ -19,11 +19,14 @@ import { readRun, removeRun, type Run, writeRun } from "./run_record.ts";
 import { removeHiddenSegments } from "./wal_in_place.ts";
 import { openStopped, readStopped, type StoppedMember } from "./stopped_member.ts";
 
-/** Revisions are safe integers, and the new cluster needs some of them for its own writes. */
+/** Revisions must stay safe integers, so this limit leaves half of that range for the new cluster's writes. */
 const REVISION_BUMP_MAX = 2n ** 52n;
 /** A member with --cluster-peers keeps this file in its data directory. */
 const AUTOPILOT_RECORD_NAME = "autopilot.json";
-/** After a complete run, it is not known whether the member has --cluster-peers: that file is among the old data. */
+/**
+ * The advice after a completed run is generic. autopilot.json has moved with the old data, so it is unknown whether the
+ * member uses --cluster-peers.
+ */
 const AFTER_EARLIER_RUN = "Start the member, and then let the others join it: see `keelson recover --help`.";
 
 export async function recover(invocation: Invocation): Promise<number> {
@@ -39,12 +42,13 @@ export async function recover(invocation: Invocation): Promise<number> {
     const log = await console.log();
     const run = await readRun(dataDirectory, walDirectory);
     if (run !== undefined) await settleExchanges(run.places);
-    // Held until the directories have changed places, so that no member starts on the old one.
+    // The lock is held until the directories are swapped, so that no member starts on the old data.
     const directory = await openStopped(dataDirectory, walDirectory, log);
     let stopped: StoppedMember | undefined;
     try {
       stopped = await readStopped(directory, log, new FileProgress(console));
-      // Until the WAL has changed places, a run can start over. A member that has served since needs a new one.
+      // Resume an interrupted run only if it has swapped the WAL and the member has not served since. Otherwise start
+      // over.
       if (run?.memberId === idText(stopped.memberId) && !hasServed(stopped.last.term)) {
         return await finish(run, stopped, invocation);
       }
@@ -66,7 +70,7 @@ export async function recover(invocation: Invocation): Promise<number> {
   }
 }
 
-/** Completes a run that was interrupted after the WAL had changed places. */
+/** Completes a run that was interrupted after it had swapped the WAL. */
 async function finish(run: Run, stopped: StoppedMember, invocation: Invocation): Promise<number> {
   const { places } = run, { console } = invocation;
   if (places.layout.isWalInside) await removeHiddenSegments(places.walDirectory);
@@ -80,7 +84,10 @@ async function finish(run: Run, stopped: StoppedMember, invocation: Invocation):
   return await warnOfOmitted(await archiveOf(invocation), history, console) ? ExitCode.ERROR : ExitCode.SUCCESS;
 }
 
-/** Where open files prevent the rename, no lock is needed: a member that starts meanwhile prevents it too. */
+/**
+ * Closes the directory on systems where open files prevent a rename. Losing the lock is safe there, because a member
+ * that starts meanwhile also makes the rename fail.
+ */
 async function releaseForRename({ state, directory }: StoppedMember): Promise<void> {
   if (CAN_RENAME_BUSY_DIRECTORY) return;
   await state.close();
@@ -114,9 +121,9 @@ async function recoverFrom(
   await warnOfOmitted(opened, history, console);
   const isHeld = supersededBy !== undefined;
   const isJustRecovered = history.ancestors[0]?.isRecovery === true && !hasServed(stopped.last.term);
-  // For any other member, an archive without its cluster is taken for a wrong URL.
+  // An archive that lacks this cluster counts as a wrong URL, unless the member is held or has just been recovered.
   const read = isHeld || isJustRecovered ? readRecordings : recordingsIn;
-  // The operator of a held member gives up the other side, so its timelines only tell which revisions were used.
+  // Recovering a held member discards the conflicting history, so forked timelines only tell which revisions were used.
   const selected = (opened === undefined ? [] : await read(opened, cluster))
     .filter((timeline) => !isHeld || !hasForked(timeline, stopped.log));
   const survivor = { walDirectory: walDirectory || join(dataDirectory, "member", "wal"), appliedMs: stopped.timed?.ms };
@@ -130,7 +137,7 @@ async function recoverFrom(
   const others = members.filter(({ id, isLearner }) => id !== self.id && !isLearner)
     .sort((a, b) => nameOf(a) < nameOf(b) ? -1 : 1);
   const reachable = await reachableOf(others, systemNetwork);
-  // Such a member does not serve as it is, or lacks writes, whatever quorum its member list shows.
+  // A member that is held or lacks archived writes needs recovery even if it forms a quorum by itself.
   const isOutdated = isHeld || archivedCount > 0;
   if (!isOutdated && isJustRecovered) {
     const done = `an earlier run has made ${self.name} a single-member cluster at revision ${state.revision}`;
@@ -149,7 +156,7 @@ async function recoverFrom(
   );
   if (!await isWanted(self, flags.boolean("yes"), console)) return ExitCode.ERROR;
   const bump = newest - state.revision + Number(flags.integer("bump-revision"));
-  // An interrupted run may have moved that file already.
+  // An interrupted run may have moved autopilot.json aside already.
   const hasAutopilot = earlier?.hasAutopilot ||
     await systemDisk.stat(join(dataDirectory, AUTOPILOT_RECORD_NAME)) !== undefined;
   const { ranges } = archivedCount > 0 ? archived! : stopped.log;
@@ -209,7 +216,10 @@ function isInEveryQuorum(self: ClusterMember, members: readonly ClusterMember[])
   return voters.filter(({ id }) => id !== self.id).length < quorumOf(voters.length);
 }
 
-/** A cluster that can still reach a quorum has lost nothing, unless this member is held or lacks entries of the archive. */
+/**
+ * Refuses recovery if this member and the reachable ones form a quorum. `isOutdated` selects the advice for a member
+ * that is held or lacks entries of the archive.
+ */
 function refuseWithQuorum(
   self: ClusterMember,
   others: readonly ClusterMember[],

@@ -1,6 +1,6 @@
 /**
- * The record of a run, from before its first directory changes places until it is complete. It stands where the old data goes,
- * and is never moved: `D.recovering` beside the data directory, or `D/recovering` where that cannot be renamed.
+ * Records a `recover` run from before its first directory swap until it is complete, so that it can be resumed. The
+ * file is never moved. It is `D.recovering` beside the data directory D, or `D/recovering` if D cannot be renamed.
  */
 
 import { dirname, join } from "node:path";
@@ -12,7 +12,7 @@ import { type Layout, type Places, placesAt, RUN_RECORD_NAME } from "./places.ts
 
 export interface Run {
   readonly places: Places;
-  /** The ID of the new member. A WAL with this ID has changed places. */
+  /** The ID of the new member. If the live WAL has this ID, the WAL has already been swapped. */
   readonly memberId: string;
   readonly name: string;
   readonly clientUrl: string;
@@ -27,7 +27,10 @@ export function writeRun({ places: { dataDirectory, layout }, ...facts }: Run): 
   return writeAtomically(systemDisk, path, `${path}.tmp`, utf8(JSON.stringify({ ...layout, ...facts })));
 }
 
-/** Undefined unless a run was interrupted. The record holds no paths, since root may run this on another user's directory. */
+/**
+ * Undefined unless a run was interrupted. The record holds no paths, since root may run this on another user's
+ * directory.
+ */
 export async function readRun(dataDirectory: string, walDirectory: string): Promise<Run | undefined> {
   for (const isDataInside of [false, true]) {
     const bytes = await readSmallFile(systemDisk, pathOf(dataDirectory, isDataInside));

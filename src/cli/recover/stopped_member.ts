@@ -1,4 +1,4 @@
-/** What is in the data directory of a member that does not run. */
+/** Reads the data directory of a stopped member. */
 
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
@@ -15,13 +15,13 @@ import type { FileProgress } from "../file_progress.ts";
 
 export interface StoppedMember extends StoppedLog, WalMetadata {
   readonly directory: DataDirectory;
-  /** The last entry of its log. */
+  /** The last entry of the member's WAL. */
   readonly last: { readonly index: number; readonly term: number };
-  /** One of the last revisions, and when it came to be; undefined where the member was an etcd. */
+  /** A recent revision with its time. Undefined if the member ran etcd, which records no times. */
   readonly timed: RevisionTime | undefined;
 }
 
-/** Holds the lock by which every etcd and Keelson keeps others away. Rejects with DataDirectoryError. */
+/** Opens the data directory, and takes the same lock as a running member. Rejects with DataDirectoryError. */
 export async function openStopped(path: string, walPath: string, log: Logger): Promise<DataDirectory> {
   if (await systemDisk.stat(join(path, "member")) === undefined) {
     throw new DataDirectoryError(`there is no member in ${path}: pass the member's own --data-dir`);
@@ -32,7 +32,10 @@ export async function openStopped(path: string, walPath: string, log: Logger): P
   throw new DataDirectoryError(`there is no WAL in ${directory.walPath}: pass its directory with --wal-dir`);
 }
 
-/** Reads all of it, as a start would. The caller closes the state, before the directory. Rejects with DataDirectoryError, WalError and DiskError. */
+/**
+ * Reads the database and the WAL, as a starting member would. The caller closes the state, before the directory.
+ * Rejects with DataDirectoryError, WalError and DiskError.
+ */
 export async function readStopped(
   directory: DataDirectory,
   log: Logger,
@@ -55,7 +58,7 @@ export async function readStopped(
     );
   }
   const entries: Entry[] = [];
-  // Not the database's term: after an interrupted `recover`, the database is still that of the old cluster.
+  // The database's term cannot be used: after an interrupted `recover`, the database is still the old cluster's.
   let lastTerm = snapshot.term;
   const keep = (entry: Entry) => {
     lastTerm = entry.term;

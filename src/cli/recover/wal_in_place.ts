@@ -1,9 +1,9 @@
 /**
  * Replaces the WAL in a directory that cannot be renamed, such as the mount point of a dedicated disk.
  *
- * Readers of a WAL start at the last segment whose first index is low enough. The new WAL is one segment that starts at index
- * 0, so once it has the highest sequence number it hides all old ones. That one rename is the switch; the old segments have a
- * second name by then, and what follows only tidies up.
+ * Readers of a WAL start at the last segment whose first index is low enough. The new WAL is one segment that starts at
+ * index 0, so once it has the highest sequence number it hides all old ones. That one rename is the switch; the old
+ * segments have a second name by then, and what follows only tidies up.
  */
 
 import { join } from "node:path";
@@ -24,7 +24,7 @@ export async function exchangeWalInPlace(directory: string, other: string): Prom
   await removeHiddenSegments(directory);
 }
 
-/** The steps after the switch. Does nothing if they are done. No member may have run on the new WAL yet. */
+/** Removes the old segments after the switch. It is idempotent, but no member may have run on the new WAL yet. */
 export async function removeHiddenSegments(directory: string): Promise<void> {
   const segments = await segmentsOf(directory);
   const own = segments.pop()!;

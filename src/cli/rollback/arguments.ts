@@ -18,7 +18,7 @@ export function readSelection(flags: FlagValues): Uint8Array {
 export function readPrefix(flags: FlagValues, advice: string): Uint8Array {
   const text = flags.string("prefix");
   if (text === "") throw badArguments(`--prefix is ${flags.isSet("prefix") ? "empty" : "missing"}\n${advice}`);
-  // The runtime has replaced the bytes, so this would be another prefix.
+  // The runtime has replaced invalid UTF-8 with U+FFFD, so the text would select another prefix.
   if (text.includes("\ufffd")) throw badArguments("--prefix is not valid UTF-8\nWrite such bytes as \\xNN.");
   return keyBytes(text);
 }
@@ -74,7 +74,7 @@ export function prefixName(prefix: Uint8Array): string {
 /** A line for a POSIX shell that reaches the same cluster as the same user. */
 export function commandLine({ flags, console }: Invocation, words: readonly string[]): string {
   const connection = CLIENT_FLAGS.flatMap(({ name, kind }) => {
-    // A flag must not repeat its variable.
+    // Omit flags that come from the environment, because a command refuses a flag whose variable is also set.
     const isVariable = Boolean(console.environment[`ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}`]);
     if (!flags.isSet(name) || isVariable || SECRET_FLAGS.includes(name) || name === "write-out") return [];
     if (kind === "bool") return [`--${name}=${flags.boolean(name)}`];

@@ -1,4 +1,4 @@
-/** The three commands with their flags. What a command does is loaded when it is called. */
+/** Declares `rollback`, `export` and `import` with their flags. Each implementation is imported when it runs. */
 
 import type { Command, Flag } from "../../terminal/command_line/mod.ts";
 import { ARCHIVE_FLAGS } from "../backup/mod.ts";

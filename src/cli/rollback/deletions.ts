@@ -11,7 +11,7 @@ const NO_PUTS = 0;
 const PROGRESS_INTERVAL_MS = 100;
 const WATCH_MS_MAX = 60_000;
 
-/** Its result is undefined if the history is compacted, or the watch fails for any other reason. */
+/** The returned function resolves to undefined if the history is compacted, or the watch fails for any other reason. */
 export function deletionsOf(caller: Caller): Deletions {
   return async (prefix, after, upTo) => {
     const deleted = new Set<string>();

@@ -1,4 +1,4 @@
-/** `keelson export`. */
+/** Implements `keelson export`. */
 
 import { existsSync, statSync } from "node:fs";
 import { dirname } from "node:path";

@@ -1,5 +1,6 @@
 /**
- * Export files. A name that ends in .json, .yaml or .yml selects a text (`text_export.ts`). Any other is binary (frozen), in the frames of `frames.ts`:
+ * Export files. A name that ends in .json, .yaml or .yml selects a text (`text_export.ts`). Any other is binary
+ * (frozen), in the frames of `frames.ts`:
  *
  *     "keelson export 1\n"
  *     first   etcdserverpb.RangeRequest: `key` is the prefix, `revision` the exported one
@@ -25,7 +26,7 @@ const EXPORT: FileKind = {
   advice: "Copy or export it again.",
 };
 
-/** Bytes by which a longer text is recognized. Parsing all of one can take gigabytes. */
+/** A larger text export is recognized by this many leading bytes, since parsing all of it can take gigabytes. */
 const HEAD_SIZE = 64 * 1024;
 
 export interface ExportHead {
@@ -33,12 +34,12 @@ export interface ExportHead {
   readonly revision: number;
 }
 
-/** Whether nothing is lost but an earlier export: `path` is absent, empty or such a file. Rejects with DiskError. */
+/** Whether `export` may overwrite `path`: it is absent, empty or an earlier export. Rejects with DiskError. */
 export async function mayReplace(disk: Disk, path: string): Promise<boolean> {
   return await isEmpty(disk, path) || await isExport(disk, path);
 }
 
-/** Also true of a pipe, which must not be opened again. */
+/** A pipe also counts as empty, which keeps callers from opening it a second time. */
 async function isEmpty(disk: Disk, path: string): Promise<boolean> {
   return ((await disk.stat(path))?.size ?? 0) === 0;
 }
@@ -116,11 +117,11 @@ async function writeBinary(file: File, head: ExportHead, pages: AsyncIterable<re
 
 export interface OpenExport {
   readonly prefix: Uint8Array;
-  /** A text has none. */
+  /** Undefined for JSON and YAML files, which record no revision. */
   readonly revision?: number;
   /** Set if the file is not in a format of `export`. Its prefix is then empty. */
   readonly foreign?: Foreign;
-  /** In key order. */
+  /** Yields the entries in key order. */
   pages(): AsyncIterable<readonly Stored[]> | Iterable<readonly Stored[]>;
 }
 
@@ -149,7 +150,7 @@ export async function readExportHead(file: File): Promise<ExportHead> {
   throw frames.damaged("is damaged: it has no header");
 }
 
-/** Checks what it yields. The file is known to be complete only when the iteration ends. */
+/** Yields validated pages of a binary export. The file is known to be complete only when the iteration ends. */
 export async function* readExport(file: File): AsyncGenerator<readonly Stored[]> {
   const frames = new FrameReader(file, EXPORT);
   let prefix: Uint8Array | undefined;

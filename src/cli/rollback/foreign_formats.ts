@@ -5,7 +5,7 @@
  *     etcdctl get -w json    { "header": {...}, "kvs": [{ "key": "L2E=", "value": "MQ==", "lease": 7 }], "count": 1 }
  *     consul kv export       [{ "key": "a", "flags": 0, "value": "MQ==" }]
  *
- * Their writers do not know an export's escapes, so a backslash in a key is a backslash.
+ * These formats do not use an export's escapes, so a backslash in a key is literal.
  */
 
 import { isCollection, isMap, isScalar, isSeq, type Node } from "yaml";
@@ -16,9 +16,9 @@ import type { Stored } from "../../client/rollback/mod.ts";
 import type { Entry, TextReader } from "./text_reader.ts";
 
 export interface Foreign {
-  /** The format, for the preview. */
+  /** The name of the format, which the preview shows. */
   readonly name: string;
-  /** In key order. */
+  /** The entries, sorted by key. */
   readonly keys: readonly Stored[];
   /** Why the file may not hold what the user expects. Writing then needs --force. */
   readonly doubts: readonly string[];
@@ -29,7 +29,7 @@ export interface Foreign {
 const KEY_VALUE_FIELDS = ["key", "value", "lease", "create_revision", "mod_revision", "version"] as const;
 const CONSUL_FIELDS = ["key", "flags", "value", "namespace", "partition"] as const;
 
-/** Undefined: the document is meant as an export. Throws a CommandError that names the line. */
+/** Returns undefined if the document has the structure of an export. Throws a CommandError that names the line. */
 export function parseForeign(reader: TextReader): Foreign | undefined {
   const { root } = reader;
   if (isSeq<Node>(root)) return parseConsul(reader, root.items);
@@ -114,7 +114,7 @@ function parseConsul(reader: TextReader, items: readonly Node[]): Foreign {
     }
     if (Number(reader.text(flags, '"flags"')) !== 0) flagged.push(key);
     scopes.add([partition, namespace].map((one) => one && reader.text(one, "a namespace or partition")).join("/"));
-    // "null" is also valid base64.
+    // Check for null first, because "null" is also valid base64.
     return [node, { key, value: isNull(value) ? EMPTY_BYTES : reader.base64(value, what), lease: 0n }];
   }));
   const doubts: string[] = [];

@@ -19,13 +19,13 @@ import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
 const FRAME_HEAD_SIZE = 8;
 /** A frame is closed once it has so many bytes of keys and values. */
 const FRAME_SIZE = 1024 * 1024;
-/** Far above any request limit: a damaged size must not exhaust the memory. */
+/** Keeps a corrupt frame size from exhausting the memory. It is far above any request size limit. */
 const FRAME_SIZE_MAX = 512 * 1024 * 1024;
 
 export interface FileKind {
   /** The first line up to its version: "keelson export ". */
   readonly name: string;
-  /** After the path of a file of another kind. */
+  /** The error text for a file of another kind. It is printed after the file's path. */
   readonly mismatch: string;
   /** What to do about a damaged file. */
   readonly advice: string;
@@ -72,7 +72,7 @@ export function* inFrames<Item>(items: readonly Item[], sizeOf: (item: Item) => 
 
 /** Its methods throw a CommandError for a damaged file, or a DiskError. */
 export class FrameReader {
-  /** After the last frame that was read. */
+  /** The file offset after the last frame that was read. */
   position = 0;
   readonly #file: File;
   readonly #kind: FileKind;

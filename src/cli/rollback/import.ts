@@ -1,4 +1,4 @@
-/** `keelson import`. */
+/** Implements `keelson import`. */
 
 import { existsSync, statSync } from "node:fs";
 import { concatBytes, latin1 } from "../../base/bytes.ts";
@@ -41,7 +41,7 @@ export async function importFile(invocation: Invocation): Promise<number> {
       throw badArguments(`${path} (${foreign.name}) has no keys\nCheck the command that wrote it.`);
     }
     const prefix = newPrefix ?? head.prefix;
-    // Consul's keys lack the leading slash, so "/" is no sign of an unset variable here.
+    // `--prefix /` usually suggests an unset shell variable, but here it adds the slash that Consul's keys lack.
     const hasFullNames = foreign !== undefined && !flags.boolean("prune") && ["", "/"].includes(latin1(prefix));
     const revision = head.revision === undefined ? "" : ` at revision ${head.revision}`;
     session = await openCluster(invocation);

@@ -1,6 +1,6 @@
 /**
- * `keelson rollback`, `export` and `import`: one prefix, taken from the history, a backup, a snapshot or an export file,
- * and written into a running cluster by `src/client/rollback`, or into a file.
+ * `keelson rollback`, `export` and `import`: one prefix, taken from the history, a backup, a snapshot or an export
+ * file, and written into a running cluster by `src/client/rollback`, or into a file.
  *
  * Invariants
  * 1. Nothing is written to a cluster before the difference is shown, checked, confirmed and durable in a plan file.
@@ -8,7 +8,8 @@
  * 3. A printed command holds no password or token.
  * 4. A plan file exists only once its name has been printed.
  *
- * Read: commands, rollback, tasks, reconcile; frames, export_file, text_reader, text_export, foreign_formats, plan_file.
+ * Read: commands, rollback, tasks, reconcile; frames, export_file, text_reader, text_export, foreign_formats,
+ * plan_file.
  */
 
 export { ROLLBACK_COMMANDS } from "./commands.ts";

@@ -21,7 +21,7 @@ const PAGE_KEYS = 128;
 export interface Origin {
   readonly source: Source;
   readonly revision: number;
-  /** "revision 7 of backup.db" */
+  /** Describes the state for the user, as in "revision 7 of backup.db". */
   readonly description: string;
   /** The flags that select the same state at any later time. */
   readonly words: readonly string[];

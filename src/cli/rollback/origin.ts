@@ -24,7 +24,7 @@ export async function openCluster(invocation: Invocation): Promise<Session> {
   return session;
 }
 
-/** Throws a CommandError for flags that do not go with it. */
+/** Returns the kind of source that --from names. Throws a CommandError for flags that do not apply to that kind. */
 export function originKind(flags: FlagValues): "history" | "backup" | "snapshot" {
   const from = flags.string("from");
   if (flags.isSet("from") && from === "") throw badArguments("--from is empty");
@@ -42,7 +42,7 @@ export function offlineOrigin(invocation: Invocation, prefix: Uint8Array, target
 }
 
 export async function historyOrigin(session: Session, prefix: Uint8Array, target: Target): Promise<Origin> {
-  // A linearizable read first, so that the member has every revision that it is asked about.
+  // Start with a linearizable read, so that the member has applied every revision that the next requests refer to.
   const current = await currentRevision(session.caller, prefix);
   const moment = target.kind === "time" ? await bestMoment(session, target.ms) : undefined;
   const revision = target.kind === "revision" ? target.revision : moment?.revision ?? current;
@@ -58,7 +58,10 @@ export async function historyOrigin(session: Session, prefix: Uint8Array, target
   };
 }
 
-/** A member asks its peers, unless it is etcd or an older Keelson. So every endpoint is asked, and the highest revision wins. */
+/**
+ * Finds the revision at a time. etcd and older Keelson members do not consult their peers for this, so all endpoints
+ * are queried, and the highest revision wins.
+ */
 async function bestMoment({ settings, caller }: Session, ms: number): Promise<Moment> {
   if (settings.endpoints.length === 1) return await momentAt(caller, ms);
   const callers = settings.endpoints.map((endpoint) => openCaller({ ...settings, endpoints: [endpoint] }));

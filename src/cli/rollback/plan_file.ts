@@ -30,17 +30,17 @@ const COPY_SIZE = 1024 * 1024;
 
 export interface PlanHead {
   readonly title: string;
-  /** Hexadecimal. */
+  /** The cluster ID, in hexadecimal. */
   readonly cluster: string;
-  /** Latin-1. */
+  /** The bytes of the prefix, as a Latin-1 string. */
   readonly prefix: string;
   readonly baseRevision: number;
   readonly leases: LeasePolicy;
 }
 
 /**
- * A new one has no name until `keep`, so a command that ends before it writes, in whatever way, leaves no values behind.
- * Its methods reject with a CommandError or DiskError.
+ * A new plan file stays unlinked until `keep`, so a command that ends before it writes to the cluster leaves no values
+ * on disk, even if it is killed. Its methods reject with a CommandError or DiskError.
  */
 export class PlanFile implements Spool {
   readonly head: PlanHead;
@@ -52,7 +52,7 @@ export class PlanFile implements Spool {
   #count = 0;
   #sent: Uint8Array = new Uint8Array(0);
   #sentPosition = 0;
-  /** Ranges of marks overlap, so they are written one after the other. */
+  /** Serializes the writes of `#sent` to the file, because their byte ranges can overlap. */
   #lastWrite: Promise<unknown> = Promise.resolve();
 
   private constructor(disk: Disk, file: File, head: PlanHead) {
@@ -62,7 +62,7 @@ export class PlanFile implements Spool {
     this.head = head;
   }
 
-  /** At the first of `paths` that is free and writable. */
+  /** Creates the file at the first of `paths` that is free and writable. */
   static async create(disk: Disk, paths: readonly string[], head: PlanHead): Promise<PlanFile> {
     const plan = new PlanFile(disk, await createFirst(disk, paths), head);
     plan.#frames = new FrameWriter(plan.#file, PLAN);
@@ -114,7 +114,7 @@ export class PlanFile implements Spool {
     }
   }
 
-  /** Ends the appending. */
+  /** Writes the final frame and the initial sent flags. No change can be appended afterwards. */
   async complete(): Promise<void> {
     await this.#frames!.end();
     this.#sentPosition = this.#frames!.size;

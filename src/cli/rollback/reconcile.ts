@@ -118,7 +118,10 @@ function refusalOf(obstacles: readonly string[], doubts: readonly string[]): Com
   return new CommandError(ExitCode.ERROR, `nothing was changed: ${reason}\n${lines.join("\n")}`);
 }
 
-/** What the user has overridden once stays overridden. A --force for the prefix must not accept another cluster later. */
+/**
+ * Returns the override flags to repeat in a suggested command. --force is repeated only if it accepted a plan from
+ * another cluster: a --force that was given for the prefix must not disable the cluster check later.
+ */
 function overrideWords({ flags }: Invocation, { isForeign }: PlanFiles): string[] {
   return [...isForeign ? ["--force"] : [], ...flags.boolean("skip-checks") ? ["--skip-checks"] : []];
 }
@@ -172,13 +175,13 @@ async function isConfirmed({ invocation: { console }, signal }: Run, { changeCou
 async function execute({ invocation, session, task, files, signal, line, say }: Run, plan: Plan): Promise<Outcome> {
   const overrides = overrideWords(invocation, files);
   const resume = commandLine(invocation, [...continueWords(files), ...overrides, "--yes"]);
-  // The file is whole before a command that names it is printed. Conflicts are reported with one, too.
+  // Save the plan file before printing a command that names it. The conflict report can print such a command too.
   if (plan.changeCount > 0 || (plan.summary.conflicts > 0 && task.overwriteWords === undefined)) await files.keep();
   if (plan.changeCount > 0) {
-    // The keys that the user has put on a lease are held afterwards.
+    // The plan attaches keys to live leases, so by default an undo would skip them as held keys.
     const leases = plan.summary.leaseKept > 0 ? ["--held-keys", "remove"] : [];
     const undo = commandLine(invocation, ["rollback", "--undo", files.path, ...overrides, ...leases]);
-    // Before the first write, because a killed process prints nothing.
+    // Print these commands before the first write, because the process may be killed while it writes.
     say(`To continue if this is interrupted:\n  ${resume}\nTo undo it:\n  ${undo}\n`);
     say("That file has the old and the new values. Delete it when you need neither.\n");
   }

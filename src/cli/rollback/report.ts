@@ -52,7 +52,7 @@ export function noChangeText(
     : "Nothing to change.\n";
 }
 
-/** Since an `isContinued` plan was made, its own undo may have run, which cannot be told from other writes. */
+/** Formats a conflict. For a continued plan, the writer may also be an --undo, which looks like any other client. */
 export function conflictLine({ key, revision, isOverwritten, isUncertain }: Conflict, isContinued: boolean): string {
   const writer = isContinued ? "an --undo or another client" : "another client";
   if (isUncertain) return `Conflict: ${keyText(key)} may have been deleted by ${writer}, and is left alone\n`;

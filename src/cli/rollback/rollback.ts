@@ -1,4 +1,4 @@
-/** `keelson rollback`. */
+/** Implements `keelson rollback`. */
 
 import { RESERVED_PREFIX } from "../../base/reserved_keys.ts";
 import type { Session } from "../../connection/mod.ts";
@@ -9,7 +9,7 @@ import { historyOrigin, offlineOrigin, openCluster, originKind } from "./origin.
 import { reconcile } from "./reconcile.ts";
 import { fileTask, sourceTask } from "./tasks.ts";
 
-/** A plan file says all that. */
+/** These flags are refused with --continue and --undo, because the plan file already selects the keys and the state. */
 const SELECTING_FLAGS = ["prefix", "all", "to-revision", "to-time", "from", "base-revision"];
 
 export async function rollBack(invocation: Invocation): Promise<number> {
@@ -23,7 +23,7 @@ export async function rollBack(invocation: Invocation): Promise<number> {
   }
 }
 
-/** Both throw a CommandError for bad flags, before a connection is made. */
+/** This function and `fromPlanFile` throw a CommandError for invalid flags before a connection is made. */
 function fromSource(invocation: Invocation): (session: Session) => Promise<number> {
   const { flags, console } = invocation;
   const prefix = readSelection(flags), target = readTarget(flags), kind = originKind(flags);

@@ -1,4 +1,4 @@
-/** The ways to a plan: from a source, or from the file of an earlier plan. */
+/** Builds a plan, either from a source of keys or from the file of an earlier plan. */
 
 import { randomUUID } from "node:crypto";
 import { tmpdir } from "node:os";
@@ -24,7 +24,10 @@ import type { WriteOptions } from "./arguments.ts";
 import { deletionsOf } from "./deletions.ts";
 import { PlanFile, type PlanHead } from "./plan_file.ts";
 
-/** For plan files. The first survives a reboot; the last is all that a container with a read-only file system has. */
+/**
+ * The directories to try for a plan file. /var/tmp survives a reboot, and /dev/shm is the only writable one in a
+ * container with a read-only file system.
+ */
 const DIRECTORIES = process.platform === "win32" ? [tmpdir(), "."] : ["/var/tmp", "/tmp", ".", "/dev/shm"];
 
 export interface Task {
@@ -33,17 +36,17 @@ export interface Task {
   doubts?(plan: Plan): readonly string[];
   /** The command that restores Keelson's own keys too, if the source has them. */
   readonly reservedWords?: readonly string[];
-  /** The command that takes --overwrite. Default: that which continues the plan. */
+  /** The command to suggest with --overwrite after a conflict. The default is `rollback --continue`. */
   readonly overwriteWords?: readonly string[];
-  /** The prefix is only what the keys to write have in common, so it selects no others. */
+  /** Set if the prefix is merely the common prefix of the keys to write, so that it selects no other keys. */
   readonly isPrefixDerived?: boolean;
-  /** With --continue. */
+  /** Set for `rollback --continue`. */
   readonly isContinued?: boolean;
 }
 
-/** The plan files of one command. The one that it creates has no name until `keep`. */
+/** The plan files that one command opens or creates. A created file stays unlinked until `keep`. */
 export class PlanFiles {
-  /** The opened one was made for another cluster, which only --force accepts. */
+  /** Whether the opened plan file was made for another cluster, which only --force accepts. */
   isForeign = false;
   readonly #invocation: Invocation;
   readonly #session: Session;
@@ -55,7 +58,7 @@ export class PlanFiles {
     this.#session = session;
   }
 
-  /** Of the plan that is executed. */
+  /** The path of the plan file that is being executed. */
   get path(): string {
     return (this.#created ?? this.#opened)!.path;
   }
@@ -105,7 +108,7 @@ export interface SourceTask extends WriteOptions {
   readonly prefix: Uint8Array;
   readonly source: Source;
   readonly keepsOtherKeys: boolean;
-  /** A source without keys is probably the wrong one. */
+  /** Whether the source is a file or a backup. If such a source has no keys, it is probably the wrong one. */
   readonly isFile: boolean;
   /** The source may be an error message that was saved in place of a download. */
   readonly isFormatGuessed?: boolean;
@@ -140,10 +143,10 @@ export function sourceTask({ caller }: Session, task: SourceTask): Task {
       const head = { title, prefix: latin1(prefix), baseRevision, leases };
       const plan = await files.create(head, (spool) => planRollback(caller, source, { ...options, spool }));
       if (!isContinued) return plan;
-      // An earlier run may have written any of it.
+      // With --base-revision, an earlier run may have written any of these changes, so all are marked as sent.
       for await (const page of plan.spool.read()) await plan.spool.setSent(page, true);
       const rest = await planRest(caller, plan, { ...listeners, deletions: deletionsOf(caller) });
-      // What the first pass has left out is not in the file.
+      // Unchanged and skipped keys are not in the plan file, so their counts come from the first pass.
       const { unchanged, sourceCount, reserved, leaseSkipped, liveLeaseSkipped, heldSkipped, leaseDetached } =
         plan.summary;
       const leaseCounts = { leaseSkipped, liveLeaseSkipped, heldSkipped, leaseDetached };
@@ -166,7 +169,7 @@ export interface FileTask {
   readonly action: "continue" | "undo";
   readonly path: string;
   readonly overwrites: boolean;
-  /** For an undo. Continuing keeps the plan's. */
+  /** The lease policy of an undo. --continue uses the policy in the plan file instead. */
   readonly leases: LeasePolicy;
 }
 

@@ -1,5 +1,6 @@
 /**
- * An export as JSON or YAML (frozen), which people read, compare and edit. It has no revision, so equal keys give equal files.
+ * An export as JSON or YAML (frozen), which people read, compare and edit. It has no revision, so equal keys give equal
+ * files.
  *
  *     prefix: /acme/
  *     keys:
@@ -34,7 +35,7 @@ export function textFormatOf(path: string): TextFormat | undefined {
   return /\.json$/i.test(path) ? "JSON" : /\.ya?ml$/i.test(path) ? "YAML" : undefined;
 }
 
-/** One entry at a time. Rejects with CommandError, DiskError, and what `pages` throws. */
+/** Writes a JSON or YAML export incrementally. Rejects with CommandError, DiskError, and what `pages` throws. */
 export async function writeText(
   file: File,
   format: TextFormat,
@@ -63,7 +64,9 @@ export async function writeText(
   await write(isJson ? "\n  }\n}\n" : count === 0 ? "keys: {}\n" : "");
 }
 
-/** Whether the beginning of a longer file is a valid export, up to its last whole entry as `writeText` lays them out. */
+/**
+ * Whether the beginning of a longer file is a valid export, up to its last whole entry as `writeText` lays them out.
+ */
 export function beginsExport(format: TextFormat, head: string): boolean {
   const [entries = ""] = (format === "JSON" ? /^[^]*(?=,\n {4}")/ : /^[^]*\n(?= {2}[^\s:])/).exec(head) ?? [];
   try {
@@ -91,7 +94,10 @@ function decoded(bytes: Uint8Array): string | undefined {
   }
 }
 
-/** Quoted wherever another YAML reader would not see a string. A block cannot show all white space, but quotes can. */
+/**
+ * Formats YAML, and quotes every string that another parser could read as a different type. White space that a block
+ * scalar cannot show also forces quotes.
+ */
 function yamlOf(data: object): string {
   const options = { compat: "yaml-1.1", lineWidth: 0, doubleQuotedAsJSON: true } as const;
   const text = stringify(data, options);
@@ -100,7 +106,7 @@ function yamlOf(data: object): string {
     : text;
 }
 
-/** UTF-8, or UTF-16 with a byte order mark, as PowerShell writes it. Rejects with CommandError and DiskError. */
+/** Reads UTF-8, or UTF-16 with a byte order mark, as PowerShell writes it. Rejects with CommandError and DiskError. */
 export async function readText(file: File): Promise<string> {
   const size = await file.size();
   const remedy = "Split it by prefix, or use `keelson export` with a name such as keys.export, which has no limit.";
@@ -127,13 +133,13 @@ export async function readText(file: File): Promise<string> {
   return text.replace(/\r\n?/g, "\n");
 }
 
-/** The keys are in order. Throws a CommandError that names the line. */
+/** Parses an export, and returns its keys sorted. Throws a CommandError that names the line. */
 export function parseText(reader: TextReader): { prefix: Uint8Array; keys: Stored[] } {
   const top = reader.fields(reader.root, ["prefix", "keys"], 'an export has the fields "prefix" and "keys"');
   if (top.prefix === undefined || top.keys === undefined) {
     throw reader.error(reader.root, `the field "${top.prefix === undefined ? "prefix" : "keys"}" is missing`);
   }
-  // `prefix:` would select all keys, and --prune would delete them.
+  // Refuse a `prefix:` without a value. It would select all keys, and --prune would delete them.
   if (isScalar(top.prefix) && top.prefix.type === "PLAIN" && ["", "~", "null"].includes(String(top.prefix.value))) {
     throw reader.error(top.prefix, 'the prefix is missing; for all keys, write ""');
   }

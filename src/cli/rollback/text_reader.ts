@@ -1,4 +1,7 @@
-/** Reads JSON and YAML without converting a value. The YAML parser reads both, since it knows lines and keeps duplicate keys. */
+/**
+ * Reads JSON and YAML without converting a value. The YAML parser reads both, since it knows lines and keeps duplicate
+ * keys.
+ */
 
 import { isAlias, isMap, isScalar, LineCounter, type Node, parseDocument, type YAMLMap } from "yaml";
 import { compareBytes, latin1, utf8 } from "../../base/bytes.ts";
@@ -8,7 +11,7 @@ import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
 
 export type TextFormat = "JSON" | "YAML";
 
-/** A key, and where the file has it. */
+/** A key-value pair, with the syntax node that gives its position in the file. */
 export type Entry = readonly [node: Node, stored: Stored];
 
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
@@ -16,7 +19,7 @@ const JSON_LITERAL = /^(?:true|false|-?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?)$/;
 const JSON_ESCAPES = /\\["\\/bfnrtu]/g;
 const YAML_TAGS = { text: "tag:yaml.org,2002:str", binary: "tag:yaml.org,2002:binary" };
 
-/** For a line that cannot be parsed: causes that the parser's own message does not name. */
+/** Hints for common syntax errors whose cause the parser's own message does not name. */
 const MISTAKES = [
   [/^\s*```/, "remove the Markdown fence"],
   [/^\s*\/[/*]/, "// and /* */ are not comments here"],
@@ -84,7 +87,8 @@ export class TextReader {
     if (this.#format === "JSON" && node.type === "PLAIN" && !JSON_LITERAL.test(text)) {
       throw this.error(node, `${what} must be a string in quotes; JSON has no comments, and null is no value`);
     }
-    // `/color: #f00` is a comment, `/limit: >5` begins a block, and an editor may have removed the lines of a key.
+    // An unquoted empty value is usually a mistake: `/color: #f00` is a comment, `/limit: >5` begins a block, or an
+    // editor has removed the value's lines.
     if (text === "" && node.type !== "QUOTE_DOUBLE" && node.type !== "QUOTE_SINGLE") {
       throw this.error(
         node,
@@ -107,7 +111,7 @@ export class TextReader {
     return new Uint8Array(Buffer.from(text, "base64"));
   }
 
-  /** A string, or YAML's `!!binary`. */
+  /** Returns the bytes of a string or of a YAML `!!binary` value. */
   bytes(node: Node, what: string): Uint8Array {
     return node.tag === YAML_TAGS.binary ? this.base64(node, what) : utf8(this.text(node, what));
   }

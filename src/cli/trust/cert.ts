@@ -67,13 +67,13 @@ async function secretsOf({ flags, console }: Invocation): Promise<Secrets> {
   }
 }
 
-/** A name that stays inside the directory on every system, and is not the CA's. */
+/** Derives a file name from a user name. It cannot escape the directory on any system, or collide with ca.crt. */
 function fileNameOf(user: string): string {
   const name = user.replace(/[/\\:*?"<>|]|^\./g, "_");
   return name.toLowerCase() === "ca" ? `${name}-user` : name;
 }
 
-/** The name of a derived CA holds the fingerprint of its key. */
+/** Compares CAs by common name, which suffices because a derived CA's name contains its key's fingerprint. */
 function hasSameCas({ path, text }: OutputFile): boolean {
   try {
     return commonNamesIn(readFileSync(path, "utf8")).sort().join() === commonNamesIn(text).sort().join();

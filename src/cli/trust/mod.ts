@@ -1,6 +1,6 @@
 /**
- * `keelson secret` and `keelson cert`: the cluster secret, and certificates from it for programs that cannot take the secret.
- * No command here connects to a member.
+ * `keelson secret` and `keelson cert`: the cluster secret, and certificates from it for programs that cannot take the
+ * secret. No command here connects to a member.
  *
  * Invariants
  * 1. A private key is readable by its owner only, from the moment its file exists.

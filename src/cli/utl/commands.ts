@@ -1,12 +1,15 @@
-/** etcdutl's commands with their flags: names and defaults are etcdutl's. What a command does is loaded when it is called. */
+/**
+ * Declares etcdutl's commands and flags, with the same names and defaults. Each implementation is imported when it
+ * runs.
+ */
 
 import type { Command, Flag } from "../../terminal/command_line/mod.ts";
 import { WRITE_OUT } from "../../connection/mod.ts";
 
-/** Bytes that etcd maps into memory at first. Nothing is mapped here. */
+/** etcdutl's default for --initial-memory-map-size. Keelson does not use mmap, and ignores the flag. */
 const MEMORY_MAP_SIZE = 10n * 1024n ** 3n;
 
-/** What every command takes that works on files. */
+/** The flags that all offline commands take. */
 export const FILE_FLAGS: readonly Flag[] = [
   {
     name: "timeout",

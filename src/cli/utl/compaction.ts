@@ -1,6 +1,6 @@
 /**
- * Applies a database's scheduled compaction to a copy of its rows. A member leaves compacted rows in its file until the next
- * rewrite, and a copy must not keep what the operator has deleted and compacted.
+ * Applies a database's scheduled compaction to a copy of its rows. A member leaves compacted rows in its file until the
+ * next rewrite, and a copy must not keep what the operator has deleted and compacted.
  */
 
 import { latin1, utf8 } from "../../base/bytes.ts";
@@ -8,7 +8,10 @@ import { Bucket, MetaKey } from "../../member/mod.ts";
 import type { BoltDatabase, BucketSource, RowCursor, RowVisitor } from "../../storage/bolt/mod.ts";
 import { findKey, isTombstoneKey, mainRevision } from "./schema.ts";
 
-/** The revision of a compaction that the file's rows do not reflect yet, or `wanted` if that is later. Rejects with BoltError. */
+/**
+ * The revision of a compaction that the file's rows do not reflect yet, or `wanted` if that is later. Rejects with
+ * BoltError.
+ */
 export async function pendingCompaction(database: BoltDatabase, wanted = -1n): Promise<bigint | undefined> {
   const read = async (name: string): Promise<bigint> => {
     const key = await database.get(utf8(Bucket.META), utf8(name));
@@ -20,8 +23,8 @@ export async function pendingCompaction(database: BoltDatabase, wanted = -1n): P
 }
 
 /**
- * `rows`, the database's bucket `key`, as a compaction at `revision` leaves it: of each key the newest row up to that
- * revision, unless it is an older tombstone, and all later rows. It holds the keys in memory, and no value.
+ * Filters `rows`, the bucket `key`, as a compaction at `revision` would. It keeps all later rows, and each key's newest
+ * row up to `revision` unless that is a tombstone from before `revision`. Only keys are held in memory, not values.
  */
 export async function compactedRows(
   database: BoltDatabase,
@@ -39,7 +42,7 @@ export async function compactedRows(
     isPast ||= main !== undefined && main > revision;
     if (isPast) return;
     const position = count++;
-    // What is not understood is copied.
+    // A row that cannot be parsed is kept.
     if (main === undefined || !findKey(bytes, valueStart, valueSize, place)) return void kept.push(position);
     const key = latin1(bytes.subarray(place.start, place.end));
     if (main < revision && isTombstoneKey(bytes, keyStart, keySize)) newest.delete(key);

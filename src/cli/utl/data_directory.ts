@@ -1,4 +1,4 @@
-/** Commands that change the database of a member that does not run. */
+/** Helpers for the commands that change the database of a stopped member. */
 
 import { randomBytes } from "node:crypto";
 import { dirname, join } from "node:path";
@@ -17,14 +17,14 @@ export function walPath(dataDirectory: string): string {
   return join(dataDirectory, "member", "wal");
 }
 
-/** A name that no other process has chosen. */
+/** Returns a random suffix that makes a temporary name unique. */
 export function randomSuffix(): string {
   return randomBytes(6).toString("hex");
 }
 
 /**
- * Puts a file of these buckets in the place of `database`, whose lock is held. At every moment one of the two is there.
- * Throws a CommandError, with the old file as it was.
+ * Atomically replaces the file of `database` with one that holds `buckets`. The caller must hold the database's lock.
+ * Throws a CommandError, and leaves the old file unchanged, if writing fails.
  */
 export async function replaceDatabase(
   database: BoltDatabase,
@@ -36,7 +36,7 @@ export async function replaceDatabase(
   try {
     const written = await buckets.write(temporary, progress);
     await copyOwnerAndMode(path, temporary);
-    // They describe the old file, and hold keys that the new one may have lost.
+    // The index files describe the old database, and may hold keys that the new one no longer has.
     for (const index of Object.values(indexFilesOf(systemDisk, database.file.path))) await index.remove();
     await systemDisk.rename(temporary, path);
     await systemDisk.syncDirectory(dirname(path));

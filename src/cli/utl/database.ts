@@ -1,4 +1,4 @@
-/** Database files as the commands open them. */
+/** Opens and locks database files for the offline commands. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { DiskError, type File } from "../../io/disk.ts";
@@ -10,7 +10,7 @@ import type { FileProgress } from "../file_progress.ts";
 /** Interval between attempts to lock the file, until --timeout expires. */
 const FILE_LOCK_RETRY_MS = 50;
 
-/** Throws a CommandError in Go's words unless there is something at `path`. */
+/** Throws a CommandError with Go's error text if `path` does not exist. */
 export async function requireFile(path: string): Promise<void> {
   try {
     if (await systemDisk.stat(path) !== undefined) return;
@@ -21,8 +21,8 @@ export async function requireFile(path: string): Promise<void> {
 }
 
 /**
- * Runs `work` on the database in a file that no other process has open for writing meanwhile. `lockTimeoutMs`: how long to
- * wait for one that has; 0 is for ever. Throws a CommandError.
+ * Runs `work` on a database file while holding its lock. `lockTimeoutMs` limits the wait for the lock, and 0 means no
+ * limit. Throws a CommandError.
  */
 export async function withDatabase<T>(
   path: string,
@@ -72,7 +72,10 @@ export async function openLocked(path: string, timeoutMs: number): Promise<File>
   }
 }
 
-/** A lock needs a file that may be written. One that may not is read as it is: no member can be working on it either. */
+/**
+ * Opens a file for writing, which locking requires. Returns undefined for a read-only file. Such a file is read without
+ * a lock, since no member can be writing it either.
+ */
 async function openForLock(path: string): Promise<File | undefined> {
   try {
     return await systemDisk.open(path, { write: true });
@@ -82,7 +85,7 @@ async function openForLock(path: string): Promise<File | undefined> {
   }
 }
 
-/** Turns errors of files and databases into the error with which a command ends. */
+/** Converts a DiskError or BoltError to a CommandError. */
 export function asCommandError(error: unknown): unknown {
   const isExpected = error instanceof DiskError || error instanceof BoltError;
   return isExpected ? new CommandError(ExitCode.ERROR, error.message) : error;

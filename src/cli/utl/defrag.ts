@@ -60,8 +60,8 @@ export async function defragmentDirectory({ flags, console }: Invocation): Promi
 }
 
 /**
- * The newest revision of the database, or the oldest one that a transaction in the rest of the WAL reads: the next start
- * applies that transaction again, and would drop its writes if the read failed.
+ * The newest revision of the database, or the oldest one that a transaction in the rest of the WAL reads: the next
+ * start applies that transaction again, and would drop its writes if the read failed.
  */
 async function compactableRevision(database: BoltDatabase, walDirectory: string): Promise<bigint> {
   if (!await Wal.exists(systemDisk, walDirectory)) {

@@ -1,4 +1,4 @@
-/** A state that comes from elsewhere than a snapshot file, into a data directory or such a file. */
+/** Writes a loaded state, such as one replayed from a backup, to a data directory or a snapshot file. */
 
 import { dirname } from "node:path";
 import type { Parent } from "../../cluster/membership/mod.ts";
@@ -27,9 +27,9 @@ type ReadState = (progress: FileProgress) => Promise<readonly BucketSource[]>;
 export interface StateTarget {
   readonly flags: FlagValues;
   readonly console: Console;
-  /** How far the revision is raised; 0n: not at all. Asked once the state is there. */
+  /** Returns how far to raise the revision, or 0n to keep it. It is called after the state is loaded. */
   readonly bump: () => bigint;
-  /** The incarnation that the state comes from. Also asked once it is there. */
+  /** Returns the incarnation that the state comes from. It is called after the state is loaded. */
   readonly parent: () => Parent;
 }
 
@@ -41,7 +41,7 @@ export async function writeStateDirectory(
   const plan = await planMember(flags, 0n);
   const interruption = new Interruption(console);
   try {
-    // Before anything long begins.
+    // Check the target directories first, because loading the state takes long.
     await requireRoom(plan.dataDirectory, plan.walDirectory);
     const buckets = Buckets.ofState(await interruption.race(readState(interruption.progress)));
     await writeMember({ ...plan, bump: bump(), parent: parent() }, buckets, console, interruption);

@@ -35,8 +35,8 @@ export async function hashFile({ flags, arguments: paths, console }: Invocation)
 }
 
 /**
- * The hash up to `asked`, 0 for the newest revision. Below the compacted revision only what a compaction at `asked` would
- * keep is hashed, as such rows may be there or not.
+ * Hashes the history up to revision `asked`, where 0 means the newest. Compacted rows may or may not still be in the
+ * file, so up to the compact revision only rows that a compaction at `asked` would keep are hashed.
  */
 async function hashHistory(database: BoltDatabase, asked: bigint): Promise<HashKv> {
   const compactRevision = maxOf(
@@ -54,21 +54,21 @@ async function hashHistory(database: BoltDatabase, asked: bigint): Promise<HashK
 }
 
 interface RowSummary {
-  /** 0 without rows. */
+  /** The revision of the last row, or 0 if there are no rows. */
   readonly newest: bigint;
-  /** For each row in order: it is its key's newest, and no tombstone. */
+  /** One flag per row: 1 if the row is the newest of its key and is not a tombstone. */
   readonly isKept: Uint8Array;
-  /** There is such a row. */
+  /** Whether any flag in `isKept` is set. */
   readonly hasKept: boolean;
 }
 
-/** Looks at the rows up to `revision` (undefined: all) for the newest of each key. */
+/** Finds the newest row of each key up to `revision`, or among all rows if `revision` is undefined. */
 async function readHistory(database: BoltDatabase, revision: bigint | undefined): Promise<RowSummary> {
   let isKept = new Uint8Array(HASHED_ROWS_MIN);
   let newest = 0n;
   let row = 0;
   const keys = new KeySet();
-  /** By entry of `keys`. */
+  /** Maps each entry of `keys` to the number of that key's newest row. */
   let rowOf = new Uint32Array(HASHED_ROWS_MIN);
   const place = { start: 0, end: 0 };
   await visitRows(database, (bytes, keyStart, keySize, valueStart, valueSize, main) => {
@@ -102,7 +102,7 @@ async function hashRows(
   let hash = updateCrc32c(0, utf8(Bucket.KEY));
   let row = 0;
   await visitRows(database, (bytes, keyStart, keySize, valueStart, valueSize, main) => {
-    // Where nothing at all is kept, etcd hashes everything it finds; members agree on that too.
+    // If a compaction would keep no row at all, etcd hashes every row, and this hash must match.
     const isHashed = main <= revision && (main > compactRevision || !hasKept || isKept[row] === 1);
     row++;
     // Versions of etcd differ in whether a compaction leaves a tombstone at its own revision.
@@ -135,7 +135,7 @@ async function visitRows(database: BoltDatabase, visit: RevisionVisitor): Promis
   while (await scan.step(check));
 }
 
-/** -1 where there was no compaction, as in etcd. */
+/** Reads a compact revision from the meta bucket. Returns -1 if there was no compaction, as etcd does. */
 async function readRevision(database: BoltDatabase, key: string): Promise<bigint> {
   const bytes = await database.get(utf8(Bucket.META), utf8(key));
   return bytes === undefined ? -1n : mainRevision(bytes, 0, bytes.length) ?? -1n;

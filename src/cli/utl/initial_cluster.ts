@@ -7,7 +7,7 @@ import { parseUrls } from "../../cluster/membership/mod.ts";
 import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
 import { advertisedProblem, duplicateProblem, nameProblem, readInitialMembers } from "../../config/mod.ts";
 
-/** Rejects with a CommandError with etcdutl's text. A name that cannot be resolved is not tried again. */
+/** Rejects with a CommandError with etcdutl's text. Failed DNS lookups are not retried. */
 export async function readInitialCluster(
   name: string,
   initialCluster: string,

@@ -20,7 +20,7 @@ export function hasSameFounders(buckets: Buckets, memberIds: readonly bigint[], 
   const members = buckets.rows(Bucket.MEMBERS);
   const known = new Set([...members, ...buckets.rows(Bucket.MEMBERS_REMOVED)].map(({ key }) => utf8Text(key)));
   if (!memberIds.every((id) => known.has(idText(id)))) return false;
-  // The ID of a member that was added later also depends on the time.
+  // Only a founder's ID can be recomputed from its URLs and the token. A later member's ID also depends on the time.
   return members.flatMap(({ value }) => readMember(value) ?? [])
     .filter(({ id, peerUrls }) => id === bootstrapMemberId(peerUrls, token, (data) => systemCrypto.sha1(data)))
     .every(({ id }) => memberIds.includes(id));

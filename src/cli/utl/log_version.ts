@@ -1,4 +1,7 @@
-/** The oldest version of etcd that can read what is in a log: etcd's messages say since when they and their fields exist. */
+/**
+ * Finds the oldest etcd version that can read a WAL. etcd's .proto files annotate each message and field with the
+ * version that introduced it.
+ */
 
 import {
   type DescEnum,
@@ -21,7 +24,7 @@ import { type Entry, EntryType } from "../../cluster/raft/mod.ts";
 import { compareVersions, parseSchemaVersion, type SchemaVersion } from "./schema_version.ts";
 
 export class MinimalVersion {
-  /** Undefined while no entry says so. */
+  /** Undefined until an entry requires a version. */
   version: SchemaVersion | undefined;
 
   add({ type, data }: Entry): void {
@@ -43,7 +46,7 @@ function visitRequest(data: Uint8Array, newest: MinimalVersion): void {
   visitMessage(reflect(InternalRaftRequestSchema, request), newest);
 }
 
-/** The message, its fields that are set, and what is in those; as etcd, lists are not looked into. */
+/** Visits a message and, recursively, the fields that are set. As in etcd, the elements of lists are skipped. */
 function visitMessage(message: ReflectMessage, newest: MinimalVersion): void {
   newest.take(messageVersion(message.desc));
   for (const field of message.fields) {

@@ -1,4 +1,4 @@
-/** `migrate`: the schema of a stopped member's database, made that of an older or newer version of etcd. */
+/** `migrate` converts the database of a stopped member to the schema of an older or newer etcd version. */
 
 import { silentLogger } from "../../io/log.ts";
 import { systemClock, systemDisk } from "../../io/system/mod.ts";
@@ -17,7 +17,7 @@ import { readStorageVersion, readUint64 } from "./schema.ts";
 import { compareVersions, longText, parseSchemaVersion, type SchemaVersion, shortText } from "./schema_version.ts";
 
 const OLDEST: SchemaVersion = { major: 3, minor: 5 };
-/** Since then the database says which version it is of. */
+/** The first etcd version that records the storage version in the database. */
 const FIRST_NAMED: SchemaVersion = { major: 3, minor: 6 };
 const NEWEST: SchemaVersion = { major: 3, minor: 7 };
 
@@ -110,7 +110,7 @@ async function detectVersion(database: BoltDatabase, console: Console): Promise<
   throw new CommandError(ExitCode.ERROR, "missing term information");
 }
 
-/** Why the contents cannot be those of `target`, in etcd's words. */
+/** Returns etcd's error text if the data cannot be migrated to `target`. */
 function findProblem(
   current: SchemaVersion,
   target: SchemaVersion,
@@ -132,7 +132,7 @@ function findProblem(
   return undefined;
 }
 
-/** Each version on the way, the last one included. */
+/** Returns the minor versions after `current`, up to and including `target`. */
 function stepsBetween(current: SchemaVersion, target: SchemaVersion): SchemaVersion[] {
   const direction = current.minor < target.minor ? 1 : -1;
   const count = Math.abs(target.minor - current.minor);

@@ -1,8 +1,8 @@
 /**
- * Commands that work on files: etcdutl's `snapshot status|restore`, `hashkv`, `migrate` and `defrag`, with its flags, texts
- * and exit codes.
+ * Commands that work on files: etcdutl's `snapshot status|restore`, `hashkv`, `migrate` and `defrag`, with its flags,
+ * texts and exit codes.
  *
- * Knows nothing of running members, but that it must stay away from their files: it takes the locks that they take.
+ * Knows nothing of running members. It takes the same file locks as they do, so it never touches a file in use.
  *
  * Invariants
  * 1. Only `restore`, `migrate` and `defrag` write. What they write is complete and durable before it gets its name.
@@ -10,12 +10,12 @@
  * 3. Values are streamed: memory grows at most with the number of keys and revisions.
  *
  * Divergences from etcdutl: `status` compares the SHA-256 of a saved snapshot too and does not wait for ever for a file
- * in use; `hashkv` changes nothing (etcdutl finishes compactions in the file, whose digest is then wrong); a damaged file
- * is an error, where etcdutl may end in a panic.
+ * in use; `hashkv` changes nothing (etcdutl finishes compactions in the file, whose digest is then wrong); a damaged
+ * file is an error, where etcdutl may end in a panic.
  *
- * Read in this order: commands, schema, database, digest, rewrite, staging, data_directory; then what the
- * commands do: snapshot_status, hashkv, initial_cluster, source_wal, salvage, snapshot_restore, defrag, schema_version, log_version,
- * migrate; for other commands from_state, snapshot_state.
+ * Read in this order: commands, schema, database, digest, compaction, rewrite, staging, data_directory; then what the
+ * commands do: snapshot_status, hashkv, initial_cluster, kept_id, restored_member, source_wal, salvage,
+ * snapshot_restore, defrag, schema_version, log_version, migrate; for other commands from_state, snapshot_state.
  */
 
 import type { Console } from "../../terminal/command_line/mod.ts";
@@ -31,7 +31,7 @@ export {
   SNAPSHOT_STATUS,
 } from "./commands.ts";
 
-/** As `snapshot restore` does, with a state that comes from elsewhere. Loaded when it is called. */
+/** These wrappers let other commands write and load states. Each imports its implementation when it is called. */
 export const writeStateDirectory = async (...parameters: Parameters<FromState["writeStateDirectory"]>) =>
   await (await import("./from_state.ts")).writeStateDirectory(...parameters);
 export const writeStateFile = async (...parameters: Parameters<FromState["writeStateFile"]>) =>

@@ -1,4 +1,4 @@
-/** The data directory of the only member so far of a new cluster, or of one of its first members, with contents from elsewhere. */
+/** Creates the data directory of a founding member of a new cluster, from restored data. */
 
 import { dirname, join } from "node:path";
 import { EMPTY_BYTES, uint64Bytes, utf8, utf8Text } from "../../base/bytes.ts";
@@ -57,13 +57,13 @@ const UNKNOWN_PARENT: Parent = { history: { clusterId: "", marks: {}, ancestors:
 
 export interface MemberPlan {
   readonly dataDirectory: string;
-  /** Empty: inside the data directory. */
+  /** Empty if the WAL is in its default location inside the data directory. */
   readonly walDirectory: string;
   readonly self: ClusterMember;
   readonly clusterId: bigint;
-  /** From which the IDs are derived. */
+  /** The cluster token, from which the member IDs and the cluster ID are derived. */
   readonly token: string;
-  /** By ascending id. */
+  /** The members, sorted by ascending ID. */
   readonly members: readonly ClusterMember[];
   /** How far the revision is raised; 0n: not at all. */
   readonly bump: bigint;
@@ -71,7 +71,7 @@ export interface MemberPlan {
   readonly parent?: Parent;
 }
 
-/** The only member of a new cluster. A unique token separates it from every other cluster. */
+/** Plans a new single-member cluster. `token` must be unique, so that the cluster gets an ID of its own. */
 export function planLoneMember(
   member: InitialMember,
   token: string,
@@ -80,7 +80,7 @@ export function planLoneMember(
   return { ...target, ...identify([member], member.name, token) };
 }
 
-/** What the flags of `snapshot restore` ask for. Throws a CommandError for what cannot be. */
+/** Plans the member that the flags of `snapshot restore` describe. Throws a CommandError if they are invalid. */
 export async function planMember(flags: FlagValues, bump: bigint): Promise<MemberPlan> {
   const name = flags.string("name");
   const cluster = await readInitialCluster(
@@ -96,11 +96,11 @@ export async function planMember(flags: FlagValues, bump: bigint): Promise<Membe
   };
 }
 
-/** The wish to end, looked at between two steps. */
+/** Records an interrupt such as Ctrl-C, so that a restore can check for it between steps. */
 export class Interruption {
   exitCode: number | undefined;
   readonly release: () => void;
-  /** Its phases end at an interrupt. */
+  /** A progress display whose reads and writes throw after an interrupt. */
   readonly progress: FileProgress;
   readonly #happened = Promise.withResolvers<void>();
 
@@ -124,7 +124,7 @@ export class Interruption {
   }
 }
 
-/** Throws a CommandError unless both places are free. */
+/** Throws a CommandError unless both directories are missing or empty. */
 export async function requireRoom(dataDirectory: string, walDirectory: string): Promise<void> {
   const dangling = await danglingLinkOn(dataDirectory) ?? await danglingLinkOn(walDirectory);
   if (dangling !== undefined) throw new CommandError(ExitCode.ERROR, dangling);
@@ -171,7 +171,9 @@ function identify(
   return { self: self!, members, token, clusterId: bootstrapClusterId(members.map((member) => member.id), sha1) };
 }
 
-/** Everything is made beside its place first: whatever happens, the names are there with all that belongs to them, or not. */
+/**
+ * Writes the member's directories under temporary names and then renames them, so each appears complete or not at all.
+ */
 export async function writeMember(
   plan: MemberPlan,
   buckets: Buckets,
@@ -196,7 +198,7 @@ export async function writeMember(
     const walName = await walNameOf(plan);
     if (walName === undefined) {
       const wal = await StagedDirectory.create(plan.walDirectory);
-      // It is published first: a data directory without its WAL would be taken for that of a new member.
+      // The WAL is published first, because a data directory without a WAL looks like that of a new member.
       staged.unshift(wal);
       await writeLog(plan, wal.path, snapDirectory);
     } else {
@@ -215,7 +217,7 @@ export async function writeMember(
 }
 
 export function asRestoreError(reason: unknown): unknown {
-  // The log's error text is written for a member that starts, and would mislead here.
+  // A WalError's text is written for a member that starts, and would mislead here.
   const error = reason instanceof WalError && reason.cause instanceof DiskError ? reason.cause : reason;
   if (error instanceof WalError) return new CommandError(ExitCode.ERROR, error.message);
   if (error instanceof DiskError && (error.code === "ENOSPC" || error.code === "EDQUOT")) {
@@ -228,7 +230,7 @@ export function asRestoreError(reason: unknown): unknown {
   return asCommandError(error);
 }
 
-/** Call it before `changeBuckets`. */
+/** Whether the new cluster gets the old cluster's ID. Call it before `changeBuckets` replaces the member list. */
 function keepsClusterId(buckets: Buckets, { parent, clusterId, members, token }: MemberPlan): boolean {
   if (parent?.history.clusterId) return parent.history.clusterId === idText(clusterId);
   return hasSameFounders(buckets, members.map(({ id }) => id), token);
@@ -250,7 +252,7 @@ async function ancestorsOf(buckets: Buckets, { parent = UNKNOWN_PARENT }: Member
   });
 }
 
-/** Makes the contents those of the new cluster. */
+/** Replaces the old cluster's membership and Raft position with the new cluster's, and bumps the revision. */
 async function changeBuckets(buckets: Buckets, { members, bump }: MemberPlan, log: CommandLog): Promise<void> {
   buckets.empty(Bucket.MEMBERS);
   buckets.empty(Bucket.MEMBERS_REMOVED);
@@ -264,8 +266,9 @@ async function changeBuckets(buckets: Buckets, { members, bump }: MemberPlan, lo
 }
 
 /**
- * The members that raised NOSPACE are gone, and a write that does not fit raises it again. Several members must start
- * from the same state, also if etcdutl or an older release restores one of them, so they keep it.
+ * Drops NOSPACE alarms when a single member is restored: the members that raised them are gone, and a write that does
+ * not fit raises a new one. With several members the alarms stay, because all must start from the same state, even if
+ * etcdutl or an older release restores one of them.
  */
 function dropSpaceAlarms(buckets: Buckets, memberCount: number, log: CommandLog): void {
   const all = buckets.rows(Bucket.ALARM);
@@ -282,10 +285,10 @@ function dropSpaceAlarms(buckets: Buckets, memberCount: number, log: CommandLog)
   log.info("cleared a former member's NOSPACE alarm", {});
 }
 
-/** A round number, which leaves trillions of writes. */
+/** The highest revision after a bump. It is a round number that leaves room for trillions of writes. */
 const BUMPED_REVISION_MAX = BigInt(REVISION_MAX - REVISION_MAX % 1e15);
 
-/** A row without a value at the raised revision, and a compaction scheduled there. */
+/** Raises the revision by appending an empty row at the new revision, and schedules a compaction there. */
 export async function bumpRevision(buckets: Buckets, bump: bigint, log: CommandLog): Promise<void> {
   const last = await buckets.lastRevisionKey();
   const latest = last === undefined ? 0n : mainRevision(last, 0, last.length) ?? 0n;
@@ -304,7 +307,10 @@ export async function bumpRevision(buckets: Buckets, bump: bigint, log: CommandL
   buckets.change(Bucket.META, [[MetaKey.SCHEDULED_COMPACT_REVISION, revisionKey(raised)]]);
 }
 
-/** The log of a member that has just begun: its members, committed, and a snapshot of them, as a record and as a file. */
+/**
+ * Writes a new member's WAL: one committed entry that adds each member, and a Raft snapshot after those entries, both
+ * as a WAL record and as a file.
+ */
 async function writeLog(plan: MemberPlan, walDirectory: string, snapDirectory: string): Promise<void> {
   const { members, self, clusterId } = plan;
   const wal = await Wal.create(systemDisk, {

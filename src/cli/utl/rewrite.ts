@@ -32,7 +32,10 @@ export class Buckets {
     this.lastRevisionKey = last;
   }
 
-  /** Without the rows that the database's compaction removes, or one at `wanted` if that is later. Throws BoltError. */
+  /**
+   * Reads the buckets, and omits the rows that the pending compaction removes. If `wanted` is a later revision,
+   * compacts at `wanted` instead. Throws BoltError.
+   */
   static async ofDatabase(database: BoltDatabase, progress: FileProgress, wanted?: bigint): Promise<Buckets> {
     const last = async () => await (await database.bucket(utf8(Bucket.KEY)))?.lastKey();
     const buckets = new Buckets(await database.sources(), database.size, last);
@@ -74,7 +77,10 @@ export class Buckets {
     this.#sources.set(name, { name: source.name, open });
   }
 
-  /** Writes a new file at `path`. It is durable once this resolves, but its name is not. Rejects with DiskError and BoltError. */
+  /**
+   * Writes a new file at `path`. The contents are synced, but the directory entry is not. Rejects with DiskError and
+   * BoltError.
+   */
   async write(path: string, progress: FileProgress): Promise<{ size: number }> {
     const file = await systemDisk.open(path, { write: true, create: true, exclusive: true });
     try {

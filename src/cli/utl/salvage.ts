@@ -1,9 +1,9 @@
 /**
  * `snapshot restore --drop-damaged`: the state of a damaged database file, without the values that cannot be trusted.
  *
- * The member's index file has every key, and a checksum for each large value, so with it exactly the damaged values are lost.
- * Without it, only the file's own checksums tell where the damage is, and every row near it is dropped.
- * A file that etcd has written has neither; then only the member's quarantine record names damaged values.
+ * The member's index file has every key, and a checksum for each large value, so with it exactly the damaged values are
+ * lost. Without it, only the file's own checksums tell where the damage is, and every row near it is dropped. A file
+ * that etcd has written has neither; then only the member's quarantine record names damaged values.
  */
 
 import { fromBinary } from "@bufbuild/protobuf";
@@ -43,8 +43,8 @@ export async function salvageState(database: BoltDatabase, options: SourceWalOpt
 }
 
 /**
- * Throws a CommandError if the member has found damage. The file's checksums may not show it: etcd removes them, and a later
- * member computes new ones over the damaged bytes.
+ * Throws a CommandError if the member has found damage. The file's checksums may not show it: etcd removes them, and a
+ * later member computes new ones over the damaged bytes.
  */
 export async function refuseRecordedDamage({ file: { path } }: BoltDatabase): Promise<void> {
   if (!(await readQuarantine(systemDisk, dirname(path))).lost?.length) return;
@@ -108,7 +108,10 @@ async function damagedChunksOf({ file, size, compared }: BoltDatabase): Promise<
   return damaged;
 }
 
-/** The values of all leaves that overlap these chunks. They are named by content, because a put in the WAL may copy one. */
+/**
+ * The values of all leaves that overlap these chunks. They are identified by key and checksum, not by revision, because
+ * a put in the WAL may copy one.
+ */
 async function valuesIn(database: BoltDatabase, chunks: ReadonlySet<number>): Promise<Set<string>> {
   const values = new Set<string>();
   const walk = (await database.bucket(utf8(Bucket.KEY)))?.walk();

@@ -11,14 +11,17 @@ import {
 } from "../../state/mvcc/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 
-/** The key of a whole transaction at any int64, also where no store could hold it: a restore may raise revisions so far. */
+/**
+ * Returns the row key of a main revision. It takes any int64, because a restore may bump the revision beyond what the
+ * MVCC store can hold.
+ */
 export function revisionKey(main: bigint): Uint8Array {
   const key = storeRevisionKey(0);
   new DataView(key.buffer).setBigInt64(0, main);
   return key;
 }
 
-/** Undefined if `bytes[start, start + size)` is no revision's key. */
+/** Decodes the main revision of a row key. Returns undefined if `bytes[start, start + size)` is not a revision key. */
 export function mainRevision(bytes: Uint8Array, start: number, size: number): bigint | undefined {
   if (size < REVISION_KEY_SIZE || size > TOMBSTONE_KEY_SIZE || bytes[start + 8] !== SEPARATOR) return undefined;
   return new DataView(bytes.buffer, bytes.byteOffset + start, 8).getBigInt64(0);
@@ -28,29 +31,29 @@ export function isTombstoneKey(bytes: Uint8Array, start: number, size: number): 
   return size === TOMBSTONE_KEY_SIZE && bytes[start + REVISION_KEY_SIZE] === TOMBSTONE_MARK;
 }
 
-/** 0n where there is none. */
+/** Reads an integer from the meta bucket. Returns 0n if it is missing. */
 export async function readUint64(database: BoltDatabase, key: string): Promise<bigint> {
   const bytes = await database.get(utf8(Bucket.META), utf8(key));
   return bytes === undefined || bytes.length < 8 ? 0n : new DataView(bytes.buffer, bytes.byteOffset).getBigUint64(0);
 }
 
-/** "3.7.0"; empty for a file of a version before 3.6. */
+/** Returns a version such as "3.7.0", or "" for a file from before etcd 3.6. */
 export async function readStorageVersion(database: BoltDatabase): Promise<string> {
   const bytes = await database.get(utf8(Bucket.META), utf8(MetaKey.STORAGE_VERSION));
   return bytes === undefined ? "" : utf8Text(bytes);
 }
 
-/** Where the key of a `KeyValue` lies in its bytes; undefined if it cannot be read, empty if it has none. */
+/** The byte range of the key within an encoded `KeyValue`. The range is empty if the message has no key. */
 export interface KeyPlace {
   start: number;
   end: number;
 }
 
-/** Finds field 1 of the message [start, start + size). False where the message is malformed. */
+/** Sets `place` to the key (field 1) of the encoded `KeyValue` at `start`. Returns false if it is malformed. */
 export function findKey(bytes: Uint8Array, start: number, size: number, place: KeyPlace): boolean {
   const end = start + size;
   place.start = place.end = start;
-  // Field 1 comes first in whatever etcd wrote; a value without bytes, left by a restore that bumped revisions, has none.
+  // etcd always encodes field 1 first. The empty row that a revision bump leaves has no key.
   if (size === 0 || bytes[start] !== 0x0a) return true;
   let length = 0, shift = 0, at = start + 1;
   for (;; shift += 7) {

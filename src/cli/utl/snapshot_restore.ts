@@ -66,7 +66,7 @@ export async function restoreSnapshot({ flags, arguments: paths, console }: Invo
   }
 }
 
-/** Throws a CommandError for what the flags alone make impossible. */
+/** Throws a CommandError for an invalid combination of flags and arguments. */
 function readSourceFlags(flags: FlagValues, paths: readonly string[]): { source: string; bump: bigint } {
   if (paths.length !== 1) {
     throw new CommandError(ExitCode.BAD_ARGUMENTS, "snapshot restore requires exactly one argument");
@@ -112,7 +112,9 @@ async function restoreFrom(
   }
 }
 
-/** Undefined if there is no WAL to apply, so that the rows can be copied as they are. */
+/**
+ * Verifies the file and applies its WAL. Returns undefined if there is none to apply, so the rows can just be copied.
+ */
 async function verifiedState(database: BoltDatabase, options: SourceWalOptions): Promise<OfflineState | undefined> {
   const { flags, log, plan, interruption: { progress } } = options;
   await progress.reading("verifying", database.size, () => database.verifyAll());

@@ -1,4 +1,4 @@
-/** A snapshot or database file as a state. */
+/** Loads a snapshot or database file as an OfflineState. */
 
 import { silentLogger } from "../../io/log.ts";
 import { systemDisk } from "../../io/system/mod.ts";
@@ -13,7 +13,10 @@ import { applyWal } from "./source_wal.ts";
 /** Milliseconds to wait for a process that has the file locked. */
 const LOCK_WAIT_MS = 1000;
 
-/** Checks the digest, or else applies the WAL beside the file, which stays locked until `close`. Throws a CommandError. */
+/**
+ * Loads a snapshot after checking its digest, or a database file with its WAL applied. The file stays locked until
+ * `close`. Throws a CommandError.
+ */
 export async function loadSnapshot(
   path: string,
   console: Console,

@@ -72,7 +72,7 @@ async function hashRows(scan: BoltScan, before: number, keys: KeyCount | undefin
   return hash;
 }
 
-/** Counts the keys that are there at the end of their history. */
+/** Counts the keys whose last revision is not a tombstone. */
 class KeyCount {
   revision = 0n;
   readonly #keys = new KeySet();

@@ -3,7 +3,8 @@
  * acknowledged writes are in the WAL only. A command that needs the state applies it here; one that describes the file
  * warns of it.
  *
- * Such a file is a last resort, so a WAL that cannot be used does not stop a command. The operator is told what is missing.
+ * Such a file is a last resort, so a WAL that cannot be used does not stop a command. The operator is told what is
+ * missing.
  */
 
 import * as fs from "node:fs/promises";
@@ -39,21 +40,21 @@ export interface WalChoice {
   readonly log: Pick<CommandLog, "info" | "warn">;
   /** What the command does with the file, for warnings: "restoring". */
   readonly verb: string;
-  /** `--source-wal-dir`, which must be usable, and `--skip-wal`. */
+  /** `named` is `--source-wal-dir`; an unusable WAL there is an error. `skips` is `--skip-wal`. */
   readonly named?: string;
   readonly skips?: boolean;
-  /** Other members are restored from copies of the file, which have no WAL. */
+  /** Set if the new cluster has other members, which may be restored from copies of the file without this WAL. */
   readonly isOneOfSeveral?: boolean;
-  /** Throws to interrupt. */
+  /** Called before each entry is applied. It throws to interrupt the replay. */
   readonly check?: () => void;
 }
 
-/** What a WAL holds beyond a database. */
+/** The WAL entries that come after the database's consistent index. */
 interface Remainder {
   readonly memberId: bigint;
   /** Includes entries that are not known to be committed: the commit index lags behind what clients were told. */
   readonly entries: readonly Entry[];
-  /** Why there may have been more. */
+  /** The reason why the WAL could not be used to its end, so that entries may be missing. */
   readonly problem?: string;
 }
 
@@ -73,7 +74,7 @@ export function applySourceWal(
   });
 }
 
-/** For a command whose result is about the file alone. */
+/** Warns if the WAL has entries that the database file lacks. Commands that describe only the file call this. */
 export async function warnOfWal(database: BoltDatabase, console: Console): Promise<void> {
   const directory = walBeside(database.file.path);
   try {
@@ -87,14 +88,14 @@ export async function warnOfWal(database: BoltDatabase, console: Console): Promi
   }
 }
 
-/** Empty if the file does not have the name that it has in a data directory. */
+/** Returns the default WAL directory for `member/snap/db`, or "" if the file is not named `db`. */
 function walBeside(path: string): string {
   return basename(path) === "db" ? join(dirname(path), "..", "wal") : "";
 }
 
 /**
- * The state of `database` with its WAL applied, which the caller closes; undefined if there is nothing to apply. Throws a
- * CommandError, or a DiskError if there is no space to work in.
+ * The state of `database` with its WAL applied, which the caller closes; undefined if there is nothing to apply. Throws
+ * a CommandError, or a DiskError if there is no space to work in.
  */
 export async function applyWal(
   database: BoltDatabase,
@@ -135,7 +136,8 @@ export async function applyWal(
     const before = state.revision;
     const damage = await applyAll(state, entries, check);
     if (damage !== undefined) {
-      // That entry is half applied. The member stopped at it too, so it has acknowledged none from there on.
+      // The failed entry is half applied, so reload and stop before it. The member stopped at the same entry, so it
+      // acknowledged neither that entry nor a later one.
       const { index } = state;
       await state.close();
       state = await load();
@@ -154,7 +156,7 @@ export async function applyWal(
     return state;
   } catch (error) {
     await state?.close();
-    // Once the WAL has been read, a disk that fails is no reason to leave its writes out.
+    // A disk error after the WAL has been read fails the command, instead of dropping the WAL's writes.
     const isUnreadable = error instanceof DiskError && !isRead;
     if (!(isUnreadable || error instanceof DataDirectoryError || error instanceof OldRequestError)) throw error;
     return await skip(error.message);
@@ -179,7 +181,10 @@ async function applyAll(
   return undefined;
 }
 
-/** On the file system of the new data directory: the temporary directory may be read-only, or in memory. */
+/**
+ * Chooses a spill file on the new data directory's file system, since the temporary directory may be read-only or in
+ * memory.
+ */
 export async function spillFor({ dataDirectory }: MemberPlan): Promise<{ disk: Disk; path: string }> {
   let directory = resolve(dataDirectory);
   while (await systemDisk.stat(directory) === undefined) directory = dirname(directory);

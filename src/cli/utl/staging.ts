@@ -1,9 +1,9 @@
 /**
  * A directory whose contents appear complete or not at all. They are written under a temporary name and then renamed.
  *
- * A directory that exists is never replaced. It may be a mount point, the target of a link or the working directory, its
- * parent may be read-only, and its owner and mode are the operator's choice. So it is filled from a temporary directory
- * inside it.
+ * A directory that exists is never replaced. It may be a mount point, the target of a link or the working directory,
+ * its parent may be read-only, and its owner and mode are the operator's choice. So it is filled from a temporary
+ * directory inside it.
  */
 
 import * as fs from "node:fs/promises";
@@ -12,7 +12,7 @@ import { canonicalPath, copyOwner, systemDisk } from "../../io/system/mod.ts";
 import { LOST_AND_FOUND } from "../../storage/data_directory.ts";
 import { randomSuffix } from "./data_directory.ts";
 
-/** What a restore that was killed leaves inside its target. */
+/** Matches the temporary directory that a killed restore leaves inside its target. */
 const ABANDONED = /^restore\.restore-[0-9a-f]+$/;
 
 /** Whether `path` can be the target of a `StagedDirectory`: it is missing, or a directory without data. */
@@ -28,12 +28,12 @@ export async function isVacant(path: string): Promise<boolean> {
 }
 
 export class StagedDirectory {
-  /** To be filled, durably. */
+  /** The temporary directory, which the caller fills and syncs. */
   readonly path: string;
   readonly #target: string;
-  /** Parent directories that were created for it, the highest first. */
+  /** The parent directories that had to be created, the outermost first. */
   readonly #made: readonly string[];
-  /** What has been renamed to its final place. */
+  /** The final paths of the entries that have already been renamed. */
   readonly #published: string[] = [];
 
   private constructor(path: string, target: string, made: readonly string[]) {
@@ -42,7 +42,7 @@ export class StagedDirectory {
     this.#made = made;
   }
 
-  /** `given` is vacant. Rejects with DiskError. */
+  /** `given` must be missing or empty (see `isVacant`). Rejects with DiskError. */
   static async create(given: string): Promise<StagedDirectory> {
     const target = await canonicalPath(given);
     const made = await makeDurably(dirname(target));
@@ -86,7 +86,7 @@ async function exists(path: string): Promise<boolean> {
   return await systemDisk.stat(path) !== undefined;
 }
 
-/** Creates what is missing of a path, durably. Returns what it created, the highest first. */
+/** Creates the missing directories of a path durably, and returns them, the outermost first. */
 async function makeDurably(path: string): Promise<string[]> {
   const missing: string[] = [];
   for (let at = path; !await exists(at); at = dirname(at)) missing.unshift(at);

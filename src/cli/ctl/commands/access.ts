@@ -1,4 +1,4 @@
-/** Commands on access control. */
+/** Declares the commands for authentication and RBAC. */
 
 import type { Command, Flag } from "../../../terminal/command_line/mod.ts";
 

@@ -1,4 +1,4 @@
-/** Commands on members: who they are, how they are, and the files they keep. */
+/** Declares the commands for membership, member health and database maintenance. */
 
 import type { Command, Flag } from "../../../terminal/command_line/mod.ts";
 
@@ -38,7 +38,7 @@ export const SNAPSHOT_SAVE: Command = {
   run: async (invocation) => (await import("../snapshot_save.ts")).saveSnapshot(invocation),
 };
 
-/** All but `defrag` and `snapshot`, which Keelson has for files as well. */
+/** `defrag` and `snapshot` are exported separately, because tools.ts combines them with their offline variants. */
 export const CLUSTER_COMMANDS: readonly Command[] = [{
   name: "member",
   group: CLUSTER,

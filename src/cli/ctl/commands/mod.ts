@@ -1,6 +1,6 @@
 /**
- * The commands of etcdctl with their flags: names and defaults are etcdctl's. What a command does is loaded when it is
- * called, since each millisecond counts where a script calls `get` a thousand times.
+ * Declares etcdctl's commands and flags, with etcdctl's names and defaults. Each implementation is imported when it
+ * runs, because startup time matters to a script that calls `get` a thousand times.
  */
 
 export { ACCESS_COMMANDS } from "./access.ts";

@@ -108,7 +108,7 @@ export const UTILITY_COMMANDS: readonly Command[] = [{
   run: async (invocation) => (await import("../mirror.ts")).makeMirror(invocation),
 }];
 
-/** Keelson's own. */
+/** This command exists only in `keelson`, not in etcdctl. */
 export const BENCH: Command = {
   name: "bench",
   group: "Playground",

@@ -19,7 +19,7 @@ export function readBytes(text: string): Uint8Array {
   return keyBytes(text);
 }
 
-/** Only the limits whose flags were given. */
+/** Returns only the limits whose flags were given. */
 export function readLimits(flags: FlagValues): Partial<NamespaceLimits> {
   return Object.fromEntries(
     NAMESPACE_LIMITS.filter((limit) => flags.isSet(flagOf(limit))).map((limit) => {

@@ -26,7 +26,7 @@ import { namespaceJson, tenantJson, warningsText } from "./report.ts";
 import { addRole, hasRole, roleName } from "./role.ts";
 import { callService } from "./service.ts";
 
-/** Keys on each side of a prefix's own folder that are searched for a sibling. */
+/** How many keys before and after `PREFIX/` are searched for a sibling folder, such as `/acme2/` for `/acme`. */
 const SIBLING_KEYS_MAX = 100n;
 
 export async function createNamespace(invocation: Invocation): Promise<number> {
@@ -54,7 +54,7 @@ export async function createNamespace(invocation: Invocation): Promise<number> {
   return ExitCode.SUCCESS;
 }
 
-/** A line for standard error if the prefix lacks its final "/". It names a sibling folder that the namespace takes in. */
+/** Returns a warning if the prefix lacks its final "/", with any sibling folder that the namespace would include. */
 async function cautionOf(session: Session, prefix: Uint8Array, isEach: boolean): Promise<string> {
   const check = new PrefixCheck(prefix), folder = concatBytes([prefix, utf8("/")]);
   if (check.note === "" || isEach) return check.note;
@@ -94,7 +94,7 @@ function serverWarnings({ warnings }: NamespaceResponse): string {
   return warnings.map((text) => `Warning: ${text}\n`).join("");
 }
 
-/** An older member ignores the limits that it does not know. Throws a CommandError. */
+/** Throws a CommandError if a wanted limit was not set, since an older member ignores limits that it does not know. */
 function requireLimits({ limits }: Pick<Namespace, "limits">, wanted: Partial<NamespaceLimits>): void {
   const lost = NAMESPACE_LIMITS.find(({ field }) => wanted[field] && !limits?.[field]);
   if (lost === undefined) return;
@@ -109,7 +109,8 @@ export async function deleteNamespace(invocation: Invocation): Promise<number> {
   const name = readName(invocation, "delete");
   const session = await openSession(invocation);
   const asJson = isJson(session.display.format);
-  // Keys go first: if the command is interrupted, the definition still names the prefix and it can be run again.
+  // The keys are deleted first: if the command is interrupted, the definition still names the prefix and it can be run
+  // again.
   const deletedKeys = flags.boolean("delete-keys") ? await deleteKeys(invocation, session, name) : undefined;
   const response = await callService(session, Namespaces.delete, { name });
   const { prefix } = response.namespace!;

@@ -1,6 +1,6 @@
 /**
- * `keelson namespace`: the commands for `keelson.v1.Namespaces`. The service knows only definitions and usage; `--role` and
- * `--delete-keys` use etcd's own RPCs.
+ * `keelson namespace`: the commands for `keelson.v1.Namespaces`. The service knows only definitions and usage; `--role`
+ * and `--delete-keys` use etcd's own RPCs.
  *
  * Invariants
  * 1. Names and prefixes are read and printed with the same escapes, so any output can be used as an argument.

@@ -38,7 +38,7 @@ export function namespaceJson(namespace: Namespace, children?: readonly Namespac
   };
 }
 
-/** With `isSum`, the limits apply to each part of the usage, not to the whole. */
+/** `isSum` means that `usage` is the total of all children, while the limits apply to each child separately. */
 function usageCells({ usage, limits }: Measured, isSum: boolean): string[] {
   return MEASURED_LIMITS.map((row) => {
     const format = row.kind === "size" ? formatSize : String;
@@ -54,7 +54,7 @@ function prefixText({ prefix, limits }: Namespace | NamespaceChild): string {
   return `${keyText(prefix)}${limits?.read_only ? " (read-only)" : ""}`;
 }
 
-/** What it stores as the cluster's quota counts it, beside its share of that quota. */
+/** Formats the bytes that count against the cluster's quota, followed by the tenant's share of that quota. */
 function storedText({ usage }: Measured): string {
   const [stored, share] = [usage?.stored_bytes, usage?.share_bytes].map((size) => Number(size ?? 0));
   return `${formatSize(stored)}${share === 0 ? "" : ` (share: ${formatSize(share)})`}`;
@@ -91,7 +91,7 @@ export function namespaceText(namespace: Namespace, children: readonly Namespace
   return children.length === 0 ? text : text + tenantsText(children);
 }
 
-/** What the numbers alone do not say, for standard error. */
+/** Returns a warning for standard error if the namespace exceeds its quota or is still being counted. */
 export function warningsText(namespace: Namespace): string {
   const { name, usage, limits, each, is_counting: isCounting } = namespace;
   const exceeds = (used = 0n, limit = 0n): boolean => limit > 0n && used > limit;

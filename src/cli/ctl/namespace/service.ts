@@ -5,7 +5,7 @@ import type { Init, Method } from "../../../client/messages/mod.ts";
 import type { Session } from "../../../connection/mod.ts";
 import { CommandError, ExitCode } from "../../../terminal/command_line/mod.ts";
 
-/** How a session reports, in etcdctl's words, an error that is not etcd's own. */
+/** Matches the prefix that a session, like etcdctl, puts before the message of an error that etcd does not define. */
 const RPC_ERROR = /^rpc error: code = \w+ desc = (?:keelson: )?/;
 
 /** If the chosen endpoint lacks the service, tries each of the others. Throws a CommandError. */
