@@ -6,16 +6,16 @@ import { EtcdError } from "../client/mod.ts";
 import { follow } from "./parts/follow.ts";
 import { who } from "./session.ts";
 
-/** It comes every 2 s. */
+/** The stream sends an overview every 2 s, so this much silence means that the connection is lost. */
 const SILENCE_MS = 10_000;
 
 export const overview = signal<OverviewResponse | undefined>(undefined);
-/** Why there is nothing new; empty while there is. */
+/** The error that keeps the overview from updating. Empty while the stream works. */
 export const overviewProblem = signal("");
 /** Whether the member that served this page does not respond. */
 export const isAlone = signal(false);
 
-/** Until `signal` is aborted. */
+/** Keeps `overview` up to date until `signal` is aborted. */
 export function followOverview(signal: AbortSignal): void {
   follow(Inspect.overview, {}, signal, (response) => {
     overview.value = response;
@@ -32,7 +32,10 @@ export interface OtherMember {
   readonly url: string;
 }
 
-/** Those whose consoles can take over: the page's policy lets it ask its own server alone, but links lead anywhere. */
+/**
+ * The other members whose consoles the user can switch to. They are offered as links, because the Content Security
+ * Policy lets the page call only its own server.
+ */
 export const otherMembers = computed((): OtherMember[] =>
   (overview.value?.members ?? []).flatMap(
     ({ member_id: id, name, is_up: isUp, is_keelson: isKeelson, client_urls }) => {

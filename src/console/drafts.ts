@@ -1,6 +1,7 @@
 /**
- * Unsaved edits. They outlive their editor, so that a click, a deleted key or an expired session loses nothing. The tab's
- * session storage carries them over a reload, except those of secrets; the browser asks before it leaves the page.
+ * Unsaved edits. They outlive their editor, so that a click, a deleted key or an expired session loses nothing. The
+ * tab's session storage carries them over a reload, except those of secrets; the browser asks before it leaves the
+ * page.
  */
 
 import { computed, signal } from "@preact/signals";
@@ -12,7 +13,7 @@ export interface Draft {
   readonly name: string;
   readonly text: string;
   readonly format: Format;
-  /** Of a new key, as it was typed. */
+  /** The TTL of a new key, as the user typed it. */
   readonly ttl?: string;
   /** The value that is edited, and its mod revision in decimal. Undefined for a new key. */
   readonly base?: { readonly text: string; readonly revision: string; readonly hasLease?: boolean };
@@ -36,10 +37,10 @@ const kept = signal<readonly Kept[]>(load());
 
 addEventListener("beforeunload", (event) => kept.value.length > 0 && event.preventDefault());
 
-/** Those of the user who is signed in. */
+/** The drafts of the user who is signed in. */
 export const drafts = computed(() => kept.value.filter(({ user }) => user === who.value?.user));
 
-/** Without a name: the draft of a new key, of which there is one. */
+/** Returns the draft of the key `name`. Without a name, returns the draft of a new key; there is at most one. */
 export function findDraft(name?: string): Draft | undefined {
   return drafts.peek().find((draft) => name === (draft.base && draft.name));
 }
@@ -57,10 +58,10 @@ export function dropDraft(draft: Draft | undefined): void {
 function store(all: readonly Kept[]): void {
   kept.value = all;
   try {
-    // If the new text does not fit, an older one must not come back.
+    // Remove the old drafts first, so that a reload cannot restore them if the new ones do not fit.
     sessionStorage.removeItem(STORAGE_KEY);
     sessionStorage.setItem(STORAGE_KEY, JSON.stringify(all.filter(({ name }) => !isSecretKey(name))));
   } catch {
-    // The storage is full or disabled. The question before leaving still protects the drafts.
+    // The storage is full or disabled. The beforeunload prompt still protects the drafts.
   }
 }

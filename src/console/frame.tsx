@@ -26,7 +26,7 @@ export function Frame() {
     if (isByKeys() && document.activeElement === document.body) main.current!.focus();
   }, [screen]);
   useEffect(() => {
-    // On a narrow page the list of screens is a line that is longer than the page.
+    // In a narrow window the navigation scrolls horizontally, so the current item may be out of view.
     document.querySelector(".nav [aria-current]")?.scrollIntoView({ block: "nearest", inline: "nearest" });
   }, [screen]);
   useEffect(() => void (document.title = `${title} · ${who.value?.member_name || "Keelson"}`), [title]);
@@ -108,7 +108,7 @@ function Top() {
   );
 }
 
-/** Leads to a draft that is not on the screen. */
+/** Links to an unsaved draft that is not currently shown. */
 function DraftLink() {
   const { screen, get } = route.value;
   const hidden = drafts.value.filter(({ name, base }) =>
@@ -133,7 +133,7 @@ function signOut(): void {
   ask({ title: "Discard your drafts?", text, action: "Discard and sign out", run });
 }
 
-/** One line, while something needs attention. */
+/** A one-line banner with the most urgent problem, if there is one. */
 function Bar() {
   if (overviewProblem.value !== "") {
     return (
@@ -169,7 +169,7 @@ function Bar() {
       </p>
     );
   }
-  // The overview has this line itself.
+  // The Overview screen already shows this summary.
   if (!state.is_healthy && route.value.screen !== "overview") {
     return (
       <p class="bar" role="status">

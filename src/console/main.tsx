@@ -1,13 +1,13 @@
 /**
- * The console: a page that shows a cluster, and changes what the caller's roles allow. A client like any other: it talks
- * through src/client, and what it needs beyond etcd's API is public as keelson.v1.Inspect.
+ * The console: a page that shows a cluster, and changes what the caller's roles allow. It is an ordinary client: it
+ * talks through src/client, and what it needs beyond etcd's API is public as keelson.v1.Inspect.
  *
  * Invariants
- * 1. Nothing is written inline and no data becomes HTML: the page's content policy has no exceptions.
- * 2. Every change of a key is a transaction that fails if another client was faster.
- * 3. A list draws the rows that are seen and loads pages of it, so its length does not matter.
+ * 1. There is no inline script or style, and no data becomes HTML, so the Content Security Policy needs no exceptions.
+ * 2. Every change of a key is a transaction that fails if another client has changed the key first.
+ * 3. A list renders only its visible rows and loads its data in pages, so its length does not matter.
  *
- * Read in this order: route, session, cluster, frame; screens/ and, as they need them, parts/.
+ * Read in this order: route, session, cluster, drafts, screens, frame; screens/ and, as they need them, parts/.
  */
 
 import { render } from "preact";
@@ -23,7 +23,7 @@ function Console() {
   useEffect(() => {
     const open = () => void begin().catch((error) => setProblem(explain(error)));
     open();
-    // A link that is pasted into this tab does not load the page again.
+    // Pasting a one-time link into this tab changes only the hash, and does not reload the page.
     addEventListener("hashchange", () => location.hash.startsWith("#link=") && open());
   }, []);
   if (who.value === undefined) {

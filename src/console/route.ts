@@ -1,6 +1,6 @@
 /**
- * Where the page is: `#/keys?key=app/theme`. What stands behind the # is never sent, so names of keys do not get into the
- * logs of proxies.
+ * Routes by the URL fragment, as in `#/keys?key=app/theme`. Browsers never send the fragment, so key names stay out of
+ * the logs of proxies.
  */
 
 import { signal } from "@preact/signals";
@@ -9,9 +9,9 @@ export type Params = Readonly<Record<string, string | number | undefined>>;
 
 export interface Route {
   readonly screen: string;
-  /** All of it, as it stands in the URL. */
+  /** The whole URL fragment, including the "#". */
   readonly hash: string;
-  /** Empty where there is none. */
+  /** Returns a query parameter of the fragment, or "" if it is missing. */
   readonly get: (name: string) => string;
 }
 
@@ -28,7 +28,7 @@ addEventListener("hashchange", () => route.value = read());
 export function href(screen: string, params: Params = {}): string {
   const query = Object.entries(params)
     .filter(([, value]) => value !== undefined && value !== "")
-    // Slashes and colons may stand there, and are easier to read.
+    // Slashes and colons are valid in a fragment, and easier to read unescaped.
     .map(([name, value]) => `${name}=${encodeURIComponent(value!).replace(/%2F/g, "/").replace(/%3A/g, ":")}`);
   return `#/${screen}${query.length === 0 ? "" : `?${query.join("&")}`}`;
 }
@@ -37,7 +37,7 @@ export function go(screen: string, params?: Params): void {
   location.hash = href(screen, params);
 }
 
-/** Without a way back to where the page is now: for what changes with each letter that is typed. */
+/** Navigates without adding a history entry, for state that changes with every keystroke. */
 export function replace(screen: string, params?: Params): void {
   history.replaceState(null, "", href(screen, params));
   route.value = read();

@@ -15,13 +15,13 @@ import { Space } from "./screens/space.tsx";
 import { Watch } from "./screens/watch.tsx";
 
 export interface ScreenEntry {
-  /** In the URL, and of its icon. */
+  /** The screen's name in the URL, which is also the name of its icon. */
   readonly name: IconName;
   readonly title: string;
-  /** "g" and this key lead there. */
+  /** Pressing "g" and then this key opens the screen. */
   readonly key: string;
   readonly Screen: ComponentType;
-  /** Begins another group. */
+  /** Whether the screen starts a new group in the navigation. */
   readonly isApart?: boolean;
 }
 

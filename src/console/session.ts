@@ -1,4 +1,4 @@
-/** Who asks whom: the client of the member that served this page, and the user that it knows by a cookie. */
+/** The console's client, which calls the member that served this page, and the user's cookie-based session. */
 
 import { computed, signal } from "@preact/signals";
 import { Inspect, type WhoAmIResponse } from "../client/messages/mod.ts";
@@ -12,22 +12,25 @@ export const who = signal<WhoAmIResponse | undefined>(undefined);
 
 export const mustLogIn = computed(() => who.value?.is_access_control_enabled === true && who.value.user === "");
 
-/** ConsoleMode of keelson.v1. */
+/** A value of the enum keelson.v1.ConsoleMode. */
 const READ_ONLY = 2;
 
-/** Buttons that change something are not offered where the server would refuse it. */
+/** False if the console is read-only. Buttons that write are then hidden, since the server would refuse them. */
 export const mayWrite = computed(() => who.value !== undefined && who.value.console_mode !== READ_ONLY);
 
 export async function learnWho(): Promise<void> {
   who.value = await etcd.call(Inspect.whoAmI, {});
 }
 
-/** The first request. `keelson console` prints links with a code, which opens a session. Rejects with an EtcdError. */
+/**
+ * Loads the current user. If the URL has a one-time code from `keelson console`, logs in with it first. Rejects with an
+ * EtcdError.
+ */
 export async function begin(): Promise<void> {
   const code = /^#link=(.+)/.exec(location.hash)?.[1];
   if (code === undefined) return await learnWho();
   location.replace("#/overview");
-  // The link may have been used by this very browser, whose session then still holds.
+  // If this browser has already used the link, the login fails, but the earlier session is still valid.
   await logIn("", code).catch(learnWho);
 }
 
@@ -49,13 +52,13 @@ async function messageOf(response: Response): Promise<string> {
   return message ?? `HTTP status ${response.status}`;
 }
 
-/** Why the last logout has left its token valid; empty if it has not. */
+/** The reason why the last logout may not have revoked its token. Empty if the logout succeeded. */
 export const logoutProblem = signal("");
 
-/** Its response removes the cookie, so a new login must wait for it. */
+/** The logout request in flight. Its response removes the cookie, so a new login must wait for it. */
 let leaving: Promise<unknown> = Promise.resolve();
 
-/** Shows the form at once, because a cluster without a quorum takes seconds to respond. */
+/** Shows the sign-in form at once, because a cluster without a quorum takes seconds to respond. */
 export async function logOut(): Promise<void> {
   who.value = { ...who.value!, user: "" };
   const sent = fetch(`${API}/session`, {
@@ -65,7 +68,7 @@ export async function logOut(): Promise<void> {
   });
   leaving = sent.catch(() => {});
   logoutProblem.value = await sent.then(logoutProblemOf, (error) => `Signing out failed (${error}).`);
-  // Under `keelson console` not even this can be asked without a session.
+  // Under `keelson console`, even WhoAmI fails without a session.
   await learnWho().catch(() => location.reload());
 }
 
@@ -87,7 +90,7 @@ const EXPLAINED: Readonly<Record<string, string>> = {
   UNAVAILABLE: "The member that served this page is not responding.",
 };
 
-/** An error in words for people. Asks for a login where that is what is missing. */
+/** Returns a user-friendly message for an error. If the session has ended, also brings up the sign-in form. */
 export function explain(error: unknown): string {
   if (error instanceof TypeError && error.message.includes("module")) {
     return "Part of this page failed to load. The server may have been upgraded: reload the page.";

@@ -1,4 +1,4 @@
-/** Questions before something is done that others will notice. */
+/** Confirmation dialogs for actions that lose data or affect other clients. */
 
 import { signal } from "@preact/signals";
 import { useState } from "preact/hooks";
@@ -7,16 +7,16 @@ import { Dialog } from "./dialog.tsx";
 
 export interface Question {
   readonly title: string;
-  /** What will happen, and whether it can be taken back. */
+  /** Explains what will happen, and whether it can be undone. */
   readonly text: string;
-  /** On the button: "Delete 12 keys". */
+  /** The label of the confirm button, such as "Delete 12 keys". */
   readonly action: string;
-  /** Has to be typed first, where much depends on it. */
+  /** A text that the user must type to confirm a high-risk action. */
   readonly confirmation?: string;
   readonly isHarmless?: boolean;
-  /** The question comes unexpectedly, while the user types: Enter then cancels. */
+  /** Makes Enter cancel. Set it if the dialog may appear unexpectedly while the user is typing. */
   readonly prefersCancel?: boolean;
-  /** The question stays, with the reason, where this fails. */
+  /** Performs the action. If it rejects, the dialog stays open and shows the error. */
   readonly run: () => Promise<unknown>;
 }
 

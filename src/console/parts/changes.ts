@@ -1,4 +1,4 @@
-/** Writes to keys, each only if no other client was faster, and how to undo them. */
+/** Compare-and-swap writes to keys, and the functions that undo them. */
 
 import { compareBytes } from "../../base/bytes.ts";
 import { type KeyValue, KV } from "../../client/messages/mod.ts";
@@ -17,8 +17,8 @@ import { counted } from "./format.ts";
 import { notify } from "./notice.tsx";
 
 /**
- * Writes `value` if the key is still as it was at `revision` (0: not there). It keeps its lease. Resolves to the new revision;
- * undefined: another client was faster, and nothing was written.
+ * Writes `value` if the key's mod revision is still `revision`, where 0 means that the key must not exist. The key
+ * keeps its lease. Resolves to the new revision, or to undefined if another client has changed the key.
  */
 export function saveValue(key: Uint8Array, value: Uint8Array, revision: bigint): Promise<bigint | undefined> {
   return write(key, value, revision);
@@ -37,20 +37,20 @@ export async function takeBack(key: Uint8Array, revision: bigint): Promise<void>
   if (done === undefined) throw new Error("The key has changed again since, so nothing was undone.");
 }
 
-/** A key as it was before `revision`. The page itself may lack the value: large ones are not loaded. */
+/** Reads a key as it was before `revision`. The page may not have that value, because it does not load large ones. */
 async function readBefore(key: Uint8Array, revision: bigint): Promise<readonly KeyValue[]> {
   return (await etcd.call(KV.range, { key, revision: revision - 1n })).kvs;
 }
 
 /**
- * Deletes a key if it is still as it was at `revision`. Resolves to the revision of the deletion; undefined: another client was
- * faster, and nothing was deleted.
+ * Deletes a key if its mod revision is still `revision`. Resolves to the revision of the deletion, or to undefined if
+ * another client has changed the key.
  */
 export function deleteKey(key: Uint8Array, revision: bigint): Promise<bigint | undefined> {
   return write(key, undefined, revision);
 }
 
-/** Restores a key that was deleted at `revision`, unless there is a new one. */
+/** Restores a key that was deleted at `revision`, unless it has been created again. */
 export async function restoreKey(key: Uint8Array, revision: bigint): Promise<void> {
   await restore(await readBefore(key, revision));
 }
@@ -59,7 +59,7 @@ export async function countBelow(prefix: Uint8Array): Promise<bigint> {
   return (await etcd.call(KV.range, { ...prefixRange(prefix), count_only: true })).count;
 }
 
-/** Resolves to how many there were, and the revision at which they were still there. */
+/** Deletes a prefix. Resolves to the number of deleted keys, and the last revision at which they existed. */
 export async function deleteBelow(prefix: Uint8Array): Promise<{ deleted: bigint; revision: bigint }> {
   const { deleted, header } = await etcd.call(KV.deleteRange, prefixRange(prefix));
   return { deleted, revision: header!.revision - 1n };
@@ -76,7 +76,10 @@ export function restore(kvs: readonly KeyValue[]): Promise<void> {
   });
 }
 
-/** Keys that exist again stay as they are. If some had a lease, it asks about those, and rejects with an Error. */
+/**
+ * Recreates the keys of `source` that do not exist. If some had a lease, it skips them, opens a dialog that offers to
+ * restore them too, and rejects with an Error.
+ */
 async function restoreAll(source: Source): Promise<void> {
   const skippedCount = await create(source, SKIP_LEASED);
   if (skippedCount === 0) return;
@@ -97,7 +100,7 @@ async function restoreAll(source: Source): Promise<void> {
   throw new Error(`${keys} had a lease and stayed deleted.`);
 }
 
-/** Resolves to the number of keys that the lease rule has skipped. A page at a time, so any number fits in memory. */
+/** Creates the keys page by page, to limit memory use. Resolves to the number of keys that `leases` has skipped. */
 async function create(source: Source, leases: LeasePolicy): Promise<number> {
   let skippedCount = 0;
   for await (const page of source()) {

@@ -1,4 +1,4 @@
-/** "As command": what a screen shows, for a terminal or a program. */
+/** The "As command" dialog, which shows how to get a screen's data from a terminal or a program. */
 
 import { signal } from "@preact/signals";
 import { utf8 } from "../../base/bytes.ts";
@@ -7,7 +7,7 @@ import { who } from "../session.ts";
 import { Dialog } from "./dialog.tsx";
 import { notify } from "./notice.tsx";
 
-/** The shell's words for each way; a way that a screen lacks is left out. */
+/** A screen's equivalent command for each tool. A tool without an equivalent is omitted. */
 export interface Commands {
   readonly keelson?: string;
   readonly curl?: string;
@@ -23,12 +23,12 @@ const TRUST = {
 } as const;
 
 const shown = signal<Commands | undefined>(undefined);
-/** Of the screen that is open, for the key that shows them. */
+/** The commands of the open screen, kept here for the keyboard shortcut. */
 let current: Commands | undefined;
 
 export const origin = location.origin;
 
-/** One word for a shell. Texts of `keyText` may hold bytes that only `$'...'` can write. */
+/** Quotes a text as one shell word. The byte escapes of `keyText` need the `$'...'` form. */
 export function word(text: string): string {
   if (/^[\w./:@%+=-]+$/.test(text)) return text;
   const isEscaped = /\\(?:x[0-9a-f]{2}|\\)/.test(text);
@@ -50,7 +50,7 @@ export function base64(bytes: Uint8Array | string): string {
   return btoa(binary.join(""));
 }
 
-/** Undefined if authentication is disabled. */
+/** Returns the user's name, or undefined if authentication is disabled. */
 function loginName(): string | undefined {
   return who.value?.is_access_control_enabled ? who.value.user : undefined;
 }
@@ -64,7 +64,10 @@ function withLogin(command: string): string {
 ${command} -H "Authorization: $TOKEN"`;
 }
 
-/** What the user has to supply. A page can find out neither whether the CA is a public one, nor where its file is. */
+/**
+ * Describes what the user must set up before running a command. The page cannot tell whether the CA is public, or where
+ * its file is.
+ */
 export function prerequisitesOf(way: keyof Commands): string {
   const needsPassword = way !== "keelson" && loginName() !== undefined;
   return [
@@ -73,14 +76,14 @@ export function prerequisitesOf(way: keyof Commands): string {
   ].join(" ").trim();
 }
 
-/** A call of etcd's JSON gateway. */
+/** Returns a curl command that calls etcd's JSON gateway. */
 export function gateway(path: string, body: object, isStream = false): string {
   return withLogin(`curl ${isStream ? "-N " : ""}${origin}/v3/${path} -d ${word(JSON.stringify(body))}`);
 }
 
 /**
- * A GET of keys over plain HTTP; undefined where the member does not serve that. `options` are further parameters, such as
- * "watch"; empty ones are left out.
+ * Returns a curl command that reads keys over plain HTTP, or undefined if the member lacks --http-keys. `options` are
+ * further parameters, such as "watch"; empty ones are left out.
  */
 export function plainHttp(kind: "key" | "prefix", bytes: Uint8Array, ...options: string[]): string | undefined {
   if (who.value?.has_http_keys !== true) return undefined;
@@ -91,12 +94,12 @@ export function plainHttp(kind: "key" | "prefix", bytes: Uint8Array, ...options:
   return withLogin(`curl -f${options.includes("watch") ? "N" : ""} ${word(url)}`);
 }
 
-/** A call of a method that only Connect offers. */
+/** Returns a curl command that calls an RPC over Connect, for RPCs that the JSON gateway lacks. */
 export function curlCall({ path }: { readonly path: string }, body: object, isStream = false): string {
   const url = origin + path;
   const json = JSON.stringify(body);
   if (!isStream) return withLogin(`curl ${url} -H 'content-type: application/json' -d ${word(json)}`);
-  // Streams have a byte of flags and the size before each message.
+  // In a Connect stream, each message is preceded by a flags byte and a 4-byte length.
   const size = json.length;
   const prefix = [0, 0, 0, size >> 8, size & 255].map((byte) => `\\${byte.toString(8)}`).join("");
   return withLogin(
@@ -106,7 +109,7 @@ export function curlCall({ path }: { readonly path: string }, body: object, isSt
   );
 }
 
-/** `messages`: what it needs of them, "Inspect" for example. */
+/** Returns a program that connects and runs `body`. `messages` lists its imports from "keelson/messages". */
 export function typescript(body: string, messages = ""): string {
   const imports = messages === "" ? "" : `import { ${messages} } from "keelson/messages";\n`;
   const name = loginName();
@@ -151,7 +154,7 @@ export function ShownCommands() {
 export function CopyButton({ text, what }: { readonly text: string; readonly what: string }) {
   const copy = () =>
     navigator.clipboard === undefined
-      // Browsers offer it only to pages that came over TLS, or from this machine.
+      // Browsers provide the clipboard only in a secure context: over HTTPS, or on localhost.
       ? notify("The browser allows clipboard access only over HTTPS.")
       : navigator.clipboard.writeText(text).then(() => notify(`Copied ${what}.`), (error) => notify(String(error)));
   return <button type="button" class="plain push" aria-label={`Copy ${what}`} onClick={copy}>Copy</button>;

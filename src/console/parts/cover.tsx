@@ -1,4 +1,4 @@
-/** Stands where a secret would be, so that it cannot be read over a shoulder. */
+/** A placeholder that hides a secret value from onlookers until the user reveals it. */
 export function Cover({ onLift }: { readonly onLift: () => void }) {
   return (
     <div class="empty">

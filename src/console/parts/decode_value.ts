@@ -1,4 +1,4 @@
-/** Values as people read them. */
+/** Detects the format of a value, and converts the value to readable text. */
 
 import { utf8Text } from "../../base/bytes.ts";
 import { hexRows } from "../../base/text/hex_dump.ts";
@@ -8,8 +8,8 @@ import { kubernetesText } from "../../client/kubernetes/mod.ts";
 export type Format = "Kubernetes" | "JSON" | "YAML" | "Text" | "Hex";
 
 /**
- * Bytes of a value that are shown. By default etcd takes no larger values. Those that are larger are loaded only when the user
- * asks for them, cannot be edited, and are whole in the download alone.
+ * The maximum number of bytes shown of a value, which is also etcd's default request limit. A larger value is loaded
+ * only on request, cannot be edited, and must be downloaded to be seen in full.
  */
 export const SHOWN_SIZE_MAX = 1_572_864;
 export const HEX_SIZE_MAX = 65_536;
@@ -25,7 +25,7 @@ function textOf(value: Uint8Array): string | undefined {
   }
 }
 
-/** All that make sense for a value, the best first. */
+/** Returns the formats in which a value can be shown, the best first. */
 export function formatsOf(value: Uint8Array): Format[] {
   if (kubernetesText(value) !== undefined) return ["Kubernetes", "Hex"];
   const text = textOf(value);
@@ -41,7 +41,7 @@ export function shownAs(value: Uint8Array, format: Format): string {
   return (format === "JSON" ? indentedJson(text) : undefined) ?? text;
 }
 
-/** The beginning of a value that is too large to be shown, not cut within a letter; others as they are. */
+/** Truncates a value to at most SHOWN_SIZE_MAX bytes, at a UTF-8 character boundary. */
 export function shownPart(value: Uint8Array): Uint8Array {
   if (value.length <= SHOWN_SIZE_MAX) return value;
   let end = SHOWN_SIZE_MAX;
@@ -49,7 +49,7 @@ export function shownPart(value: Uint8Array): Uint8Array {
   return value.subarray(0, end);
 }
 
-/** Whether Kubernetes, or OpenShift, keeps secrets there. */
+/** Whether the key is under a prefix where Kubernetes or OpenShift stores Secrets. */
 export function isSecretKey(key: string): boolean {
   return /(?:^|\/)(?:registry|kubernetes\.io)\/secrets\//.test(key);
 }
@@ -59,13 +59,13 @@ export function isSecret(key: string, value: Uint8Array): boolean {
   return isSecretKey(key) || kubernetesText(value)?.startsWith("apiVersion: v1\nkind: Secret\n") === true;
 }
 
-/** Letters of a value that fit into a row. */
+/** The number of bytes of a value that a list row shows. */
 const EXCERPT_SIZE = 120;
 
-/** The beginning of a value for a row of a list; empty where it is a secret, or no text. */
+/** Returns the beginning of a value for a list row, or "" if the value is secret or binary. */
 export function excerptOf(key: string, value: Uint8Array): string {
   if (isSecretKey(key)) return "";
-  // The last letter may be cut.
+  // The cut may split the last UTF-8 character.
   const text = utf8Text(value.subarray(0, EXCERPT_SIZE)).replace(/\ufffd$/, "");
   return /[\0\ufffd]/.test(text) ? "" : text;
 }

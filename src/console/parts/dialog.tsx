@@ -8,13 +8,13 @@ export interface DialogProps {
   readonly isWide?: boolean;
 }
 
-/** The browser's own: it keeps the focus inside, ends with Escape, and gives the focus back. */
+/** A native modal dialog. The browser traps the focus in it, closes it on Escape, and then restores the focus. */
 export function Dialog({ title, onClose, children, isWide = false }: DialogProps) {
   const element = useRef<HTMLDialogElement>(null);
   useEffect(() => {
     const dialog = element.current!;
     dialog.showModal();
-    // A user who goes back in the browser wants to leave it, too.
+    // Navigation, such as the browser's Back button, also closes the dialog.
     addEventListener("hashchange", onClose);
     return () => {
       removeEventListener("hashchange", onClose);

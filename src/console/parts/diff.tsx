@@ -4,7 +4,7 @@ import { Cover } from "./cover.tsx";
 import { formatsOf, isSecret, shownAs, shownPart } from "./decode_value.ts";
 import { counted } from "./format.ts";
 
-/** Lines around a change that are shown although they are the same. */
+/** The number of unchanged lines shown around a change. */
 const CONTEXT = 3;
 /** Milliseconds that may be spent on looking for the shortest difference. */
 const TIMEOUT_MS = 300;
@@ -15,7 +15,7 @@ interface Line {
   readonly text: string;
 }
 
-/** Undefined: they have too little in common to be compared line by line. */
+/** Computes a line diff. Returns undefined if the texts differ so much that this times out. */
 function linesOf(before: string, after: string): Line[] | undefined {
   const parts = diffLines(before, after, { timeout: TIMEOUT_MS });
   return parts?.flatMap(({ added, removed, value }) => {
@@ -26,13 +26,13 @@ function linesOf(before: string, after: string): Line[] | undefined {
 }
 
 export interface DiffProps {
-  /** As `keyText` writes it. */
+  /** The key, as `keyText` formats it. */
   readonly keyName: string;
   readonly before: Uint8Array;
   readonly after: Uint8Array;
 }
 
-/** What has changed, line by line, in the form in which both values can be read. Of very large ones the beginning. */
+/** Shows a line diff of two values, in the best format that suits both. Very large values are truncated first. */
 export function Diff(props: DiffProps) {
   const before = shownPart(props.before), after = shownPart(props.after);
   const [isWhole, setWhole] = useState(false);

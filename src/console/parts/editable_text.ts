@@ -1,4 +1,4 @@
-/** A value as an editor shows it, and back, without changing a byte that the user did not change. */
+/** Converts a stored value to editor text and back, without changing any byte that the user did not edit. */
 
 import { diffArrays } from "diff";
 import { indentedJson, parseJson } from "../../base/text/json_text.ts";
@@ -7,18 +7,18 @@ import { indentedJson, parseJson } from "../../base/text/json_text.ts";
 const MATCH_MS_MAX = 1000;
 const LINE_END = /\r\n?|\n/g;
 
-/** JSON without whitespace between its tokens. Undefined: `text` is not JSON. */
+/** Removes the whitespace between JSON tokens. Returns undefined if `text` is not JSON. */
 function minified(text: string): string | undefined {
   if (parseJson(text) === undefined) return undefined;
   return text.replace(/(?<!\\)("(?:[^"\\]|\\.)*")|\s+/g, "$1");
 }
 
-/** Only such a value is indented for editing, because only for it can that be undone exactly. */
+/** Only minified JSON is indented for editing, because only then can the original formatting be restored exactly. */
 export function isMinifiedJson(text: string): boolean {
   return /^[[{]/.test(text) && minified(text) === text.trimEnd();
 }
 
-/** What the editor starts with. Its lines end in "\n". */
+/** Returns the editor's initial text, with all line endings converted to "\n". */
 export function textToEdit(stored: string): string {
   return isMinifiedJson(stored) ? indentedJson(stored)! : stored.replace(LINE_END, "\n");
 }
@@ -30,7 +30,7 @@ export function textToSave(stored: string, edited: string): string {
   return json === undefined ? edited : json + stored.slice(stored.trimEnd().length);
 }
 
-/** A line keeps its own ending, also where it was edited. A new line gets that of the line before it. */
+/** Restores the original ending of each line, edited or not. A new line gets the ending of the line before it. */
 function withLineEnds(stored: string, edited: string): string {
   const ends: readonly string[] = stored.match(LINE_END) ?? [];
   if (new Set(ends).size <= 1) return edited.replaceAll("\n", ends[0] ?? "\n");
@@ -43,10 +43,10 @@ function withLineEnds(stored: string, edited: string): string {
   }).join("");
 }
 
-/** For each line of `after`, the index of the line of `before` that it was, or -1. */
+/** Returns, for each line of `after`, the index of the corresponding line in `before`, or -1 for a new line. */
 function originsOf(before: string[], after: string[]): number[] {
   const changes = diffArrays(before, after, { timeout: MATCH_MS_MAX });
-  // So much has changed that the position says as much as anything.
+  // The diff has timed out, so match the lines by position.
   if (changes === undefined) return after.map((_, index) => index);
   const origins: number[] = [];
   let next = 0, replacedCount = 0;

@@ -1,6 +1,6 @@
 /**
- * CodeMirror, which is loaded for the first edit. It stands in a shadow root: only there does it bring its
- * styles in a way that the page's content policy lets through.
+ * The CodeMirror editor, which is loaded on the first edit. It is mounted in a shadow root, because only there does it
+ * add its styles in a way that the Content Security Policy allows.
  */
 
 import { defaultKeymap, history, historyKeymap, indentWithTab } from "@codemirror/commands";
@@ -37,13 +37,13 @@ const THEME = EditorView.theme({
   "&.cm-merge-b .cm-changedLine": { backgroundColor: "var(--good-soft)" },
   "&.cm-merge-a .cm-changedText": { background: "color-mix(in oklab, var(--bad) 25%, transparent)" },
   "&.cm-merge-b .cm-changedText": { background: "color-mix(in oklab, var(--good) 25%, transparent)" },
-  // The colors of syntax have too little contrast on those two.
+  // Syntax colors have too little contrast on the two backgrounds of changed text.
   ".cm-changedText, .cm-changedText span": { color: "var(--text)" },
 });
 
 /**
- * Typed over a selection, a browser gives the new text the look of the old one by a style in its markup, which the page's policy
- * refuses. So CodeMirror puts it there itself.
+ * Makes CodeMirror itself insert text that is typed over a selection. The browser would copy the old text's look into
+ * an inline style, which the Content Security Policy forbids.
  */
 const TYPING = EditorView.domEventHandlers({
   beforeinput(event, view) {
@@ -76,7 +76,7 @@ function extensions(label: string, format: Format): Extension[] {
 
 export interface Editor {
   readonly text: () => string;
-  /** Why the text is not valid in a syntax, or in that of the value that it replaces. Undefined if it is. */
+  /** Returns the text's syntax error, if any. `expected` is a syntax, or the old value from which to infer one. */
   readonly problem: (expected: Syntax | { readonly replaces: string }) => string | undefined;
   readonly close: () => void;
 }
@@ -84,9 +84,9 @@ export interface Editor {
 export interface EditorOptions {
   readonly text: string;
   readonly format: Format;
-  /** What another client has written meanwhile: shown beside it, and each difference can be taken from there. */
+  /** A conflicting value from another client. It is shown beside `text`, and its differences can be merged in. */
   readonly theirs?: string;
-  /** Whether writing can begin at once. Default: true. */
+  /** Whether the editor takes the focus when it opens. Default: true. */
   readonly takesFocus?: boolean;
   readonly onChange: (text: string) => void;
 }

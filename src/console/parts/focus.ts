@@ -1,6 +1,6 @@
 /**
- * As `ref`: writing can begin there at once. `autofocus` does so only for the first element of a page, and in dialogs. Always the
- * same function, or it would take the focus back with each drawing.
+ * Pass this as `ref` to focus an element when it mounts. `autofocus` works only once per page, and in dialogs. An
+ * inline function would not do, because it would take the focus again on every render.
  */
 export function takeFocus(element: HTMLElement | null): void {
   element?.focus();

@@ -7,8 +7,8 @@ const RETRY_MS = 1000;
 const SILENT = new EtcdError("UNAVAILABLE", "the server stopped responding");
 
 /**
- * Responses of a call that continues for ever, and is made again where it was cut. Nothing tells a browser that its connection is gone
- * when the machine has slept or a cable was pulled: `silenceMs` is how long such a call may be silent.
+ * Follows an endless server stream, and reopens it when it breaks. A browser does not notice a dead connection, as
+ * after sleep or a pulled cable, so a stream that is silent for `silenceMs` is also reopened.
  */
 export async function follow<Request, Response>(
   method: Method<Request, Response>,
@@ -36,7 +36,7 @@ export async function follow<Request, Response>(
     } catch (error) {
       if (signal.aborted) return;
       onProblem(explain(error), error);
-      // An older member does not have the call, and will not learn it.
+      // An older member does not implement this RPC, so retrying is useless.
       if (error instanceof EtcdError && error.status === "UNIMPLEMENTED") return;
     } finally {
       clearTimeout(timer);

@@ -8,7 +8,7 @@ export function count(value: bigint | number): string {
   return numbers.format(value);
 }
 
-/** "1 key", "1,500 keys". */
+/** Formats a count with its noun, as in "1 key" or "1,500 keys". */
 export function counted(value: bigint | number, one: string, many = `${one}s`): string {
   return `${count(value)} ${Number(value) === 1 ? one : many}`;
 }
@@ -17,7 +17,7 @@ export function size(bytes: bigint | number): string {
   return formatSize(Math.round(Number(bytes)));
 }
 
-/** For a field: the shortest text with a unit that is read as the same number of bytes. */
+/** Formats a size for an input field: the shortest text with a unit that parses to exactly `bytes`. */
 export function exactSize(bytes: number): string {
   const texts = ["B", "kB", "KiB", "MB", "MiB", "GB", "GiB", "TB", "TiB"]
     .map((unit) => `${Number((bytes / parseSize(`1${unit}`)!).toFixed(3))} ${unit}`);
@@ -32,7 +32,7 @@ export function ms(value: number): string {
 
 const UNITS = [["day", 86_400], ["hour", 3600], ["minute", 60], ["second", 1]] as const;
 
-/** "12 days", "1 minute". */
+/** Formats a duration in its largest whole unit, as in "12 days" or "1 minute". */
 export function duration(seconds: number): string {
   const [unit, size] = UNITS.find(([, size]) => seconds >= size) ?? UNITS[3];
   return counted(Math.max(0, Math.floor(seconds / size)), unit);
@@ -47,7 +47,7 @@ const clock = new Intl.DateTimeFormat("en", { timeStyle: "medium", hourCycle: "h
 const calendar = new Intl.DateTimeFormat("en", { dateStyle: "medium", timeStyle: "medium", hourCycle: "h23" });
 const minutes = new Intl.DateTimeFormat("en", { hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
 
-/** The time alone for what was today. */
+/** Formats a date and time. The date is omitted if it is today. */
 export function time(timeMs: bigint | number): string {
   const date = new Date(Number(timeMs));
   return (date.toDateString() === new Date().toDateString() ? clock : calendar).format(date);
@@ -61,18 +61,18 @@ const day = new Intl.DateTimeFormat("en", {
   hourCycle: "h23",
 });
 
-/** For a column: "14:05:09" today, "Dec 23, 14:05" before. */
+/** Formats a time for a table column: "14:05:09" for today, and "Dec 23, 14:05" for other days. */
 export function shortTime(timeMs: bigint | number): string {
   const date = new Date(Number(timeMs));
   return (date.toDateString() === new Date().toDateString() ? clock : day).format(date);
 }
 
-/** Ids as etcdctl writes them. */
+/** Formats an ID in hexadecimal, as etcdctl does. */
 export function id(value: bigint): string {
   return BigInt.asUintN(64, value).toString(16);
 }
 
-/** "14:05" */
+/** Formats a time as "14:05". */
 export function minute(timeMs: number): string {
   return minutes.format(timeMs);
 }

@@ -1,13 +1,13 @@
 import type { ComponentChildren } from "preact";
 import type { Format } from "./decode_value.ts";
 
-/** Longer texts stay plain: each coloured word is an element of the page. */
+/** Longer texts are not highlighted, because each coloured token costs a DOM element. */
 const LENGTH_MAX = 60_000;
 
 const JSON_WORDS = /(?<!\\)("(?:[^"\\]|\\.)*")(\s*:)?|\b(?:true|false|null)\b|-?\b\d[\d.eE+-]*/g;
 const YAML_WORDS = /^([ \t]*(?:- )*)((?:"[^"\n]*"|[^\s:#"'-][^:\n]*)):(?=\s|$)|(?<=^|\s)#.*$/gm;
 
-/** A text with the names in it set apart. Made of text nodes: whatever stands in a value stays text. */
+/** Highlights the syntax of JSON or YAML. The result is built from text nodes, so a value cannot inject HTML. */
 export function highlighted(text: string, format: Format): ComponentChildren {
   if (text.length > LENGTH_MAX || format === "Text" || format === "Hex") return text;
   const pattern = format === "JSON" ? JSON_WORDS : YAML_WORDS;

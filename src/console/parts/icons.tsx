@@ -1,4 +1,4 @@
-/** Drawn with lines on a grid of 16. */
+/** The icons, as stroked SVG paths on a 16 by 16 grid. */
 
 const PATHS = {
   overview: "M2.5 9.5h3l2-5 2.5 7 1.5-3.5h2",
@@ -23,7 +23,7 @@ const PATHS = {
 
 export type IconName = keyof typeof PATHS;
 
-/** Keelson's own sign: a hull. */
+/** Keelson's logo, a ship's hull. */
 export function Mark({ size }: { readonly size: number }) {
   return (
     <svg class="mark" width={size} height={size} viewBox="0 0 32 32" fill="currentColor" aria-hidden="true">
@@ -32,7 +32,7 @@ export function Mark({ size }: { readonly size: number }) {
   );
 }
 
-/** Says nothing to those who cannot see it: the text beside it does. */
+/** A decorative icon. It is hidden from screen readers, so the text beside it must carry the meaning. */
 export function Icon({ name, class: className }: { readonly name: IconName; readonly class?: string }) {
   return (
     <svg

@@ -1,4 +1,4 @@
-/** One line that says what has been done, and how to take it back. */
+/** A one-line notification that reports an action and may offer to undo it. */
 
 import { signal } from "@preact/signals";
 import { explain } from "../session.ts";

@@ -1,8 +1,8 @@
-/** The last things of a stream, as many as a tab can hold: at most `lengthMax` of them, and `sizeMax` bytes. */
+/** Keeps the most recent items of a stream: at most `lengthMax` items, and at most `sizeMax` bytes. */
 export class Recent<Item> {
   readonly #lengthMax: number;
   readonly #sizeMax: number;
-  /** The oldest first. */
+  /** The items, the oldest first. */
   readonly #held: { readonly item: Item; readonly size: number }[] = [];
   #size = 0;
 
@@ -11,7 +11,7 @@ export class Recent<Item> {
     this.#sizeMax = sizeMax;
   }
 
-  /** The newest one stays, however large it is. */
+  /** Adds an item and evicts the oldest ones. The new item is kept even if it alone exceeds `sizeMax`. */
   add(item: Item, size: number): void {
     this.#held.push({ item, size });
     this.#size += size;

@@ -24,7 +24,7 @@ import { notify } from "./notice.tsx";
 import { loadPreview, type Preview, PreviewView } from "./rollback_preview.tsx";
 import { Problem } from "./screen.tsx";
 
-/** Conflicts that are listed by key. */
+/** The maximum number of conflicting keys that are listed. Overwritten keys are listed regardless. */
 const CONFLICTS_MAX = 50;
 
 const INPUTS = {
@@ -74,7 +74,7 @@ export function Rollback({ prefix }: { readonly prefix: Uint8Array }) {
   useEffect(() => () => loading.current?.abort(), []);
   const name = keyText(prefix);
 
-  // A preview must never stand beside inputs that it was not made from.
+  // Changing an input discards the preview, which would no longer match the form.
   const choose = (next: Choice) => {
     loading.current?.abort();
     setChoice(next);
@@ -254,12 +254,12 @@ function RunView({ run: { preview, state, outcome, conflicts }, onContinue, onUn
 async function momentOf(prefix: Uint8Array, { by, text }: Choice): Promise<{ revision: number; caveat?: string }> {
   if (by === "revision") return { revision: Math.min(Number(text), Number.MAX_SAFE_INTEGER) };
   const ms = by === "time" ? new Date(text).getTime() : Date.now() - Number(text) * 60_000;
-  // A linearizable read first, so that the member has every revision that it is asked about.
+  // Start with a linearizable read, so that the member has applied every revision that the next request refers to.
   await currentRevision(etcd, prefix);
   return await momentAt(etcd, Math.max(0, ms));
 }
 
-/** Continues when the user opens another screen, and warns before the page is closed. */
+/** Writes the plan. This continues if the user opens another screen, and the browser warns before the page closes. */
 async function execute(preview: Preview, isContinued: boolean, onChange: (run: Run) => void): Promise<Outcome> {
   const conflicts: Conflict[] = [];
   let outcome: Outcome | undefined;

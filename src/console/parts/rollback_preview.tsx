@@ -16,7 +16,7 @@ import { Diff } from "./diff.tsx";
 import { count, counted, size } from "./format.ts";
 import { Problem } from "./screen.tsx";
 
-/** Changes that are listed, and the bytes of their values. */
+/** Limits on the number of changes that a preview lists, and on the total size of their values. */
 const SAMPLE_COUNT_MAX = 50;
 const SAMPLE_SIZE_MAX = 16 * 1024 * 1024;
 
@@ -36,7 +36,7 @@ export interface Preview {
   readonly findings: Findings;
 }
 
-/** `revision`: that of the state which the plan restores. */
+/** `revision` is the revision whose state the plan restores. */
 export async function loadPreview(
   revision: number,
   makePlan: (onChange: (change: Change) => void) => Promise<Plan>,

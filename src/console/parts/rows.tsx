@@ -3,43 +3,43 @@ import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { isByKeys } from "./shortcuts.ts";
 import { useLatest } from "./use_loaded.ts";
 
-/** Rows drawn above and below what is seen, so that scrolling shows no gap. */
+/** The number of extra rows rendered above and below the visible ones, so that scrolling shows no gap. */
 const OVERSCAN = 12;
-/** Of --row, in the root's font size. */
+/** The row height in rem. It must match the CSS variable --row. */
 const ROW_REM = 1.75;
 
 export interface TreeProps<Row> {
   readonly depth: (row: Row) => number;
-  /** Undefined: it cannot be opened. */
+  /** Returns undefined for a row that cannot be expanded. */
   readonly isOpen: (row: Row) => boolean | undefined;
-  /** Among those in the same folder, from 1 on. */
+  /** Returns the row's 1-based position within its folder. */
   readonly place: (row: Row) => number;
-  /** How many there are in the same folder; -1: not known yet. */
+  /** Returns the number of rows in the same folder, or -1 if it is not known yet. */
   readonly size: (row: Row) => number;
 }
 
 export interface RowsProps<Row> {
   readonly label: string;
-  /** The heads of the columns, with the classes that `draw` gives them. */
+  /** The column headers. They must use the same CSS classes as the cells from `draw`. */
   readonly head: ComponentChildren;
   readonly rows: readonly Row[];
   readonly draw: (row: Row, index: number) => ComponentChildren;
-  /** The row that is shown beside the list; -1: none. */
+  /** The index of the selected row, or -1 for none. */
   readonly chosen: number;
   readonly onChoose: (row: Row, index: number) => void;
   /** Called when the last rows come into sight. */
   readonly onEnd?: () => void;
-  /** Only for trees. */
+  /** If set, the list is a tree. */
   readonly tree?: TreeProps<Row>;
-  /** What a row is known by, where rows come and go. Default: its place. */
+  /** Returns a stable ID for a row, for lists in which rows are added or removed. By default the index is used. */
   readonly nameOf?: (row: Row) => string;
-  /** Keys that the list does not know itself. Returns whether it did something, and may name another row to go to. */
+  /** Handles key presses that the list ignores. Returns whether it handled the key, or a row index to move to. */
   readonly onKey?: (key: string, row: Row, index: number) => boolean | number;
 }
 
 let lists = 0;
 
-/** Where the row is now that was active: rows may have come or gone before it. */
+/** Returns the current index of a remembered row, which changes when rows are added or removed before it. */
 function findAgain<Row>(
   { index, name }: { readonly index: number; readonly name: string },
   rows: readonly Row[],
@@ -50,7 +50,7 @@ function findAgain<Row>(
   return found < 0 ? Math.min(index, rows.length - 1) : found;
 }
 
-/** A list that draws only the rows that are seen, however many there are: a listbox or a tree as ARIA describes them. */
+/** A virtualized list, which renders only the visible rows. Its ARIA role is listbox or tree. */
 export function Rows<Row>(props: RowsProps<Row>) {
   const { label, head, rows, draw, chosen, onChoose, onEnd, tree, nameOf } = props;
   const element = useRef<HTMLDivElement>(null);
@@ -75,7 +75,7 @@ export function Rows<Row>(props: RowsProps<Row>) {
     if (chosen >= 0) move(chosen);
   }, [chosen]);
 
-  // What is seen stays where it is when rows come or go above it.
+  // Adjust the scroll position when rows are added or removed above, so that the visible rows stay in place.
   const seen = useRef({ index: 0, name: "" });
   useLayoutEffect(() => {
     const list = element.current!;
@@ -170,7 +170,7 @@ export function Rows<Row>(props: RowsProps<Row>) {
       </div>
     </div>
   );
-  // A listbox has no place for heads in ARIA; each row is read as one text.
+  // An ARIA listbox has no column headers, so they are hidden from screen readers, which read each row as one text.
   return (
     <>
       <div class="row-heads" aria-hidden="true">{head}</div>

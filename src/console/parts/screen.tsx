@@ -8,7 +8,7 @@ export interface HeadProps {
   readonly children?: ComponentChildren;
 }
 
-/** What stands above every screen: its name, what may be done there, and the same as a command. */
+/** The header of a screen, with its title, its actions and the "As command" button. */
 export function Head({ title, sub, commands, children }: HeadProps) {
   return (
     <header class="head">
@@ -22,7 +22,7 @@ export function Head({ title, sub, commands, children }: HeadProps) {
   );
 }
 
-/** Nothing is there: says what to do first. */
+/** An empty state, which tells the user how to get started. */
 export function Empty({ title, children }: { readonly title: string; readonly children?: ComponentChildren }) {
   return (
     <div class="empty">
@@ -43,7 +43,7 @@ export interface ChoiceProps<Name extends string> {
   readonly onChoose: (name: Name) => void;
 }
 
-/** One of a few. */
+/** A group of toggle buttons, of which exactly one is selected. */
 export function Choice<Name extends string>({ label, names, chosen, onChoose }: ChoiceProps<Name>) {
   return (
     <div class="choice" role="group" aria-label={label}>
@@ -67,7 +67,7 @@ export interface MeterProps {
   readonly parts: readonly (readonly [share: number, className: string])[];
 }
 
-/** A bar beside a text that says the same. */
+/** A stacked bar. It only illustrates numbers that the adjacent text also gives. */
 export function Meter({ label, parts }: MeterProps) {
   return (
     <div class="meter" role="img" aria-label={label}>

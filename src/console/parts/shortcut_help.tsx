@@ -4,7 +4,7 @@ import { shortcuts } from "./shortcuts.ts";
 
 export const isHelpShown = signal(false);
 
-/** In lists and trees. */
+/** The navigation keys of lists and trees. */
 const MOVING = [
   ["↑ ↓", "Next or previous row"],
   ["→ ←", "Open or close a folder"],

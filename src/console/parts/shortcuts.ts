@@ -1,23 +1,23 @@
-/** Keys that do something wherever the focus is, except where the user writes. */
+/** Global keyboard shortcuts. They are inactive in form fields and dialogs. */
 
 import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import { useLatest } from "./use_loaded.ts";
 
 export interface Shortcut {
-  /** "/", or "g k" for one after the other. */
+  /** A single key such as "/", or a sequence of two such as "g k". */
   readonly keys: string;
   readonly text: string;
   readonly run: () => void;
 }
 
-/** Milliseconds between the two of "g k". */
+/** The maximum time between the two keys of a sequence such as "g k". */
 const PAIR_MS = 1500;
 
-/** Of the page first, then of the screen that is open. */
+/** The active shortcuts: the frame's and the open screen's. */
 export const shortcuts = signal<readonly Shortcut[]>([]);
 
-/** As long as the part is shown. */
+/** Registers shortcuts while the component is mounted. */
 export function useShortcuts(own: readonly Shortcut[]): void {
   const latest = useLatest(own);
   useEffect(() => {
@@ -34,7 +34,7 @@ function isWriting(event: KeyboardEvent): boolean {
 
 let before = "", beforeMs = 0;
 
-/** Whether the user has just pressed one, and so expects to confirm with keys where it leads. */
+/** Whether the user has just pressed a key. A screen that opens then takes the focus, for further keyboard use. */
 export function isByKeys(): boolean {
   return performance.now() - beforeMs < PAIR_MS;
 }

@@ -10,16 +10,16 @@ export function syntaxOf(text: string): Syntax | undefined {
   return syntaxProblem(text, "YAML") === undefined ? "YAML" : undefined;
 }
 
-/** Undefined if the text is valid. */
+/** Returns the syntax error, or undefined if the text is valid. */
 export function syntaxProblem(text: string, syntax: Syntax): string | undefined {
   try {
     if (syntax === "JSON") return void JSON.parse(text);
     const documents = parseAllDocuments(text, { logLevel: "error" });
     const [error] = documents.flatMap(({ errors }) => errors);
     if (error !== undefined) return error.message.split(":\n")[0];
-    // Only resolving finds an alias without its anchor.
+    // An alias without an anchor is detected only when the document is converted.
     for (const document of documents) document.toJS();
-    // Nearly any text is valid YAML, as one string.
+    // Require a mapping or a list, because nearly any text is a valid YAML string.
     return documents.some(({ contents }) => isCollection(contents)) ? undefined : "It is not a mapping or a list";
   } catch (error) {
     return (error as Error).message;

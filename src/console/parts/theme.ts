@@ -1,16 +1,16 @@
-/** Toggle light or dark theme: as the system has it, until the user says otherwise. */
+/** The light or dark theme. It follows the system's setting until the user toggles it. */
 
 import { signal } from "@preact/signals";
 
 const STORED = "keelson.theme";
 const system = matchMedia("(prefers-color-scheme: dark)");
 
-/** Undefined where the browser lets no site keep anything. */
+/** Undefined if the browser blocks local storage. */
 let storage: Storage | undefined;
 try {
   storage = localStorage;
 } catch {
-  // The theme is then forgotten with the page.
+  // Without storage, the chosen theme lasts only until the page is reloaded.
 }
 
 function isDarkNow(): boolean {
@@ -18,7 +18,7 @@ function isDarkNow(): boolean {
   return theme === undefined ? system.matches : theme === "dark";
 }
 
-/** For drawings, whose colours do not follow by themselves. */
+/** Charts watch this to redraw, because a canvas does not follow CSS colours. */
 export const isDark = signal(isDarkNow());
 
 function show(theme: string | null): void {

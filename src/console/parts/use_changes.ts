@@ -1,10 +1,10 @@
 import { etcd } from "../session.ts";
 import { useLatest, useRunning } from "./use_loaded.ts";
 
-/** Milliseconds in which a key may change as often as it likes before the user looks at it again. */
+/** Changes of a key within this time are coalesced into one reload. */
 const PAUSE_MS = 200;
 
-/** Calls `run` soon after a key has changed, for as long as the part is shown and if `isFollowed`. */
+/** If `isFollowed` is set, calls `run` shortly after the key changes, for as long as the component is mounted. */
 export function useChangesOf(key: Uint8Array, isFollowed: boolean, run: () => void): void {
   const latest = useLatest(run);
   useRunning(async (signal) => {
@@ -17,7 +17,7 @@ export function useChangesOf(key: Uint8Array, isFollowed: boolean, run: () => vo
     try {
       for await (const _ of etcd.watch({ key }, { signal })) timer ??= setTimeout(look, PAUSE_MS);
     } catch {
-      // What is shown stays; the next look at it says what is wrong.
+      // Keep showing the old data. If the error persists, the next load reports it.
     }
   }, []);
 }

@@ -2,14 +2,14 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { explain } from "../session.ts";
 
 export interface Loaded<Value> {
-  /** Stays until the next one is there. */
+  /** The previous value is kept while a reload is in progress. */
   readonly value: Value | undefined;
   readonly problem: string;
   readonly isLoading: boolean;
   readonly reload: () => void;
 }
 
-/** What `load` resolves to, again whenever one of `inputs` changes; what comes too late is dropped. */
+/** Calls `load` on mount and whenever `inputs` change. The result of a superseded call is dropped. */
 export function useLoaded<Value>(
   load: (signal: AbortSignal) => Promise<Value>,
   inputs: readonly unknown[],
@@ -28,7 +28,7 @@ export function useLoaded<Value>(
   return { ...state, reload: () => setCount((before) => before + 1) };
 }
 
-/** Calls `run` for as long as the part is shown and `inputs` stay the same. */
+/** Calls `run` with a signal that aborts on unmount. A change of `inputs` aborts it too, and calls `run` again. */
 export function useRunning(run: (signal: AbortSignal) => void, inputs: readonly unknown[]): void {
   useEffect(() => {
     const abort = new AbortController();
@@ -37,7 +37,7 @@ export function useRunning(run: (signal: AbortSignal) => void, inputs: readonly 
   }, [...inputs]);
 }
 
-/** Calls `run` again and again, but not while the page is hidden. */
+/** Calls `run` periodically, except while the page is hidden. */
 export function useEvery(intervalMs: number, run: () => void): void {
   const latest = useLatest(run);
   useEffect(() => {
@@ -46,7 +46,7 @@ export function useEvery(intervalMs: number, run: () => void): void {
   }, []);
 }
 
-/** The newest value of something, for functions that live longer than one drawing. */
+/** Returns a ref to the latest `value`, for callbacks that outlive a render. */
 export function useLatest<Value>(value: Value): { readonly current: Value } {
   const latest = useRef(value);
   latest.current = value;

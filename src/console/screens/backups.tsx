@@ -7,12 +7,14 @@ import { ago, duration, time } from "../parts/format.ts";
 import { Icon } from "../parts/icons.tsx";
 import { Empty, Head } from "../parts/screen.tsx";
 
-/** How long before now the moment lies that is proposed. */
+/** The restore form suggests a time this far in the past. */
 const RESTORED_MS = 600_000;
-/** As the alert KeelsonBackupNotRestorable has it. */
+/**
+ * The backup is behind if its latest restorable time is older than this, as in the alert KeelsonBackupNotRestorable.
+ */
 const RESTORABLE_AGE_MS_MAX = 600_000;
 
-/** Only an administrator is told the location. */
+/** Returns the --from flag. It has a placeholder for non-administrators, who are not told the backup's URL. */
 function fromFlag(): string {
   return `--from ${word(overview.value?.backup?.location || "BACKUP_URL")}`;
 }
@@ -145,7 +147,7 @@ function Moment({ title, text, timeMs }: MomentProps) {
   );
 }
 
-/** The command for a moment that the user chooses by the clock on the wall. */
+/** Shows the restore command for a local time that the user picks. */
 function Restore({ firstMs }: { readonly firstMs: number }) {
   const [chosen, setChosen] = useState(() => localText(Math.max(firstMs + 1000, Date.now() - RESTORED_MS)));
   const moment = new Date(chosen);
@@ -177,7 +179,7 @@ function Restore({ firstMs }: { readonly firstMs: number }) {
   );
 }
 
-/** A time as its field writes it: "2026-12-24T19:10:25", by the clock of this browser. */
+/** Formats a time for a datetime-local input, in the browser's time zone: "2026-12-24T19:10:25". */
 function localText(timeMs: number): string {
   const date = new Date(timeMs);
   return new Date(timeMs - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 19);

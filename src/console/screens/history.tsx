@@ -60,11 +60,11 @@ function Ask() {
 interface Known {
   readonly changes: readonly Change[];
   readonly isWhole: boolean;
-  /** What happened before it is gone; 0n: nothing is. */
+  /** Changes before this revision have been compacted. It is 0n if there was no compaction. */
   readonly compactRevision: bigint;
 }
 
-/** Pages that were loaded before stay, where the new one leads to them and nothing was compacted. */
+/** Merges in the newest page. Loaded changes are kept if the page overlaps them and there was no new compaction. */
 function withNewest(known: Known | undefined, { changes, more, compact_revision }: HistoryResponse): Known {
   const newest = known?.changes[0]?.kv?.mod_revision;
   const count = changes.findIndex(({ kv }) => kv!.mod_revision === newest);
@@ -75,7 +75,7 @@ function withNewest(known: Known | undefined, { changes, more, compact_revision 
 }
 
 function withOlder(known: Known, last: Change, { changes, more, compact_revision }: HistoryResponse): Known {
-  // It was asked for twice, or the list has begun again meanwhile.
+  // Ignore the page if it was requested twice, or if the list has been reset meanwhile.
   if (known.changes.at(-1) !== last) return known;
   return { changes: [...known.changes, ...changes], isWhole: !more, compactRevision: compact_revision };
 }
@@ -84,7 +84,7 @@ function Changes({ name }: { readonly name: string }) {
   const key = useMemo(() => keyBytes(name), [name]);
   const [known, setKnown] = useState<Known>();
   const [problem, setProblem] = useState("");
-  /** The newest page, or the one behind `last`. */
+  /** Loads the newest page of changes, or the page of changes older than `last`. */
   const load = async (last?: Change) => {
     try {
       const before_revision = last?.kv?.mod_revision ?? 0n;
@@ -163,7 +163,7 @@ interface ChangeViewProps {
   readonly name: string;
   readonly changes: readonly Change[];
   readonly chosen: number;
-  /** The revision to compare with; empty: the one before. */
+  /** The revision to compare with, or "" for the previous change. */
   readonly other: string;
 }
 

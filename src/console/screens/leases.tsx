@@ -14,12 +14,12 @@ import { useEvery, useLoaded } from "../parts/use_loaded.ts";
 import { go, href, route } from "../route.ts";
 import { etcd, mayWrite } from "../session.ts";
 
-/** Each lease is asked for by itself, so a page cannot know all of very many. */
+/** The maximum number of leases shown, because each needs its own TimeToLive request. */
 const LEASES_MAX = 2000;
-/** Leases that are asked for at the same time. */
+/** The number of concurrent TimeToLive requests. */
 const BATCH = 50;
 const REFRESH_MS = 5000;
-/** With very many leases they are read again only after so many times as long as reading them took. */
+/** A refresh waits at least this many times as long as the last one took, to limit the load with many leases. */
 const PAUSE_FACTOR = 20;
 
 interface KnownLease {
@@ -31,7 +31,7 @@ interface KnownLease {
 
 interface Known {
   readonly leases: readonly KnownLease[];
-  /** Those beyond LEASES_MAX count, too. */
+  /** The number of all leases, including the ones beyond LEASES_MAX. */
   readonly total: number;
   readonly nextMs: number;
 }
@@ -58,7 +58,7 @@ function leaseOf({ ID, TTL, grantedTTL, keys }: LeaseTimeToLiveResponse): KnownL
   return { id: ID, ttl: Number(TTL), grantedTtl: Number(grantedTTL), keys: keys.map(keyText).sort() };
 }
 
-/** "workers/1 and 2 more" */
+/** Summarizes a lease's keys, as in "workers/1 and 2 more". */
 function keysText(keys: readonly string[]): string {
   return keys.length <= 1 ? keys[0] ?? "no keys" : `${keys[0]} and ${count(keys.length - 1)} more`;
 }
@@ -68,7 +68,7 @@ interface Queue {
   readonly length: number;
 }
 
-/** Locks and elections of all clients have keys "<name>/<lease in hexadecimal>". */
+/** Finds locks and elections by their keys, which etcd clients name "<name>/<lease ID in hexadecimal>". */
 function queuesOf(leases: readonly KnownLease[]): Queue[] {
   const lengths = new Map<string, number>();
   for (const lease of leases) {
@@ -258,7 +258,7 @@ function QueueList({ queues, chosen }: { readonly queues: readonly Queue[]; read
   );
 }
 
-/** By create revision: who came first holds it. */
+/** Returns a lock's keys sorted by create revision, so the first one is the holder's. */
 async function readQueue(name: string, signal: AbortSignal): Promise<readonly KeyValue[]> {
   const { kvs } = await etcd.call(KV.range, { ...prefixRange(keyBytes(`${name}/`)), limit: 1000n }, { signal });
   return kvs.filter((kv) => kv.lease !== 0n).sort((a, b) => Number(a.create_revision - b.create_revision));

@@ -15,7 +15,7 @@ const SPANS = ["An hour", "A day"] as const;
 
 interface ChartPlan {
   readonly title: string;
-  /** Lines by their name in the response, and what they are called here. */
+  /** Maps each series' name in the response to its label in the chart. */
   readonly lines: Readonly<Record<string, string>>;
 }
 
@@ -44,7 +44,7 @@ const CHARTS: readonly ChartPlan[] = [
   { title: "Leader changes since the start", lines: { leader_changes: "Since the start" } },
 ];
 
-/** Names end in their unit. The others are counts of what the title names. */
+/** Chooses a formatter by the unit in a series' name. A series without a unit is a plain count. */
 function formatOf(name: string): (value: number) => string {
   const plain = (value: number) => value < 10 ? String(Number(value.toPrecision(2))) : count(Math.round(value));
   if (name.endsWith("_ms")) return ms;

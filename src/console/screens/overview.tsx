@@ -16,11 +16,11 @@ import { useEvery, useLoaded } from "../parts/use_loaded.ts";
 import { href } from "../route.ts";
 import { etcd, who } from "../session.ts";
 
-/** Severity of keelson.v1. */
+/** A value of the enum keelson.v1.Severity. */
 const PROBLEM = 1;
 const ROLES = ["Unreachable", "Leader", "Follower", "Learner", "Candidate"] as const;
 
-/** Events that are listed. */
+/** The number of recent events that are listed. */
 const EVENTS_SHOWN = 10;
 const SPARK_MS = 15_000;
 
@@ -53,7 +53,7 @@ export function Overview() {
 
 function State({ state }: { readonly state: OverviewResponse }) {
   const { members, quota } = state;
-  // One of them may be about the cluster as a whole, and say what the summary says.
+  // A finding about the whole cluster repeats the summary, so only its remedy is shown.
   const whole = state.findings.find(({ code }) => code === "CONFLICT" || code === "CLUSTER_DOWN");
   const others = state.findings.filter((finding) => finding !== whole);
   const findings = [...new Set(others.map(({ code }) => code))].map((code) =>
@@ -142,7 +142,7 @@ function State({ state }: { readonly state: OverviewResponse }) {
   );
 }
 
-/** Of the member that is asked, in the last hour. */
+/** A sparkline of the last hour's request rate on the member that serves this page. */
 function CallsSpark() {
   const { value: series, reload } = useLoaded((signal) => etcd.call(Inspect.series, {}, { signal }), []);
   useEvery(SPARK_MS, reload);
@@ -174,7 +174,7 @@ function FindingCard({ group }: { readonly group: readonly Finding[] }) {
   );
 }
 
-/** Commands stand between backticks. */
+/** Shows a remedy, with the text between backticks formatted as code. */
 function Remedy({ text }: { readonly text: string }) {
   return (
     <p class="wrap">

@@ -39,7 +39,7 @@ export function Requests() {
       if (!signal.aborted) setCalls(seen);
     };
     follow(Inspect.slowCalls, {}, signal, (call) => {
-      // After a lost connection the last ones come again.
+      // Skip duplicates, because the server sends the recent calls again after a reconnect.
       const isKnown = seen.some((other) =>
         other.call.time_ms === call.time_ms && other.call.remote === call.remote &&
         other.call.duration_ms === call.duration_ms

@@ -13,7 +13,7 @@ import { useRunning } from "../parts/use_loaded.ts";
 import { href, route } from "../route.ts";
 import { etcd, explain, mayWrite } from "../session.ts";
 
-/** AlarmRequest of etcdserverpb. */
+/** Enum values of etcdserverpb.AlarmRequest. */
 const DEACTIVATE = 2, NOSPACE = 1;
 
 const ROWS_MAX = 100n;
@@ -36,7 +36,7 @@ export function Space() {
   );
 }
 
-/** Of all keys, from the last count. */
+/** The space that all keys use, as of the last complete scan. */
 const total = signal<Use | undefined>(undefined);
 
 function QuotaView() {

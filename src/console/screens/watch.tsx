@@ -14,12 +14,12 @@ import { href, replace, route } from "../route.ts";
 import { etcd, explain } from "../session.ts";
 
 const EVENTS_MAX = 1000;
-/** Bytes of their values. */
+/** The maximum total size in bytes of the retained events' values. */
 const EVENTS_SIZE_MAX = 50_000_000;
 const NOTHING = new Uint8Array(0);
 
 interface Seen {
-  /** Counts up: no two are the same. */
+  /** A sequence number that identifies the event. */
   readonly number: number;
   readonly name: string;
   readonly timeMs: number;
@@ -75,7 +75,7 @@ export function Watch() {
         if (event.type === "reset") continue;
         const next = seenOf(event, ++number);
         recent.add(next, (next.value?.length ?? 0) + (next.previous?.length ?? 0));
-        // However many there are, the page is drawn once a frame.
+        // Render at most once per animation frame, however many events arrive.
         if (!isDue) requestAnimationFrame(draw);
         isDue = true;
       }

@@ -1,11 +1,11 @@
-/** uPlot, which is loaded with the first chart. */
+/** Draws charts with uPlot. This module is loaded when the first chart is shown. */
 
 import uPlot from "uplot";
 import { minute } from "../format.ts";
 
 export interface ChartLine {
   readonly label: string;
-  /** NaN: nothing was measured. */
+  /** NaN marks a missing sample. */
   readonly values: readonly number[];
 }
 
@@ -14,7 +14,7 @@ export interface ChartOptions {
   readonly stepMs: number;
   readonly lines: readonly ChartLine[];
   readonly format: (value: number) => string;
-  /** Called with the index under the cursor of any chart; undefined: it is elsewhere. */
+  /** Called with the index of the sample under the cursor, or with undefined when the cursor leaves the charts. */
   readonly onCursor: (index: number | undefined) => void;
 }
 
@@ -23,25 +23,25 @@ const SYNC = uPlot.sync("keelson");
 const HEIGHT_PX = 140;
 
 function colour(element: HTMLElement, name: string): string {
-  // Canvases know no `light-dark()`: the browser says what a text of that colour would have.
+  // A canvas does not support `light-dark()`, so the colour is resolved through an element's computed style.
   element.style.color = `var(${name})`;
   const found = getComputedStyle(element).color;
   element.style.color = "";
   return found;
 }
 
-/** The colours of lines, and how they are drawn, so that they can be told apart without colours. */
+/** The colour and dash pattern of each line. The patterns tell the lines apart without relying on colour. */
 const STROKES: readonly (readonly [colour: string, dash: number[]])[] = [["--accent", []], ["--warn", [6, 3]], [
   "--good",
   [2, 3],
 ]];
 
-/** Not the same text twice, where values are closer than it can tell. */
+/** Blanks an axis label that repeats the previous one, as happens when close values round to the same text. */
 function once(texts: readonly string[]): string[] {
   return texts.map((text, index) => text === texts[index - 1] ? "" : text);
 }
 
-/** Where a value stands alone, and so has no line to a neighbour: it becomes a dot. */
+/** Returns the indexes of samples without a neighbour. No line reaches them, so they are drawn as dots. */
 function lonelyOf(values: readonly number[]): number[] {
   const isMissing = (index: number) => Number.isNaN(values[index] ?? NaN);
   return [...values.keys()].filter((index) => !isMissing(index) && isMissing(index - 1) && isMissing(index + 1));

@@ -1,6 +1,6 @@
 const WIDTH = 120, HEIGHT = 24;
 
-/** The trend of a metric, without axes, beside its current value. NaN: nothing was measured. */
+/** A sparkline: the trend of a metric, without axes. NaN marks a missing sample. */
 export function Spark({ values }: { readonly values: readonly number[] }) {
   const max = Math.max(1, ...values.filter((value) => !Number.isNaN(value)));
   let path = "", isDown = false;

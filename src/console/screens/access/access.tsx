@@ -15,7 +15,7 @@ import type { Names } from "./permissions.ts";
 import { NewRole, RoleView } from "./role_view.tsx";
 import { NewUser, UserView } from "./user_view.tsx";
 
-/** Those who are no administrators see themselves. */
+/** Lists users and roles. A user without the root role gets only their own name and roles. */
 async function readNames(signal: AbortSignal): Promise<Names> {
   try {
     const [{ users }, { roles }] = await Promise.all([

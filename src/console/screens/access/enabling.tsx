@@ -17,8 +17,8 @@ const STEPS = [
 ] as const;
 
 /**
- * Sets root's password here and uses it at once: enabling authentication with an unknown password would have
- * locked all users out.
+ * The dialog that enables authentication. It always sets root's password first, because enabling authentication with an
+ * unknown password would lock the operator out.
  */
 export function Enabling({ names, onClose }: { readonly names: Names; readonly onClose: () => void }) {
   const [done, setDone] = useState(0);

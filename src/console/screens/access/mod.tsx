@@ -1,5 +1,5 @@
 /**
- * Users, their roles, and what these permit; and how access control is switched on without locking users out.
+ * The Access screen: users, roles and permissions, and a dialog that enables authentication without a lockout.
  *
  * Read in this order: permissions, read, access, user_view, role_view, enabling.
  */

@@ -1,21 +1,21 @@
-/** What roles permit, in words. */
+/** Describes and evaluates the permissions of roles. */
 
 import { compareBytes, equalBytes } from "../../../base/bytes.ts";
 import type { Permission } from "../../../client/messages/mod.ts";
 import { prefixEnd } from "../../../client/mod.ts";
 import { keyText } from "../../../base/text/key_text.ts";
 
-/** The role that may do everything, and the user that has to have it (frozen: etcd's). */
+/** The name of etcd's superuser role, and of the user that must have it (frozen). */
 export const ROOT = "root";
 
-/** By Permission.permType of authpb. */
+/** The labels of the permission types, indexed by authpb's Permission.permType. */
 export const KINDS = ["Read", "Write", "Read and write"] as const;
 
 export function isLast(end: Uint8Array): boolean {
   return end.length === 1 && end[0] === 0;
 }
 
-/** "all keys", "keys that begin with app/". */
+/** Describes a permission's key range, as in "all keys" or "keys that begin with app/". */
 export function rangeText({ key, range_end: end }: Permission): string {
   if (end.length === 0) return `the key ${keyText(key)}`;
   const isFirst = key.length === 0 || isLast(key);
@@ -29,7 +29,7 @@ export function covers({ key, range_end: end }: Permission, asked: Uint8Array): 
   return compareBytes(key, asked) <= 0 && (isLast(end) || compareBytes(asked, end) < 0);
 }
 
-/** What there is. */
+/** The names of the existing users and roles. */
 export interface Names {
   readonly users: readonly string[];
   readonly roles: readonly string[];

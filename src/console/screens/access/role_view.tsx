@@ -79,7 +79,7 @@ export function RoleView({ name, mayChange, onGone }: RoleViewProps) {
   );
 }
 
-/** What a new permission is about. */
+/** A new permission applies either to a prefix or to a single key. */
 const SCOPES = ["keys that begin with", "the key"] as const;
 
 function Grant({ role, onGranted }: { readonly role: string; readonly onGranted: () => void }) {

@@ -108,7 +108,7 @@ export function UserView({ name, allRoles, mayChange, onGone }: UserViewProps) {
   );
 }
 
-/** "What may alice read?" */
+/** Shows whether a user may read or write a typed key, and through which roles. */
 function AccessCheck({ user }: { readonly user: User }) {
   const [text, setText] = useState("");
   const key = keyBytes(text);

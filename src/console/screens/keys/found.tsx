@@ -11,7 +11,7 @@ import { go, replace } from "../../route.ts";
 import { etcd, explain } from "../../session.ts";
 
 const MATCHES_MAX = 1000;
-/** Milliseconds without another letter before a search begins. */
+/** The debounce delay between the last keystroke and the search. */
 const PAUSE_MS = 150;
 
 interface State {
@@ -108,7 +108,7 @@ export function Found({ text, isInValues, chosen }: FoundProps) {
   );
 }
 
-/** A text with the first place of a part of it set apart. */
+/** Highlights the first occurrence of `part` in `text`, ignoring case. */
 function Marked({ text, part }: { readonly text: string; readonly part: string }) {
   const at = text.toLowerCase().indexOf(part.toLowerCase());
   if (at < 0) return <>{text}</>;

@@ -27,14 +27,16 @@ export function newDraft({ key, value, mod_revision, lease }: KeyValue): Draft |
   return { name: keyText(key), text: textToEdit(text), format, base };
 }
 
-/** Asks first if there is a `problem` with the syntax. */
+/** Calls `save`, after a confirmation if `problem` reports a syntax error. */
 function confirmSave(problem: string | undefined, save: () => Promise<unknown>): void {
   if (problem === undefined) return void save();
   const text = `${problem} Programs that read this key may fail.`;
   ask({ title: "Save invalid text?", text, action: "Save anyway", prefersCancel: true, run: save });
 }
 
-/** The history knows the last lease of a key that is gone, unless it was compacted. */
+/**
+ * Explains why an edited key is gone. Its history tells whether it had a lease; after a compaction, `hadLease` does.
+ */
 async function explainGone(key: Uint8Array, hadLease: boolean | undefined): Promise<string> {
   const last = (await etcd.call(Inspect.history, { key, limit: 2n })).changes.find(({ is_delete }) => !is_delete);
   return (last === undefined ? hadLease : last.kv!.lease !== 0n)
@@ -98,16 +100,19 @@ function EditorBox({ text, format, theirs, takesFocus, onChange, onOpen, onSave 
 }
 
 export interface KeyEditorProps {
-  /** Of an existing key. */
+  /** The draft of an existing key. */
   readonly draft: Draft;
   readonly onClose: () => void;
 }
 
-/** Saves only over the value that was seen; if another client was faster, both are shown side by side. */
+/** Edits a key and saves it by compare-and-swap. On a conflict, it shows both values side by side. */
 export function KeyEditor({ draft, onClose }: KeyEditorProps) {
   const { name, format } = draft, key = keyBytes(name);
   const base = useRef(draft.base!);
-  /** The revision that is to be replaced; 0n: the key is gone. A draft keeps its own, so a conflict is shown again. */
+  /**
+   * The mod revision that a save expects, or 0n if the key is gone. A conflict updates it but not the draft's revision,
+   * so a reopened draft shows the conflict again.
+   */
   const expected = useRef(BigInt(base.current.revision));
   const [shown, setShown] = useState<{ text: string; theirs?: string }>({ text: draft.text });
   const [problem, setProblem] = useState("");
@@ -168,7 +173,7 @@ export function KeyEditor({ draft, onClose }: KeyEditorProps) {
 
 const NEW_FORMATS = ["Text", "JSON", "YAML"] as const satisfies readonly Format[];
 
-/** In seconds; 0 for none. Undefined for a bad text. */
+/** Parses a TTL into seconds. Returns 0 for an empty text, and undefined for an invalid one. */
 function ttlOf(text: string): number | undefined {
   if (text === "") return 0;
   const seconds = parseTtl(text);

@@ -13,16 +13,16 @@ import { go, href } from "../../route.ts";
 import { explain, mayWrite } from "../../session.ts";
 import { type Node, type Rest, type Row, Tree } from "./tree.ts";
 
-/** Milliseconds from a change in the cluster to the next look at what is open. */
+/** The delay between a new cluster revision and the reload of the open folders. */
 const REFRESH_MS = 1500;
 
-/** More keys than these are deleted only after their folder's name was typed. */
+/** To delete a folder with more keys than this, the user must type its name. */
 const UNASKED_KEYS_MAX = 10n;
 
 export interface KeyTreeProps {
-  /** A key or a folder. */
+  /** The selected key or folder. */
   readonly chosen: string;
-  /** Empty: as it is. */
+  /** The revision to show, or "" for the current state. */
   readonly revision: string;
 }
 
@@ -108,7 +108,7 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
   );
 }
 
-/** Only rows near those that are seen are drawn, so this loads the next page when the user gets there. */
+/** The last row of a partly loaded folder. It mounts when the user scrolls near it, and then loads the next page. */
 function More({ rest, tree }: { readonly rest: Rest; readonly tree: Tree }) {
   useEffect(() => {
     if (rest.problem === "") tree.load(rest.folder);

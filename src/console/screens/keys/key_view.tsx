@@ -19,7 +19,7 @@ import { etcd, explain, mayWrite } from "../../session.ts";
 import { KeyEditor, newDraft } from "./key_editor.tsx";
 
 interface Found {
-  /** Without a value where that is large. Undefined: history knows nothing of the key. */
+  /** The key's last change, without the value if that is large. Undefined if the key has no history. */
   readonly change: Change | undefined;
   readonly largeSize: number;
 }
@@ -36,10 +36,10 @@ async function read(key: Uint8Array, revision: bigint, isLargeWanted: boolean, s
 }
 
 export interface KeyViewProps {
-  /** As `keyText` writes it. */
+  /** The key, as `keyText` formats it. */
   readonly name: string;
   readonly revision: string;
-  /** What was looked for, to go back there. */
+  /** The search text, which the link back to the list preserves. */
   readonly find: string;
 }
 
@@ -52,7 +52,7 @@ export function KeyView({ name, revision, find }: KeyViewProps) {
     (signal) => read(key, BigInt(revision || 0), isLargeWanted, signal),
     [isLargeWanted],
   );
-  // Reloading cancels the previous load, so a key that changes faster than it loads would never be shown again.
+  // Wait for the current load before reloading. Otherwise a key that changes faster than it loads would never update.
   const [isStale, setStale] = useState(false);
   useChangesOf(key, revision === "", () => setStale(true));
   useEffect(() => {
@@ -111,7 +111,7 @@ export function KeyView({ name, revision, find }: KeyViewProps) {
   );
 }
 
-/** For values that are no text. */
+/** Replaces a value with an uploaded file. It is offered for values that cannot be edited as text. */
 function Replace({ kv }: { readonly kv: KeyValue }) {
   const replace = async (file: File | undefined) => {
     if (file === undefined) return;
@@ -137,7 +137,7 @@ function Replace({ kv }: { readonly kv: KeyValue }) {
   );
 }
 
-/** The name, whose folders lead there. */
+/** Shows a key's name as breadcrumbs, with a link for each folder. */
 function Path({ name, revision }: { readonly name: string; readonly revision: string }) {
   const parts = name.match(/[^/]+\/?|\//g) ?? [];
   let folder = "";

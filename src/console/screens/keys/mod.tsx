@@ -1,7 +1,7 @@
 /**
- * All keys as a tree, and beside it the one that is chosen.
+ * The Keys screen: a tree of all keys, and the selected key beside it.
  *
- * Read in this order: tree, key_tree, found, key_view, key_editor.
+ * Read in this order: tree, key_tree, found, key_view, key_editor, search_command, keys.
  */
 
 export { Keys } from "./keys.tsx";

@@ -8,7 +8,10 @@ import { keelson, word } from "../../parts/command.tsx";
 import { who } from "../../session.ts";
 import { isLast, KINDS, type Role } from "../access/permissions.ts";
 
-/** Undefined if the user's `roles` permit no reads. An administrator needs none. */
+/**
+ * Builds a command that searches the ranges that `roles` may read, or all keys for an administrator. Returns undefined
+ * if nothing is readable.
+ */
 export function searchCommand(text: string, roles: readonly Role[]): string | undefined {
   const readable = roles.flatMap(({ permissions }) => permissions).filter(({ permType }) =>
     KINDS[permType] !== "Write"
@@ -16,7 +19,7 @@ export function searchCommand(text: string, roles: readonly Role[]): string | un
   const ranges = who.value?.is_admin ? ['--prefix ""'] : [...new Set(readable.map(argumentsOf))];
   if (ranges.length === 0) return undefined;
   const gets = ranges.map((range) => `${keelson()} get --keys-only ${range}`);
-  // Ranges may overlap.
+  // The ranges may overlap, so `sort -u` removes duplicates.
   const keys = gets.length === 1 ? gets[0] : `{\n  ${gets.join("\n  ")}\n} | sort -u`;
   return `${keys} | grep -i -F -e ${word(text)}`;
 }

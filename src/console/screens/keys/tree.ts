@@ -1,4 +1,4 @@
-/** The keys as folders within folders, of which only those are loaded that the user opens, page by page. */
+/** Models the keys as a tree of folders. A folder is loaded, page by page, only when the user opens it. */
 
 import { signal } from "@preact/signals";
 import { Inspect, type ListFolderResponse } from "../../../client/messages/mod.ts";
@@ -9,18 +9,18 @@ import { etcd, explain } from "../../session.ts";
 const PAGE_LENGTH = 1000;
 
 export interface Node {
-  /** All of it, as `keyText` writes it: of a folder with the slash at its end. */
+  /** The full path, as `keyText` formats it. A folder's path ends with a slash. */
   readonly text: string;
   readonly name: string;
   readonly depth: number;
-  /** Among those in the same folder, from 1 on. */
+  /** The 1-based position within the parent folder. */
   readonly place: number;
-  /** Of a folder; 0n: it is a key. */
+  /** The number of keys in a folder, or 0n if the node is a key. */
   readonly keyCount: bigint;
   readonly valueSize: bigint;
 }
 
-/** Stands where more of a folder follows. */
+/** A placeholder row for the part of a folder that is not loaded yet. */
 export interface Rest {
   readonly folder: string;
   readonly depth: number;
@@ -41,10 +41,10 @@ export class Tree {
   readonly #folders = new Map<string, Folder>();
   readonly #open = new Set<string>([""]);
   readonly rows = signal<readonly Row[]>([]);
-  /** Of all keys; -1n: not known yet. */
+  /** The total number of keys, or -1n until it is known. */
   readonly keyCount = signal(-1n);
 
-  /** As it was at `revision`; 0n: as it is. */
+  /** Shows the keys at `revision`, or the current keys for 0n. */
   constructor(revision: bigint) {
     this.#revision = revision;
     this.load("");
@@ -54,7 +54,7 @@ export class Tree {
     return this.#open.has(folder);
   }
 
-  /** Whether all of what is in a folder is known. */
+  /** Returns the number of entries in a node's parent folder, or -1 if that folder is not fully loaded. */
   sizeOf({ text, name }: Node): number {
     const folder = this.#folders.get(text.slice(0, text.length - name.length));
     return folder?.isWhole === true ? folder.nodes.length : -1;
@@ -72,7 +72,7 @@ export class Tree {
     for (let at = key.indexOf("/"); at >= 0; at = key.indexOf("/", at + 1)) this.toggle(key.slice(0, at + 1), true);
   }
 
-  /** The next page of a folder, if there is one. */
+  /** Loads the next page of a folder, if there is one. */
   async load(path: string): Promise<void> {
     const folder = this.#folders.get(path) ?? { nodes: [], isWhole: false, isLoading: false, problem: "" };
     this.#folders.set(path, folder);
@@ -111,7 +111,7 @@ export class Tree {
     if (path === "") this.keyCount.value = key_count;
   }
 
-  /** Reads again what is open and fits on a page, after something has changed. */
+  /** Reloads the open folders that have at most one page loaded, and forgets the closed ones. */
   async refresh(): Promise<void> {
     const paths = [...this.#folders].filter(([path, { nodes, isLoading, problem }]) =>
       (this.isOpen(path) || path === "") && nodes.length <= PAGE_LENGTH && !isLoading && problem === ""
@@ -123,7 +123,7 @@ export class Tree {
         this.#add(path, folder, await this.#read(path, "", PAGE_LENGTH));
         this.#folders.set(path, folder);
       } catch {
-        // What was there before stays.
+        // Keep the folder's previous contents.
       }
     }));
     this.#show();

@@ -22,22 +22,22 @@ const LABELS: Readonly<Record<LimitRow["name"], readonly [label: string, hint: s
   readOnly: ["Read-only", "Refuses puts and deletes"],
 };
 
-/** What is edited. */
+/** The namespace or child whose limits are edited. */
 export interface Edited {
   readonly name: Uint8Array;
-  /** The prefix of one child. */
+  /** The prefix of the edited child, or undefined if the namespace itself is edited. */
   readonly child: Uint8Array | undefined;
   readonly limits: NamespaceLimits;
 }
 
 interface FormProps {
-  /** Undefined: a new namespace. */
+  /** If this is undefined, the form creates a namespace. */
   readonly edited?: Edited;
   readonly onClose: () => void;
 }
 
 function NamespaceForm({ edited, onClose }: FormProps) {
-  // The screen reloads while the form is open.
+  // Keep the limits from when the form was opened, because the screen keeps reloading them.
   const [initial] = useState(edited?.limits);
   const [problem, setProblem] = useState("");
   const [isRunning, setRunning] = useState(false);
@@ -139,7 +139,7 @@ function LimitField({ limit, value }: { readonly limit: LimitRow; readonly value
   );
 }
 
-/** Only those, so that a child keeps following its namespace in the others. Throws an Error for a bad value. */
+/** Returns only the changed limits, so that a child keeps inheriting the others. Throws an Error for a bad value. */
 function changedLimits(form: FormData, initial: NamespaceLimits | undefined): Partial<NamespaceLimits> {
   return Object.fromEntries(NAMESPACE_LIMITS.flatMap((limit) => {
     const { field, kind } = limit;

@@ -11,7 +11,7 @@ import { etcd } from "../../session.ts";
 import { FormButton } from "./namespace_form.tsx";
 import { FullTag, REFRESH_MS, UsageCells, UsageHeads } from "./usage.tsx";
 
-/** The filter reaches the others. */
+/** The table shows at most this many namespaces. The user finds the others with the filter. */
 const ROWS_MAX = 200;
 
 export function NamespaceList() {

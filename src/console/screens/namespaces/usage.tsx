@@ -21,9 +21,9 @@ export interface UsageProps {
 interface Quota {
   readonly title: string;
   readonly used: string;
-  /** Empty: there is none. */
+  /** The formatted limit, or "" if there is none. */
   readonly limit: string;
-  /** Undefined if no limit applies to the usage as a whole. */
+  /** The used fraction of the limit. Undefined if no limit applies to the usage as a whole. */
   readonly share: number | undefined;
 }
 
