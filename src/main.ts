@@ -1,4 +1,4 @@
-// Before all other modules, which it would be a waste to load twice.
+// This import comes first: it may restart the process, and any module before it would be loaded twice.
 import { ADDED_VARIABLES } from "./restart.ts";
 import { handleProcessSignals, run } from "./cli/mod.ts";
 

@@ -1,46 +1,50 @@
 /**
- * The first thing that the executable runs, before anything else of it is loaded: JavaScriptCore reads its options from the
+ * The first thing that the executable runs, before anything else of it is loaded: JavaScriptCore reads its options from
+ * the
  * environment only, and only when a process starts. So a server starts itself again, once, with the options below: same
- * process id, arguments and files, about 10 ms later. Where reserved memory counts as used, every command does.
+ * process id, arguments and files, about 10 ms later. On systems that count reserved memory as used, every command
+ * restarts, with `SMALL_RESERVATIONS`.
  */
 
 import { readFileSync } from "node:fs";
 
 /**
- * What the operator has set stays as it is. Bun refuses to start on a name that it does not know: look at these whenever it
- * is updated (test/restart.test.ts does).
+ * The runtime's options for servers. Variables that the operator has set take precedence. Bun refuses to start on an
+ * option that it does not know, so check these whenever Bun is updated (test/restart.test.ts does).
  */
 export const RUNTIME_OPTIONS: Readonly<Record<string, string>> = {
   /**
-   * A function runs thirty times as long as by default before the slowest and best compiler works on it. That compiler
-   * takes about 2 s for the path of a put and saves 9 µs of each, so it pays off after 200,000 puts. Any earlier, it takes
-   * a quarter of the CPU time of a member that has just started, and restarts happen when a cluster is in trouble.
+   * A function runs thirty times as long as by default before FTL, the top JIT tier, compiles it. That compiler takes
+   * about 2 s for the path of a put and saves 9 µs of each, so it pays off after 200,000 puts. Any earlier, it takes a
+   * quarter of the CPU time of a member that has just started, and restarts happen when a cluster is in trouble.
    */
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "2000000",
   /**
-   * On a machine with much memory the heap would grow to three times what lives in it before anything is collected. With
+   * On a machine with much memory the heap would grow to three times its live size before anything is collected. With
    * these it grows by half: 40,000 puts then take 118 MB instead of 138, at the same CPU time.
    */
   BUN_JSC_heapGrowthMaxIncrease: "0.5",
   BUN_JSC_heapGrowthFunctionThresholdInMB: "0",
   /**
-   * With that growth and the default, a third, every second collection is a full one, which stops the member for 10 ms. With
-   * this ratio, one comes only when old objects have left less than a fifth of the heap free.
+   * With that heap growth and the default ratio of a third, every second collection is a full one, which stops the
+   * member for 10 ms. With this ratio, one comes only when old objects have left less than a fifth of the heap free.
    */
   BUN_JSC_minEdenToOldGenerationRatio: "0.2",
   /**
-   * Despite its name: young objects are collected after so many bytes were allocated. Otherwise garbage grows with the data,
-   * since the collector counts slabs as heap: hostile clients made a member hold 400 MB where its budget counted 110.
+   * Despite its name, this makes young objects be collected after this many bytes were allocated. Otherwise garbage
+   * grows with the data, since the collector counts slabs as heap: hostile clients made a member hold 400 MB where its
+   * budget counted 110.
    */
   BUN_JSC_gcMaxHeapSize: "8000000",
   /**
-   * Milliseconds between the collections that Bun starts by time, instead of 1,000, at which they were a third of an idle
-   * member's CPU time. The timer stays on: its full collection returns the memory of a load that has ended.
+   * The interval of Bun's timed garbage collections, in milliseconds. At the default of 1,000, they take a third of an
+   * idle member's CPU time. The timer stays on: its full collection returns the memory of a load that has ended.
    */
   BUN_GC_TIMER_INTERVAL: "10000",
   /**
    * Milliseconds for which the allocator keeps freed pages, instead of 100. Buffers of large values are freed by each
-   * collection and needed again at once. With the default nearly every page of them was a page fault; now a quarter are.
+   * collection and needed again at once. With the default, nearly every page of them causes a page fault; with this
+   * value a quarter do.
    */
   MIMALLOC_PURGE_DELAY: "1000",
   MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "2000",
@@ -62,13 +66,13 @@ export const SMALL_RESERVATIONS: Readonly<Record<string, string>> = {
   MIMALLOC_ARENA_RESERVE: "64MiB",
 };
 
-/** Set by the first start, so that there is no third. Its value lists the variables that were added. */
+/** This variable marks the restarted process, so that it does not restart again. It lists the added variables. */
 const MARK = "KEELSON_RESTARTED";
 
 /** The variables that the restart has added. They are not meant for the programs that a command runs. */
 export const ADDED_VARIABLES: readonly string[] = process.env[MARK]?.split(",") ?? [];
 
-// Only on Linux was it tried.
+// The restart has been tested only on Linux.
 if (isProgram() && process.platform === "linux" && process.env[MARK] === undefined) {
   const options = {
     ...(isServer(process.argv.slice(2)) && RUNTIME_OPTIONS),
@@ -77,18 +81,18 @@ if (isProgram() && process.platform === "linux" && process.env[MARK] === undefin
   if (Object.keys(options).length > 0) restart(options);
 }
 delete process.env[MARK];
-// Set to 0 for another program, it would make connections insecure that do not say otherwise. Only flags may do that.
+// If this was set to 0 for another program, it would turn off TLS verification by default. Only flags may do that.
 delete process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
 
-/** Keelson itself on Bun, and no test that imports this file. */
+/** Whether this process is Keelson running on Bun, and not a test that imports this file. */
 function isProgram(): boolean {
   if (process.versions["bun"] === undefined) return false;
-  // The sources, or the npm package's bundle of them.
+  // The entry point may be the source file or the npm package's bundle.
   const isMain = (path: string) => Bun.main === Bun.fileURLToPath(new URL(path, import.meta.url));
   return Bun.isStandaloneExecutable || isMain("main.ts") || isMain("../dist/server/main.cjs");
 }
 
-/** Commands that are over in a moment do not gain by it: those of the tools, and what only prints. */
+/** Whether the arguments start a long-running server. Short commands gain nothing from `RUNTIME_OPTIONS`. */
 function isServer(args: readonly string[]): boolean {
   // In the image the program's name may come first (cli/run.ts).
   const first = args[/^(?:\/.*\/)?etcd$/.test(args[0] ?? "") ? 1 : 0] ?? "-";
@@ -96,7 +100,7 @@ function isServer(args: readonly string[]): boolean {
     !args.some((arg) => /^--?(version|help|h)$/.test(arg));
 }
 
-/** Under vm.overcommit_memory=2, `ulimit -d` or `ulimit -v`. `read` gives "" for a missing file. */
+/** Whether vm.overcommit_memory=2, `ulimit -d` or `ulimit -v` is in effect. `read` returns "" for a missing file. */
 export function areReservationsLimited(read: (path: string) => string): boolean {
   return read("/proc/sys/vm/overcommit_memory").trim() === "2" ||
     /^Max (?:data size|address space) +\d/m.test(read("/proc/self/limits"));
@@ -110,7 +114,7 @@ function readOrEmpty(path: string): string {
   }
 }
 
-/** Returns only where the system cannot do it: the server then runs as it is, a little slower at first. */
+/** Replaces this process by execve. If that is impossible it returns, and the server runs a little slower at first. */
 function restart(options: Readonly<Record<string, string>>): void {
   const added = Object.keys(options).filter((name) => process.env[name] === undefined);
   const environment = { ...options, ...process.env, [MARK]: [MARK, ...added].join(",") } as NodeJS.ProcessEnv;

@@ -1,4 +1,4 @@
-/** How users prove who they are, made of the flags `--auth-*`, `--bcrypt-cost` and `--client-cert-auth`. */
+/** Builds a member's authentication options from the flags `--auth-*`, `--bcrypt-cost` and `--client-cert-auth`. */
 
 import { durationProblem, parseDuration } from "../base/text/duration.ts";
 import type { Logger } from "../io/log.ts";
@@ -8,7 +8,7 @@ import { type Certificate, readCertificate, WatchedFiles } from "../transport/tl
 import { type JwtKeys, JwtTokens, readKeys, SIGN_METHODS } from "../transport/tokens/mod.ts";
 import { type Config, openProvider } from "../config/mod.ts";
 
-/** What bcrypt takes; another cost is replaced by etcd's default, with a warning. */
+/** The range of costs that bcrypt accepts. Any other cost is replaced by etcd's default, with a warning. */
 const COST_MIN = 4;
 const COST_MAX = 31;
 const COST_DEFAULT = 10;
@@ -45,7 +45,7 @@ function costOf(cost: number, log: Logger): number {
   return COST_DEFAULT;
 }
 
-/** "simple", or "jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m". */
+/** Parses `--auth-token`, which is "simple" or like "jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m". */
 function signedTokens(text: string, log: Logger): JwtTokens | undefined {
   const [kind, ...parts] = text.split(",");
   const options = optionsOf(parts);
@@ -96,7 +96,7 @@ function optionsOf(parts: readonly string[]): ReadonlyMap<string, string> {
   return options;
 }
 
-/** Each connection has one certificate for all its calls, which is read once. */
+/** Maps a client certificate to its user name. The result is cached, since all calls of a connection share it. */
 function certificateUser(field: Config["authCertUsername"]): (certificate: Uint8Array) => string | undefined {
   const known = new WeakMap<Uint8Array, string | undefined>();
   return (certificate) => {
@@ -105,7 +105,7 @@ function certificateUser(field: Config["authCertUsername"]): (certificate: Uint8
   };
 }
 
-/** Undefined: no user. Of several names of a kind none is meant more than the others. */
+/** Returns the user name in a certificate. Several URIs or DNS names are ambiguous, and so name no user. */
 function nameIn(
   { commonName, uris, dnsNames }: Certificate,
   field: Config["authCertUsername"],

@@ -1,4 +1,4 @@
-/** A few lines for a user who starts a member by hand. Their commands have the flags that its configuration requires. */
+/** The banner for a user who starts a member in a terminal. Its example commands have the flags needed to connect. */
 
 import { resolve } from "node:path";
 import { ETCD_VERSION, KEELSON_VERSION } from "../base/version.ts";
@@ -12,7 +12,7 @@ export function bannerText(config: Config, hasAuthentication: boolean, isColoure
   const urls = [...config.listenClientUrls, ...config.listenClientHttpUrls].map((url) => url.text);
   const { flags, certificate } = connectionOf(config, hasAuthentication);
   const command = (name: string): string => typedClientCommand(name, flags);
-  // A browser has no client certificate, and root may have no password.
+  // Suggest the `console` command if a client certificate is needed: a browser has none, and root may have no password.
   const page = certificate === undefined ? consoleUrl(config) : command("console");
   const lines = [
     "",
@@ -44,7 +44,8 @@ function connectionOf(config: Config, hasAuthentication: boolean): Connection {
   const login: TypedFlags = hasAuthentication ? { user: "root" } : {};
   if (url !== secure) return { flags: { ...endpoint(url), ...login } };
   const { certificateFile, caFile, requiresCertificate } = config.clientSecurity;
-  // --trusted-ca-file is the CA of clients, which need not have signed the member's certificate. So that itself is trusted.
+  // --trusted-ca-file is the CA of clients, which need not have signed the member's certificate. So the example trusts
+  // the member's certificate directly.
   const trust: TypedFlags = certificateFile === ""
     ? { "insecure-skip-tls-verify": true }
     : { cacert: resolve(certificateFile) };

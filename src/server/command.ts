@@ -105,7 +105,7 @@ interface ReadSettings {
   readonly notes: readonly Note[];
 }
 
-/** Reads what flags leave open from the environment, or everything from a file. */
+/** Completes the flags from environment variables, or reads all settings from the config file if there is one. */
 async function readSettings(flagSettings: Settings, environment: Environment): Promise<ReadSettings> {
   const raw = ["ETCD_CONFIG_FILE", "ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE"].find((name) =>
     hasRawBytes(environment[name] ?? "")
@@ -115,7 +115,7 @@ async function readSettings(flagSettings: Settings, environment: Environment): P
   if (path === "") return { settings: flagSettings, notes: readEnvironment(environment, flagSettings) };
   const settings = new Settings();
   const notes = await readConfigFile(path, settings);
-  // Ignored like the other flags, it would leave the member without TLS and authentication.
+  // If --secret-file were ignored like the other flags, the member would run without TLS and authentication.
   if ((flagSettings.isSet("secret-file") || environment.KEELSON_SECRET_FILE) && settings.string("secret-file") === "") {
     throw new ConfigError(`--config-file overrides --secret-file and its variable: set secret-file in ${path}`);
   }
@@ -140,7 +140,7 @@ async function openConfiguredLog({ config, settings }: Configured, environment: 
   });
 }
 
-/** UTF-16 with a byte order mark, as etcd reads it, or else UTF-8. Other bytes are refused if a value holds them. */
+/** Decodes UTF-16 with a byte order mark, as etcd does, or else UTF-8. Invalid UTF-8 is refused only inside a value. */
 function decodeFile(bytes: Buffer): string {
   const encoding = ({ fffe: "utf-16le", feff: "utf-16be" } as const)[bytes.toString("hex", 0, 2)];
   return encoding === undefined ? rawText(bytes) : new TextDecoder(encoding as "utf-16", { fatal: true }).decode(bytes);
@@ -166,13 +166,13 @@ async function readConfigFile(path: string, settings: Settings): Promise<Note[]>
   }
 }
 
-/** Before there is a log as configured: on standard error, and as JSON also on a terminal where that was asked for. */
+/** Opens a log on standard error for use until the configured log is open. It honors `--log-format=json`. */
 function openEarlyLog(level: "info" | "warn", settings: Settings): ProcessLogger {
   const isJson = settings.isSet("log-format") && settings.string("log-format") === "json";
   return openLog({ level, format: isJson ? "json" : "auto", outputs: ["default"] });
 }
 
-/** Says why nothing starts. */
+/** Logs the configuration error that prevents the start. */
 function reportRefusal(error: Error, settings: Settings): void {
   const log = openEarlyLog("info", settings);
   if (error instanceof ConflictError) {
@@ -182,7 +182,7 @@ function reportRefusal(error: Error, settings: Settings): void {
   }
 }
 
-/** Settings that work but deserve a word. */
+/** Logs warnings about settings that are valid, but deprecated, adjusted or risky. */
 function warnOfSettings({ settings, config }: Configured, log: ProcessLogger): void {
   if (config.name === "default") {
     log.warn(

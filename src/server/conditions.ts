@@ -1,4 +1,4 @@
-/** The conditions that only the process around a member knows, and its wait for a quorum. */
+/** Reports the conditions that the server process knows but its `Member` does not, and logs the wait for a quorum. */
 
 import {
   certificateCondition,
@@ -48,7 +48,8 @@ export interface ProcessState extends QuorumWatchParts {
 
 export function processConditions(state: ProcessState): Condition[] {
   const { clock, member: { capacity, raftStatus }, isReady, backup } = state;
-  // A member that needs a snapshot is sent no appends that it could drop, but a full disk cannot take the snapshot either.
+  // A member that needs a snapshot gets no appends to drop, so `isFallingBehind` stays false. With a full disk it
+  // cannot store the snapshot, and falls behind all the same.
   const lacksSpace = !isReady && !capacity.isFallingBehind && capacity.disk >= Level.FULL && raftStatus.leader !== 0n;
   return [
     !isReady && conditionOf("STARTING"),
@@ -67,7 +68,7 @@ export function processConditions(state: ProcessState): Condition[] {
   ].flatMap((one) => one || []);
 }
 
-/** Of the file that expires first, and of any other that needs attention. */
+/** Returns a condition for the certificate file that expires first, and for any other that needs attention. */
 function certificateConditions(expiries: readonly Expiry[], nowMs: number): Condition[] {
   const files = [...new Map(expiries.map((one) => [one.file, one])).values()].sort((a, b) =>
     a.notAfterMs - b.notAfterMs
@@ -80,8 +81,9 @@ function certificateConditions(expiries: readonly Expiry[], nowMs: number): Cond
 }
 
 /**
- * For the pages that need no login: with authentication, they name no directory and no backup. The exception is a conflict
- * that the autopilot sees before the member serves, since no login could get that.
+ * Returns the conditions for pages that need no login. With authentication enabled, they must not reveal a directory or
+ * a backup URL. A conflict that the autopilot finds before the member serves is shown in full, since no user could log
+ * in to see it.
  */
 export function publicConditions({ conditions, facade }: Member): Condition[] {
   if (facade.access.isOpen) return conditions;
@@ -93,7 +95,7 @@ export function publicConditions({ conditions, facade }: Member): Condition[] {
   });
 }
 
-/** With this member's directories and backup. */
+/** Returns the `keelson recover` command line for this member's directories and backup. */
 export function recoverCommand({ dataDir, walDir, isWalDirDedicated, backup, backupKeyFile }: Config): string {
   return [
     `keelson recover --data-dir ${dataDir}`,
@@ -104,8 +106,8 @@ export function recoverCommand({ dataDir, walDir, isWalDirDedicated, backup, bac
 }
 
 /**
- * Waits for `ready`. Meanwhile it logs whom the member waits for and calls `onLook`; afterwards it logs that whenever the
- * member has lost both its leader and its quorum.
+ * Waits for `ready`. Meanwhile it periodically logs which peers are missing, and calls `onLook`. Afterwards it logs the
+ * missing peers whenever the member has lost both its leader and its quorum.
  */
 export async function awaitQuorum(parts: QuorumWatchParts, ready: Promise<unknown>, onLook: () => void): Promise<void> {
   const { clock, log, member } = parts;
@@ -133,7 +135,7 @@ function lostQuorum({ member, peers }: QuorumWatchParts): Condition | undefined 
   const [upCount, neededCount] = [voters.length - away.length, quorumOf(voters.length)];
   if (away.length === 0 || upCount >= neededCount) return undefined;
   const missing = away.map(({ id, name, peerUrls }) => {
-    // Without the request that failed, which repeats the URL.
+    // Strip the failed request's method and URL, since the text already has the peer URL.
     const cause = known.get(id)?.lastFailure?.replace(/^(?:GET|POST) \S+: /, "");
     return `${name || idText(id)} at ${peerUrls.join(",")}${cause === undefined ? "" : ` (${cause})`}`;
   });

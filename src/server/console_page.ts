@@ -1,4 +1,4 @@
-/** The page at /console/: who may do what with it, and where its files are. */
+/** Decides the access mode of the web console at /console/, and loads its files. */
 
 import { isLoopbackHost } from "../base/addresses.ts";
 import type { ConsoleSetting } from "../api/mod.ts";
@@ -11,8 +11,8 @@ import type { Config } from "../config/mod.ts";
 const PACKED = "console.pack";
 
 /**
- * By default the page may write where users have to log in, and where only this machine gets to the port. Elsewhere any client
- * who opens the page by accident could change everything.
+ * By default the console may write only if authentication is enabled, or if only this machine can reach the client
+ * port. Otherwise anyone who opens the page by accident could change everything.
  */
 export function consoleSetting(config: Config, { facade }: Pick<Member, "facade">): ConsoleSetting {
   if (config.console !== "auto") return config.console;
@@ -24,12 +24,12 @@ function isOfThisMachine({ scheme, host }: Config["listenClientUrls"][number]): 
   return scheme.startsWith("unix") || isLoopbackHost(host);
 }
 
-/** Out of the executable; where this runs from the sources, Bun builds them now. */
+/** Returns the console's files that are embedded in the executable. When run from the sources, it builds them. */
 export async function consoleFiles(): Promise<ConsoleFiles> {
   if (typeof Bun === "undefined") return await buildInBun();
   const packed = Bun.embeddedFiles.find((file) => (file as File).name === PACKED);
   if (packed !== undefined) return packedFiles(new Uint8Array(await packed.arrayBuffer()));
-  // Not by its name alone, or the build of the executable would take the builder in.
+  // The path is computed, because a literal import would bundle the builder into the executable.
   const { buildConsole } = await import(new URL("../build/console.ts", import.meta.url).href) as {
     buildConsole: () => Promise<{ readonly files: readonly ConsoleFile[] }>;
   };

@@ -1,5 +1,5 @@
 /**
- * What lets Keelson's image be used like etcd's, whose defaults differ. The image sets the two variables that are read here
+ * Lets Keelson's image be used like etcd's, whose defaults differ. The image sets the two variables that are read here
  * (build/release/image.ts); elsewhere nothing changes.
  */
 
@@ -31,7 +31,10 @@ export function defaultToDataVolume(settings: Settings, environment: Environment
   settings.set(FLAGS.find((flag) => flag.name === "data-dir")!, `${volume}/${name}`, "derived");
 }
 
-/** The device differs unless the volume is on the container's own file system, which only the table of mounts shows. */
+/**
+ * A mount point usually has another device than its parent. A volume on the container's own file system does not, and
+ * shows only in the mount table.
+ */
 function isMountPoint(path: string): boolean {
   try {
     return statSync(path).dev !== statSync(dirname(path)).dev ||

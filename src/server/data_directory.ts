@@ -6,10 +6,10 @@ import type { Logger } from "../io/log.ts";
 import { ConfigError } from "../config/mod.ts";
 import { danglingLinkOn } from "../io/system/mod.ts";
 
-/** etcd's two, the archiver's work directory, and the autopilot's files. */
+/** The expected entries: etcd's `member` and `proxy`, the archiver's work directory, and the autopilot's files. */
 const KNOWN_NAME = /^(?:member|proxy|backup|autopilot\.json(?:\.tmp)?|restoring|removed-.*)$/;
 
-/** "member": one has run here before. Throws a ConfigError if no member can start here. */
+/** Returns "member" if a member has run here before. Throws a ConfigError if no member can start here. */
 export async function identifyDataDirectory(
   path: string,
   log: Logger,

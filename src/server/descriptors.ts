@@ -3,18 +3,24 @@
 import { ConfigError } from "../config/mod.ts";
 
 /**
- * File descriptors kept from clients: as many as etcd keeps, or this share of all where that is more, as every segment of
- * the log stays open. Connections that would need one of these are closed as they come.
+ * The file descriptors that clients may not use: as many as etcd reserves, or this fraction of the limit if that is
+ * more, because every WAL segment stays open. A new connection that would need one of them is closed.
  */
 const DESCRIPTORS_RESERVED_MIN = 150;
 const DESCRIPTORS_RESERVED_FRACTION = 1 / 8;
-/** Connections of other members, at most, and as a share of all descriptors; more are closed as they come (a peer takes about ten). */
+/**
+ * Peer connections are limited to this number, and to this fraction of all descriptors. Further ones are closed at
+ * once. One peer uses about ten.
+ */
 const PEER_CONNECTIONS_MAX = 256;
 const PEER_DESCRIPTORS_FRACTION = 1 / 16;
-/** File descriptors that a front takes for its event loop and its listening sockets. */
+/** File descriptors that a front thread takes for its event loop and its listening sockets. */
 const FRONT_DESCRIPTORS = 8;
 
-/** Connections that leave enough for the member's own files. Throws a ConfigError, in etcd's words, where none would. */
+/**
+ * Returns how many client connections leave enough descriptors for the member's own files. Throws a ConfigError with
+ * etcd's text if the limit is too low for any.
+ */
 export function connectionsFor(limit: number, frontCount = 0): number {
   const reservedMin = DESCRIPTORS_RESERVED_MIN + frontCount * FRONT_DESCRIPTORS;
   if (limit <= reservedMin) {
@@ -27,7 +33,7 @@ export function connectionsFor(limit: number, frontCount = 0): number {
   return limit - Math.max(reservedMin, Math.floor(limit * DESCRIPTORS_RESERVED_FRACTION));
 }
 
-/** Connections that other members may have, out of those that clients do not get. */
+/** Returns the maximum number of peer connections. They come out of the descriptors that clients may not use. */
 export function peerConnectionsFor(limit: number): number {
   return Math.min(PEER_CONNECTIONS_MAX, Math.floor(limit * PEER_DESCRIPTORS_FRACTION));
 }

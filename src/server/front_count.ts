@@ -1,4 +1,6 @@
-/** What `--front-threads auto` chooses. "Large machines" in docs/performance.md has the measurements behind it. */
+/**
+ * Chooses the count for `--front-threads auto`. "Large machines" in docs/performance.md has the measurements behind it.
+ */
 
 import process from "node:process";
 import { cpuLimit, memoryLimit, reservableSize } from "../io/system/mod.ts";
@@ -6,12 +8,15 @@ import { gauge, type Metric } from "../observability/prometheus/mod.ts";
 
 /** One front thread would make handshakes no faster than the main thread does. */
 const AUTO_COUNT_MIN = 2;
-/** A new connection takes eight times as long on its front as on the main thread, which is the limit beyond this. */
+/**
+ * A new connection costs its front thread eight times as much as the main thread. With more front threads than this,
+ * the main thread is the bottleneck.
+ */
 const AUTO_COUNT_MAX = 8;
 /**
- * The part of the memory limit that allows one thread. Each takes about 25 MB, or 50 MB under load, which the member's reserve
- * leaves out. It reserves up to 70 MB of `ulimit -d` and 140 MB of `ulimit -v`. The value is a little less than 500 MB, because
- * the kernel rounds a limit down to whole pages.
+ * One front thread is allowed for each such amount of the memory limit. Each takes about 25 MB, or 50 MB under load,
+ * which the member's memory reserve does not cover. It reserves up to 70 MB of `ulimit -d` and 140 MB of `ulimit -v`.
+ * The value is a little less than 500 MB, because the kernel rounds a limit down to whole pages.
  */
 const MEMORY_PER_THREAD = 499e6;
 
@@ -23,7 +28,7 @@ interface ProcessLimits {
 
 let knownLimits: ProcessLimits | undefined;
 
-/** They are read once, since threads start only with the member. */
+/** The limits are read once, since threads start only with the member. */
 function ownLimits(): ProcessLimits {
   return knownLimits ??= { coreCount: cpuLimit(), memorySize: memoryLimit(), reservableSize: reservableSize() };
 }
@@ -34,7 +39,7 @@ export function autoFrontCount(memorySizeMax: number = 0, limits: ProcessLimits 
   return frontCountFor(limits.coreCount, memorySize, process.platform);
 }
 
-/** `doctor` reads it, because it may run on another machine or in another cgroup. */
+/** `doctor` reads this metric instead of computing the count, because it may run on another machine or cgroup. */
 export function autoFrontMetric(memorySizeMax: number): Metric {
   return gauge(
     "keelson_front_threads_auto",

@@ -1,4 +1,4 @@
-/** The cluster that a new member belongs to: what the flags say is checked as etcd checks it, then the others are asked. */
+/** Determines a new member's cluster. It validates the flags as etcd does, and then asks the other members. */
 
 import type { Clock } from "../io/clock.ts";
 import type { Crypto } from "../io/crypto.ts";
@@ -30,13 +30,13 @@ export interface ClusterParts {
   readonly log: Logger;
   readonly network: Pick<Network, "resolve">;
   readonly ask: AskUrl;
-  /** How long others get to say which version they are. */
+  /** The timeout for asking other members for their version. */
   readonly requestTimeoutMs: number;
 }
 
 /**
- * How a member without a log comes to its cluster. Looked at only then, as in etcd: a restart takes no notice of what it
- * says. Rejects with a ConfigError or a JoiningError.
+ * Returns the cluster that a member without a WAL founds or joins. As in etcd, a restart does not call this, and so
+ * ignores the `--initial-*` flags. Rejects with a ConfigError or a JoiningError.
  */
 export async function clusterOrigin(config: Config, parts: ClusterParts): Promise<ClusterOrigin> {
   const { name, initialClusterToken: clusterToken, maxLearners: learnersMax } = config;
@@ -69,7 +69,7 @@ async function membersOf(config: Config, parts: ClusterParts): Promise<InitialMe
   }
 }
 
-/** The members as `--initial-cluster` lists them, wherever they are found. */
+/** Returns the initial members in the format of `--initial-cluster`, from that flag or from discovery. */
 async function listingOf(config: Config, parts: ClusterParts): Promise<string> {
   const { discovery, initialCluster, name, initialAdvertisePeerUrls: peerUrls } = config;
   if (discovery === undefined) return initialCluster;

@@ -1,4 +1,4 @@
-/** A member that restarts with other peer URLs than its cluster has recorded for it. etcd ignores the change in silence. */
+/** Warns if a member restarts with other peer URLs than its cluster has recorded. etcd ignores this silently. */
 
 import type { Config } from "../config/mod.ts";
 import { type Member, PeerUrlComparison, type PeerUrlParts } from "../member/mod.ts";

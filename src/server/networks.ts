@@ -1,4 +1,4 @@
-/** The system's network, as flags change it. */
+/** Wrappers that apply the socket flags to a `Network`. */
 import type { Network } from "../io/net.ts";
 
 /** `--socket-reuse-port`: several processes may listen on one port. */

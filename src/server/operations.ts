@@ -1,4 +1,4 @@
-/** What the pages for operators show of a running member: metrics and health. */
+/** Connects a running member to the metrics, health and debug endpoints. */
 
 import type { ApiMetrics } from "../api/mod.ts";
 import { type Config, gateStage } from "../config/mod.ts";
@@ -96,7 +96,7 @@ export function debugOptions({ config, log, member }: OperationsParts): DebugOpt
 }
 
 function serverStatus(member: Member, fronts: Fronts | undefined): ServerStatus {
-  // A client's read passes through a front thread, so the read of a health check must not succeed without them.
+  // Clients' reads pass through front threads, so a health check's read must fail while one of those has stalled.
   const checkFronts = (): Promise<never> | undefined => {
     const stall = fronts?.stall;
     return stall && Promise.reject(new Error(stall.text));

@@ -1,4 +1,4 @@
-/** The port on which other members reach this one: the sockets in front, the transport behind. */
+/** The peer port: its listeners, and the transport that serves their connections. */
 
 import { ETCD_VERSION } from "../base/version.ts";
 import { ConnectionLimit, Listener } from "../http/mod.ts";
@@ -30,7 +30,7 @@ export class PeerPort {
   }
 
   /**
-   * Opens the sockets. Who comes before the transport is started is told so at once, and may try again. Throws
+   * Opens the sockets. A peer that calls before the transport has started gets a 503, and may retry. Throws
    * ListenError, with nothing left open.
    */
   static async open(config: Config, security: Security, log: ProcessLogger): Promise<PeerPort> {
@@ -72,12 +72,12 @@ export class PeerPort {
     return new PeerPort(opened, transport);
   }
 
-  /** Where it listens, with the ports that the system chose. */
+  /** The addresses of the listeners, including any ports that the system chose. */
   get addresses(): string[] {
     return this.#listeners.map(({ address }) => address);
   }
 
-  /** Takes no more connections, and drops those there are. */
+  /** Stops accepting connections, and closes the open ones. */
   async close(): Promise<void> {
     for (const listener of this.#listeners) listener.close();
     await this.transport.stop();

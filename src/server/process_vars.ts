@@ -2,7 +2,7 @@ import process from "node:process";
 import { descriptorLimit, residentSize } from "../io/system/mod.ts";
 import { withoutSecrets } from "../config/mod.ts";
 
-/** What /debug/vars tells about any process, under the names that Go gives it. */
+/** Returns the process variables of /debug/vars, under the names that Go gives them. */
 export function processVars() {
   const { heapTotal, heapUsed } = heapSizes();
   const limit = descriptorLimit();
@@ -13,7 +13,7 @@ export function processVars() {
   };
 }
 
-/** The runtime reports them only together with the resident size, which it reads from /proc. */
+/** The runtime reports heap sizes only together with the resident size, and so throws if it cannot read /proc. */
 function heapSizes(): { heapTotal: number; heapUsed: number } {
   try {
     return process.memoryUsage();

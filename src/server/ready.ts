@@ -2,7 +2,7 @@ import process from "node:process";
 import type { Logger } from "../io/log.ts";
 import { notifyInitDaemon } from "../io/system/mod.ts";
 
-/** Says to systemd, or whatever else started this process and waits for it, that it serves. */
+/** Notifies systemd, or any other supervisor that has set NOTIFY_SOCKET, that this process is ready. */
 export async function tellReady(log: Logger): Promise<void> {
   log.info("notifying init daemon");
   try {

@@ -1,4 +1,4 @@
-/** Reads, and where asked for makes, the certificates of both ports before any socket is opened. */
+/** Loads or generates the certificates of the client port and the peer port, before any socket is opened. */
 
 import { X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
@@ -22,11 +22,11 @@ import type { ProcessLogger } from "../observability/log/mod.ts";
 export interface ServerSecurity {
   /** Undefined where no client URL asks for TLS. */
   readonly client: Security | undefined;
-  /** For calls to other members even where this one listens in cleartext. */
+  /** Always set, because calls to other members may need TLS even if this member listens in cleartext. */
   readonly peer: Security;
 }
 
-/** Throws an Error that names the file or flag where TLS cannot be had as it was asked for. */
+/** Throws an Error that names the file or flag if TLS cannot be set up as configured. */
 export async function openSecurity(
   config: Config,
   log: ProcessLogger,
@@ -109,7 +109,7 @@ function tellOfIgnored(
   }
 }
 
-/** With `--auto-tls`: the options with the certificate in the data directory, which is made if it is not there. */
+/** With auto TLS, adds a self-signed certificate to the options. It is kept in the data directory. */
 async function withCertificate(
   options: PortSecurity,
   port: "client" | "peer",
@@ -145,7 +145,7 @@ async function withCertificate(
   };
 }
 
-/** A certificate for `hosts` that its server has signed itself, valid for `years`. It is made where there is none yet. */
+/** Returns the files of a self-signed certificate. If they are missing, generates one for `hosts` and `years`. */
 export async function ownCertificate(
   directory: string,
   hosts: readonly string[],
@@ -165,7 +165,10 @@ export async function ownCertificate(
   return { certificateFile, keyFile };
 }
 
-/** No CA has signed what members make for themselves: they could never reach each other. etcd drops the same, and is silent. */
+/**
+ * Drops the options that verify peer certificates. No CA has signed auto TLS certificates, so the members could
+ * otherwise never connect. etcd drops the same options, but silently.
+ */
 function withoutDemands(options: PortSecurity, log: ProcessLogger): PortSecurity {
   const { requiresCertificate, caFile, revocationFile, commonNames, hostNames } = options;
   const hasNames = commonNames.length > 0 || hostNames.length > 0;

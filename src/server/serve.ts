@@ -1,4 +1,4 @@
-/** Makes a server of a configuration, and runs it until a signal. */
+/** Starts a server from a configuration, and runs it until a signal or a failure. */
 
 import { writeSync } from "node:fs";
 import process from "node:process";
@@ -17,8 +17,8 @@ import { startServer } from "./server.ts";
 import { type RunningServer, runUntilEnd, tellRemoved } from "./signals.ts";
 
 /**
- * A database of this size may hold enough revisions for compiled code to pay off. With 20,000 in 2 MB, a start takes a third
- * longer without it. With a few large values, the compiler costs less than a tenth.
+ * From this database size on, the JIT compiler is enabled while the database loads. With 20,000 revisions in 2 MB, a
+ * start takes a third longer without it. With a few large values, the compiler adds less than a tenth.
  */
 const JIT_DATABASE_SIZE_MIN = 1 << 20;
 
@@ -34,7 +34,7 @@ export async function serve(config: Config, log: ProcessLogger, live: LiveConfig
     });
     log.info("starting an etcd server", startFields(live.atStart, found === "member"));
     if (config.memoryMlock) await lockMemory();
-    // The member reports a file that cannot be read.
+    // Errors are ignored here, because the member reports an unreadable file when it opens it.
     const database = await systemDisk.stat(`${config.dataDir}/member/snap/db`).catch(() => undefined);
     if (database !== undefined && database.size >= JIT_DATABASE_SIZE_MIN) resumeJit();
     const start = () => startServer(config, log, live);
@@ -48,9 +48,9 @@ export async function serve(config: Config, log: ProcessLogger, live: LiveConfig
     return 1;
   }
   resumeJit();
-  // The program that is told of the start may stop the member at once.
+  // Install the signal handlers first, because a supervisor may stop the member as soon as it is told that it is ready.
   const end = runUntilEnd(server, log);
-  // The hang-up of a terminal still ends what was started on it.
+  // SIGHUP reloads the settings only without a terminal, so that closing a terminal still ends a member started in it.
   if (!isTerminal(0) && !isTerminal(2)) process.on("SIGHUP", () => void live.reload());
   await tellReady(log);
   log.endQuietStart();

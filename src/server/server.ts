@@ -1,4 +1,4 @@
-/** A running server made of a configuration: the member, its services, and the ports in front of them. */
+/** Assembles a running server from a configuration: the member, its services, and their ports. */
 
 import { hostname } from "node:os";
 import process from "node:process";
@@ -69,19 +69,19 @@ import { namesUser, type RefusedHandshake, type Security } from "../transport/tl
 import { withSharedPorts } from "./networks.ts";
 import { withoutSync } from "./unsafe_disk.ts";
 
-/** Milliseconds that the last lines have when the server stops. */
+/** How long a stopping server waits for the audit log to write its last lines. */
 const AUDIT_STOP_MS = 100;
 
-/** etcd's: how often what is left of long leases goes into the log. */
+/** How often the remaining TTLs of long leases are checkpointed to the Raft log (etcd's value). */
 const LEASE_CHECKPOINT_INTERVAL_MS = 300_000;
 
-/** When the server stops: time to hand the leadership over, and then for calls in progress to end. */
+/** The time that a stopping server allows for the leadership transfer, and then for calls in progress to end. */
 const HANDOVER_MS = 400;
 const DRAIN_MS = 700;
-/** Time for the whole stop. The rest of it, at least a moment, is for writing the database. */
+/** The time allowed for the whole stop. The last checkpoint gets the time that remains, but always a little. */
 const STOP_MS = 1400;
 
-/** Resolves when clients are served; rejects, with everything closed again, if that cannot be. */
+/** Resolves once the server serves clients. If the start fails, it closes everything and rejects. */
 export async function startServer(config: Config, log: ProcessLogger, live: LiveConfig): Promise<RunningServer> {
   const { promise: failure, resolve: onFailure } = Promise.withResolvers<Error>();
   const tasks = new TaskGroup(systemClock);
@@ -100,7 +100,10 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
   let handlers: Handlers | undefined;
   let backup: BackupSupervisor | undefined;
   let pilot: Pilot | undefined;
-  /** After a failed start, too. Calls in progress get `drainMs`, and the member's last checkpoint may last until `endMs`. */
+  /**
+   * This also runs after a failed start. Calls in progress get `drainMs`, and the member's last checkpoint may last
+   * until `endMs`.
+   */
   const close = async (drainMs: number, endMs: number): Promise<void> => {
     await Promise.all([front?.stop(drainMs), monitoring?.stop(drainMs)]);
     // No write is acknowledged after this point. The wait for the backup does not shorten the member's last checkpoint.
@@ -116,7 +119,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
       process.off("exit", writeAudit);
       security.client?.close();
       security.peer.close();
-      // Last, so that the wait for the threads takes no time from the checkpoint.
+      // This comes last, so that the wait for the threads takes no time from the checkpoint.
       if (front instanceof Fronts) await front.terminate();
     }
   };
@@ -161,7 +164,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
         }),
       conditions: () => {
         const isUsersFileFailing = authentication.isFileFailing === true;
-        // Without a guest role, those callers would have been refused anyway.
+        // Without a guest role, unauthenticated callers are refused anyway, so their limit is not worth reporting.
         const guestLimit = budget.limits.hasGuests ? budget.guests.recentLimit(systemClock.monotonicMs()) : undefined;
         const state = { isReady, expiries: expiries(), isUsersFileFailing, isShortOf: budget.isShortOf, guestLimit };
         const frontStall = front instanceof Fronts ? front.stall : undefined;
@@ -201,7 +204,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
     serve(served, handlers);
     watchOutages(tasks, member, config.electionTimeoutMs, (outage) => served.front.setOutage(outage));
     log.info("now serving peer/client/metrics", { "local-member-id": idText(member.id), ...urlFields(config) });
-    // Also after a restart: a member that was to have a vote may have been interrupted before it had one.
+    // This also runs after a restart, because the member may have been stopped before it was promoted.
     if (config.join?.isVoter && member.isLearner) await startPromotion(config.join, { tasks, log, member });
   } catch (error) {
     tasks.stop();
@@ -214,7 +217,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
     const endMs = systemClock.monotonicMs() + STOP_MS;
     tasks.stop();
     log.info("closing etcd server", fields);
-    // The leadership first, while clients are still served: they then find a new leader when they are turned away.
+    // Transfer leadership while clients are still served, so that they find a new leader when they are disconnected.
     await Promise.race([member.handOver(), sleep(systemClock, HANDOVER_MS)]);
     await close(DRAIN_MS, endMs);
     log.info("closed etcd server", fields);
@@ -284,7 +287,7 @@ function backUp(
 
 interface MemberStart {
   readonly config: Config;
-  /** With `--cluster-peers`: what replaces the flags that describe a new member. */
+  /** The autopilot's replacement for the flags that describe a new member. Set only with `--cluster-peers`. */
   readonly piloted: Start | undefined;
   readonly live: LiveConfig;
   readonly security: Security;
@@ -340,7 +343,8 @@ function startMember(start: MemberStart): Promise<Member> {
     corruptionChecks: {
       checksAtStart: config.hasInitialCorruptCheck,
       intervalMs: config.corruptCheckTimeMs,
-      // A member that differs repairs itself in any case. Only who asks for etcd's check wants a cluster that stops for it.
+      // Self-repair works without etcd's CompactHashCheck. A mismatch raises the alarm, which stops the cluster, only
+      // if the operator has enabled that check.
       compactionIntervalMs: config.compactHashCheckTimeMs,
       alarmsAtCompactions: config.hasCompactHashCheck,
       repairsItself: config.selfRepair,
@@ -364,7 +368,7 @@ function startMember(start: MemberStart): Promise<Member> {
 
 function originOf(config: Config, security: Security, log: ProcessLogger): Promise<ClusterOrigin> {
   const { discovery, peerSecurity } = config;
-  // The owner of the domain's DNS could name any host; with CAs of their own the operators have said whom they trust.
+  // SRV records could name any host, so certificates must name the domain, unless the operator has set a peer CA.
   if (discovery?.kind === "records" && peerSecurity.caFile === "") security.expectServerName(discovery.domain);
   return clusterOrigin(config, {
     clock: systemClock,
@@ -429,7 +433,8 @@ function serve({ config, log, member, front }: Running, { methods, operations, d
   });
   for (const { address, traffic, isSecure, allowsCleartext } of front.addresses) {
     const fields = { traffic, address };
-    const isLocal = isLoopbackEndpoint(address) || !/^(?:[\d.]+|\[.*\]):\d+$/.test(address); // Or a Unix socket.
+    // The second test matches a Unix socket.
+    const isLocal = isLoopbackEndpoint(address) || !/^(?:[\d.]+|\[.*\]):\d+$/.test(address);
     const relevance = isLocal ? undefined : "notable";
     if (allowsCleartext) {
       log.info("serving client traffic insecurely; this is strongly discouraged!", fields, relevance);

@@ -1,4 +1,4 @@
-/** The end of a server: a signal, or a failure it cannot continue from. */
+/** Stops a server on a signal or a fatal failure, and determines the exit code. */
 
 import { constants } from "node:os";
 import process from "node:process";
@@ -10,7 +10,7 @@ import { raiseSignal } from "../terminal/mod.ts";
 export interface RunningServer {
   /** Whether authentication was enabled when a member began to serve. */
   readonly hasAuthentication?: boolean;
-  /** Drains and closes everything; resolves when nothing is left that a sudden end could hurt. */
+  /** Drains and closes everything. Resolves once the process can exit safely. */
   stop(): Promise<void>;
   /** Resolves if the server cannot continue by itself (a failed fsync, a lost listener); never while all is well. */
   readonly failure: Promise<Error>;
@@ -23,8 +23,8 @@ const SIGNAL_NAMES: Record<StopSignal, string> = { SIGTERM: "terminated", SIGINT
 
 /**
  * Waits for the end of `server` and returns the exit code. On SIGTERM or SIGINT the server is stopped and the signal
- * sent again, this time to its default action, so that the parent sees what ended the process; process 1, which the
- * kernel spares that, exits with 0. A second signal meanwhile ends the process at once.
+ * sent again, this time to its default action, so that the parent sees what ended the process. PID 1 exits with 0
+ * instead, because the kernel applies no default action to it. A second signal meanwhile ends the process at once.
  */
 export async function runUntilEnd(server: RunningServer, log: ProcessLogger): Promise<number> {
   const signal = nextStopSignal();
@@ -45,7 +45,7 @@ export async function runUntilEnd(server: RunningServer, log: ProcessLogger): Pr
   return 128 + constants.signals[end];
 }
 
-/** The last words of a member that the cluster has removed. A process that ends for that reason while it serves has done well. */
+/** Logs that the cluster has removed this member. If the member was serving, its process then exits with code 0. */
 export function tellRemoved(log: ProcessLogger, error: MemberRemovedError): void {
   log.warn("server error", { error });
   log.warn("data-dir used by this member must be removed");

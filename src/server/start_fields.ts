@@ -12,7 +12,7 @@ export function startFields({ settings, config }: Configured, isInitialized: boo
   const text = (name: string) => settings.string(name);
   const duration = (name: string) => formatDuration(settings.number(name));
   const retention = config.autoCompactionRetention;
-  // etcd keeps a number of revisions as so many nanoseconds.
+  // etcd logs a retention of N revisions as a duration of N nanoseconds.
   const retentionMs = retention === undefined
     ? 0
     : retention.mode === "periodic"
@@ -73,7 +73,7 @@ export function startFields({ settings, config }: Configured, isInitialized: boo
     "discovery-cert": text("discovery-cert"),
     "discovery-key": text("discovery-key"),
     "discovery-cacert": text("discovery-cacert"),
-    // etcd's field holds the name alone; the flag may bring a password behind it.
+    // The flag may be USER:PASSWORD, and only the user is logged, as in etcd.
     "discovery-user": text("discovery-user").split(":", 1)[0],
     "downgrade-check-interval": formatDuration(config.downgradeCheckTimeMs),
     "max-learners": config.maxLearners,

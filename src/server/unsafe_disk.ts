@@ -1,9 +1,8 @@
-/** The disk of `--unsafe-no-fsync`: everything is written, nothing is waited for. */
+/** The disk for `--unsafe-no-fsync`, which writes as usual but skips every fsync. */
 
 import type { Disk, File } from "../io/disk.ts";
 import { forwardedDisk, forwardedFile } from "../io/disk_forward.ts";
 
-/** The same disk without its promise of durability. */
 export function withoutSync(disk: Disk): Disk {
   return {
     ...forwardedDisk(disk),

@@ -1,6 +1,6 @@
 import { gauge, type Metric } from "../../observability/prometheus/mod.ts";
 
-/** None for a member without a users file. */
+/** Returns no metric for a member without a users file. */
 export function usersFileMetrics(isFailing: boolean | undefined): Metric[] {
   if (isFailing === undefined) return [];
   const help = "1 while --auth-users-file, or a part of it, cannot be applied; the server log gives the reason.";

@@ -1,5 +1,5 @@
 /**
- * Authentication from the first request, and the users and roles of `--auth-users-file`.
+ * Enables authentication before the first request is served, and provisions the users and roles of `--auth-users-file`.
  *
  * It reads files and variables, and decides when the member's `Provisioner` runs. It knows nothing of entries.
  *

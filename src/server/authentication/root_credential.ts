@@ -11,14 +11,16 @@ export function hasRootPassword({ ETCD_ROOT_PASSWORD, ETCD_ROOT_PASSWORD_FILE }:
   return Boolean(ETCD_ROOT_PASSWORD_FILE || ETCD_ROOT_PASSWORD);
 }
 
-/** The file takes precedence, as in that image. Throws an Error that names the variable. */
+/**
+ * Returns root's password. The file takes precedence, as in Bitnami's image. Throws an Error that names the variable.
+ */
 export function readRootPassword(environment: Environment): string | undefined {
   const { ETCD_ROOT_PASSWORD: password, ETCD_ROOT_PASSWORD_FILE: path } = environment;
   if (path) return reading(`ETCD_ROOT_PASSWORD_FILE=${path}`, () => passwordIn(readFileSync(path)));
   return password ? reading("ETCD_ROOT_PASSWORD", () => checkedPassword(password)) : undefined;
 }
 
-/** Unset means no, as in etcd. Any value other than a clear permission to run without it means yes. */
+/** Whether ALLOW_NONE_AUTHENTICATION is set to anything but yes, true or 1. Unset, it requires nothing, as in etcd. */
 export function requiresAuthentication({ ALLOW_NONE_AUTHENTICATION: text }: Environment): boolean {
   return Boolean(text) && !/^(?:yes|true|1)$/i.test(text!.trim());
 }

@@ -26,7 +26,7 @@ export class AuthenticationSetup {
   #applied: Declarations | undefined;
   /** The pass that applies the file. It is aborted when the file changes, or cannot be read. */
   #pass: AbortController | undefined;
-  /** The messages of the errors that persist. */
+  /** The current error message of each stage, or "" if the stage last succeeded. */
   readonly #errors = { read: "", apply: "" };
   #isPartlyApplied = false;
 
@@ -84,7 +84,7 @@ export class AuthenticationSetup {
     if (this.#file !== undefined) this.#parts.tasks.run(() => this.#poll(this.#file!, provisioner));
   }
 
-  /** The users file, or a part of it, cannot be applied at present. Undefined without such a file. */
+  /** Whether the users file, or a part of it, currently cannot be applied. Undefined without such a file. */
   get isFileFailing(): boolean | undefined {
     return this.#file && (this.#errors.read !== "" || this.#errors.apply !== "" || this.#isPartlyApplied);
   }
@@ -100,8 +100,9 @@ export class AuthenticationSetup {
   }
 
   /**
-   * The clients from before the secret can no longer connect, so none loses its access. The port accepts TLS without a
-   * client certificate, and would be open to everyone.
+   * Whether the cluster has finished adopting `--secret-file`, so that authentication should be enabled. Clients from
+   * before the secret can no longer connect, so none loses access by that. Without authentication the port would be
+   * open to everyone, since it accepts TLS without a client certificate.
    */
   #hasAdoptedSecret({ members }: Member): boolean {
     const hasCleartext = members.some(({ clientUrls }) => clientUrls.some((url) => url.startsWith("http:")));
@@ -115,7 +116,7 @@ export class AuthenticationSetup {
     return "no root credential is set (--secret-file or ETCD_ROOT_PASSWORD)";
   }
 
-  /** Tries for as long as it takes, like the wait for a quorum: the alternative would be to serve without protection. */
+  /** Enables authentication. It retries without limit, because the alternative would be to serve without protection. */
   async #secure(provisioner: Provisioner): Promise<void> {
     const { tasks, log, environment } = this.#parts;
     const password = readRootPassword(environment);
@@ -124,7 +125,7 @@ export class AuthenticationSetup {
       tasks.throwIfStopped();
       try {
         const report = await provisioner.enableOnce(this.#lastRead ?? NOTHING, password);
-        // The first poll checks the file again, and reports what else there is to say about it.
+        // Problems and extra grants are left to the first poll, which checks the file again.
         this.#report({ ...report, problems: [], extras: [] });
       } catch (error) {
         if (tasks.monotonicMs() >= warningDueMs) {

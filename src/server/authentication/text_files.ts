@@ -1,7 +1,7 @@
 import { utf8 } from "../../base/bytes.ts";
 import { PASSWORD_SIZE_MAX } from "../../io/passwords.ts";
 
-/** UTF-8, or UTF-16 with a byte order mark, as PowerShell writes it. Throws for anything else. */
+/** Decodes UTF-8, or UTF-16 with a byte order mark, as PowerShell writes it. Throws for anything else. */
 export function decodeText(bytes: Uint8Array): string {
   const mark = (bytes[0] << 8) | bytes[1];
   const encoding = mark === 0xfffe ? "utf-16le" : mark === 0xfeff ? "utf-16be" : "utf-8";
@@ -14,7 +14,7 @@ export function decodeText(bytes: Uint8Array): string {
   throw new Error("the file is not UTF-8 text");
 }
 
-/** The password in a file: its one line. Spaces belong to the password. */
+/** Returns the single line of a password file. Spaces are part of the password. */
 export function passwordIn(bytes: Uint8Array): string {
   const password = decodeText(bytes).replace(/(?<![\r\n])[\r\n]+$/, "");
   if (/[\r\n]/.test(password)) throw new Error("the file has more than one line");

@@ -6,12 +6,15 @@ import type { Declarations } from "../../member/mod.ts";
 import { decodeText, passwordIn, reading } from "./text_files.ts";
 import { parseUsers, type UserEntry, type UsersDocument } from "./users_format.ts";
 
-/** Parsing takes about 3 ms per KB, so a file of 2,000 tenants would stop the member for an election timeout. */
+/**
+ * A larger file is parsed on a worker thread. Parsing takes about 3 ms per KB, so a file of 2,000 tenants would stop
+ * the member for an election timeout.
+ */
 const PARSED_AT_ONCE_SIZE_MAX = 8 << 10;
-/** Password files that are read without a pause. */
+/** The number of password files that are read before yielding to the event loop. */
 const PASSWORDS_PER_STEP = 100;
 
-/** A document, or the message that says why the text is none. */
+/** A parsed document, or the parser's error message. */
 type Parsed = UsersDocument | string;
 
 /** `--auth-users-file` and the password files that it names. */
@@ -26,13 +29,13 @@ export class UsersFile {
     this.#source = `--auth-users-file ${path}`;
   }
 
-  /** The same object for as long as no file changes. Throws an Error that names the file and the fault. */
+  /** Returns the same object for as long as no file changes. Throws an Error that names the file and the fault. */
   read(): Declarations {
     const document = this.#parse(this.#readText());
     return this.#declare(document, this.#readPasswords(document.users));
   }
 
-  /** As `read`, for a member that serves: it never takes the main thread for long, and awaits `pause` in between. */
+  /** Like `read`, but never blocks the main thread for long. It awaits `pause` between steps. */
   async readInSteps(pause: () => Promise<void>): Promise<Declarations> {
     const text = this.#readText();
     if (text.length > PARSED_AT_ONCE_SIZE_MAX && this.#parsed?.text !== text) {

@@ -18,7 +18,7 @@ export interface UsersDocument {
 }
 
 const ACCESS = { read: PermissionType.READ, write: PermissionType.WRITE, readwrite: PermissionType.READWRITE };
-/** As both key and range end: every key. */
+/** A range whose key and range end are both a zero byte covers every key. */
 const ZERO = Uint8Array.of(0);
 
 const Text = v.pipe(v.unknown(), v.string("must be a string"));
@@ -111,7 +111,7 @@ export function parseUsers(text: string): UsersDocument {
   };
 }
 
-/** `007` and `true` are names and keys, not a number and a boolean. */
+/** Keeps scalars such as `007` and `true` as strings, since here they are names and keys. */
 function keepSpelling(document: Document): void {
   visit(document, {
     Scalar(_, node): void {
@@ -120,7 +120,7 @@ function keepSpelling(document: Document): void {
   });
 }
 
-/** Where the field starts, or else the nearest node around it. */
+/** Returns the source offset of the field at `keys`, or of its nearest ancestor that exists. */
 function offsetOf(document: Document, keys: readonly unknown[]): number {
   const node = document.getIn(keys, true);
   if (isNode(node)) return node.range?.[0] ?? 0;

@@ -1,10 +1,11 @@
 /**
- * Keeps a member that could not read the backup at its start from electing a leader just before it can.
+ * Delays elections while a member retries a backup that it could not read at its start.
  *
- * All machines are reverted to a snapshot, and their network comes up some seconds after the members. The first look at the
- * backup has failed by then, and the peers would elect a leader before the next one. So when a quorum is first heard from, the
- * member looks again, and takes part in no election meanwhile. This happens once per start. A peer that starts late waits for its
- * own first look at the same time, so an unreachable backup does not delay the cluster twice.
+ * Example: all machines are reverted to a snapshot, and their network comes up some seconds after the members. The
+ * first read of the backup has failed by then, and the peers would elect a leader before the next read. So when the
+ * member first hears from a quorum, it reads the backup again, and takes part in no election meanwhile. This happens
+ * once per start. A peer that starts late waits for its own first read at the same time, so an unreachable backup does
+ * not delay the cluster twice.
  */
 
 import { type LateWitness, quorumOf, type Standing } from "../../cluster/membership/mod.ts";
@@ -26,7 +27,7 @@ export class BackupWait implements LateWitness {
   /** The voters that have not been heard from. */
   readonly #unheard: Set<string>;
   readonly #unheardMax: number;
-  /** Undefined until a quorum has been heard from. */
+  /** The deadline of the wait. Undefined until a quorum has been heard from. */
   #endMs: number | undefined;
 
   constructor(parts: BackupWaitParts) {
@@ -48,7 +49,7 @@ export class BackupWait implements LateWitness {
     void this.#parts.look().then((mustStop) => mustStop || this.end());
   }
 
-  /** The cluster has a leader, or the backup has nothing more to say. */
+  /** Ends the wait, because the cluster has a leader or the backup no longer matters. */
   end(): void {
     this.#endMs = -Infinity;
   }

@@ -1,4 +1,4 @@
-/** The backup, as evidence and as the source of a restore. As with the archiver, a process of its own talks to the object store. */
+/** Lists and restores backups for the autopilot. As with the archiver, a child process talks to the object store. */
 
 import { execFile } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -17,7 +17,7 @@ import { cleanPath } from "../../io/path.ts";
 import { syncParent } from "../../storage/path.ts";
 import { parseTimelines } from "./formats.ts";
 
-/** How long a look at the backup may take. */
+/** The timeout for listing the backup's timelines. */
 const LOOK_MS_MAX = 60_000;
 
 /** The member's own backup (`--backup-to`), and the one that it only reads (`--restore-from`). */
@@ -32,7 +32,10 @@ export class Backups {
     this.#restoresIfEmpty = restoresIfEmpty;
   }
 
-  /** The one that empty members would restore. A cluster that has a backup of its own never starts from another again. */
+  /**
+   * The backup that empty members would restore. A cluster that has a backup of its own never starts from another
+   * again.
+   */
   get source(): BackupLookout {
     const hasNone = this.own.state === "none" || this.own.state === "empty";
     return hasNone && this.#foreign.state !== "none" ? this.#foreign : this.own;
@@ -40,7 +43,7 @@ export class Backups {
 
   get report(): Pick<Report, "backup" | "restoresIfEmpty"> {
     if (this.source === this.own) return { backup: this.own.state, restoresIfEmpty: this.#restoresIfEmpty };
-    // A mistyped URL must not give an empty cluster.
+    // An empty `--restore-from` counts as unknown, so that a mistyped URL does not found an empty cluster.
     return { backup: this.#foreign.state === "present" ? "present" : "unknown", restoresIfEmpty: true };
   }
 
@@ -61,7 +64,10 @@ export class Backups {
     this.#foreign.forget();
   }
 
-  /** An operator has lifted a hold. The backup would impose it again, until this member's archiver has written to it. */
+  /**
+   * Ignores the member's own backup from here on, because an operator has lifted a hold. The backup would otherwise
+   * impose the hold again, until this member's archiver has written to it.
+   */
   overrule(): void {
     this.own.forget();
     this.own = new BackupLookout("", "");
@@ -69,15 +75,15 @@ export class Backups {
 }
 
 class BackupLookout {
-  /** Empty: there is no backup. */
+  /** The backup's URL, or "" if none is configured. */
   readonly address: string;
-  /** The flags with which `keelson backup` reads it. */
+  /** The flags with which `keelson backup` reads this backup. */
   readonly flags: readonly string[];
   #problem: string | undefined;
-  /** Undefined: not read yet, or the last look has failed. */
+  /** Undefined if the backup has not been read yet, or the last read has failed. */
   #timelines: ArchivedTimeline[] | undefined;
   #look: Promise<void> | undefined;
-  /** Of the looks that are running. */
+  /** Aborts the reads in progress. */
   #controller = new AbortController();
   #lookedMs = -Infinity;
 
@@ -96,12 +102,12 @@ class BackupLookout {
     return this.#timelines ?? [];
   }
 
-  /** Why the last look has failed. */
+  /** Why the last read has failed. */
   get problem(): string | undefined {
     return this.#problem;
   }
 
-  /** Starts a look in the background unless the last one ended within `intervalMs`. Resolves when none is running. */
+  /** Starts a read in the background unless the last one ended within `intervalMs`. Resolves when none is running. */
   refresh(intervalMs: number): Promise<void> {
     if (this.address !== "" && this.#look === undefined && clock.monotonicMs() - this.#lookedMs >= intervalMs) {
       this.#look = this.#read();
@@ -109,12 +115,15 @@ class BackupLookout {
     return this.#look ?? Promise.resolve();
   }
 
-  /** Looks unless the backup has been read. A running look may hang since the network was down, or be nearly done: it continues. */
+  /**
+   * Starts another read unless the backup has been read. A read in progress may hang because the network was down, so
+   * it is not awaited. It may also be nearly done, so it is not aborted.
+   */
   async retry(): Promise<void> {
     if (this.state === "unknown") await (this.#look = this.#read());
   }
 
-  /** A cluster runs, and may be writing to the backup. */
+  /** Aborts reads and discards the result, which goes out of date once a cluster writes to the backup. */
   forget(): void {
     this.#controller.abort();
     this.#controller = new AbortController();
@@ -126,7 +135,7 @@ class BackupLookout {
     const { signal } = this.#controller;
     const { output, problem } = await run(["list", "--for-parent", ...this.flags], LOOK_MS_MAX, signal);
     if (signal.aborted) return;
-    // A look that fails later must not erase this result.
+    // Abort concurrent reads, so that one which fails later does not erase this result.
     if (problem === undefined) this.forget();
     this.#look = undefined;
     this.#lookedMs = clock.monotonicMs();
@@ -136,8 +145,9 @@ class BackupLookout {
 }
 
 /**
- * Restores the newest state of these founders as a cluster of one, and returns the command's summary. The WAL moves into place last: until
- * then a restart finds no member, and restores again. Rejects with an Error that says why it failed.
+ * Restores the newest state of the founders' backup as a cluster of one, and returns the command's summary. The WAL
+ * moves into place last: until then a restart finds no member, and restores again. Rejects with an Error that says why
+ * it failed.
  */
 export async function restoreBackup(config: Config, { token, founders }: Plan, source: BackupLookout): Promise<string> {
   const [own] = founders;
@@ -153,7 +163,7 @@ export async function restoreBackup(config: Config, { token, founders }: Plan, s
   if (stagedWal !== undefined) await disk.removeDirectory(stagedWal);
   await disk.makeDirectory(staging);
   const { output, problem } = await run([
-    // Naming the timeline would count as an operator's choice, and so turn off the command's guards.
+    // `--timeline` is omitted, because it would count as an operator's choice and turn off the command's guards.
     ...["restore", ...source.flags, "--data-dir", `${staging}/data`, "--work-dir", staging],
     ...["--name", own.name, "--initial-cluster", `${own.name}=${own.peerUrl}`, "--initial-cluster-token", token],
     ...["--initial-advertise-peer-urls", own.peerUrl, ...stagedWal === undefined ? [] : ["--wal-dir", stagedWal]],

@@ -1,4 +1,4 @@
-/** The opened data of a member: what the autopilot reports of it, and what it records in its IncarnationFile. */
+/** Reports the state of a member's opened data to the autopilot, and records holds and marks in its IncarnationFile. */
 
 import { assert } from "../../base/assert.ts";
 import { type DataReport, type Decision, learnIncarnation, type View } from "../../cluster/autopilot/mod.ts";
@@ -6,7 +6,10 @@ import type { IncarnationRecord, OpenedData, Resolution } from "../../cluster/me
 import type { Clock } from "../../io/clock.ts";
 import { DiskError } from "../../io/disk.ts";
 
-/** A cluster still serves during an election. Otherwise the other side of a fork would win at every failover. */
+/**
+ * A member counts as serving for this long after it has lost its leader. Otherwise the other side of a fork would win
+ * at every failover.
+ */
 const SERVING_GRACE_MS = 10_000;
 
 export class DataKeeper {
@@ -15,7 +18,7 @@ export class DataKeeper {
   readonly #warn: (reason: string) => void;
   #isAdmitted = false;
   #servedMs = -Infinity;
-  /** Also in force if it could not be written. */
+  /** The current hold. It is kept in memory so that it applies even if it could not be written to disk. */
   #held: Pick<IncarnationRecord, "supersededBy" | "hold">;
   #finalHold: Decision | undefined;
 
@@ -50,7 +53,7 @@ export class DataKeeper {
     if (decision.lasts === "disk") await this.#setHold(decision);
   }
 
-  /** What `keelson resolve` has asked for since the last call. "keep" lifts the hold, and forgets the floor. */
+  /** Returns what `keelson resolve` has asked for since the last call. "keep" lifts the hold, and forgets the floor. */
   async takeResolution(): Promise<Resolution | undefined> {
     const resolution = await this.data.file.takeResolution();
     if (this.#held.supersededBy === undefined) return undefined;
@@ -72,7 +75,9 @@ export class DataKeeper {
     return this.#record(this.#held);
   }
 
-  /** A member whose disk is full must still start, so that clients can read and make space. */
+  /**
+   * Disk errors are only logged. A member whose disk is full must still start, so that clients can read and make space.
+   */
   async #record(change: Partial<IncarnationRecord>): Promise<void> {
     await this.data.file.update(() => change).catch((error) => {
       if (!(error instanceof DiskError)) throw error;

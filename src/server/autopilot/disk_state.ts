@@ -56,12 +56,12 @@ export class DiskState {
     return this.#record;
   }
 
-  /** When the disk was last looked at. */
+  /** Whether the disk had a WAL when it was last inspected. */
   get hasWal(): boolean {
     return this.#hasWal;
   }
 
-  /** It has had a WAL, and that is missing, or is hidden by the WAL of an earlier identity. */
+  /** Whether the member has had a WAL that is now missing, or is hidden by the WAL of an earlier identity. */
   get lacksWal(): boolean {
     return this.#lacksWal;
   }
@@ -71,7 +71,7 @@ export class DiskState {
     return this.#wasMember;
   }
 
-  /** `record` shows it only once it is durable. */
+  /** Writes the record. The `record` getter returns it only once it is durable. */
   async save(record: DiskRecord): Promise<void> {
     const { disk, config: { dataDir } } = this.#parts;
     await disk.makeDirectory(dataDir);
@@ -114,7 +114,7 @@ export class DiskState {
     await this.#forget();
   }
 
-  /** Looks at the disk again. */
+  /** Reads the record, and inspects the database and the WAL again. */
   async load(): Promise<void> {
     const { disk, config: { dataDir, walDir } } = this.#parts;
     this.#record = await this.#read() ?? this.#record;
@@ -146,7 +146,10 @@ export class DiskState {
     return !isCurrent && asides.some((name) => name.startsWith(`removed-${id}-`)) ? id : undefined;
   }
 
-  /** A second process on the directory, started with another `--wal-dir`, sees a database without a WAL. */
+  /**
+   * Throws if another process has locked the database. A second process with another `--wal-dir` would otherwise
+   * conclude that the database has lost its WAL.
+   */
   async #refuseInUse(): Promise<void> {
     const { disk, config: { dataDir } } = this.#parts;
     const path = `${dataDir}/${DATABASE_PATH}`;
@@ -182,7 +185,10 @@ export class DiskState {
     return names.filter((name) => name.startsWith("removed-"));
   }
 
-  /** File by file, since the directory may be a link or have an owner of its own. Returns undefined if it is empty. */
+  /**
+   * Moves the WAL file by file, since its directory may be a link or have another owner. Returns undefined if the
+   * directory is empty.
+   */
   async #moveWal(target: string): Promise<string | undefined> {
     const { disk, config: { walDir } } = this.#parts;
     const names = await disk.stat(walDir) === undefined ? [] : await disk.list(walDir);
@@ -203,7 +209,9 @@ export class DiskState {
     return target;
   }
 
-  /** The top bit is clear and the lowest set, so the ID is none of those that Raft reserves. */
+  /**
+   * Returns a record with a new random ID. Its top bit is clear and its lowest set, which avoids Raft's reserved IDs.
+   */
   #fresh(): DiskRecord {
     const random = new DataView(this.#parts.entropy.fill(new Uint8Array(8)).buffer).getBigUint64(0);
     return { disk: idText(random >> 1n | 1n), stage: "empty" };

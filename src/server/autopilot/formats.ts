@@ -71,9 +71,9 @@ const ReportSchema = v.object({
 });
 
 const RecordSchema = v.object({
-  /** See `Report.disk`. Once the member has begun, its member ID. */
+  /** See `Report.disk`. From the stage "begun" on, this is the member ID. */
   disk: Id,
-  /** "decided": it will found or join, and may not have a WAL yet. "begun": it has had one. */
+  /** In "decided" the member will found or join a cluster, and may have no WAL yet. In "begun" it has had a WAL. */
   stage: v.picklist(["empty", "decided", "begun", "removed"]),
   plan: v.optional(Plan),
   joined: v.optional(v.object({ clusterId: Id, members: Members })),

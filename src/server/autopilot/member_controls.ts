@@ -6,7 +6,10 @@ import { Level, type Member } from "../../member/mod.ts";
 import { idFromText, idText, isSameIncarnation, type OpenedData } from "../../cluster/membership/mod.ts";
 import type { Transport } from "../../cluster/peer/mod.ts";
 
-/** After a disk stall or a shortage a member is not made the leader for this long, or leadership would move back and forth. */
+/**
+ * After a disk stall or a full disk or memory, a member is not made the leader for this long, or leadership would move
+ * back and forth.
+ */
 const DISTRUST_MS = 30_000;
 /** A leadership transfer pauses writes, so one that failed is not tried again before this. */
 const TRANSFER_PAUSE_MS = 30_000;
@@ -18,7 +21,7 @@ export class MemberControls {
   readonly #clock: Clock;
   /** When each other member was last connected or reporting. */
   #seenMs = new Map<string, number>();
-  /** For each member that is reached elsewhere than recorded: both URLs as one text. */
+  /** The recorded and the actual peer URLs, joined in one string, of each member for which they differ. */
   #detours = new Map<string, string>();
   #isPublished = false;
   #leadership = { term: 0, sinceMs: 0 };
@@ -34,7 +37,9 @@ export class MemberControls {
     member.whenReady.then(() => this.#isPublished = true, () => {});
   }
 
-  /** False for a while after its disk has stalled, or its disk or memory was full: it would hand over again at once. */
+  /**
+   * False for a while after a disk stall, a full disk or full memory. As leader, the member would step down at once.
+   */
   get canLead(): boolean {
     const nowMs = this.#clock.monotonicMs();
     const { diskStalledMs, capacity: { disk, memory } } = this.#member;
@@ -67,7 +72,7 @@ export class MemberControls {
     };
   }
 
-  /** Takes in the reports of a round. */
+  /** Updates the peers' addresses and contact times from the reports of one round. */
   observe(peers: readonly Report[]): Pick<View, "contacts" | "leadingMs"> {
     const { id: ownId, clusterId, members, isLeader, raftTerm } = this.#member;
     const nowMs = this.#clock.monotonicMs();
@@ -94,7 +99,7 @@ export class MemberControls {
     return { contacts, leadingMs: isLeader ? nowMs - this.#leadership.sinceMs : 0 };
   }
 
-  /** Resolves to the error, or to undefined if the change was made or the decision is none. */
+  /** Resolves to an error text, or to undefined if the change succeeded or the decision asks for no change. */
   execute(decision: Decision): Promise<string | undefined> {
     if (!("id" in decision)) return Promise.resolve(undefined);
     const member = this.#member;
@@ -129,8 +134,8 @@ export class MemberControls {
   }
 
   /**
-   * Calls each member where it says it is, without waiting for the member list. If most members have moved, there is no
-   * quorum that could record it first.
+   * Points the transport at the URL that each member reports, without waiting for the member list to change. If most
+   * members have moved, there is no quorum that could record the new URLs first.
    */
   #followMoves(sameCluster: readonly Report[]): void {
     for (const { cluster, peerUrl } of sameCluster) {

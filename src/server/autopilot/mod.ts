@@ -1,5 +1,6 @@
 /**
- * `--cluster-peers`: the process side of `src/cluster/autopilot`. It collects reports on the peer port, asks the pure module
+ * `--cluster-peers`: the process side of `src/cluster/autopilot`. It collects reports on the peer port, asks the pure
+ * module
  * what to do, and does it. Only a member with the flag loads its code.
  *
  * Invariants
@@ -7,10 +8,10 @@
  * 2. An identity whose WAL is gone is never used again.
  * 3. Data is moved, never deleted, and never on local evidence alone.
  * 4. The leader changes the membership in its own process, so no client credential is involved.
- *
  * 5. A member with data asks its peers and its backup before it takes part in Raft, and waits only briefly for either.
  *
- * Read: formats, disk_state, report_poller, cluster_size, backups, backup_wait, narrator, data_keeper, member_controls, pilot,
+ * Read: formats, disk_state, report_poller, cluster_size, backups, backup_wait, narrator, data_keeper, member_controls,
+ * pilot,
  * rejoining, unplaced, metrics.
  */
 

@@ -6,24 +6,24 @@ import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import type { AutopilotEvent } from "../../member/mod.ts";
 
-/** A wait is reported once it has lasted this long: members that start together say nothing of each other. */
+/** A wait is reported only once it has lasted this long, so that members that start together log no warnings. */
 const WAIT_PATIENCE_MS = 2000;
 /** The same refusal is logged again after this long. */
 const REPEAT_MS = 60_000;
-/** Reasons of one wait, and events, that are remembered. */
+/** The maximum numbers of wait reasons and of events that are remembered. */
 const REASONS_MAX = 64;
 const EVENTS_MAX = 32;
 
 export class Narrator {
-  /** The oldest first. */
+  /** The latest actions and refusals, oldest first. */
   readonly events: AutopilotEvent[] = [];
-  /** Of the wait that is in force. */
+  /** The conditions of the current wait. */
   conditions: readonly Condition[] = [];
   readonly #clock: Clock;
   readonly #log: Logger;
   /** Refusals of the last `REPEAT_MS`, with the time at which each was logged. */
   readonly #logged = new Map<string, number>();
-  /** Since the last action: when each reason to wait was first given. */
+  /** When each reason to wait was first given since the last action. */
   readonly #firstMs = new Map<string, number>();
 
   constructor(clock: Clock, log: Logger) {
@@ -31,7 +31,7 @@ export class Narrator {
     this.#log = log;
   }
 
-  /** The outcome of a round. */
+  /** Reports the decision of a round. */
   tell(decision: Decision): void {
     const { kind, reason } = decision;
     if (isWaiting(decision)) return this.#wait(decision);
@@ -42,12 +42,12 @@ export class Narrator {
     this.#add(reason, false);
   }
 
-  /** The outcome of a round whose action failed. It is tried again, so one failure is not worth a line. */
+  /** Reports a failed action as a wait. The action is retried, so a single failure is not logged. */
   tellFailure({ reason }: Decision, error: string): void {
     this.#wait(wait("ACTION_FAILING", { action: reason, error }));
   }
 
-  /** A refusal, or a problem beside the decisions. */
+  /** Logs a refusal or another problem, unless the same text was logged within `REPEAT_MS`. */
   warn(reason: string): void {
     const nowMs = this.#clock.monotonicMs();
     for (const [said, loggedMs] of this.#logged) if (nowMs - loggedMs >= REPEAT_MS) this.#logged.delete(said);

@@ -37,7 +37,7 @@ import { type Polled, ReportPoller } from "./report_poller.ts";
 const BUSY_PAUSE_MS = 150;
 const IDLE_PAUSE_MS = 1000;
 const BUSY_MS = 5000;
-/** Between two looks at the backup, while the member does not serve. */
+/** The interval between two reads of the backup while the member does not serve. */
 const LOOK_MS = 10_000;
 
 type OnWait = (conditions: readonly Condition[]) => void;
@@ -56,7 +56,10 @@ export interface PilotParts {
   readonly transport: PeerTransport;
 }
 
-/** What the member starts with. `origin` is called only if its WAL is missing or has no entry yet. */
+/**
+ * The options that the autopilot supplies for the member's start. `origin` is called only if its WAL is missing or has
+ * no entry yet.
+ */
 export interface Start {
   readonly name: string;
   readonly clusterToken: string;
@@ -113,12 +116,12 @@ export class Pilot {
     return this.#narrator.events;
   }
 
-  /** What it has been waiting for, once the member takes part in Raft. */
+  /** The reasons why the autopilot waits, once the member takes part in Raft. */
   get conditions(): readonly Condition[] {
     return this.#narrator.conditions;
   }
 
-  /** Resolves once the disk has a cluster. Until the member is admitted, `onWait` hears what it waits for. */
+  /** Resolves once the disk has a cluster. Until the member is admitted, `onWait` gets the reasons for waiting. */
   async prepare(onWait: OnWait): Promise<Start> {
     const { config, log } = this.#parts;
     while (this.#state.lacksWal || this.#stage === "empty") {
@@ -152,12 +155,15 @@ export class Pilot {
     };
   }
 
-  /** Runs until `stop`. `onFailure` gets a MemberRemovedError if the data is to be set aside, and a HeldError. */
+  /**
+   * Runs until `stop`. `onFailure` gets a MemberRemovedError if the data is to be set aside, or a HeldError if it is
+   * held.
+   */
   async steer(member: Member, onFailure: (reason: Error) => void): Promise<void> {
     const { record } = this.#state;
     const disk = idText(member.id);
     if (record.stage !== "begun" || record.disk !== disk) {
-      // Another member ID than at the last start: the operator has put other data here.
+      // If the member ID differs from that of the last start, the operator has put other data here.
       const isStale = record.stage === "empty" || record.stage === "begun";
       await this.#state.save({ ...isStale ? {} : record, disk, stage: "begun" });
     }
@@ -172,9 +178,9 @@ export class Pilot {
     this.#backups.forget();
   }
 
-  /** The look around before the member takes part in Raft. */
+  /** Checks the data against the peers and the backup, and resolves once the member may take part in Raft. */
   async #admit(keeper: DataKeeper, onWait: OnWait): Promise<void> {
-    // Any other member needs a quorum before it serves, and keeps asking meanwhile.
+    // An only voter waits longer for reports. Any other member needs a quorum to serve, and keeps polling meanwhile.
     const patienceMs = isOnlyVoter(keeper.data.standing()) ? FIRST_LOOK_MS_MAX : undefined;
     const backupRead = this.#state.hasWal &&
       Promise.race([this.#backups.own.refresh(Infinity), this.#tasks.sleep(FIRST_LOOK_MS_MAX).catch(() => {})]);
@@ -224,7 +230,7 @@ export class Pilot {
     return undefined;
   }
 
-  /** Brings the view up to date, and raises the floor by it. */
+  /** Updates the view with the latest local state and backup, and adds its witnesses to the `Floor`. */
   #withFloor(seen: View, { data: { floor } }: DataKeeper): View {
     const view = { ...seen, own: this.#report(""), archived: this.#backups.own.archived };
     for (const witness of witnessesOf(view)) floor.raise(witness);
@@ -251,7 +257,7 @@ export class Pilot {
       // What the backup showed is out of date once this member's cluster writes to it.
       if (view.own.data!.state !== "serving") void this.#backups.own.refresh(LOOK_MS);
       else if (view.archived.length > 0) this.#backups.own.forget();
-      // A refused change is logged by the member each time.
+      // Pause longer after a refused change, because the member logs every refusal.
       await this.#pause(decision, error !== undefined);
     }
   }
@@ -264,7 +270,7 @@ export class Pilot {
     throw decision.isUnused ? new UnusedDataError() : new MemberRemovedError();
   }
 
-  /** Returns the decision's conditions, with the problems beside it if it is to wait. */
+  /** Reports the decision and returns its conditions. Unless it is an action, they include the current problems. */
   #tell(decision: Decision, problem?: Decision): readonly Condition[] {
     const problems = [this.#sizeProblem, problem].flatMap((one) => one ?? []);
     const told = combine([...decision.kind === "none" ? [] : [decision], ...problems]);
@@ -321,7 +327,7 @@ export class Pilot {
       priority: hasStalled ? 0 : settings.priority,
       hasStalled,
       stage: this.#stage,
-      // A promise beside a WAL that the operator has put here was never acted on.
+      // If the operator has put a WAL on a disk that had promised a plan, that plan was never executed.
       plan: hasWal && stage === "empty" ? undefined : plan,
       joins: this.#joins,
       wasMember,

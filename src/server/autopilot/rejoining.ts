@@ -32,7 +32,7 @@ export async function startRejoining(
       }
     }
   };
-  /** Undefined while it waits to join again: it then has nothing that a sudden end could hurt. */
+  /** Undefined while the member waits to join again. The process can then exit without stopping anything. */
   let server: RunningServer | undefined = await endingOnSignal(startAsMember());
   let isStopping = false;
   const supervise = async (): Promise<Error> => {

@@ -11,9 +11,9 @@ import { parseReport } from "./formats.ts";
 const RESPONSE_MS = 1000;
 /** A request continues this long, so that a later round finds its connection open even if DNS is slow. */
 const REQUEST_MS_MAX = 10_000;
-/** Addresses of one DNS name that are asked. A name with more is not a cluster's. */
+/** The maximum number of addresses of one DNS name. A name with more is assumed not to be a cluster's. */
 const ADDRESSES_MAX = 64;
-/** Between two lookups of the one DNS name: while a member is looked for, and while nothing changes. */
+/** The intervals between DNS lookups while the autopilot searches for a member, and while nothing changes. */
 const SEARCH_LOOKUP_MS = 1000;
 const IDLE_LOOKUP_MS = 300_000;
 
@@ -42,9 +42,9 @@ export type Polled = Pick<View, "peers" | "silent" | "listed" | "discovered">;
 export class ReportPoller {
   readonly #parts: ReportPollerParts;
   readonly #direct: ReportClient;
-  /** For the addresses behind one DNS name, whose certificates need not hold them. */
+  /** The client for the IP addresses of a single DNS name. It verifies certificates by name, not by address. */
   readonly #byName: ReportClient;
-  /** Those addresses where `#direct` is to be tried instead, because the last attempt failed. */
+  /** The addresses at which `#byName` has failed, so that `#direct` is tried instead. */
   #triesDirect = new Set<string>();
   /** Requests that have outlasted their round. */
   readonly #requests = new Map<string, Promise<ReportResponse>>();
@@ -52,9 +52,9 @@ export class ReportPoller {
   readonly #names = new Map<string, string>();
   #lookup: Promise<void> | undefined;
   #resolved: { readonly urls: readonly string[] | string; readonly atMs: number } | undefined;
-  /** The IDs of those that responded in the last round. */
+  /** The IDs of the members that responded in the last round. */
   #knownIds = new Set<string>();
-  /** Since the last lookup an address was silent, or an unknown member has asked for a report. */
+  /** Whether an address was silent, or an unknown member has asked for a report, since the last DNS lookup. */
   #isDoubtful = false;
 
   constructor(parts: ReportPollerParts) {
@@ -66,7 +66,7 @@ export class ReportPoller {
     this.#byName = new ReportClient({ network, clock, tls: { ...tls, serverName } });
   }
 
-  /** A member that arrives asks the others first, so they need not poll DNS to notice it. */
+  /** Records a request for a report. A new member asks the others first, so they need not poll DNS to notice it. */
   onAsked(askerId: string): void {
     this.#isDoubtful ||= !this.#knownIds.has(askerId);
   }
@@ -126,7 +126,10 @@ export class ReportPoller {
     this.#byName.close();
   }
 
-  /** A text: why there is no report. A response to an earlier round is too old to use, and is only waited for. */
+  /**
+   * Returns the report at `url`, or a string that says why there is none. A request of an earlier round is awaited
+   * first, but its response is too old to use.
+   */
   async #get(client: ReportClient, url: string, askerId: string, patienceMs: number): Promise<Report | string> {
     const send = (): Promise<ReportResponse> => {
       const request = client.get(url, askerId, REQUEST_MS_MAX).finally(() => this.#requests.delete(url));
@@ -143,8 +146,8 @@ export class ReportPoller {
   }
 
   /**
-   * One lookup at a time, since each occupies a thread for as long as the DNS server is silent. A result that is too late
-   * for its round serves the next ones.
+   * Resolves the DNS name. Only one lookup runs at a time, since each occupies a thread for as long as the DNS server
+   * is silent. A result that is too late for its round serves the next ones.
    */
   async #resolve(isSearching: boolean, patienceMs: number): Promise<readonly string[] | string> {
     const { network, clock, settings: { peers: [{ host, port }], scheme } } = this.#parts;
@@ -175,7 +178,7 @@ function processOf({ instance, disk }: Report): string {
   return instance ?? disk;
 }
 
-/** Certificates from a secret are issued by each member's own clock. */
+/** Returns advice for a TLS failure. With a secret, each member dates its certificate by its own clock. */
 export function tlsHint(failure: string, hasSecret: boolean): string {
   if (/expired|not yet valid/.test(failure)) {
     return hasSecret ? "; its clock or this machine's is wrong" : "; check both clocks, and the certificate's dates";

@@ -10,7 +10,7 @@ import { waitingPage } from "./metrics.ts";
 
 const RETRY_MS = 500;
 
-/** `onWait` hears each new reason. Meanwhile the cleartext `--listen-metrics-urls` serve probes and metrics. */
+/** `onWait` gets each new reason. Meanwhile the cleartext `--listen-metrics-urls` serve probes and metrics. */
 export async function awaitPlacement(
   settings: Settings,
   onWait: (reason: string) => void,

@@ -1,6 +1,6 @@
 /**
- * What a member and the archiver that it keeps say to each other: lines of JSON over the archiver's standard input and output.
- * So the archiver needs neither a port nor a user, whatever the member's clients need.
+ * The protocol between a member and its archiver process: lines of JSON over the archiver's standard input and output.
+ * So the archiver needs neither a port nor credentials, whatever the member requires of clients.
  */
 
 import { createInterface } from "node:readline";
@@ -9,7 +9,7 @@ import type { ArchiverMetrics, MemberStatus } from "../../backup/mod.ts";
 import { parseJson } from "../../base/text/json_text.ts";
 import type { LogFields, LogLevel } from "../../io/log.ts";
 
-/** Responses carry the same `id`. */
+/** The archiver's messages. The member responds to each one that has an `id`, with the same `id`. */
 export type FromArchiver =
   | { readonly kind: "status"; readonly id: number; readonly waitMs: number }
   /** Asks for the database in a file at `path`. */
@@ -19,10 +19,10 @@ export type FromArchiver =
 
 export type ToArchiver =
   | { readonly kind: "answer"; readonly id: number; readonly value?: MemberResponse; readonly error?: string }
-  /** Store what there is, and end. */
+  /** Tells the archiver to store the remaining entries and exit. */
   | { readonly kind: "stop" };
 
-/** A status; ids are decimal texts, as JSON has no integers of their size. */
+/** The member's status. IDs are decimal strings, because JSON numbers cannot hold 64 bits. */
 export interface MemberResponse extends Omit<MemberStatus, "clusterId" | "memberId" | "connection"> {
   readonly clusterId: string;
   readonly memberId: string;

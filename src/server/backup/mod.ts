@@ -7,7 +7,7 @@
 
 import type { BackupSupervisor, SupervisorParts } from "./supervisor.ts";
 
-/** The archiver of a member. Loaded where there is one. */
+/** Starts a member's archiver. The supervisor's code is loaded only if a backup is configured. */
 export const startBackup = async (parts: SupervisorParts): Promise<BackupSupervisor> => {
   return new (await import("./supervisor.ts")).BackupSupervisor(parts);
 };

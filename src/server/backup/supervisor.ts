@@ -1,6 +1,6 @@
 /**
- * The archiver of a member, as a process of its own: it costs the member's thread nothing but a response a second, and none of
- * its failures is one of the member's. Started again whenever it ends.
+ * Runs a member's archiver as a child process, and restarts it whenever it exits. So the archiver costs the member's
+ * thread only one response a second, and its failures do not affect the member.
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
@@ -27,13 +27,13 @@ import type { BackupSettings } from "../../config/mod.ts";
 export interface SupervisorParts {
   readonly settings: BackupSettings;
   readonly dataDirectory: string;
-  /** Empty: inside the data directory. */
+  /** Empty if the WAL is inside the data directory. */
   readonly walDirectory: string;
   readonly member: Member;
   readonly log: Logger;
 }
 
-/** Statistics that are older than so many rounds are those of an archiver that does not respond. */
+/** An archiver that has sent no statistics for this many rounds counts as unresponsive. */
 const OLD_ROUNDS = 5;
 /** An archiver that has not exited this long after it was asked to is killed. */
 const STOP_MS = BACKUP_LAST_ROUND_MS + 2000;
@@ -57,7 +57,7 @@ export class BackupSupervisor {
   readonly #backoff = new Backoff(BACKUP_RETRY_MS, BACKUP_RETRY_MS_MAX);
   #statistics: ArchiverMetrics | undefined;
   #toldMs = performance.now();
-  /** Of processes that have ended, and of this one. */
+  /** The failure counts of earlier archiver processes, and of the current one. */
   #failuresBefore = 0;
   #failures = 0;
 
@@ -95,8 +95,8 @@ export class BackupSupervisor {
     const child = spawn(
       program,
       [...args, "backup", "run", "--for-parent", "--data-dir", dataDirectory, ...wal, ...settings.args],
-      // What it says on standard error is about its own end. Ctrl-C is for the member, which then ends it.
-      // The runtime does not start in a working directory that has been deleted.
+      // Standard error is inherited, since the archiver writes there only when it dies. It is detached so that Ctrl-C
+      // reaches only the member, which then stops it. The runtime does not start in a deleted working directory.
       {
         stdio: ["pipe", "pipe", "inherit"],
         detached: true,
@@ -105,7 +105,7 @@ export class BackupSupervisor {
       },
     );
     this.#child = child;
-    // Written to while it ends.
+    // Ignore the errors of writes to an archiver that is exiting.
     child.stdin!.on("error", () => {});
     receive<FromArchiver>(child.stdout!, (message) => void this.#take(child, message));
     const onEnd = (reason: string) => {
@@ -172,7 +172,7 @@ export class BackupSupervisor {
     try {
       const file = await systemDisk.open(path, { write: true });
       try {
-        // XFS would allocate as much again beyond the end of a growing file.
+        // Set the size first, because XFS preallocates up to twice the size of a growing file.
         await file.truncate(snapshot.size);
         const block = new Uint8Array(Math.min(FILE_READ_SIZE, snapshot.size));
         for (let position = 0; position < snapshot.size;) {

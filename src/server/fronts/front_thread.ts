@@ -1,4 +1,4 @@
-/** A front thread, from its start. An uncaught fault ends it, and the core thread then ends the process. */
+/** The entry point of a front thread. An uncaught fault ends it, and the core thread then ends the process. */
 import process from "node:process";
 import { parentPort, workerData } from "node:worker_threads";
 import { serviceDescriptors } from "../../api/mod.ts";
@@ -16,7 +16,7 @@ import { frontNetwork } from "./ports.ts";
 /** Log lines of one front that may wait for the core thread. Further ones are dropped, and counted. */
 const FRONT_REPORTS_MAX = 256;
 
-/** The reports also show the `FrontSupervisor` that an idle thread runs. */
+/** How often statistics are reported. The reports also show the `FrontSupervisor` that an idle thread runs. */
 const STATISTICS_INTERVAL_MS = 1000;
 
 const setup = workerData as FrontSetup;
@@ -79,8 +79,9 @@ async function listen(order: Order & { kind: "listen" }, security: Security | un
 }
 
 /**
- * When one front finds new TLS files, all read them. If a file breaks later, its last good contents stay in force, and a
- * front without a handshake in between would let in a certificate that the others know to be revoked.
+ * When one front thread finds changed TLS files, it makes all threads read them. If a file breaks later, each thread
+ * keeps the last good contents that it has read. A thread that had no handshake in between would otherwise accept a
+ * certificate that the others know to be revoked.
  */
 function tellingOfChanges(security: Security): ClientUrls["security"] {
   return {
@@ -104,13 +105,13 @@ function report(report: Report): void {
   parentPort!.postMessage(report);
 }
 
-/** For what clients can cause as often as they like. */
+/** Sends a report unless too many are unread. It is used for events that clients can cause at any rate. */
 function reportOrDrop(droppable: Report): void {
   if (Atomics.load(setup.unreadCount, 0) < FRONT_REPORTS_MAX) report(droppable);
   else droppedReportCount++;
 }
 
-/** The core thread writes the lines, and knows the level. */
+/** Returns a logger that forwards every line to the core thread, which filters by level and writes it. */
 function reportingLogger(): Logger {
   const at = (level: Exclude<LogLevel, "fatal">) => (message: string, fields?: LogFields) =>
     reportOrDrop({ kind: "log", level, message, fields });

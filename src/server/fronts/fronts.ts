@@ -29,7 +29,7 @@ const leftovers = new Set<Front>();
 
 export interface FrontsOptions extends FrontUrls {
   readonly count: number;
-  /** `--socket-reuse-port` */
+  /** The value of `--socket-reuse-port`. */
   readonly sharesPorts: boolean;
   readonly budget: BudgetSettings;
   readonly security: Security | undefined;
@@ -37,7 +37,7 @@ export interface FrontsOptions extends FrontUrls {
   readonly onHandshakeRefused: ((refused: RefusedHandshake) => void) | undefined;
 }
 
-/** All front threads, in the place of one ClientServer. */
+/** Manages all front threads, and offers the same methods as a single ClientServer. */
 export class Fronts {
   readonly budget: Budget;
   addresses: readonly ClientAddress[] = [];
@@ -58,7 +58,7 @@ export class Fronts {
     this.#supervisor = new FrontSupervisor(this.#fronts, this.#tasks, options.log);
   }
 
-  /** As `ClientServer.open`. */
+  /** Starts the threads and opens the client port on each, like `ClientServer.open`. */
   static async open(options: FrontsOptions): Promise<Fronts> {
     const { urls, httpUrls, count, sharesPorts } = options;
     if (!await terminateWithin(LEFTOVER_EXIT_MS, [...leftovers])) {
@@ -102,7 +102,10 @@ export class Fronts {
     for (const front of this.#fronts) front.tell({ kind: "send away" });
   }
 
-  /** As `ClientServer.stop`. No call reaches the member afterwards, even from a thread that has stalled. */
+  /**
+   * Drains the threads, like `ClientServer.stop`. No call reaches the member afterwards, even from a thread that has
+   * stalled.
+   */
   async stop(deadlineMs: number): Promise<void> {
     this.#tasks.stop();
     await Promise.all(this.#fronts.map(async (front, number) => {
@@ -116,7 +119,7 @@ export class Fronts {
     await terminateWithin(EXIT_MS, this.#fronts);
   }
 
-  /** As `FrontSupervisor.stall`. */
+  /** The condition that reports stalled threads. Undefined while all threads run. */
   get stall(): Condition | undefined {
     return this.#supervisor.stall;
   }
@@ -150,7 +153,7 @@ export class Fronts {
   };
 }
 
-/** One thread. */
+/** The core thread's handle on one front thread. */
 class Front {
   /** The core thread's end of the rings. */
   readonly end: LinkEnd;
@@ -177,7 +180,7 @@ class Front {
       this.#reportCount++;
       if (!this.#isStopped || report.kind === "stopped") onReport(this, report);
     });
-    // These two are not caught, so they end the process as a fault on this thread does.
+    // The errors that these two listeners throw are uncaught, and so end the process like a fault on this thread.
     this.#worker.on("error", (fault: Error | undefined) => {
       if (this.#isStopped) return;
       const error = new Error(`front thread ${number}: ${fault?.message ?? fault}`);
@@ -188,7 +191,10 @@ class Front {
     });
   }
 
-  /** An idle thread reports its statistics. One that is too busy to run that timer still rings the bell of the relay. */
+  /**
+   * A counter that changes while the thread runs. An idle thread sends statistics on a timer. A thread that is too busy
+   * for the timer still increments the relay's wake-up counter.
+   */
   get progress(): number {
     return this.#reportCount + Atomics.load(this.end.ownBell, 0);
   }
@@ -197,7 +203,7 @@ class Front {
     if (!this.#isStopped) this.#worker.postMessage(order);
   }
 
-  /** For orders that get a response, one at a time. */
+  /** Sends an order and resolves to its response. Only one may be outstanding at a time. */
   ask(order: Order): Promise<Report> {
     this.tell(order);
     return new Promise((resolve) => this.onResponse = resolve);

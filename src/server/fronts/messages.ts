@@ -1,4 +1,4 @@
-/** What the core thread and a front tell each other beside the rings. */
+/** The worker messages between the core thread and a front thread. Calls use the relay's rings instead. */
 import { type Condition } from "../../base/conditions/condition.ts";
 import type { Tally } from "../../base/tally.ts";
 import type { ClientAddress, ClientUrls, FrontPlan, Outage } from "../../http/mod.ts";
@@ -7,13 +7,16 @@ import type { LinkEnd } from "../../transport/rpc/relay/mod.ts";
 import type { RefusedHandshake, SecurityOptions } from "../../transport/tls/mod.ts";
 import type { BudgetSettings } from "../../config/mod.ts";
 
-/** What a front starts with. */
+/** The `workerData` of a front thread. */
 export interface FrontSetup {
   readonly end: LinkEnd;
   readonly tally: Tally;
   readonly budget: BudgetSettings;
   readonly security: SecurityOptions | undefined;
-  /** One cell each: 1 while the member serves no clients; the reports of this front that the core thread has not read. */
+  /**
+   * Two integers in shared memory. `isRefusing` is 1 while the member serves no clients. `unreadCount` counts this
+   * thread's reports that the core thread has not read.
+   */
   readonly isRefusing: Int32Array;
   readonly unreadCount: Int32Array;
 }
@@ -46,7 +49,7 @@ export type Report =
   }
   | { readonly kind: "handshake refused"; readonly refused: RefusedHandshake };
 
-/** All since the start. */
+/** Totals since the thread started. */
 export interface FrontMetrics {
   readonly processorSeconds: number;
   readonly holdCount: number;

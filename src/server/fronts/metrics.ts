@@ -2,7 +2,7 @@ import type { CoreRelay } from "../../transport/rpc/relay/mod.ts";
 import { counter, gauge, type Metric } from "../../observability/prometheus/mod.ts";
 import type { FrontMetrics } from "./messages.ts";
 
-/** Undefined until the front serves, and until it has reported. It does so once a second. */
+/** `relay` is undefined until the thread serves, and `statistics` until the first of its reports, one per second. */
 interface MeasuredFront {
   readonly relay: CoreRelay | undefined;
   readonly statistics: FrontMetrics | undefined;

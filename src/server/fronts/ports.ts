@@ -12,8 +12,8 @@ export function frontNetwork(network: Network, sharing: PortSharing): Network {
   if (sharing === "any") return shared;
   return {
     ...shared,
-    // The first front takes the port for itself alone, for a moment. Otherwise a second member that was given the same port by
-    // mistake would start, and get half of this one's clients.
+    // The first front thread briefly binds the port exclusively. Otherwise a second member that was given the same port
+    // by mistake would start, and get half of this one's clients.
     async listen(at, acceptor, tls) {
       if ("path" in at) return await shared.listen(at, acceptor, tls);
       const alone = await network.listen(at, REFUSING_ACCEPTOR);
@@ -23,7 +23,10 @@ export function frontNetwork(network: Network, sharing: PortSharing): Network {
   };
 }
 
-/** Where the other fronts listen: at the addresses that the first one got. A Unix socket cannot be shared, and stays with it. */
+/**
+ * Returns the URLs for the other front threads: the addresses that the first thread has bound. Unix sockets cannot be
+ * shared, so only the first thread serves them.
+ */
 export function urlsAfterFirst({ urls, httpUrls }: FrontUrls, addresses: readonly ClientAddress[]): FrontUrls {
   const bound = (list: readonly ListenUrl[], isHttp: boolean) =>
     list.filter(({ path }) => path === "").map((wanted) => {

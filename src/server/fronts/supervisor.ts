@@ -1,8 +1,10 @@
 /**
- * Notices a front thread that has stopped running. The system still gives it a share of the new connections, which then hang.
+ * Notices a front thread that has stopped running. The system still gives it a share of the new connections, which then
+ * hang.
  *
- * The supervisor only reports, and takes that back when the thread runs again. As for a stalled core thread, the liveness probe
- * decides on a restart. A cause that all members share, such as TLS files on a volume that hangs, must not end them all.
+ * The supervisor only reports a stall, and clears it when the thread runs again. As with a stalled core thread, the
+ * liveness probe decides on a restart. A cause that all members share, such as TLS files on a volume that hangs, must
+ * not end them all.
  */
 import { type Condition, condition } from "../../base/conditions/condition.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -10,8 +12,8 @@ import type { Logger } from "../../io/log.ts";
 
 const CHECK_INTERVAL_MS = 1000;
 /**
- * Checks in a row without progress, after which a thread has stalled. They are counted instead of the time, so a pause of the
- * whole process or of the core thread is one check, however long it lasts.
+ * A thread counts as stalled after this many consecutive checks without progress. Checks are counted instead of time,
+ * so a pause of the whole process or of the core thread is one check, however long it lasts.
  */
 const STALL_CHECK_COUNT = 10;
 

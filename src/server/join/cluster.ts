@@ -13,23 +13,23 @@ import {
 } from "../../connection/mod.ts";
 import type { JoinSettings } from "../../config/mod.ts";
 
-/** Milliseconds in which a member that joins a cluster has to reach it, and in which a call to it must complete. */
+/** The timeouts for connecting to the cluster at `--join`, and for each call to it. */
 const JOIN_CONNECT_MS = 10_000;
 const JOIN_CALL_MS_MAX = 10_000;
 
 /** A running cluster, as its clients see it. Calls reject with an EtcdError, and `members` with a CommandError at a proxy. */
 export interface RunningCluster {
-  /** Where it is asked. */
+  /** The client URLs at which the cluster is called. */
   readonly endpoints: readonly string[];
   members(): Promise<{ readonly clusterId: bigint; readonly members: readonly ClusterMember[] }>;
   addLearner(peerUrls: readonly string[]): Promise<void>;
   promote(id: bigint): Promise<void>;
-  /** What has gone wrong, and what to do, in a line. */
+  /** Returns one line that says what has gone wrong and what to do. */
   explain(error: EtcdError): Promise<string>;
   close(): void;
 }
 
-/** Opens a client for `endpoints`. Throws a CommandError where a file cannot be read, or an endpoint is none. */
+/** Opens a client for `endpoints`. Throws a CommandError where a file cannot be read, or an endpoint is invalid. */
 export type Reach = (endpoints: readonly string[]) => RunningCluster;
 
 /** Rejects with a CommandError where the secret cannot be used. */
@@ -60,7 +60,7 @@ function reachCluster(client: ClientSettings): RunningCluster {
       await caller.call(Cluster.memberPromote, { ID }, deadline());
     },
     async explain(error) {
-      // Commands call the same settings by other names.
+      // The advice names the flags of client commands, so translate them to the `--join` flags.
       return (await explain(error, client)).replaceAll("\n", "; ")
         .replace(/--(?=(?:cert|key|cacert|user|password)\b)/g, "--join-").replaceAll("--endpoints", "--join");
     },
@@ -96,8 +96,8 @@ function memberOf({ ID, name, peerURLs, clientURLs, isLearner }: Member): Cluste
 }
 
 /**
- * Where the leader is asked, of the client URLs that it tells the cluster. Undefined: nowhere. An operator who names endpoints with TLS has
- * given a password or a token for these, so it is not sent without TLS because a member advertises such a URL.
+ * Returns the leader's client URLs that may be used, or undefined if none may. If all `--join` endpoints use TLS,
+ * cleartext URLs are left out, so that the operator's password or token is never sent without TLS.
  */
 export function leaderEndpoints(clientUrls: readonly string[], settings: JoinSettings): readonly string[] | undefined {
   const isSecured = (endpoint: string) => speaksTls(endpoint, settings.hasTls);

@@ -1,9 +1,10 @@
 /**
- * `--join` on a data directory that already has a member. The directory may belong to another cluster: most often the
- * member was once started without `--join` and founded its own. It would then accept writes that the intended cluster
- * never sees.
+ * Checks `--join` against a data directory that already has a member. The directory may belong to another cluster: most
+ * often the member was once started without `--join` and founded its own. It would then accept writes that the intended
+ * cluster never sees.
  *
- * A member must also restart while the endpoints of `--join` are down or gone for good. So the start waits only briefly for
+ * A member must also restart while the endpoints of `--join` are down or gone for good. So the start waits only briefly
+ * for
  * a response, and the check continues in the background.
  */
 
@@ -26,7 +27,7 @@ export interface ClusterCheckParts {
   readonly tasks: TaskGroup;
   readonly log: Logger;
   readonly endpoints: readonly string[];
-  /** Throws a CommandError. */
+  /** Opens a client for one endpoint. Throws a CommandError. */
   readonly reach: (endpoint: string) => RunningCluster;
   readonly member: { readonly clusterId: bigint; readonly members: readonly ClusterMember[] };
   /** Ends the member. */
@@ -66,7 +67,7 @@ export class ClusterCheck {
     });
   }
 
-  /** One endpoint of this member's cluster is enough: the address of another may have been reused. */
+  /** Asks all endpoints. One match is enough, because another cluster may have reused some endpoint's address. */
   async #attempt(): Promise<void> {
     const { endpoints, member } = this.#parts;
     await Promise.all(endpoints.map(async (endpoint) => {

@@ -10,15 +10,15 @@ export interface JoinParts extends AskingParts {
   readonly clock: Clock;
   readonly cluster: RunningCluster;
   readonly name: string;
-  /** Where the others are told to reach this member, and where it listens for them. */
+  /** The peer URLs that this member advertises, and those on which it listens. */
   readonly peerUrls: readonly MemberUrl[];
   readonly listenPeerUrls: readonly MemberUrl[];
   readonly learnersMax: number;
-  /** The address by which other machines know this one; undefined: unknown. */
+  /** The address by which other machines know this one, if it can be determined. */
   readonly ownHost: () => Promise<string | undefined>;
 }
 
-/** What a cluster may refuse now and grant in a moment: it has just begun, or elects a leader. */
+/** Whether an error is likely to be transient, as when the cluster has just started or is electing a leader. */
 function isMomentary({ status, reason }: EtcdError): boolean {
   return status === "UNAVAILABLE" || status === "DEADLINE_EXCEEDED" || reason === "TOO_MANY_REQUESTS";
 }
@@ -46,7 +46,7 @@ export async function joinCluster(parts: JoinParts): Promise<ClusterOrigin> {
       isChecked = true;
       const learners = members.filter(({ isLearner }) => isLearner);
       if (learners.length < learnersMax) {
-        // If the response is lost, the list of members has it.
+        // If the response is lost, the next attempt finds this member in the member list.
         await cluster.addLearner(peerUrls);
         continue;
       }
@@ -66,7 +66,10 @@ export async function joinCluster(parts: JoinParts): Promise<ClusterOrigin> {
   }
 }
 
-/** A member that has told the cluster its name has run: it is another one, or has lost its log and what it promised. */
+/**
+ * Throws if the listed member with these peer URLs has run before, which its published name shows. It is then either a
+ * different member, or this one after losing its WAL with its votes and acknowledgements.
+ */
 function refuseStarted({ id, name, peerUrls, clientUrls }: ClusterMember, ownName: string): void {
   if (name === "" && clientUrls.length === 0) return;
   if (name !== ownName) {
@@ -81,7 +84,7 @@ function refuseStarted({ id, name, peerUrls, clientUrls }: ClusterMember, ownNam
   );
 }
 
-/** What would go wrong later is refused before the cluster has a new member. */
+/** Checks the name, reachability and version first, so that the cluster does not add a member that cannot work. */
 async function check(parts: JoinParts, members: readonly ClusterMember[]): Promise<void> {
   const { name, peerUrls, cluster } = parts;
   if (members.some((member) => member.name === name)) {
@@ -118,7 +121,7 @@ async function check(parts: JoinParts, members: readonly ClusterMember[]): Promi
   );
 }
 
-/** Flags with which others reach this member. */
+/** Suggests the flags that would make this member reachable from other machines. */
 async function proposal({ peerUrls, listenPeerUrls, ownHost }: JoinParts): Promise<string> {
   const [{ scheme, port }] = peerUrls;
   const url = `${scheme}://${await ownHost() ?? "ADDRESS"}:${port}`;

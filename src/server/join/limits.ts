@@ -1,5 +1,5 @@
 /** Limits shared by several files of this folder. */
 
-/** Milliseconds between two tries to join, or to be promoted; and for which a cluster may refuse for the moment. */
+/** The pause between attempts to join or to be promoted, and how long a join retries transient errors. */
 export const JOIN_RETRY_MS = 500;
 export const JOIN_PATIENCE_MS = 30_000;

@@ -1,15 +1,16 @@
 /**
- * `--join`: a new member that asks a running cluster, of Keelson or of etcd, to take it in. It talks to the cluster as any
+ * `--join`: a new member that asks a running cluster, of Keelson or of etcd, to take it in. It talks to the cluster as
+ * any
  * client does; from then on it is a member like one that an operator has added.
  *
  * Invariants
- * 1. Nothing is asked for before it is known that the member can take part: its name is free, the others can reach it and
- *    it can reach them, and it knows their version.
- * 2. What a start has reached is in the cluster's list of members alone. So a start that was interrupted continues where it
- *    ended, and never adds a second member.
+ * 1. The member asks to be added only once it is known that it can take part: its name is free, the others can reach it
+ *    and it can reach them, and it knows their version.
+ * 2. The progress of a join is recorded only in the cluster's member list. So a start that was interrupted continues
+ *    where it ended, and never adds a second member.
  * 3. A member whose data belongs to another cluster than the one at `--join` does not start.
  *
- * Read in this order: settings, cluster, join, promotion, cluster_check.
+ * Read in this order: limits, cluster, join, promotion, cluster_check.
  */
 
 import type { ClusterOrigin } from "../../member/mod.ts";
@@ -18,7 +19,7 @@ import type { JoinParts } from "./join.ts";
 import type { Promotion, PromotionParts } from "./promotion.ts";
 import type { JoinSettings } from "../../config/mod.ts";
 
-/** Comes to the cluster that the settings name. Rejects with a JoiningError that says what to do. */
+/** Joins the cluster that the settings name. Rejects with a JoiningError that says what to do. */
 export async function joinCluster(
   settings: JoinSettings,
   parts: Omit<JoinParts, "cluster">,
@@ -41,7 +42,7 @@ export async function startClusterCheck(
   return new (await import("./cluster_check.ts")).ClusterCheck({ ...parts, endpoints: settings.endpoints, reach });
 }
 
-/** Asks for a vote until this member has one. */
+/** Requests this learner's promotion until it is a voter. */
 export async function startPromotion(
   settings: JoinSettings,
   parts: Omit<PromotionParts, "reach">,

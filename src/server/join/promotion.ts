@@ -9,7 +9,7 @@ import type { RunningCluster } from "./cluster.ts";
 export interface PromotionParts {
   readonly tasks: TaskGroup;
   readonly log: Logger;
-  /** Client URLs; undefined: those that the operator gave. Throws a CommandError. */
+  /** Opens a client for these URLs, or for those of `--join` if undefined. Throws a CommandError. */
   readonly reach: (endpoints: readonly string[] | undefined) => RunningCluster;
   readonly member: {
     readonly id: bigint;
@@ -19,14 +19,14 @@ export interface PromotionParts {
   };
 }
 
-/** The leader alone knows, and says so each time it is asked too early. */
+/** The leader returns this error until the learner has caught up, which only the leader can tell. */
 const NOT_READY = "CAN_ONLY_PROMOTE_A_LEARNER_MEMBER_WHICH_IS_IN_SYNC_WITH_LEADER";
 
 /**
- * Asks the cluster for the vote of this member until it has one, whichever member grants it.
+ * Requests this learner's promotion until it is a voter, by this request or any other.
  *
- * The leader is asked itself: others can pass on a token, but not the certificate that was shown to them. Where it cannot be
- * reached at the URLs that it tells its clients, the operator's are tried, by turns.
+ * The request goes to the leader directly, because other members can forward a token, but not a client certificate.
+ * After a failure, attempts alternate between the leader's client URLs and the `--join` endpoints.
  */
 export class Promotion {
   readonly #parts: PromotionParts;
@@ -64,7 +64,7 @@ export class Promotion {
     );
   }
 
-  /** Next time it is asked elsewhere. Tells the reason once neither way has worked. */
+  /** Switches between the leader's URLs and the `--join` endpoints. Logs the reason once both have failed. */
   async #turn(error: EtcdError | CommandError): Promise<void> {
     const reason = error instanceof EtcdError && this.#cluster !== undefined
       ? await this.#cluster.explain(error)

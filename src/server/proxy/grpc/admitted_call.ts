@@ -1,9 +1,11 @@
 /**
- * A call of the cluster whose response waits for buffer space. Its size is known only when its first bytes arrive.
+ * An upstream call whose response needs space in the client's memory budget. The response's size is known only when its
+ * first bytes arrive.
  *
- * A range is then cancelled, and made again once there is space: a member counts the proxy as one client, so responses that
- * are left unread there delay those of the proxy's other clients. Any other call may have changed something, so its stream is
- * paused instead. The two wait at different stages, since the member may hold a repeated range until paused responses are read.
+ * If there is no space, a range is cancelled, and made again once there is space: a member counts the proxy as one
+ * client, so responses that are left unread there delay those of the proxy's other clients. Any other call may have
+ * changed something, so its stream is paused instead. The two kinds wait at different stages of the budget (see `Use`),
+ * since the member may hold a repeated range until paused responses are read.
  */
 
 import { EtcdError } from "../../../client/mod.ts";
@@ -22,7 +24,7 @@ export class AdmittedCall {
   readonly #budget: MemoryBudget;
   readonly #call: UpstreamCall;
   #cancel = (): void => {};
-  /** Space for the response. */
+  /** The memory reserved for the response. */
   #held: Reservation | undefined;
   #isRepeated = false;
 
@@ -48,7 +50,7 @@ export class AdmittedCall {
   #admitRange(size: number): EtcdError | undefined {
     if (size <= PROXY_CALL_COST || this.#held?.tryExpect(size)) return undefined;
     const held = this.#replace(Use.REPEAT);
-    // A result that has outgrown its space may continue to grow.
+    // A result that has outgrown its reservation once may continue to grow, so reserve up to twice its size.
     const wait = held.expect(this.#isRepeated ? Math.max(size, Math.min(2 * size, held.sizeMax)) : size);
     if (wait === undefined) return held.isOver ? TOO_LARGE : undefined;
     this.#isRepeated = true;
@@ -60,7 +62,7 @@ export class AdmittedCall {
   #admitOnce(size: number): EtcdError | Promise<void> | undefined {
     if (size <= PROXY_CALL_COST) return undefined;
     const held = this.#replace(Use.RESULT);
-    // One window arrives even if the stream is paused.
+    // One HTTP/2 flow-control window of data arrives even if the stream is paused.
     held.isOwed = true;
     if (!held.tryExpect(Math.min(size, PROXY_WINDOW_SIZE))) {
       this.#budget.noteRefusal?.();

@@ -11,7 +11,7 @@ import type { Logger } from "../../../io/log.ts";
 import type { Method } from "../../../transport/rpc/call/mod.ts";
 
 export interface RegistrationOptions {
-  /** Shared by all proxies of the cluster, namespace included; empty: this proxy does not register itself. */
+  /** The key prefix, including the namespace, under which all proxies register. If empty, this proxy does not. */
   readonly prefix: string;
   /** Where clients reach this proxy. */
   readonly address: string;
@@ -32,7 +32,7 @@ export class ProxyList {
   readonly #client: Client;
   readonly #options: RegistrationOptions;
   readonly #stopped = new AbortController();
-  /** By key. */
+  /** The registered proxies, by the key of their registration. */
   readonly #listed = new Map<string, ListedProxy>();
   #lease: Lease | undefined;
 
@@ -45,7 +45,7 @@ export class ProxyList {
     void this.#forever("failed to establish endpoint watch", () => this.#follow());
   }
 
-  /** What MemberList returns: names and addresses, as etcd's proxy has no ids either. */
+  /** The MemberList method. It returns only names and addresses, without IDs, as etcd's proxy does. */
   get method(): Method {
     return {
       kind: "unary",
@@ -59,7 +59,7 @@ export class ProxyList {
     };
   }
 
-  /** Leaves the list; without a quorum, once the lease expires. */
+  /** Deregisters this proxy. If the cluster has no quorum, the entry stays until its lease expires. */
   async stop(): Promise<void> {
     this.#stopped.abort();
     await this.#lease?.revoke({ signal: AbortSignal.timeout(PROXY_SYNC_TIMEOUT_MS) }).catch(() => {});
@@ -85,7 +85,7 @@ export class ProxyList {
     try {
       await this.#client.put(`${prefix}/${address}`, registrationText({ name: hostName, address }), { lease, signal });
     } catch (error) {
-      // It renews itself until it is given back, and the next attempt makes another one.
+      // The lease would renew itself until it is revoked, and the next attempt grants a new one.
       await lease.revoke().catch(() => {});
       throw error;
     }
@@ -99,7 +99,7 @@ export class ProxyList {
 
   async #follow(): Promise<void> {
     const { signal } = this.#stopped;
-    // From the beginning of history: where that is gone, the watch begins with what there is.
+    // Watch from revision 1. If that is compacted, the watch begins with a reset event that has the current entries.
     for await (const event of this.#client.watch(`${this.#options.prefix}/`, { fromRevision: 1, signal })) {
       this.#apply(event);
     }
@@ -121,12 +121,15 @@ export class ProxyList {
   }
 }
 
-/** The form of Go's package naming/endpoints (frozen: etcd's proxies read it, and clients that find proxies by it). */
+/**
+ * Encodes a registration in the format of Go's package naming/endpoints (frozen: etcd's proxies read it, and clients
+ * that find proxies by it).
+ */
 function registrationText({ name, address }: ListedProxy): string {
   return JSON.stringify({ Op: 0, Addr: address, Metadata: JSON.stringify({ name }) });
 }
 
-/** Undefined for what is none: any client may write there. */
+/** Returns undefined for a value that is not a registration, since any client may write under the prefix. */
 function readRegistration(text: string): ListedProxy | undefined {
   try {
     const { Addr: address, Metadata: metadata } = JSON.parse(text);

@@ -1,4 +1,6 @@
-/** One watch stream to the cluster, and its watchers there, the feeds. It creates them again after a lost connection. */
+/**
+ * One watch stream to the cluster. Its upstream watchers are called feeds, and are recreated after a lost connection.
+ */
 
 import { Backoff } from "../../../base/backoff.ts";
 import { CLIENT_RETRY_MS } from "../../../base/limits.ts";
@@ -12,7 +14,7 @@ import type { Upstream } from "./upstream.ts";
 import { CALL_PATIENCE_MS, type UpstreamMember } from "./upstream_member.ts";
 import { readWatchMessage, type WatchMessage } from "./watch_message.ts";
 
-/** Milliseconds between two requests whether all feeds have been sent everything: at first, and at most. */
+/** The initial and the maximum interval between two progress requests. */
 const PROXY_PROGRESS_MS = 100, PROXY_PROGRESS_MS_MAX = 10_000;
 /**
  * Milliseconds for which an established stream waits for a failing member. It outlasts a pause or a defragmentation, since a
@@ -20,7 +22,7 @@ const PROXY_PROGRESS_MS = 100, PROXY_PROGRESS_MS_MAX = 10_000;
  */
 const WATCH_PATIENCE_MS = 15_000;
 
-/** The id of messages that are for no watcher alone. */
+/** The watch ID of responses that concern the whole stream. */
 const NO_WATCHER = -1;
 
 export interface FeedStreamOptions {
@@ -31,19 +33,19 @@ export interface FeedStreamOptions {
 
 export interface StreamFeed {
   readonly id: number;
-  /** The member has confirmed it on the current call. Set by the stream. */
+  /** Whether the member has confirmed this feed on the current call. The stream sets it. */
   isCreated: boolean;
 }
 
 export interface FeedListener<Feed> {
-  /** Asked for each creation, also after a lost connection. */
+  /** Returns the request that creates the feed. It is called again after a lost connection. */
   request(feed: Feed): WatchCreateRequest;
   created(feed: Feed, message: WatchMessage): void;
-  /** Events, or none: a sign of progress. All fragments of a response come in one turn. */
+  /** Delivers events or a progress notification. All fragments of a response come in one event-loop iteration. */
   received(feed: Feed, message: WatchMessage): void;
-  /** The member refuses it, or ends it. The listener must remove it. */
+  /** The member has refused or cancelled the feed. The listener must remove it. */
   ended(feed: Feed, message: WatchMessage): void;
-  /** It cannot be resumed. The listener must remove it. */
+  /** The feed cannot be resumed. The listener must remove it. */
   failed(feed: Feed, error: EtcdError): void;
   /** The response to a progress request. */
   progressed(message: WatchMessage): void;
@@ -57,20 +59,20 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
   readonly #options: FeedStreamOptions;
   readonly #listener: FeedListener<Feed>;
   readonly #feeds = new Map<number, Feed>();
-  /** Undefined: there is no call now. */
+  /** Undefined while the stream is not open. */
   #call: TransportCall | undefined;
-  /** A member confirms creations in their order. */
+  /** The feeds that await confirmation, oldest first. A member confirms them in the order of their requests. */
   #unconfirmed: Feed[] = [];
   /**
-   * Of the response that is arriving. Go's client silently drops whatever comes between two fragments, and a client's stream is
-   * fed by several of these. So fragments wait until the response is whole.
+   * The fragments of the response that is arriving. They are held until the response is complete, because several
+   * upstream streams feed one client stream, and Go's client silently drops whatever comes between two fragments.
    */
   #fragments: WatchMessage[] = [];
   #retry: Timer | undefined;
   readonly #backoff = new Backoff(CLIENT_RETRY_MS, 40 * CLIENT_RETRY_MS);
   #progress: Timer | undefined;
   #progressDelayMs = PROXY_PROGRESS_MS;
-  /** Of the current call. */
+  /** The member that serves the current call. */
   member: UpstreamMember | undefined;
   hasRequestedProgress = false;
   /** The last header that the member has sent. */
@@ -86,14 +88,14 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
     return this.#feeds;
   }
 
-  /** If the stream has to be opened, that is at `member`. Default: the one whose turn it is. */
+  /** Adds a feed. If the stream is not open yet, it is opened at `member`, or by default at the next healthy member. */
   add(feed: Feed, member?: UpstreamMember): void {
     this.#feeds.set(feed.id, feed);
     if (this.#call !== undefined) this.#create(feed);
     else if (this.#retry === undefined) this.#open(member);
   }
 
-  /** The call ends with the last feed. */
+  /** Removes a feed, and closes the call if it was the last one. */
   remove(feed: Feed): void {
     if (!this.#feeds.delete(feed.id)) return;
     // A member keeps a compacted watcher until it is cancelled, and ignores progress requests meanwhile.
@@ -183,7 +185,7 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
     const { upstream } = this.#options;
     this.#call = this.member = undefined;
     upstream.noteInterruption();
-    // Set first, so that a feed which the listener adds waits as well.
+    // The retry timer is set first, so that a feed which the listener adds below waits for it too.
     this.#retry?.cancel();
     this.#retry = this.#feeds.size === 0 ? undefined : upstream.clock.after(this.#backoff.next(), () => this.#open());
     const isFinal = error !== undefined && !this.#canResume(error);

@@ -1,4 +1,4 @@
-/** Methods that are passed on as they are. */
+/** Forwards RPCs to the cluster, and their responses to the client. */
 
 import type { DescMethod } from "@bufbuild/protobuf";
 import { assert } from "../../../base/assert.ts";
@@ -22,9 +22,9 @@ import { passedHeaders, refusalOf } from "./passed_on.ts";
 import type { Upstream } from "./upstream.ts";
 import { CALL_PATIENCE_MS } from "./upstream_member.ts";
 
-/** How messages look on the other side of the proxy. The results may be the messages themselves. */
+/** Rewrites messages between the client and the cluster. Either method may return its argument unchanged. */
 export interface Translation {
-  /** Throws an RpcError for what cannot be asked. */
+  /** Throws an RpcError for an invalid request. */
   request(message: Uint8Array): Uint8Array;
   response(message: Uint8Array): Uint8Array;
 }
@@ -32,15 +32,15 @@ export interface Translation {
 export const AS_IT_IS: Translation = { request: (message) => message, response: (message) => message };
 
 export interface ForwardOptions {
-  /** Default: messages stay as they are. */
+  /** By default, messages are forwarded unchanged. */
   readonly translation?: Translation;
-  /** As `UpstreamCall.isOld`. */
+  /** See `UpstreamCall.isOld`. */
   isOld?(response: Uint8Array): boolean;
-  /** Hears how the call ended, before its client does; with a response, as the client gets it, unless it failed. */
+  /** Called before the client gets the outcome, with the translated response, or with undefined if the call failed. */
   onOutcome?(response: Uint8Array | undefined): void;
 }
 
-/** Passes one call on, and its response back. `request` is kept until then; the call's transport counts it. */
+/** Forwards one unary call. `request` is kept until the call ends, and the transport counts it in the budget. */
 export function forwardCall(
   upstream: Upstream,
   call: UnaryCall,
@@ -57,7 +57,7 @@ export function forwardCall(
   };
   call.onCancel(() => {
     held.end();
-    // The cluster may have executed it.
+    // The cluster may have executed the cancelled call.
     options.onOutcome?.(undefined);
   });
   if (held.isOver) return;
@@ -85,7 +85,7 @@ export function forwardCall(
   held.keep(forwarded);
 }
 
-/** Responds with what the proxy has in memory. False: there is no space now, so the call has to be forwarded, and wait. */
+/** Responds from the proxy's memory. Returns false if the client's budget has no space; forward the call then. */
 export function tryReply(call: UnaryCall, response: Uint8Array): boolean {
   const held = new Reservation(call.budget, Use.RESULT);
   if (!held.tryHold(response.length)) return false;
@@ -95,7 +95,7 @@ export function tryReply(call: UnaryCall, response: Uint8Array): boolean {
 
 function reply(call: UnaryCall, response: Uint8Array, held: Reservation): void {
   if (response.length > PROXY_COPIED_SIZE_MAX || call.budget.isTight) {
-    // Counted until the client has taken it.
+    // The response counts in the budget until the client has read it.
     call.replyBody(new Parts([response], held));
   } else {
     call.reply(response);
@@ -118,7 +118,7 @@ export async function respondBy(
   const ask: Ask = (path, request, { request: translate, response } = AS_IT_IS) =>
     new Promise((resolve, reject) => {
       if (call.isClosed) return reject(CANCELED);
-      // Space that is held while the cluster responds could be what its other responses wait for.
+      // Release the previous response first. Other responses of the cluster could be waiting for that space.
       last?.close();
       last = new AdmittedCall(upstream, call.budget, {
         path,
@@ -141,7 +141,7 @@ export async function respondBy(
   }
 }
 
-/** Makes a call of the cluster with the rights of the client. Rejects with an RpcError. */
+/** Calls the cluster with the client's credentials. Rejects with an RpcError. */
 export type Ask = (path: string, request: Uint8Array, translation?: Translation) => Promise<Uint8Array>;
 
 function malformed(error: unknown): RpcError {
@@ -149,7 +149,7 @@ function malformed(error: unknown): RpcError {
   return ownError("INTERNAL_ERROR", { detail: `the member has sent a malformed response: ${error.message}` });
 }
 
-/** For an RPC with one request. */
+/** Returns a method that forwards a unary or server-streaming RPC. */
 export function forwardedMethod(upstream: Upstream, rpc: DescMethod, translation: Translation = AS_IT_IS): Method {
   const kind = rpc.methodKind, path = pathOf(rpc);
   if (kind === "unary") {
@@ -159,7 +159,7 @@ export function forwardedMethod(upstream: Upstream, rpc: DescMethod, translation
   return { kind, path, handle: (call, request) => void new ForwardedStream(upstream, call, request, translation) };
 }
 
-/** One request, many responses. While the client does not read, the member holds back. */
+/** A forwarded server-streaming call. It pauses the upstream call while the client does not read. */
 class ForwardedStream {
   readonly #upstream: Upstream;
   readonly #call: StreamCall;

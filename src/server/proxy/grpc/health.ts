@@ -1,4 +1,4 @@
-/** The health check "linearizable" tells of the cluster, so that a client leaves a proxy that is cut off from it. */
+/** The "linearizable" health check probes the cluster, so that clients leave a proxy that is cut off from it. */
 
 import { ApiError } from "../../../api/mod.ts";
 import { type EtcdError, probe } from "../../../client/mod.ts";

@@ -1,4 +1,4 @@
-/** etcd's KV service through the proxy: ranges come out of the cache where old responses will do. */
+/** The proxy's KV service. Serializable ranges are served from the cache if possible. */
 
 import { decode } from "../../../api/mod.ts";
 import type { UnaryCall } from "../../../transport/rpc/call/mod.ts";
@@ -17,17 +17,17 @@ import type { RangeCache } from "./range_cache.ts";
 import type { Upstream } from "./upstream.ts";
 import { writtenBy } from "./written_keys.ts";
 
-/** `request` is the handler's. */
+/** The handler may keep `request`. */
 type Handler = (call: UnaryCall, request: Uint8Array, translation: Translation | undefined) => void | Promise<void>;
 export type KvHandlers = Readonly<Record<"range" | "put" | "deleteRange" | "txn" | "compact", Handler>>;
 
 export interface KvOptions {
   readonly upstream: Upstream;
-  /** Its keys are those that clients name. */
+  /** The cache holds keys as clients see them, without the namespace prefix. */
   readonly cache: RangeCache;
-  /** No client is given a response that is older than one that was given before, to any client. */
+  /** If true, no range response has a lower revision than an earlier one, even if that went to another client. */
   readonly isOrdered: boolean;
-  /** Undefined: every linearizable read asks the cluster. */
+  /** Undefined without key leasing. Every linearizable read then goes to the cluster. */
   readonly leasing: Leasing | undefined;
 }
 

@@ -16,8 +16,9 @@ import type { Upstream } from "./upstream.ts";
 const NO_ROOM = ownError("TOO_MANY_KEEP_ALIVES");
 
 /**
- * Renewals under way at once. An etcd follower needs a connection to its leader for each, so without a limit every delay causes
- * TLS handshakes, and they cause more delay. With 100 ms for each, this still allows 2,500 a second.
+ * The maximum number of renewals in flight. An etcd follower needs a connection to its leader for each, so without a
+ * limit every delay causes TLS handshakes, and they cause more delay. With 100 ms for each, this still allows 2,500 a
+ * second.
  */
 export const PROXY_RENEWALS_MAX = 256;
 
@@ -31,7 +32,7 @@ interface Renewal {
 
 export class KeepAlives {
   readonly #upstream: Upstream;
-  /** By lease and asker: the renewals that are not sent yet, oldest first, and those that are under way. */
+  /** The queued renewals, oldest first, and those in flight. Both are keyed by lease ID and the caller's headers. */
   readonly #queued = new Map<string, Renewal>();
   readonly #sent = new Set<string>();
 
@@ -72,7 +73,7 @@ export class KeepAlives {
     });
   }
 
-  /** Not given up with the client that has asked first: others wait for the same response. */
+  /** Queues a renewal. It is not cancelled with the first client's call, because others may share its response. */
   #renew(id: bigint, asker: string, headers: readonly HttpField[], listener: Listener): void {
     const key = `${id} ${asker}`;
     const queued = this.#queued.get(key);

@@ -1,11 +1,14 @@
 /**
- * Linearizable reads out of this proxy's memory: the protocol of etcd's `client/v3/leasing`, so that its proxies can take part.
+ * Serves linearizable reads from this proxy's memory. It uses the protocol of etcd's `client/v3/leasing`, so etcd's
+ * proxies can take part.
  *
- * A proxy that serves reads of a key by itself owns it, and says so by a leasing key, the prefix in front of the key, which hangs
- * on the owner's lease. Keys are written only while no other proxy owns them, in one transaction with the look at that. If another
- * does, the writer puts "REVOKE" into the leasing key, and waits until the owner has forgotten the value and deleted it.
+ * A proxy must own a key to serve its reads. It claims the key by creating a leasing key (the prefix plus the key),
+ * attached to the proxy's lease. Every write is a transaction that first checks that no other proxy owns the key. If
+ * one does, the writer puts "REVOKE" into the leasing key, and waits until the owner has dropped its cached value and
+ * deleted the leasing key.
  *
- * All clients have to use the proxies of a prefix. A write that bypasses them, or the enabling of authentication, is noticed
+ * All clients have to use the proxies of a prefix. A write that bypasses them, or the enabling of authentication, is
+ * noticed
  * only because an owned key is read from the cluster again every CACHE_TTL_MS.
  */
 
@@ -51,41 +54,41 @@ import { CACHE_TTL_MS } from "./range_cache.ts";
 import type { Upstream } from "./upstream.ts";
 import { writtenBy, type WrittenKeys } from "./written_keys.ts";
 
-/** Keys whose reads a proxy with --experimental-leasing-prefix serves by itself. */
+/** The maximum number of keys that a proxy with --experimental-leasing-prefix owns. */
 const PROXY_LEASED_KEYS_MAX = 16 * 1024;
-/** Seconds for which these stay its own after its end (etcd's value). */
+/** The TTL of the proxy's lease in seconds, and so how long its keys stay owned after a crash (etcd's value). */
 const PROXY_LEASING_TTL = 60;
-/** Milliseconds for which it leaves a key to others after a client has written it (etcd's value). */
+/** How long the proxy does not claim a key again after a writer has revoked its ownership (etcd's value). */
 const PROXY_LEASING_PAUSE_MS = 2000;
-/** Milliseconds after which a writer looks again whether a key is free, if it has not heard of it. */
+/** How long a writer waits for a leasing key's deletion before it tries again anyway. */
 const PROXY_REVOKE_WAIT_MS = 500;
 
-/** What a writer puts into a leasing key (frozen: etcd's proxies look for it). */
+/** The value that a writer puts into a leasing key (frozen: etcd's proxies look for it). */
 const REVOKE = "REVOKE";
 const { CREATE: CREATE_REVISION, LEASE } = CompareTarget;
 
 /** A key that this proxy owns. */
 interface Owned {
-  /** At which the leasing key was made. */
+  /** The create revision of the leasing key. */
   readonly revision: bigint;
-  /** What the cluster would return for a plain read. */
+  /** The response that the cluster would give to a plain read of the key. */
   response: RangeResponse;
-  /** Writes that are under way: what they make of the value is not known yet. */
+  /** The number of writes in flight. While there are any, the current value is unknown. */
   writeCount: number;
-  /** When the request was sent by which the cluster last allowed a read of it. */
+  /** When the proxy sent the last read of this key that the cluster allowed. */
   verifiedMs: number;
 }
 
 export type Write = Exclude<Operation, { kind: "range" | "none" }>;
 
-/** A client's write becomes an operation of our transaction: its RPC, and its fields in RequestOp and ResponseOp. */
+/** The RPC of each kind of write, and its fields in RequestOp and ResponseOp, for wrapping it in a transaction. */
 const OPERATIONS: Record<Write["kind"], [Method<unknown, unknown>, keyof RequestOp, keyof ResponseOp]> = {
   put: [KV.put, "request_put", "response_put"],
   delete: [KV.deleteRange, "request_delete_range", "response_delete_range"],
   txn: [KV.txn, "request_txn", "response_txn"],
 };
 
-/** What a transaction of ours has returned for the client's own operation. */
+/** The result of the client's operation inside the proxy's transaction. */
 interface Responded {
   readonly header: ResponseHeader | undefined;
   readonly response: ResponseOp;
@@ -93,26 +96,26 @@ interface Responded {
 
 export interface LeasingOptions {
   readonly upstream: Upstream;
-  /** For the proxy's own lease. */
+  /** The client for the proxy's own lease, and for watching and deleting leasing keys. */
   readonly client: Client;
   readonly clock: Clock;
   readonly prefix: Uint8Array;
-  /** In front of all keys, as `client` sees them. */
+  /** The proxy's namespace prefix, which must be added to every key that is passed to `client`. */
   readonly namespace: Uint8Array;
-  /** Of transactions into that namespace. */
+  /** Translates transactions into the namespace. */
   readonly translation: Translation | undefined;
 }
 
 export class Leasing {
   readonly #options: LeasingOptions;
-  /** Undefined: nothing can be owned at present. */
+  /** Undefined while the proxy has no lease, and so cannot own keys. */
   #lease: Lease | undefined;
   readonly #owned = new Map<string, Owned>();
-  /** Bytes of their keys and values. */
+  /** The total size of the owned keys and their values. */
   #size = 0;
-  /** Keys that are being acquired, with the last revision at which another proxy wanted them or their leasing keys went. */
+  /** The keys being acquired, each with the last revision at which its leasing key was revoked or deleted. */
   readonly #acquiring = new Map<string, bigint>();
-  /** When a key was taken from us: others write it, so it is not worth owning for a while. */
+  /** When the ownership of each key was revoked. Other proxies write such a key, so it is not claimed for a while. */
   readonly #left = new Map<string, number>();
   /** Writers that wait until a leasing key is gone. */
   readonly #waiting = new Map<string, Set<() => void>>();
@@ -124,7 +127,7 @@ export class Leasing {
     this.#running = this.#run();
   }
 
-  /** As `forwardCall`; `range` is the decoded `request`. */
+  /** Serves a range from memory if possible, and forwards it otherwise. `range` is the decoded `request`. */
   range(call: UnaryCall, request: Uint8Array, range: Range, options: ForwardOptions): void | Promise<void> {
     // The cluster must check the permissions of every call with credentials.
     if (isPlain(range) && !range.serializable && passedHeaders(call).every(([name]) => name === "hasleader")) {
@@ -143,7 +146,7 @@ export class Leasing {
     forwardCall(this.#options.upstream, call, request, options);
   }
 
-  /** As `forwardCall`; `write` is the decoded `request`. */
+  /** Executes a write once no other proxy owns its keys. `write` is the decoded `request`. */
   write(call: UnaryCall, request: Uint8Array, write: Write, options: ForwardOptions): void | Promise<void> {
     const written = writtenBy(write), isTxn = write.kind === "txn";
     // The cluster refuses an empty key.
@@ -178,16 +181,19 @@ export class Leasing {
     return concatBytes([this.#options.prefix, key]);
   }
 
-  // Reading
+  // --- Reading
 
-  /** Undefined: the cluster has to be asked. */
+  /** Returns the response from memory, or undefined if the cluster has to be asked. */
   #read(range: Range): Uint8Array | undefined {
     const owned = this.#owned.get(latin1(range.key));
     if (owned === undefined || owned.writeCount > 0 || this.#lease?.isHeld !== true) return undefined;
     return resultOf(range, owned.response);
   }
 
-  /** A member also breaks our watch when authentication is enabled, so an interruption ends the trust early. */
+  /**
+   * Whether the cluster has recently allowed a read of the key. Any interruption since then voids that, because a
+   * member also breaks the proxy's watch when authentication is enabled.
+   */
   #isVerified({ verifiedMs }: Owned): boolean {
     const { clock, upstream } = this.#options;
     return clock.monotonicMs() < verifiedMs + CACHE_TTL_MS && verifiedMs > upstream.interruptedMs;
@@ -242,7 +248,7 @@ export class Leasing {
       }
       if (succeeded) void this.#release(key, header!.revision);
     } catch (error) {
-      // A read may be made again; what the transaction has left is given back when another proxy asks for it.
+      // Fall back on a plain read. If the transaction did create a leasing key, that is released when a writer asks.
       if ((error as RpcError).code !== Code.UNAVAILABLE) throw error;
     } finally {
       this.#acquiring.delete(id);
@@ -250,9 +256,9 @@ export class Leasing {
     return await ask(KV.range.path, request, options.translation);
   }
 
-  // Writing
+  // --- Writing
 
-  /** Changes one key, which stays ours if it is. */
+  /** Writes one key. If this proxy owns the key, it keeps the ownership. */
   async #writeOne(ask: Ask, key: Uint8Array, operation: Init<RequestOp>): Promise<Responded> {
     const id = latin1(key), leasingKey = this.#leasingKey(key);
     for (;;) {
@@ -270,14 +276,15 @@ export class Leasing {
           if (owned !== undefined) this.#renew(key, owned, response);
           return { header, response: responses[0] };
         }
-        // It is not ours any more.
+        // The comparison has failed, so this proxy does not own the key.
         if (owned !== undefined) this.#forget(id, owned);
         await gone.wait();
       } catch (error) {
         // It is unknown whether the value has changed.
         const wasOurs = owned !== undefined && this.#forget(id, owned);
         if (wasOurs) await this.#release(key, owned.revision);
-        // The leasing key has gone a moment ago, or the request itself asks for what is not there: it shows without us.
+        // KEY_NOT_FOUND may concern a leasing key that was just deleted, or the client's own request. In the latter
+        // case, the retry without ownership fails again.
         if (!wasOurs || factsOf(statusOf(error)).reason !== "KEY_NOT_FOUND") throw error;
       } finally {
         if (owned !== undefined) owned.writeCount--;
@@ -286,7 +293,7 @@ export class Leasing {
     }
   }
 
-  /** Changes whatever `operation` does, once no proxy owns a key of `written`. */
+  /** Executes `operation` once no proxy owns a key of `written`. */
   async #writeMany(ask: Ask, written: readonly WrittenKeys[], operation: Init<RequestOp>): Promise<Responded> {
     const ranges = written.map(({ key, rangeEnd: end }) => ({
       key: this.#leasingKey(key),
@@ -316,11 +323,11 @@ export class Leasing {
     }
   }
 
-  /** After a write or a read of our own. */
+  /** Updates an owned key's cached value after this proxy has written or read the key. */
   #renew(key: Uint8Array, owned: Owned, response: RangeResponse): void {
     if (response.header!.revision <= owned.response.header!.revision) return;
     if (!this.#forget(latin1(key), owned)) return;
-    // With a lease it may expire without any write.
+    // A key with a lease may expire without any write, so it cannot stay owned.
     if (response.kvs.some(({ lease }) => lease !== 0n) || !this.#hasRoomFor(response)) {
       return void this.#release(key, owned.revision);
     }
@@ -329,7 +336,7 @@ export class Leasing {
     this.#size += sizeOf(response);
   }
 
-  /** Resolves when the leasing key of `id` was deleted since this call, or may have been. */
+  /** Starts to listen for the deletion of the leasing key of `id`. `wait` resolves on that, or after a timeout. */
   #whenGone(id: string) {
     const waiting = this.#waiting.get(id) ?? new Set();
     this.#waiting.set(id, waiting);
@@ -349,21 +356,23 @@ export class Leasing {
     };
   }
 
-  // Owning
+  // --- Ownership
 
   #hasRoomFor(response: RangeResponse): boolean {
     const size = sizeOf(response);
     return size <= PROXY_CACHED_RANGE_SIZE_MAX && this.#size + size <= PROXY_CACHE_SIZE_MAX;
   }
 
-  /** Whether it was still ours. */
+  /** Drops an owned key from memory. Returns whether it was still owned. */
   #forget(id: string, owned: Owned): boolean {
     if (this.#owned.get(id) !== owned) return false;
     this.#size -= sizeOf(owned.response);
     return this.#owned.delete(id);
   }
 
-  /** Deletes our leasing key, made at `revision`. Never rejects: with our lease it goes in any case. */
+  /**
+   * Deletes the leasing key that was created at `revision`. Never rejects, since the key expires with the lease anyway.
+   */
   async #release(key: Uint8Array, revision: bigint): Promise<void> {
     const { client, namespace } = this.#options;
     const leasingKey = concatBytes([namespace, this.#leasingKey(key)]);
@@ -382,7 +391,7 @@ export class Leasing {
     }
   }
 
-  /** Keeps a lease, and hears of those who want our keys. */
+  /** Keeps a lease alive, and watches the leasing keys for revocations and deletions. */
   async #run(): Promise<void> {
     const { client, namespace, prefix } = this.#options;
     const keys = concatBytes([namespace, prefix]);
@@ -395,7 +404,7 @@ export class Leasing {
         const events = client.watch(keys, { fromRevision: Number(header!.revision) + 1, signal });
         this.#lease = lease;
         for await (const event of events) {
-          // Something was missed: the lease takes all that is ours with it.
+          // Events were missed, so revoke the lease, which releases all owned keys.
           if (event.type === "reset") break;
           if (event.type === "delete") this.#hearGone(event.keyBytes.subarray(keys.length), BigInt(event.revision));
           else if (event.entry.text() === REVOKE) this.#hearWanted(event.entry, keys.length, lease);
@@ -431,7 +440,7 @@ export class Leasing {
     void this.#release(key, BigInt(entry.createRevision));
   }
 
-  /** Gives all keys back. */
+  /** Releases all owned keys. */
   async stop(): Promise<void> {
     this.#stopped.abort(new EtcdError("CANCELED", "the proxy ends"));
     await this.#running;
@@ -442,12 +451,12 @@ function sizeOf({ kvs }: RangeResponse): number {
   return kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
 }
 
-// Limits do not affect one key.
+// These limits have no effect on a read of a single key.
 type Irrelevant = "limit" | "sizeMax";
 type Checked = "key" | "rangeEnd" | "revision" | "sortOrder" | "sortTarget";
 true satisfies Handles<RangeOptions, Checked | "keysOnly" | "countOnly" | Irrelevant>;
 
-/** Whether it reads one key as it is now. Only members evaluate filters, and check sort options. */
+/** Whether the range reads one key at the current revision. Only members evaluate filters, and check sort options. */
 function isPlain(range: Range): boolean {
   const isSorted = range.sortOrder !== SortOrder.NONE || range.sortTarget !== SortTarget.KEY;
   return range.key.length > 0 && range.rangeEnd.length === 0 && range.revision <= 0 && !hasFilters(range) && !isSorted;

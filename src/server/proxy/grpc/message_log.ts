@@ -1,4 +1,4 @@
-/** Every message in the log, as etcd's proxy writes it; those with passwords are left out. */
+/** Logs every request and response, as etcd's proxy does. Messages with passwords or tokens are hidden. */
 
 import { type DescMessage, type DescMethod, type DescService, fromBinary, toJsonString } from "@bufbuild/protobuf";
 import { assert } from "../../../base/assert.ts";
@@ -12,7 +12,7 @@ import {
   pathOf,
 } from "../../../transport/rpc/call/mod.ts";
 
-/** Size of a message that is written to the log in full. */
+/** For a message above this size, only the size is logged. */
 const PROXY_LOGGED_SIZE_MAX = 4096;
 
 export function withMessageLog(methods: readonly Method[], services: readonly DescService[], log: Logger): Method[] {

@@ -1,27 +1,31 @@
 /**
- * etcd's gRPC proxy: serves all that a member serves, out of the cluster behind it, and spares that cluster work. Equal watches
- * are one watch there, and ranges for which an old response will do are not asked twice.
+ * etcd's gRPC proxy. It serves a member's API by calling the cluster behind it, and reduces that cluster's load: equal
+ * watches share one upstream watch, and serializable ranges are cached.
  *
- * Knows nothing of flags, sockets or names: it is given the way to the members, and gives back `Method`s for the protocol handlers.
+ * It knows nothing of flags, sockets or host names. It is given transports to the members, and returns `Method`s for
+ * the protocol handlers.
  *
  * Invariants
- * 1. No client sees what it may not: whatever is shared is shared by those only whose calls carry the same token, and
+ * 1. No client sees data that it may not read: results are shared only among calls that carry the same token, and
  *    nothing is served from memory for more than seconds after the cluster last allowed it.
  * 2. A watch delivers every event once and in order, as a member does, whatever becomes of members and connections.
  * 3. What is held for a client counts in the budget of its connection: requests, responses, watchers, keep-alives.
  *    Responses and events wait for space in it, and never pause a stream that other clients share.
- * 4. With a namespace no key outside of it can be named, read or watched, by any service. Leases are the whole cluster's: who
- *    revokes one deletes all keys on it.
+ * 4. With a namespace no key outside of it can be named, read or watched, by any service. Leases are not namespaced:
+ *    revoking one deletes all its keys.
  * 5. Every new watcher on the shared stream starts at the member's current revision, so no client's start
  *    revision stops the progress responses of others.
  * 6. A client is sent nothing between the fragments of one response.
  *
- * With several endpoints, each is checked with a linearizable read twice a second, and calls go in turn to those that pass.
- * A client's running watch stream moves only after 15 silent seconds, because a move ends a watch whose last revision has been
+ * With several endpoints, each is checked with a linearizable read twice a second, and calls go in turn to those that
+ * pass.
+ * A client's running watch stream moves only after 15 silent seconds, because a move ends a watch whose last revision
+ * has been
  * compacted.
  *
- * Read in this order: routes, upstream_member, upstream, passed_on, admitted_call, forward, namespace, range_cache, written_keys,
- * leasing, kv, watch_message, feed_stream, watch_group, watch, lease, cluster, health, message_log, proxy.
+ * Read in this order: limits, routes, upstream_member, upstream, passed_on, admitted_call, forward, namespace,
+ * range_cache, written_keys, leasing, kv, watch_message, feed_stream, watch_group, watch, lease, cluster, health,
+ * message_log, proxy.
  *
  * Differences from etcd:
  * - A slow watcher catches up; etcd's proxy closes it after 50 ms.

@@ -1,8 +1,9 @@
 /**
- * Keys with a prefix that clients do not see: each request gets it, each response loses it. Nothing outside the prefix can be
- * read, watched or changed, whatever range is asked for.
+ * Adds a prefix to the keys of each request, and removes it from each response. Nothing outside the prefix can be read,
+ * watched or changed, whatever range is asked for.
  *
- * Each message type that holds keys has one rule, which applies wherever the type is nested. A translated message loses its
+ * Each message type that holds keys has one rule, which applies wherever the type is nested. A translated message loses
+ * its
  * unknown fields, since a newer member could read keys from them.
  */
 
@@ -53,7 +54,7 @@ export class Namespace {
       rule(messages.DeleteRangeRequest, range),
       rule(messages.Compare, (compare) => ({ ...range(compare), value: compare.value })),
       rule(messages.PutRequest, ({ key, value }) => ({ key: add(required(key)), value })),
-      // An empty key stands for the first one.
+      // In a watch request, an empty key means the smallest key.
       rule(messages.WatchCreateRequest, (watch) => range(watch.key.length > 0 ? watch : { ...watch, key: FIRST_KEY })),
       // The other keys of this RPC are relative to its prefix.
       rule(messages.CheckPlanRequest, (request) => ({ prefix: add(request.prefix) })),
@@ -89,7 +90,7 @@ export class Namespace {
   }
 }
 
-/** A message type, and all that are nested in it. */
+/** Returns a message type and all types that are nested in it. */
 function typesIn(schema: Schema<unknown>): Set<Schema<unknown>> {
   const types = new Set([schema]);
   for (const { fields } of types) for (const [, field] of fields) if (field.schema) types.add(field.schema());

@@ -1,11 +1,11 @@
-/** What of a call reaches the cluster besides its message, and how the cluster's refusals reach the client. */
+/** Selects the headers that are forwarded to the cluster, and converts errors between the cluster and the client. */
 
 import { detailsOf } from "../../../base/errors/details.ts";
 import { EtcdError, STATUS_NAMES, type StatusName } from "../../../client/mod.ts";
 import type { HttpField } from "../../../io/net.ts";
 import { type Call, type Code, errorWithDetails, type RpcError } from "../../../transport/rpc/call/mod.ts";
 
-/** Who asks, and whether a leader is needed. */
+/** The forwarded headers, such as the caller's credentials and whether the call requires a leader. */
 const NAMES = ["token", "authorization", "hasleader", "keelson-maintenance"] as const;
 
 const NOTHING: readonly HttpField[] = [];
@@ -19,7 +19,7 @@ export function passedHeaders({ metadata }: Call): readonly HttpField[] {
   return headers ?? NOTHING;
 }
 
-/** Equal for calls that the cluster cannot tell apart by who makes them. */
+/** Returns a key that is equal for calls with the same forwarded headers, which the cluster treats alike. */
 export function headersKey(headers: readonly HttpField[]): string {
   return headers.length === 0 ? "" : JSON.stringify(headers);
 }
@@ -28,7 +28,7 @@ export function refusalOf({ status, message, details }: EtcdError): RpcError {
   return errorWithDetails(STATUS_NAMES.indexOf(status) as Code, message, details);
 }
 
-/** An error of the proxy itself, for the code that handles those of the cluster. */
+/** Converts one of the proxy's own errors to the type of the cluster's errors, so that the same code handles both. */
 export function asUpstreamError({ code, message, details }: RpcError): EtcdError {
   return new EtcdError(STATUS_NAMES[code] as StatusName, message, { details: detailsOf(details) });
 }

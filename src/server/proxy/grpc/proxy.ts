@@ -19,25 +19,25 @@ import { WatchService } from "./watch.ts";
 
 export interface GrpcProxyOptions {
   readonly upstream: Upstream;
-  /** For what the proxy itself writes and reads. */
+  /** The client for the proxy's own reads and writes. */
   readonly client: Client;
   readonly clock: Clock;
   readonly log: Logger;
-  /** In front of every key; empty: none. */
+  /** The prefix that is added to every key. It may be empty. */
   readonly namespace: Uint8Array;
-  /** In front of the keys by which proxies own others; empty: this one owns none. */
+  /** The prefix of leasing keys (see leasing.ts). If it is empty, key leasing is off. */
   readonly leasingPrefix?: Uint8Array;
-  /** As `KvOptions.isOrdered`. Default: false. */
+  /** See `KvOptions.isOrdered`. Default: false. */
   readonly isOrdered?: boolean;
   /** Every message is written to the log. Default: false. */
   readonly logsMessages?: boolean;
-  /** Where clients reach this proxy; undefined: they are told of the members themselves. */
+  /** The address at which clients reach this proxy. If undefined, MemberList returns the cluster's members. */
   readonly advertised: ProxyAddress | undefined;
 }
 
 export type ProxyAddress = Omit<RegistrationOptions, "clock" | "log">;
 
-/** Statistics of etcd's proxy, by its names for them. */
+/** The statistics that etcd's proxy also reports, under the same names. */
 export interface ProxyStatistics {
   readonly watchersCoalescing: number;
   readonly eventsCoalescing: number;

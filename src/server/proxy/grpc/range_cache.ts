@@ -1,6 +1,7 @@
 /**
- * Responses to serializable ranges. An entry ends when a write of its keys passes through this proxy, when its space is
- * needed, or after CACHE_TTL_MS. The proxy learns of other writes, and of revoked permissions and tokens, only by asking.
+ * Caches the responses to serializable ranges. An entry is dropped when a write of its keys passes through this proxy,
+ * when its space is needed, or after CACHE_TTL_MS. The proxy learns of other writes, and of revoked permissions and
+ * tokens, only by asking.
  */
 
 import { isFromKey, successor } from "../../../base/bytes.ts";
@@ -12,24 +13,24 @@ import { rangeQueryId, type RangeRequest } from "../../../base/range_request.ts"
 export const CACHE_TTL_MS = 2000;
 
 interface Cached {
-  /** Monotonic milliseconds. */
+  /** When the entry expires, in monotonic milliseconds. */
   readonly untilMs: number;
-  /** Bytes that it takes, its keys included. */
+  /** The entry's size in bytes, including its keys. */
   readonly size: number;
   readonly response: Uint8Array;
   /** The revision that was asked for; 0 or less: the current one. */
   readonly revision: number;
-  /** The keys whose change ends it; undefined: it tells of the past, which does not change. */
+  /** The keys whose change invalidates the entry. Undefined for a read of a past revision, which cannot change. */
   readonly interval: Interval | undefined;
 }
 
 export class RangeCache {
-  /** The one that was used least recently comes first. */
+  /** The entries, least recently used first. */
   readonly #cached = new Map<string, Cached>();
-  /** What is cached of the present, by its keys. */
+  /** The IDs of the entries that read the current revision, by key range. */
   readonly #present = new IntervalTree<Set<string>>();
   #size = 0;
-  /** Of the newest change that has passed: a response from before it may lack it. */
+  /** The revision of the newest write through this proxy. Older responses may lack that write, and are not cached. */
   #changeRevision = 0;
   hitCount = 0;
   missCount = 0;
@@ -79,7 +80,7 @@ export class RangeCache {
     }
   }
 
-  /** Keys have changed, at `revision` (0: unknown). What was read of them is forgotten. */
+  /** Drops the entries that overlap a key range which was written at `revision` (0 if unknown). */
   forget(key: Uint8Array, rangeEnd: Uint8Array, revision: number): void {
     this.#changeRevision = Math.max(this.#changeRevision, revision);
     const touched: Set<string>[] = [];
@@ -88,7 +89,7 @@ export class RangeCache {
     for (const ids of touched) for (const id of [...ids]) this.#remove(id);
   }
 
-  /** Reads of earlier revisions fail from now on. */
+  /** Drops the entries for revisions before `revision`, since reading those must fail after the compaction. */
   compact(revision: number): void {
     for (const [id, cached] of this.#cached) if (cached.revision > 0 && cached.revision < revision) this.#remove(id);
   }

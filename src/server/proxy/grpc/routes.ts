@@ -1,4 +1,7 @@
-/** What the proxy does with each RPC. An RPC without a row is a type error, and a service without rows fails a test. */
+/**
+ * The table of how the proxy handles each RPC. An RPC without a row is a type error, and a service without rows fails a
+ * test.
+ */
 
 import type { DescMethod, DescService } from "@bufbuild/protobuf";
 import { Auth } from "../../../gen/etcdserverpb/auth_pb.ts";
@@ -33,12 +36,12 @@ interface Handlers {
   readonly list: ProxyList | undefined;
 }
 
-/** Undefined: the handler is not configured, so the RPC is forwarded. */
+/** Returns the proxy's own implementation of an RPC, or undefined if it is not configured and the RPC is forwarded. */
 type OwnMethod = (handlers: Handlers, path: string, translation: Translation | undefined) => Method | undefined;
 
 interface Route {
   readonly action: "forward" | "built on" | "not served" | OwnMethod;
-  /** What changes if the proxy has a namespace; an error refuses every call. Default: nothing. */
+  /** How the RPC is handled if the proxy has a namespace. An error refuses every call. By default nothing changes. */
   readonly inNamespace?: "translate" | "not served" | RpcError;
 }
 
@@ -153,7 +156,7 @@ function throughCache(pick: (kv: KvHandlers) => KvHandlers[keyof KvHandlers]): R
   return { action, inNamespace: "translate" };
 }
 
-/** The methods that the proxy serves, except for those that are built on them. */
+/** Returns the methods that the proxy serves, except for the `BUILT_ON` ones. */
 export function routedMethods(upstream: Upstream, handlers: Handlers, namespace: Namespace | undefined): Method[] {
   return [...ROUTES].flatMap(([rpc, { action, inNamespace }]): Method | [] => {
     const path = pathOf(rpc), change = namespace && inNamespace;

@@ -1,6 +1,6 @@
 /**
- * Calls to the cluster behind the proxy, to its healthiest members in turn. A call that changes something is made again only
- * where no member can have seen it.
+ * Distributes calls round-robin over the healthiest members behind the proxy. A call with side effects is retried only
+ * if no member can have executed it.
  */
 
 import { CLIENT_ATTEMPTS_MAX, CLIENT_CONNECT_MS, CLIENT_RETRY_MS } from "../../../base/limits.ts";
@@ -11,18 +11,18 @@ import type { Logger } from "../../../io/log.ts";
 import type { HttpField } from "../../../io/net.ts";
 import { CALL_PATIENCE_MS, Health, PROBE_ROUND_MS, UpstreamMember } from "./upstream_member.ts";
 
-/** Times that each member is asked for a response that is not older than the last one (etcd's value). */
+/** How often a call is retried per member while its response is older than an earlier one (etcd's value). */
 const PROXY_OLD_RESPONSES_MAX = 5;
 
-/** Made twice, these do what they do once: the same methods as in Go's client, which logs in before each stream. */
+/** The methods that are safe to retry. They are the same as in Go's client, which logs in before each stream. */
 const REPEATABLE: ReadonlySet<string> = new Set(
   [Auth, Cluster, KV, Lease, Maintenance].flatMap((service) => Object.values(service))
     .filter((method) => method.isRepeatable || method === Auth.authenticate).map(({ path }) => path),
 );
 
 /**
- * Milliseconds for which a write waits at a failing member: the request timeout, which a member that hangs cannot enforce.
- * Other calls that change something, such as a defragmentation, may themselves be why it fails its probes.
+ * How long a write waits at a failing member. This is the request timeout, which a hung member cannot enforce. Other
+ * calls with side effects, such as a defragmentation, have no limit, since they may be why the member fails its probes.
  */
 const WRITE_PATIENCE_MS = 7000;
 const WRITES: ReadonlySet<string> = new Set(
@@ -51,14 +51,14 @@ export interface UpstreamCall {
 export interface UpstreamOptions {
   readonly clock: Clock;
   readonly log: Logger;
-  /** Bytes; a larger request is refused before it is sent. */
+  /** A request above this size in bytes is refused before it is sent. */
   readonly requestSizeMax: number;
 }
 
 export class Upstream {
   readonly #options: UpstreamOptions;
   #members: readonly UpstreamMember[] = [];
-  /** Also those that `replace` has removed, while they have calls that could move. */
+  /** The members that are probed. Those that `replace` has removed stay here while they have calls that could move. */
   readonly #probed = new Set<UpstreamMember>();
   readonly #timer: Timer;
   /** Index of the member that was asked last. */
@@ -67,7 +67,7 @@ export class Upstream {
   /** When a call or a stream to a member last broke, in monotonic milliseconds. */
   interruptedMs = -Infinity;
 
-  /** At least one transport. */
+  /** `transports` must not be empty. */
   constructor(transports: readonly Transport[], options: UpstreamOptions) {
     this.#options = options;
     this.replace(transports);
@@ -92,7 +92,7 @@ export class Upstream {
     return member.health >= Health.FAILING && this.#members.some(({ health }) => health === Health.SERVING);
   }
 
-  /** The member whose turn it is. */
+  /** Picks the next of the healthiest members, round-robin. */
   next(): UpstreamMember {
     const members = this.#members;
     let best: Health = Health.UNREACHABLE;
@@ -118,7 +118,7 @@ export class Upstream {
     this.interruptedMs = this.clock.monotonicMs();
   };
 
-  /** From now on other members are asked. What those that are gone still send is waited for. */
+  /** Replaces the members that get new calls. Calls in progress at removed members continue. */
   replace(transports: readonly Transport[]): void {
     this.#members = transports.map((transport) =>
       this.#members.find((member) => member.transport === transport) ??
@@ -132,7 +132,7 @@ export class Upstream {
     for (const member of this.#probed) member.close();
   }
 
-  /** For a client that calls whichever member responds at the moment. */
+  /** Returns a transport for the proxy's own client, which sends each call to the next healthy member. */
   asTransport(): Transport {
     return {
       endpoint: "the cluster",
@@ -144,7 +144,7 @@ export class Upstream {
     };
   }
 
-  /** Makes a unary call. The returned function gives it up. */
+  /** Makes a unary call. The returned function cancels it. */
   call(call: UpstreamCall): () => void {
     const tooLarge = this.sizeError(call.request.length);
     if (tooLarge === undefined) return new Attempts(this, call).cancel;
@@ -152,7 +152,7 @@ export class Upstream {
     return () => {};
   }
 
-  /** Undefined: a request of this size may be sent. */
+  /** Returns an error if a request of this size is too large to send. */
   sizeError(size: number): EtcdError | undefined {
     const { requestSizeMax } = this.#options;
     if (size <= requestSizeMax) return undefined;
@@ -163,7 +163,7 @@ export class Upstream {
   }
 }
 
-/** One call, made until it has a response that is worth passing on. */
+/** Retries one call until it has a final response or error. */
 class Attempts implements CallListener {
   readonly #upstream: Upstream;
   readonly #call: UpstreamCall;
@@ -221,10 +221,10 @@ class Attempts implements CallListener {
       const isHopeless = this.#oldCount++ >= PROXY_OLD_RESPONSES_MAX * this.#upstream.transports.length;
       if (isHopeless) return this.#call.onDone(NO_NEWER_RESPONSE);
     } else if (!this.#mayHelp(outcome)) return this.#call.onDone(outcome);
-    // The call itself may be what keeps a member from responding to probes.
+    // Allow the next attempt more time, since the call itself may be what keeps a member from responding to probes.
     this.patienceMs &&= Math.max(this.patienceMs, 2 * (this.#upstream.clock.monotonicMs() - this.#beganMs));
     const quorum = Math.floor(this.#upstream.transports.length / 2) + 1;
-    // In a later turn in any case: a transport may refuse from inside `open`.
+    // Even a retry without a pause uses a timer, because a transport may fail synchronously inside `open`.
     const pauseMs = this.#count % quorum !== 0 ? 0 : error?.isUnsent ? 4 * CLIENT_RETRY_MS : CLIENT_RETRY_MS;
     this.#timer = this.#upstream.clock.after(pauseMs, () => this.#begin());
   }

@@ -1,9 +1,11 @@
 /**
- * One member behind the proxy, and its health. Probes decide, since calls reveal too little: a client with a short deadline
+ * One member behind the proxy, and its health. Probes decide, since calls reveal too little: a client with a short
+ * deadline
  * cancels before anything fails, and a watch on a partitioned member is only quiet.
  *
- * A sole endpoint has no other to be compared with, and may be a load balancer. The client's failover compares its connection
- * with new ones. It does not fit several endpoints, since it sends all calls to one.
+ * A sole endpoint has no other to be compared with, and may be a load balancer. For that case the client library's
+ * failover is used, which compares the current connection with new ones. That failover does not suit several endpoints,
+ * since it sends all calls to one.
  */
 
 import {
@@ -31,9 +33,9 @@ const EARLY_PROGRESS_VERSIONS = /^3\.(?:[0-4]\.|5\.[0-7]\b)/;
 /** Calls go to the members with the lowest value. So without a quorum, those that respond still serve serializable reads. */
 export const Health = {
   SERVING: 0,
-  /** It has not served the last probe, or has failed a call since. That may be true of the whole cluster. */
+  /** The member has not passed the last probe, or has failed a call since. That may be true of the whole cluster. */
   UNCERTAIN: 1,
-  /** It has not served while others did. */
+  /** The member has failed probes that other members passed. */
   FAILING: 2,
   UNREACHABLE: 3,
 } as const;
@@ -41,20 +43,23 @@ export type Health = typeof Health[keyof typeof Health];
 
 export class UpstreamMember {
   readonly #first: Transport;
-  /** Only for a sole endpoint. */
+  /** The client library's failover. It is set only if this is the proxy's sole endpoint. */
   readonly #failover: Endpoints | undefined;
   readonly #log: Logger;
   readonly #onInterrupted: () => void;
-  /** Open calls with a `patienceMs`, which their owners can make elsewhere, or give up. */
+  /** The open calls that have a `patienceMs`. Their owners can retry them at another member, or give up. */
   readonly #movable = new Map<CallListener, { readonly path: string; readonly call: TransportCall }>();
   #isProbing = false;
   #isServing = false;
   #isReachable = true;
-  /** Rounds since its last successful probe in which another member had one. */
+  /** The number of rounds since this member's last successful probe in which another member's probe succeeded. */
   #missedCount = 0;
   #isLoggedAsFailing = false;
   #readCount: number | undefined;
-  /** Unknown again after an interruption, in which the member may have been replaced. */
+  /**
+   * Whether the member's progress responses can be trusted. It is reset after an interruption, during which the member
+   * may have been replaced.
+   */
   #progress: "unknown" | "asked" | "early" | "reliable" = "unknown";
   /** A probe has succeeded in this round. */
   hasServed = false;
@@ -80,12 +85,15 @@ export class UpstreamMember {
     return this.#movable.size > 0;
   }
 
-  /** As `Transport.open`, except that a call without a `patienceMs` waits for as long as its connection lasts. */
+  /**
+   * Opens a call for a client. It works like `Transport.open`, except that a call without a `patienceMs` waits for as
+   * long as its connection lasts.
+   */
   open(...[path, headers, listener]: Parameters<Transport["open"]>): TransportCall {
     return this.openAsProxy(path, [...headers, [PROXY_METADATA, "true"]], listener);
   }
 
-  /** For the proxy's own calls, such as its registration, which may act as the user of its certificate. */
+  /** Opens one of the proxy's own calls, such as its registration. These may act as the user of its certificate. */
   openAsProxy(...[path, headers, listener]: Parameters<Transport["open"]>): TransportCall {
     let isOver = false;
     const call = (this.#failover?.transport ?? this.#first).open(path, headers, {
@@ -118,7 +126,10 @@ export class UpstreamMember {
     listener.onEnd(error);
   }
 
-  /** Whether its progress response proves that all earlier events were sent. False until `askVersion` has found out. */
+  /**
+   * Whether the member's progress response proves that all earlier events were sent. False until `askVersion` has found
+   * out.
+   */
   get hasReliableProgress(): boolean {
     return this.#progress === "reliable";
   }
@@ -131,7 +142,7 @@ export class UpstreamMember {
       patienceMs: CALL_PATIENCE_MS,
       onMessage: (message) => void ({ version } = Maintenance.status.response.decode(message)),
       onEnd: (error) => {
-        // The old versions tell every caller. So one that requires a user is newer.
+        // The affected versions serve Status without authentication, so a member that requires a user is newer.
         if (error?.status === "UNAVAILABLE" || error?.isUnsent) this.#progress = "unknown";
         else this.#progress = EARLY_PROGRESS_VERSIONS.test(version) ? "early" : "reliable";
       },
@@ -140,7 +151,10 @@ export class UpstreamMember {
     call.end();
   }
 
-  /** Probes a sole endpoint that has been quiet for seconds. Otherwise an idle proxy would lose a write to find a failure. */
+  /**
+   * Probes a sole endpoint that has been quiet for seconds. Otherwise an idle proxy would notice a failure only when a
+   * write fails.
+   */
   checkIfQuiet(): void {
     this.#failover?.suspectIfQuiet();
   }
@@ -159,7 +173,7 @@ export class UpstreamMember {
     const isServing = await probe(this.transport).catch(() => undefined);
     this.#isProbing = false;
     this.#isReachable = isServing !== undefined;
-    // A member that is steadily seconds behind the others must not return with each response.
+    // A late response does not count, or a member that is always seconds behind would keep becoming healthy again.
     this.hasServed = this.#isServing = isServing === true && this.#missedCount - missedCount <= MISSED_ROUNDS_MAX;
     if (this.hasServed) this.#missedCount = 0;
     this.#logChange();
@@ -175,8 +189,8 @@ export class UpstreamMember {
   }
 
   /**
-   * Only a comparison with the others tells a failed member from an election, or from a pause of the proxy itself. True: it
-   * has begun to fail in this round.
+   * Only a comparison with the others tells a failed member from an election, or from a pause of the proxy itself.
+   * Returns true if the member has begun to fail in this round.
    */
   endRound(servedCount: number): boolean {
     if (this.hasServed) return false;
@@ -195,8 +209,9 @@ export class UpstreamMember {
   }
 
   /**
-   * Another member has failed, and may have led. An etcd follower waits 7 s for the leader to which it has forwarded a renewal,
-   * also after the election. Repeating renewals by their age instead would add to the load of a proxy that is behind.
+   * Retries the lease renewals in flight, because another member has failed that may have been the leader. An etcd
+   * follower waits 7 s for the leader to which it has forwarded a renewal, also after the election. Repeating renewals
+   * by their age instead would add to the load of a proxy that is behind.
    */
   repeatRenewals(): void {
     for (const [listener, { path, call }] of this.#movable) {

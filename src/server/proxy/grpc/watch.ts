@@ -21,7 +21,7 @@ import {
 } from "./watch_group.ts";
 import { eventsFrom, idField, SharedResponse, type WatchMessage, withHeader } from "./watch_message.ts";
 
-/** etcd's texts, and one of ours. */
+/** The first two are etcd's texts. */
 const COMPACTED = "etcdserver: mvcc: required revision has been compacted";
 const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 const NO_ROOM = ownError("TOO_MANY_WATCHERS", { detail: "of this client; cancel some of them first" }).message;
@@ -34,9 +34,9 @@ const NO_WATCHER = -1n;
 
 export class WatchService {
   readonly #upstream: Upstream;
-  /** With the number of their sessions. */
+  /** Each group, with its number of sessions. */
   readonly #groups = new Map<WatchGroup, number>();
-  /** By the headers of the calls: the group that a new session joins, unless it is stalled. */
+  /** The group that a new session joins unless it is stalled, keyed by the call's forwarded headers. */
   readonly #newest = new Map<string, WatchGroup>();
   #sharedEventCount = 0;
 
@@ -48,7 +48,7 @@ export class WatchService {
     return { kind: "bidi_streaming", path: Watch.watch.path, handle: (call) => this.#serve(call, translation) };
   }
 
-  /** Watchers that need no watcher of the cluster for themselves. */
+  /** The number of upstream watchers that sharing saves. */
   get sharingCount(): number {
     return this.#groups.keys().reduce((sum, group) => sum + group.sharingCount, 0);
   }
@@ -84,11 +84,13 @@ class WatchSession implements ProgressListener {
   readonly #watchers = new Map<bigint, ClientWatcher>();
   /** Watchers that a compaction has ended. As on a member, each keeps its id until the client cancels it. */
   readonly #compacted = new Map<bigint, ClientWatcher>();
-  /** Watchers whose events found no space: they continue when there is some. */
+  /** Watchers that were suspended because the client's stream was full. They resume when it drains. */
   readonly #behind = new Set<ClientWatcher>();
   #nextId = 0n;
   #isBlocked = false;
-  /** Requests are not read while the client does not read either, since each gets a response. */
+  /**
+   * Whether reading requests is paused. It pauses while the client does not read, since each request adds a response.
+   */
   #isPaused = false;
 
   constructor(call: StreamCall, group: WatchGroup, onEnd: () => void) {
@@ -129,8 +131,8 @@ class WatchSession implements ProgressListener {
   }
 
   /**
-   * The cluster confirms or refuses a new watcher. The proxy's own refusals wait for this too, since a client matches these
-   * responses to its requests by their order.
+   * Passes on the cluster's confirmation or refusal of a new watcher. The proxy's own refusals wait for this too, since
+   * a client matches these responses to its requests by their order.
    */
   confirm(watcher: ClientWatcher, message: WatchMessage): void {
     const refusal = this.#refusalOf(watcher, message);
@@ -145,7 +147,7 @@ class WatchSession implements ProgressListener {
     if (watcher.isUnwanted) this.#cancel(watcher.id);
   }
 
-  /** In the order of etcd's checks. */
+  /** Returns why a new watcher is refused, if it is. The checks are in etcd's order. */
   #refusalOf({ id, hasNegativeStart }: ClientWatcher, message: WatchMessage): string | undefined {
     if (hasNegativeStart) return COMPACTED;
     if (message.isCanceled) return message.cancelReason;
@@ -169,7 +171,8 @@ class WatchSession implements ProgressListener {
   #cancel(id: bigint): void {
     const watcher = this.#watchers.get(id) ?? this.#compacted.get(id);
     if (watcher === undefined) {
-      // An unconfirmed watcher has the id 0 until it gets one, and only a stream's first gets 0. Go's client cancels twice.
+      // Unconfirmed watchers have the placeholder ID 0, which is also the real ID of a stream's first watcher. Go's
+      // client cancels twice, and its second cancellation of that first watcher must not hit an unconfirmed one.
       if (id === 0n && this.#nextId > 0n) return;
       const unconfirmed = this.#unconfirmed.values().find((each) => each.id === id && !each.isUnwanted);
       if (unconfirmed !== undefined) unconfirmed.isUnwanted = true;
@@ -189,7 +192,7 @@ class WatchSession implements ProgressListener {
       if (!this.#hasWatchers) this.#group.forget(this);
     }
     if (!message.isCreated) return this.send(new SharedResponse(message.body), watcher.idField);
-    // The proxy had to create it again, with the token of the original call. Only the client can get a new one.
+    // The proxy has recreated the watcher with the original call's token. Only the client can get a new token.
     if (isTokenError(cancellationOf(message.cancelReason))) return this.fail(REAUTHENTICATE);
     this.respond({ watch_id: watcher.id, canceled: true, cancel_reason: message.cancelReason });
   }
@@ -209,14 +212,15 @@ class WatchSession implements ProgressListener {
 
   fallBehind(watcher: ClientWatcher): void {
     this.#behind.add(watcher);
-    // The client may pause for as long as it likes.
+    // Release the reserved memory, because the client may not read for an unlimited time.
     watcher.room?.end();
     watcher.room = undefined;
   }
 
   /**
-   * Sends events. False: there is no space for them. The stream to the cluster is shared and cannot be paused, so the watcher
-   * reads them from the history once there is space. That is not possible within a revision, where `isRest`.
+   * Sends events, or returns false if the budget has no space for them. The upstream stream is shared and cannot be
+   * paused, so the watcher rereads them from the history once there is space. That is impossible for the later
+   * fragments of a response (`isRest`), which may begin within a revision.
    */
   sendEvents(watcher: ClientWatcher, response: SharedResponse, isRest: boolean): boolean {
     const { budget } = this.call, { body } = response, { room: granted, idField } = watcher;
@@ -225,7 +229,7 @@ class WatchSession implements ProgressListener {
       this.send(response, idField);
       return true;
     }
-    // One copy for all clients; each counts it, since it may be the last one to read it.
+    // All clients share one buffer. Each counts it in its budget, since any of them may be the last to read it.
     const size = PROXY_CALL_COST + body.length;
     const room = granted ?? new Reservation(budget, Use.REPEAT);
     room.isOwed = isRest;
@@ -250,7 +254,7 @@ class WatchSession implements ProgressListener {
     return true;
   }
 
-  /** A response of the proxy itself, with the newest header of the cluster. */
+  /** Sends a response that the proxy itself creates, with the newest header of the cluster. */
   respond(response: Init<WatchResponse>): void {
     this.#note(this.call.send(withHeader(this.#group.header, WatchResponse.encode(response))));
   }
@@ -284,7 +288,7 @@ class WatchSession implements ProgressListener {
 }
 
 class ClientWatcher implements ProxyWatcher {
-  /** Until it is confirmed: the one that its client has asked for, or 0. */
+  /** The watch ID. Until the watcher is confirmed, this is the ID that the client has asked for, or 0. */
   id: bigint;
   readonly range: WatchedRange;
   readonly cost: number;
@@ -294,9 +298,9 @@ class ClientWatcher implements ProxyWatcher {
   readonly #wantsProgress: boolean;
   next: number;
   #isConfirmed = false;
-  /** Its client has cancelled it before it was confirmed. */
+  /** Whether the client has cancelled the watcher before it was confirmed. */
   isUnwanted = false;
-  /** Space for its next events, for which it waits or has waited. */
+  /** The memory reservation for the watcher's next events, if it had to wait for space. */
   room: Reservation | undefined;
 
   constructor(session: WatchSession, request: WatchCreateRequest) {
@@ -309,7 +313,7 @@ class ClientWatcher implements ProxyWatcher {
     this.next = clampInt64(request.start_revision);
   }
 
-  /** Its client knows of it from now on. */
+  /** Assigns the final ID, and marks the watcher as confirmed to its client. */
   setId(id: bigint): void {
     this.id = id;
     this.idField = idField(id);

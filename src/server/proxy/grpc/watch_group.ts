@@ -1,16 +1,21 @@
 /**
  * All watchers whose calls carry the same headers share one stream to the cluster, and on it equal watchers share one
- * watcher of the cluster, a feed. Each begins with a feed of its own, so that the cluster itself judges and confirms it.
+ * watcher of the cluster, a feed. Each watcher begins with a feed of its own, so that the cluster itself validates and
+ * confirms it.
  *
- * A member ignores the progress requests of a stream while one of its watchers is unsynced, compacted or not yet started. So a
+ * A member ignores the progress requests of a stream while one of its watchers is unsynced, compacted or not yet
+ * started. So a
  * new shared feed starts at the member's current revision:
  *
  * - A watcher of a future revision skips the events before it.
- * - A watcher of a past revision gives that feed up for a catch-up feed on another stream. Once that is synced, it joins a shared
- *   feed of its range, which is created if there is none. The member may refuse that for good, for example because the token
+ * - A watcher of a past revision gives that feed up for a catch-up feed on another stream. Once that is synced, it
+ *   joins a shared
+ *   feed of its range, which is created if there is none. The member may refuse that for good, for example because the
+ *   token
  *   has expired since. The watcher then stays on its catch-up feed, and that stream's progress responses serve it.
  *
- * Members limit watchers, so only a few have two feeds at a time. For the same reason, shared feeds resume in place after a lost
+ * Members limit watchers, so only a few have two feeds at a time. For the same reason, shared feeds resume in place
+ * after a lost
  * connection.
  */
 
@@ -20,9 +25,9 @@ import { WatchCreateRequest } from "../../../client/messages/mod.ts";
 import { FeedStream, type FeedStreamOptions, type StreamFeed } from "./feed_stream.ts";
 import { SharedResponse, type WatchMessage } from "./watch_message.ts";
 
-/** Catch-up feeds for which a shared feed has been created, and that have yet to join it. */
+/** The maximum number of catch-up feeds that wait to join a shared feed which was created for them. */
 const JOINING_MAX = 8;
-/** A catch-up feed that a limit refuses tries again after so many milliseconds, and so many times. */
+/** The delay and the maximum number of retries for a catch-up feed that a member refuses because of a limit. */
 const CATCH_UP_RETRY_MS = 200, CATCH_UP_REFUSALS_MAX = 150;
 const WATCHER_LIMITS: readonly EtcdError["reason"][] = [
   "TOO_MANY_WATCHERS",
@@ -30,7 +35,7 @@ const WATCHER_LIMITS: readonly EtcdError["reason"][] = [
   "NAMESPACE_QUOTA_EXCEEDED",
 ];
 
-/** What is watched, and how: equal for watchers that are sent the same events. */
+/** The keys and options of a watch. Watchers that get the same events have the same `id`. */
 export interface WatchedRange {
   readonly id: string;
   readonly request: WatchCreateRequest;
@@ -44,41 +49,41 @@ export function watchedRange(created: WatchCreateRequest): WatchedRange {
 /** A watcher of a client. Its methods may remove it, and others, from the group. */
 export interface ProxyWatcher {
   readonly range: WatchedRange;
-  /** The first revision that it may be sent; 0: not known before the cluster has created it. */
+  /** The first revision that the watcher may be sent, or 0 if that is unknown until the cluster has created it. */
   next: number;
-  /** The cluster has created it, perhaps again after a lost connection. */
+  /** The cluster has created the watcher, perhaps again after a lost connection. */
   created(message: WatchMessage): void;
-  /** The cluster refuses it, or ends it. The group has forgotten it. */
+  /** The cluster has refused or cancelled the watcher, and the group has removed it. */
   ended(message: WatchMessage): void;
   /**
-   * Events, or none: a sign of progress. False: its client has no space now. The group then forgets it, and it is to be added
-   * again. That is not possible within a revision, where `isRest`.
+   * Delivers events or a progress notification. Returns false if the client has no space. The group then removes the
+   * watcher, which must be added again later. It must not refuse the later fragments of a response (`isRest`).
    */
   deliver(message: WatchMessage, response: SharedResponse, isRest: boolean): boolean;
-  /** Nothing more can be had from the cluster. The group has forgotten it. */
+  /** The upstream watch has failed permanently, and the group has removed the watcher. */
   failed(error: EtcdError): void;
 }
 
-/** Waits for a revision up to which everything was sent. */
+/** A client stream that waits for the response to a progress request. */
 export interface ProgressListener {
-  /** False: not everything was sent to its watchers; it keeps waiting. */
+  /** Returns false to keep waiting, if its watchers have not been sent all events up to the message's revision. */
   progressed(message: WatchMessage): boolean;
 }
 
-/** One watcher of the cluster. */
+/** One upstream watcher, which serves any number of clients' watchers. */
 interface Feed extends StreamFeed {
   readonly stream: FeedStream<Feed>;
   readonly range: WatchedRange;
   readonly watchers: Set<ProxyWatcher>;
-  /** Of a shared feed: the catch-up feeds that will join it. */
+  /** The catch-up feeds that will join this shared feed. */
   readonly catchUps: Set<Feed>;
-  /** Of a catch-up feed: the shared feed that was created for it. */
+  /** The shared feed that was created for this catch-up feed to join. */
   target: Feed | undefined;
-  /** The first revision that the member has not sent all of. */
+  /** The first revision whose events the member has not sent completely. */
   next: number;
-  /** The rest of a response is about to be delivered. */
+  /** Whether further fragments of the current response are about to be delivered. */
   isCut: boolean;
-  /** Of a catch-up feed: how often its watchers were refused. */
+  /** How often the member has refused to create this catch-up feed. */
   refusalCount: number;
 }
 
@@ -88,7 +93,7 @@ export class WatchGroup {
   /** The newest stream of catch-up feeds. */
   #catchUpStream: FeedStream<Feed> | undefined;
   readonly #feedOf = new Map<ProxyWatcher, Feed>();
-  /** By range: the shared feed that others join. */
+  /** The shared feed that other feeds join, by range ID. */
   readonly #heads = new Map<string, Feed>();
   readonly #waiting = new Set<ProgressListener>();
   /** Catch-up feeds that are synced and await a `target`, and those that have one. */
@@ -97,13 +102,14 @@ export class WatchGroup {
   /** Catch-up feeds whose `target` the member has refused or ended. They may never join a shared feed. */
   readonly #stranded = new Set<Feed>();
   #nextId = 1;
-  /** Events that were not asked for once more, since a feed had several watchers. */
+  /** The number of event responses that the cluster did not have to send, because watchers shared a feed. */
   sharedEventCount = 0;
 
   constructor(options: FeedStreamOptions) {
     this.#options = options;
     this.#shared = new FeedStream<Feed>(options, {
-      // A revision earlier than needed, which the member has had already: it ignores progress requests before a watcher's start.
+      // Start one revision early, which the member has already reached: it ignores progress requests while a watcher's
+      // start is in the future.
       request: ({ range, next }) => ({ ...range.request, start_revision: BigInt(next > 1 ? next - 1 : next) }),
       created: (feed, message) => this.#created(feed, message),
       received: (feed, message) => this.#deliver(feed, message),
@@ -122,19 +128,19 @@ export class WatchGroup {
     return this.#shared.header;
   }
 
-  /** Watchers that need no watcher of the cluster for themselves. */
+  /** The number of upstream watchers that sharing saves. */
   get sharingCount(): number {
     return this.#feedOf.size - new Set(this.#feedOf.values()).size;
   }
 
-  /** Its stream waits for a member that fails, so a new watcher would wait too. */
+  /** Whether the shared stream waits for a failing member, so that a new watcher would wait too. */
   get isStalled(): boolean {
     const { member } = this.#shared;
     return member !== undefined && this.#options.upstream.avoids(member);
   }
 
   add(watcher: ProxyWatcher): void {
-    // The member would end the stream that others share.
+    // An oversized request would make the member end the stream, which other watchers share.
     const tooLarge = this.#options.upstream.sizeError(watcher.range.id.length);
     if (tooLarge !== undefined) return watcher.failed(tooLarge);
     const feed = this.#newFeed(this.#shared, watcher.range);
@@ -184,7 +190,7 @@ export class WatchGroup {
     this.#feedOf.delete(watcher);
   }
 
-  /** Forgets the feed's watchers, and returns them. Each then knows its own position. */
+  /** Detaches the feed's watchers and returns them, each with `next` advanced to the feed's position. */
   #takeWatchers(feed: Feed): ProxyWatcher[] {
     const watchers = [...feed.watchers];
     for (const watcher of watchers) {
@@ -225,7 +231,7 @@ export class WatchGroup {
 
   /** Moves watchers of `from` to a new catch-up feed, on which they all continue at the revision `next`. */
   #catchUp(from: Feed, watchers: readonly ProxyWatcher[], next: number, refusalCount: number): void {
-    // Another member could stay behind the shared feed for as long as the range is written.
+    // Use the shared stream's member. Another member could lag behind the shared feed as long as the range is written.
     const { member } = this.#shared;
     for (const watcher of watchers) this.#forget(watcher);
     this.#dropIfUnused(from);
@@ -235,12 +241,15 @@ export class WatchGroup {
     feed.stream.member?.askVersion();
   }
 
-  /** The member may not have released the watcher's earlier feed yet. A confirmed watcher must not end for that. */
+  /**
+   * Schedules a retry if a watcher limit has refused a catch-up feed, and returns whether it did. The member may not
+   * have released the watcher's earlier feed yet, and a confirmed watcher must not end because of that.
+   */
   #retriesLater(feed: Feed, { cancelReason }: WatchMessage): boolean {
     if (feed.stream === this.#shared || feed.refusalCount >= CATCH_UP_REFUSALS_MAX) return false;
     if (!WATCHER_LIMITS.includes(cancellationOf(cancelReason).reason)) return false;
     this.#options.upstream.clock.after(CATCH_UP_RETRY_MS, () => {
-      // Its watchers may have left, or a new connection may have created it.
+      // The feed's watchers may have left meanwhile, or a new connection may have created the feed.
       if (feed.watchers.size === 0 || feed.isCreated) return;
       this.#catchUp(feed, [...feed.watchers], feed.next, feed.refusalCount + 1);
     });
@@ -264,9 +273,10 @@ export class WatchGroup {
   }
 
   /**
-   * A progress response is the only sign that a quiet range has caught up. In etcd, the confirmation of a new feed can overtake
-   * a response that knows nothing of that feed, and trusting it would skip all the feed's old events. So a stream takes new
-   * feeds only until its first progress request. That request is delayed, so that a burst of watchers needs few streams.
+   * Returns the stream for a new catch-up feed. A progress response is the only sign that a quiet range has caught up.
+   * In etcd, the confirmation of a new feed can overtake a response that knows nothing of that feed, and trusting it
+   * would skip all the feed's old events. So a stream takes new feeds only until its first progress request. That
+   * request is delayed, so that a burst of watchers needs few streams.
    */
   #openCatchUpStream(): FeedStream<Feed> {
     const newest = this.#catchUpStream;
@@ -311,14 +321,14 @@ export class WatchGroup {
     const catchUps = [...feed.catchUps];
     for (const each of [feed, ...catchUps]) this.#join(each);
     this.#createTargets();
-    // Writes have passed them since they were synced.
+    // The catch-up feeds that could not join have fallen behind new writes. A progress response advances them.
     if (catchUps.length === 0 || this.#joining.values().some(({ target }) => !target!.isCreated)) return;
     for (const stream of new Set(this.#joining.values().map(({ stream }) => stream))) stream.requestProgress();
   }
 
   #ended(feed: Feed, message: WatchMessage): void {
     if (this.#retriesLater(feed, message)) return;
-    // The feed's position may be compacted, and not that of a watcher which starts later.
+    // The feed's position may be compacted while the later start of one of its watchers is not.
     const isAhead = ({ next }: ProxyWatcher) => message.compactRevision > 0 && next >= message.compactRevision;
     const { ended = [], ahead = [] } = Object.groupBy(
       this.#dissolve(feed),
@@ -347,8 +357,9 @@ export class WatchGroup {
   }
 
   /**
-   * A response that a shared feed's confirmation has overtaken does no harm: a new feed starts after its revision, and a resumed
-   * one is created before any progress request of its call.
+   * Advances the stream's feeds to the revision of a progress response. It is harmless if a shared feed's confirmation
+   * has overtaken that response: a new feed starts after that revision, and a resumed feed is created before any
+   * progress request of its call.
    */
   #advance(stream: FeedStream<Feed>, { revision }: WatchMessage): void {
     const feeds = [...stream.feeds.values()].filter(({ isCreated }) => isCreated);
@@ -360,9 +371,9 @@ export class WatchGroup {
     for (const listener of this.#waiting) if (listener.progressed(message)) this.#waiting.delete(listener);
   }
 
-  /** Makes one feed of two that watch the same, if the other one has not sent more than this one. */
+  /** Merges `feed` into the shared feed of the same range, unless the shared feed is ahead of it. */
   #join(feed: Feed): void {
-    // Its watchers may have left just now.
+    // The feed may just have been dropped, because its watchers have left.
     if (!feed.stream.feeds.has(feed.id)) return;
     const head = feed.target ?? this.#heads.get(feed.range.id);
     if (head === undefined && feed.stream === this.#shared) this.#heads.set(feed.range.id, feed);

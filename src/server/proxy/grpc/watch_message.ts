@@ -1,6 +1,6 @@
 /**
- * A response of a watch, read as far as a proxy has to know it. Events are passed on in the bytes in which they came: only the
- * watcher's id differs from client to client.
+ * Parses the parts of a watch response that the proxy needs. Events are passed on in the bytes in which they came: only
+ * the watcher's id differs from client to client.
  */
 
 import { concatBytes, utf8Text } from "../../../base/bytes.ts";
@@ -16,7 +16,7 @@ export interface WatchMessage {
   /** The id that this proxy has given the watcher; -1: the message is for the whole stream, or refuses a watcher. */
   readonly watchId: number;
   readonly header: Uint8Array;
-  /** Of the header. */
+  /** The revision in the header. */
   readonly revision: number;
   readonly isCreated: boolean;
   readonly isCanceled: boolean;
@@ -25,14 +25,16 @@ export interface WatchMessage {
   readonly compactRevision: number;
   /** Further messages belong to the same response. */
   readonly isFragment: boolean;
-  /** Of the first and the last event; 0: there is none. */
+  /** The revisions of the first and the last event, or 0 if there are no events. */
   readonly firstRevision: number;
   readonly lastRevision: number;
-  /** All of it but the watcher's id. */
+  /** The encoded response without its watch ID field. */
   readonly body: Uint8Array;
 }
 
-/** Takes the id out of `bytes`, which must not be used any more. Throws a WireError. */
+/**
+ * Parses a response. It removes the ID from `bytes` in place, so the caller must not reuse them. Throws a WireError.
+ */
 export function readWatchMessage(bytes: Uint8Array): WatchMessage {
   const reader = new WireReader(bytes);
   let watchId = 0, firstRevision = 0, compactRevision = 0, idStart = 0, idEnd = 0;
@@ -79,7 +81,7 @@ export function readWatchMessage(bytes: Uint8Array): WatchMessage {
   return { watchId, header, revision, ...kind, firstRevision, lastRevision, body };
 }
 
-/** The same response without the events from before `revision`; undefined: it has no others. */
+/** Returns the response without the events before `revision`, or undefined if no event would be left. */
 export function eventsFrom({ body, lastRevision }: WatchMessage, revision: number): Uint8Array | undefined {
   if (lastRevision < revision) return undefined;
   const reader = new WireReader(body);
@@ -107,7 +109,7 @@ function readerAt(number: number, message: Uint8Array): WireReader | undefined {
   return undefined;
 }
 
-/** One response for many watchers: each gets it with its own id behind it. */
+/** One response for many watchers: each gets it with its own id appended. */
 export class SharedResponse {
   readonly body: Uint8Array;
   #addressed: Uint8Array | undefined;
@@ -116,7 +118,7 @@ export class SharedResponse {
     this.body = body;
   }
 
-  /** `id` is an `idField`. Valid until the next call. */
+  /** Returns the response with `id`, a result of `idField`, appended. The result is valid until the next call. */
   to(id: Uint8Array): Uint8Array {
     const { length } = this.body;
     if (this.#addressed === undefined) {

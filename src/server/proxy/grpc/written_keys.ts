@@ -1,9 +1,12 @@
-/** The keys that a write may change. The cache drops its ranges of them, and key leasing waits for their owners. */
+/**
+ * The keys that a write may change. The cache drops the ranges that overlap them, and key leasing waits for their
+ * owners.
+ */
 
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { RequestOp } from "../../../transport/wire/mod.ts";
 
-/** As in a RangeRequest. */
+/** A key or a key range, with the same meaning as in a RangeRequest. */
 export interface WrittenKeys {
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;

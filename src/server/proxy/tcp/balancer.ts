@@ -1,4 +1,4 @@
-/** Which endpoint takes the next connection: by priority, then by weight (RFC 2782), then in turn. */
+/** Chooses the endpoint for the next connection: by priority, then by weight (RFC 2782), then round-robin. */
 
 /** Share of the connections that goes to endpoints without weight where others have one (etcd's value). */
 const GATEWAY_UNWEIGHTED_SHARE = 0.01;
@@ -6,9 +6,9 @@ const GATEWAY_UNWEIGHTED_SHARE = 0.01;
 export interface ServiceEndpoint {
   readonly host: string;
   readonly port: number;
-  /** Those with the lowest number take everything for as long as one of them responds. */
+  /** The endpoints with the lowest number get all connections, as long as one of them responds. */
   readonly priority: number;
-  /** Share of the connections among equals; 0: next to none where others have a weight. */
+  /** The share of connections among endpoints of equal priority. With 0 it gets almost none if others have a weight. */
   readonly weight: number;
 }
 
@@ -36,7 +36,7 @@ export class Balancer {
     this.#random = random;
   }
 
-  /** Undefined: no endpoint responds. */
+  /** Returns undefined if no endpoint is active. */
   pick(): Remote | undefined {
     const active = this.remotes.filter((remote) => remote.isActive);
     const priority = Math.min(...active.map(({ endpoint }) => endpoint.priority));

@@ -5,7 +5,7 @@ import type { ByteStream, ListenAddress, Network, StreamAcceptor, StreamServer }
 import { Balancer, type Remote, type ServiceEndpoint } from "./balancer.ts";
 import { joinStreams } from "./joined_streams.ts";
 
-/** Milliseconds in which an endpoint of the gateway must take a connection, or it gets none for a while. */
+/** An endpoint that does not accept a connection within this time is deactivated for a while. */
 const GATEWAY_CONNECT_MS = 5000;
 
 export interface TcpGatewayOptions {
@@ -13,11 +13,11 @@ export interface TcpGatewayOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly listenAt: ListenAddress;
-  /** At least one. */
+  /** This list must not be empty. */
   readonly endpoints: readonly ServiceEndpoint[];
   /** How long an endpoint that did not respond gets no connections; then it is tried again. */
   readonly retryDelayMs: number;
-  /** Connections of clients; more are closed as they come. */
+  /** The maximum number of client connections. Further ones are closed at once. */
   readonly connectionsMax: number;
   /** Returns a number in [0, 1). */
   random(): number;
@@ -46,12 +46,12 @@ export class TcpGateway implements StreamAcceptor {
     return gateway;
   }
 
-  /** "127.0.0.1:23790", with the port that the system chose. */
+  /** The listening address, such as "127.0.0.1:23790", including a port that the system chose. */
   get address(): string {
     return this.#server!.address;
   }
 
-  /** Takes no more connections. Those that there are continue for as long as the process does. */
+  /** Stops accepting connections. Open ones continue until the process exits. */
   stop(): void {
     this.#server?.close();
     this.#monitor?.cancel();
@@ -80,7 +80,7 @@ export class TcpGateway implements StreamAcceptor {
       try {
         return joinStreams(client, await this.#connect(remote), this.#options.clock);
       } catch (error) {
-        // Of several connections that fail at once, one tells of it.
+        // If several connections fail at once, only the first failure is logged.
         if (remote.isActive) this.#tell("deactivated endpoint", remote, error);
         remote.isActive = false;
       }
@@ -90,7 +90,7 @@ export class TcpGateway implements StreamAcceptor {
 
   async #connect({ endpoint: { host, port } }: Remote): Promise<ByteStream> {
     const stream = await this.#options.network.connect({ host, port }, GATEWAY_CONNECT_MS);
-    // The client learns of a loss on this side, and can then connect to another member.
+    // Detect a dead member early, so that the client is disconnected and can connect to another one.
     stream.shortenKeepAlive?.();
     return stream;
   }

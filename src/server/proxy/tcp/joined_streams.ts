@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "../../../io/clock.ts";
 import type { ByteStream, ByteStreamListener } from "../../../io/net.ts";
 
-/** Milliseconds that one side has to read what the other one sent before it was gone. */
+/** How long one side may take to read its remaining data after the other side has closed. */
 const GATEWAY_LINGER_MS = 10_000;
 
 /** Passes on what either stream sends, its end included, and drops both once one is gone. */
@@ -21,7 +21,7 @@ class Side implements ByteStreamListener {
   other!: Side;
   /** The stream holds a write that its peer has not taken yet. */
   #isBlocked = false;
-  /** Set once the other stream is gone: the time that this one has for its last write. */
+  /** The timeout for this stream's last write. It is set once the other stream has closed. */
   #lingering: Timer | undefined;
 
   constructor(stream: ByteStream, clock: Clock) {
@@ -48,13 +48,15 @@ class Side implements ByteStreamListener {
     this.other.#leave();
   }
 
-  /** A copy, since the bytes are the other stream's only until this returns. */
+  /** Writes a copy, since the other stream's buffer is valid only until this returns. */
   #write(bytes: Uint8Array): boolean {
     this.#isBlocked = !this.#stream.write(bytes.slice());
     return !this.#isBlocked;
   }
 
-  /** A peer that does not read its last bytes may not keep the connection open for ever. */
+  /**
+   * Closes this stream after its last write, or after a timeout, so that a peer that never reads cannot keep it open.
+   */
   #leave(): void {
     if (this.#isBlocked) this.#lingering ??= this.#clock.after(GATEWAY_LINGER_MS, () => this.#stream.destroy());
     else this.#stream.destroy();

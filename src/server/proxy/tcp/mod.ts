@@ -1,13 +1,15 @@
 /**
- * etcd's TCP gateway: passes the connections of clients on to the members of a cluster, byte for byte, so that clients need
+ * etcd's TCP gateway: passes the connections of clients on to the members of a cluster, byte for byte, so that clients
+ * need
  * only one address.
  *
  * Knows nothing of what is said on a connection, nor of flags and names: it is given the endpoints.
  *
  * Invariants
- * 1. Every connection goes to an endpoint that responded when it was opened; one that did not is left alone for a while.
- * 2. What one side has sent reaches the other before its end does. Neither side can make the gateway hold more than what
- *    it has read from a socket once.
+ * 1. Every connection goes to an endpoint that responded when it was opened; one that did not is left alone for a
+ *    while.
+ * 2. What one side has sent reaches the other before its end does. Neither side can make the gateway hold more than one
+ *    read from a socket.
  *
  * Read in this order: balancer, joined_streams, gateway.
  *
