@@ -39,14 +39,14 @@ export { LOST_AND_FOUND } from "./path.ts";
 
 export interface DataDirectoryOptions {
   readonly path: string;
-  /** Empty: inside the data directory. */
+  /** The WAL directory. If this is empty, the WAL is inside the data directory. */
   readonly walPath: string;
   readonly log: Logger;
 }
 
 export class DataDirectory {
   readonly path: string;
-  /** Where the log is, or is to be created; its parent exists and is durable. */
+  /** Where the WAL is, or is to be created; its parent exists and is durable. */
   readonly walPath: string;
   readonly hasWal: boolean;
   readonly database: Database;
@@ -111,7 +111,10 @@ export class DataDirectory {
   }
 }
 
-/** Follows a rewrite that was interrupted: its index replaces the old one if its file, at `rewritePath`, was renamed. */
+/**
+ * Cleans up after an interrupted rewrite. Its index replaces the old one if its database, at `rewritePath`, was already
+ * renamed into place. Otherwise its index is removed.
+ */
 async function settleIndex(disk: Disk, index: IndexFile, next: IndexFile, rewritePath: string): Promise<void> {
   const isRenamed = await disk.stat(next.path) !== undefined && await disk.stat(rewritePath) === undefined;
   await (isRenamed ? index.replaceBy(next) : next.remove());
@@ -136,8 +139,8 @@ async function probe(disk: Disk, path: string): Promise<void> {
 }
 
 /**
- * Creates a directory and its missing parents, each name durable before anything is put below it. A process killed in
- * between leaves at most one name that is there and not durable, the lowest; so that one is synced too.
+ * Creates a directory and its missing parents, each name durable before anything is put below it. An earlier process
+ * that was killed midway may have left the deepest existing directory unsynced, so that one is synced too.
  */
 async function createDurably(disk: Disk, path: string): Promise<void> {
   const missing: string[] = [];
@@ -150,7 +153,7 @@ async function createDurably(disk: Disk, path: string): Promise<void> {
   }
 }
 
-/** As `ls` shows a directory's permissions. */
+/** Formats a directory's permissions as `ls` does. */
 function modeText(mode: number): string {
   let text = "d";
   for (let bit = 8; bit >= 0; bit--) text += (mode & (1 << bit)) === 0 ? "-" : "rwx"[(8 - bit) % 3];

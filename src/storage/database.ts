@@ -1,7 +1,7 @@
 /**
- * The member's database, `snap/db`: a locked file, the newest state in it, and the ways to a newer one.
+ * The member's database, `snap/db`: a locked file and the newest state in it. It is written in three ways:
  *
- *   append    behind what is there; the file stays the same. A crash leaves the old state or the new one.
+ *   append    adds a transaction at the end of the same file. A crash leaves the old state or the new one.
  *   rewrite   a new file under a temporary name, durable and locked before it takes the place of the old one; then the
  *             directory is synced. A crash leaves one file or the other under the name, and maybe the temporary one,
  *             which the next start removes (etcd removes it too, by its prefix).
@@ -27,20 +27,23 @@ export const DATABASE_NAME = "db";
 /** Bytes that are read at a time for sealing. */
 const SEAL_BLOCK_SIZE = 1024 * 1024;
 
-/** Called between two steps of writing. */
+/** Callbacks that pace a database write between its steps. */
 export interface WritePace {
-  /** Lets others run. */
+  /** Yields to other work. */
   turn(): Promise<void>;
-  /** Throws to give up: the old state stays. */
+  /** Throws to abort the write, which leaves the old state in place. */
   check(): void;
   /** Runs the part of a step that takes CPU time. */
   measure?<Result>(work: () => Result): Result;
   onProgress?(size: number, totalSize: number): void;
-  /** Whether the latency of the WAL matters more than the speed of this writing. The file is then synced more often. */
+  /** Whether the latency of the WAL matters more than the speed of this write. The file is then synced more often. */
   isGentle?(): boolean;
 }
 
-/** A transaction that is appended: `growing` holds only rows behind the last one of its bucket, `others` are written whole. */
+/**
+ * A transaction that is appended: `growing` holds only rows after the last one of its bucket, `others` are written
+ * whole.
+ */
 export interface Appendix {
   readonly growing: BucketSource;
   readonly others: readonly BucketSource[];
@@ -49,7 +52,7 @@ export interface Appendix {
 /** Thrown by `WritePace.check` when the new state is not wanted any more. Nothing has failed. */
 export class WriteGivenUp extends Error {}
 
-/** The result of a writing. */
+/** The result of an append or a rewrite. */
 export interface Written {
   /** Bytes written. */
   readonly size: number;
@@ -63,7 +66,7 @@ export interface HeldFile {
   readCached(target: Uint8Array, position: number): number | undefined;
   /** As `File.readLater`; undefined once it is released. A read that has begun completes. */
   readLater(target: Uint8Array, position: number): Promise<number | undefined>;
-  /** The same, past the page cache where the disk can. */
+  /** Like `readLater`, but bypasses the page cache if the disk supports that. */
   readUncached(target: Uint8Array, position: number): Promise<number | undefined>;
   release(): Promise<void>;
 }
@@ -93,7 +96,7 @@ export class Database {
     return new Database(disk, directory, await openLocked(disk, `${directory}/${DATABASE_NAME}`));
   }
 
-  /** The newest state, once `read` has found or a writing has left one. */
+  /** The newest state, once one has been read or written. */
   get state(): BoltDatabase | undefined {
     return this.#state;
   }
@@ -103,7 +106,7 @@ export class Database {
     return this.#size;
   }
 
-  /** Bytes of replaced files that are about to be freed. One with a view is not: its reader may take any time. */
+  /** Bytes of replaced files that will be freed soon. Files with an open view are excluded: readers may be slow. */
   get replacedSize(): number {
     let sum = 0;
     for (const [{ viewCount }, size] of this.#replaced) if (viewCount === 0) sum += size;
@@ -121,7 +124,9 @@ export class Database {
     return this.#state !== undefined && !this.#isDoubtful && Seal.isPossible(this.#state);
   }
 
-  /** Reads the newest state; undefined where the file is empty. Rejects with BoltError where it is none. */
+  /**
+   * Reads the newest state, or undefined if the file is empty. Rejects with BoltError if it is not a valid database.
+   */
   async read(): Promise<BoltDatabase | undefined> {
     const { file } = this.#file;
     this.#size = await file.size();
@@ -141,8 +146,8 @@ export class Database {
   }
 
   /**
-   * Appends: `growing` holds only rows behind the last one of its bucket, `others` are written whole. After a rejection
-   * the old state can still be read; a restart finds the old state or the new one.
+   * Appends a transaction. `growing` holds only rows after the last one of its bucket, `others` are written whole.
+   * After a rejection the old state can still be read; a restart finds the old state or the new one.
    */
   async append(growing: BucketSource, others: readonly BucketSource[], pace: WritePace): Promise<Written> {
     assert(this.isAppendable, "only a file of ours is appended to");
@@ -164,7 +169,9 @@ export class Database {
     return { size: writer.writeSize, isRewrite: false };
   }
 
-  /** Reads the whole file once. The state stays the same, also after a rejection or a crash. */
+  /**
+   * Adds checksums to the file, which reads all of it once. The state is unchanged, even after a failure or a crash.
+   */
   async seal(pace: WritePace): Promise<void> {
     assert(this.isSealable, "only a file without checksums is sealed");
     const state = this.#state!;
@@ -188,7 +195,7 @@ export class Database {
       const [area, ...metas] = seal!.finish(state);
       await file.writeDurable(area.bytes, area.position);
       for (const { bytes, position } of metas) await file.writeDurable(bytes, position);
-      // etcd allocates space ahead.
+      // Drop the space that etcd preallocates at the end of the file.
       await file.truncate(area.position + area.bytes.length);
       await this.read();
     } catch (error) {
@@ -198,8 +205,9 @@ export class Database {
   }
 
   /**
-   * Writes a whole new file, and appends to it for as long as `next` has more. Until `next` has returned undefined, the old
-   * file may be appended to. After a rejection the old state can still be read, and is what a restart finds, or the new one.
+   * Writes a whole new file, and appends to it for as long as `next` has more. Until `next` has returned undefined, the
+   * old file may be appended to. After a rejection the old state can still be read, and a restart finds either it or
+   * the new one.
    */
   async rewrite(
     buckets: readonly BucketSource[],
@@ -242,7 +250,7 @@ export class Database {
     return this.#hold(this.#file);
   }
 
-  /** The same for another file, which is closed then. */
+  /** Like `hold`, for a file that the caller has opened. Releasing it closes the file. */
   adopt(file: File): HeldFile {
     return this.#hold(new SharedFile(file));
   }
@@ -265,7 +273,7 @@ export class Database {
     return held;
   }
 
-  /** Gives up the lock, once no view is read. */
+  /** Closes the database. The file stays open and locked until its last view is closed. */
   async close(): Promise<void> {
     for (const held of this.#held) await held.release();
     await this.#file.release();
@@ -289,7 +297,8 @@ export class Database {
     this.#isDoubtful = true;
     try {
       await this.#disk.syncDirectory(this.#directory);
-      // Not earlier: after a crash the old file could have the name again, and would be truncated.
+      // Freeing truncates the old file, so it must wait until the rename is durable. A crash could otherwise leave a
+      // truncated file as the database.
       this.#replaced.set(previous, previousSize);
       previous.onFreed = () => void this.#replaced.delete(previous);
     } finally {
@@ -299,7 +308,7 @@ export class Database {
   }
 }
 
-/** One state, for a reader who may be slow. */
+/** A read-only view of one state. It keeps the file open for as long as a slow reader needs. */
 export class DatabaseView {
   readonly size: number;
   readonly #file: SharedFile;
@@ -330,7 +339,7 @@ export class DatabaseView {
 /** An open file with several users, closed by the last. */
 class SharedFile {
   readonly file: File;
-  /** Set once another file has its name, durably. */
+  /** This is set once the file has been durably replaced, and called when its space has been freed. */
   onFreed: (() => void) | undefined;
   viewCount = 0;
   #users = 1;
@@ -349,7 +358,7 @@ class SharedFile {
   }
 }
 
-/** `checkSpace` rejects unless so many more bytes may be written. */
+/** Runs a writer to its end. `checkSpace` rejects if the disk lacks space for `size` more bytes. */
 async function run(
   writer: BoltWriter,
   file: File,
@@ -397,7 +406,7 @@ async function openLocked(disk: Disk, path: string): Promise<File> {
   );
 }
 
-/** `<data-dir>/member/snap/db`. */
+/** Returns the data directory for a path such as `<data-dir>/member/snap/db`. */
 function dataDirectoryOf(path: string): string {
   return parentOf(parentOf(parentOf(path)));
 }

@@ -6,7 +6,7 @@ export class DataDirectoryError extends Error {
   }
 }
 
-/** What the reader of a damaged value gets. */
+/** The error that a read of a damaged value fails with. */
 export class DamagedValueError extends DataDirectoryError {
   /** The file, the key and the cause, without the advice. */
   readonly finding: string;

@@ -1,8 +1,9 @@
 /**
  * Free space on a member's disk, and writing large files without delaying the WAL's syncs.
  *
- * The reserve is what deletes, their checkpoints and a small rewrite need to bring a full member back. The index file
- * leaves it. A rewrite may use it, because it gives back more, and so may puts and a snapshot while a rewrite would fit.
+ * The reserve is the free space that a member with a full disk needs to recover: for deletes, their checkpoints and a
+ * small rewrite. The index file never uses it. A rewrite may, because it frees more than it takes. Puts and received
+ * snapshots may too, as long as a rewrite would still fit.
  */
 
 import { formatSize } from "../base/text/size.ts";
@@ -12,7 +13,7 @@ import { SEGMENT_SIZE } from "./wal/mod.ts";
 
 const RESERVE_SHARE = 0.05;
 const RESERVE_SIZE_MAX = 4 * SEGMENT_SIZE;
-/** For a rewrite, and for tools. */
+/** Rewrites and offline tools pass this, because they may use all free space. */
 export const NO_RESERVE = 0;
 /** A file up to this size is written without a check: it fails as fast as the check would, and starves nothing. */
 const UNCHECKED_SIZE_MAX = 1024 * 1024;
@@ -22,8 +23,8 @@ const UNCHECKED_SIZE_MAX = 1024 * 1024;
  */
 export const WRITE_BACK_SIZE = 8 * 1024 * 1024;
 /**
- * The same for a writer that has time. A sync of 8 MiB delayed the WAL by 15 ms, and so set the p99 of writes. This is
- * less than one buffer of a database's pages, so each is synced.
+ * Bytes between two syncs when the write is not urgent. A sync of 8 MiB delayed the WAL by 15 ms, and so set the p99
+ * latency of writes. This is less than one write buffer of the database, so every buffer is synced.
  */
 const GENTLE_WRITE_BACK_SIZE = 512 * 1024;
 
@@ -43,7 +44,7 @@ export function isDiskFull(error: unknown): error is DiskError {
   return error instanceof DiskError && (error.code === "ENOSPC" || error.code === "EDQUOT");
 }
 
-/** What an operator can do about a failed write to the data directory. */
+/** Returns advice for the operator after a failed write to the data directory. */
 export function writeAdvice(error: unknown): string {
   return error instanceof DiskError && error.code === "EBUSY"
     ? "another program holds the file; exclude the data directory from virus scans and file backups"
@@ -55,8 +56,8 @@ export function reserveOf({ totalSize }: Pick<DiskSpace, "totalSize">): number {
 }
 
 /**
- * The most of the reserve that a received database has to leave. With that, and the file that it replaces, the disk has
- * space for its rewrite, and so is not full by the rule that admits puts (member/core/capacity_model.ts).
+ * Returns the cap on the reserve that a received database must leave free. That space and the space of the replaced
+ * file are enough for a rewrite, so the member still admits puts (member/core/capacity_model.ts).
  */
 export function receivedReserveMax(size: number, replacedSize: number): number {
   return Math.max(0, Math.ceil((DISK_SIZE_FACTOR - 1) * size) - replacedSize);
@@ -67,15 +68,18 @@ export function retentionReserve(space: DiskSpace, databaseSize: number): number
   return (DISK_SIZE_FACTOR - 1) * databaseSize + reserveOf(space) + 4 * SEGMENT_SIZE;
 }
 
-/** The file system of `path`. If it does not tell, the free size is Infinity: the write will. Never rejects. */
+/**
+ * Returns the space on the file system of `path`. It never rejects: if the query fails, the free size is Infinity, and
+ * the write itself will report a full disk.
+ */
 export async function freeSpace(disk: Disk, path: string): Promise<DiskSpace & { readonly reserveSize: number }> {
   const space = await disk.space(path).catch(() => ({ freeSize: Infinity, totalSize: 0 }));
   return { ...space, reserveSize: reserveOf(space) };
 }
 
 /**
- * Rejects with NoSpace unless `size` more bytes fit on the file system of `path`, beside the reserve. Otherwise the writer
- * would fill the disk for minutes only to fail, and take a member on that disk with it.
+ * Rejects with NoSpace unless `size` more bytes fit on the file system of `path`, beside the reserve. Otherwise the
+ * writer would fill the disk for minutes only to fail, and stop any member that uses the same disk.
  */
 export async function requireSpace(
   disk: Disk,
@@ -89,15 +93,15 @@ export async function requireSpace(
   if (size + reserveSize > space.freeSize) throw new NoSpace(path, size, space.freeSize, reserveSize);
 }
 
-/** The same for the rest of a file that is being written. No write to it may be in flight. */
+/** Like `requireSpace`, for the rest of a file that is being written. No write to it may be in flight. */
 export async function requireRestSpace(disk: Disk, file: File, size: number, reserveSizeMax?: number): Promise<void> {
   const check = (): Promise<void> => requireSpace(disk, file.path, size, reserveSizeMax);
   await check().catch(() => trim(file).then(check));
 }
 
 /**
- * Frees the blocks beyond a file's end. XFS allocates up to the size of a growing file again, and counts that as used. No
- * write to it may be in flight. Never rejects, since no data depends on it.
+ * Frees the blocks beyond a file's end. XFS preallocates up to as much as a growing file already has, and counts that
+ * as used. No write to it may be in flight. Never rejects, since no data depends on it.
  */
 export async function trim(file: File): Promise<void> {
   await file.size().then((size) => file.truncate(size)).catch(() => {});
@@ -120,7 +124,7 @@ export async function removeUnfinished(disk: Disk, path: string): Promise<void> 
   }
 }
 
-/** Closes a file that has lost its name. Freeing its space takes seconds and nothing depends on it, so that is not awaited. */
+/** Closes an unlinked file. Freeing its space takes seconds and nothing depends on it, so that is not awaited. */
 export async function closeRemoved(file: File, onFreed: () => void = () => {}): Promise<void> {
   if (file.discard !== undefined) file.discard().then(onFreed, onFreed);
   else await file.close().finally(onFreed);

@@ -1,6 +1,6 @@
 /**
- * The index file, `member/index`: what a start needs of the database's revisions, so that it reads no evictable value. This
- * is the container; mvcc/restore/row_batch.ts defines the payloads. Integers are little endian.
+ * The index file, `member/index`: a cache of the database's rows, so that startup reads no evictable value. This is the
+ * container; mvcc/restore/row_batch.ts defines the payloads. Integers are little endian.
  *
  *   file    | header, 512 bytes | block | block | ... | beyond the header's end: ignored
  *
@@ -81,7 +81,7 @@ export class IndexFile {
     this.path = path;
   }
 
-  /** What the file describes, if this process has read all of it or written it. */
+  /** The database state that the file describes, if this process has read all of the file or written it. */
   get state(): IndexedState | undefined {
     return this.#contents?.state;
   }
@@ -137,7 +137,7 @@ export class IndexFile {
     }
   }
 
-  /** Gives this file's name to another, durably as in `remove`. After a rejection (DiskError) it may describe nothing. */
+  /** Durably renames `other` over this file. After a rejection (DiskError), `state` is undefined. */
   async replaceBy(other: IndexFile): Promise<void> {
     this.#contents = undefined;
     this.#mayExist = true;
@@ -148,7 +148,10 @@ export class IndexFile {
     this.#contents = contents;
   }
 
-  /** Removes the file, if there is one. That is durable, because it holds keys and small values. Rejects with DiskError. */
+  /**
+   * Removes the file, if there is one. The removal is synced, because the file holds keys and small values. Rejects
+   * with DiskError.
+   */
   async remove(): Promise<void> {
     this.#contents = undefined;
     if (this.#mayExist && await this.#disk.stat(this.path) !== undefined) {

@@ -1,4 +1,4 @@
-/** Directories that the storage layer finds in place. */
+/** Helpers for directories that exist before the member starts. */
 
 import { type Disk, DiskError } from "../io/disk.ts";
 import { parentOf } from "../io/path.ts";

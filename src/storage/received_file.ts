@@ -16,8 +16,8 @@ const BLOCK_SIZE = 1024 * 1024;
 export type OnProgress = (size: number, totalSize: number) => void;
 
 /**
- * `replacedSize`: of the database whose place it will take. Resolves with the bytes received; the caller syncs the file.
- * Rejects with BoltError, DiskError, or the pieces' error.
+ * `replacedSize` is the size of the database that this one will replace. Resolves with the bytes received; the caller
+ * syncs the file. Rejects with BoltError, DiskError, or the pieces' error.
  */
 export async function writeReceived(
   disk: Disk,

@@ -20,12 +20,15 @@ import {
 } from "./snapshot_file.ts";
 
 const RECEIVED_SUFFIX = ".snap.db";
-/** Where a defragmentation by etcd was interrupted. */
+/** The prefix of the file that an interrupted defragmentation by etcd leaves behind. */
 const DEFRAGMENTATION_PREFIX = "db.tmp";
 /** Snapshot files are a few KiB; a larger one is not read to be checked. */
 const CHECKED_SIZE_MAX = 16 << 20;
 
-/** A snapshot is known by its identity: two leaders may send one for the same index. */
+/**
+ * The owner of a received database. Snapshots are compared by object identity, because two leaders may each send one
+ * for the same index.
+ */
 type Owner = RaftSnapshot | "repair";
 
 export class SnapshotDirectory {
@@ -67,7 +70,7 @@ export class SnapshotDirectory {
     const received = this.#received.get(snapshot);
     if (received !== undefined) {
       this.#received.delete(snapshot);
-      // Raft may have taken earlier ones, and this one before they were saved.
+      // Raft may have accepted earlier snapshots that this one superseded before they were saved.
       for (const other of this.#received.keys()) {
         if (other !== "repair" && other.index < snapshot.index) this.discard(other);
       }
@@ -138,7 +141,10 @@ export class SnapshotDirectory {
     }
   }
 
-  /** Call it at the start, once the database has the state that the WAL records. */
+  /**
+   * Removes received databases that an earlier run left. Call it at startup, once `db` has the state that the WAL
+   * records.
+   */
   async removeOrphans(): Promise<void> {
     for (const name of this.#namesAtStart.filter((name) => name.endsWith(RECEIVED_SUFFIX))) {
       const path = `${this.path}/${name}`;
@@ -158,7 +164,7 @@ export class SnapshotDirectory {
     }
   }
 
-  /** Never rejects. The next start tries again. */
+  /** Removes a file, and only logs a failure, since the next start tries again. */
   #remove(path: string): Promise<void> {
     return this.#disk.remove(path).catch((error: Error) => {
       this.#log.warn("cannot remove a received database", { path, "error": error.message });

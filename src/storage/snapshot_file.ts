@@ -6,8 +6,9 @@
  *     raftpb.Snapshot  { 0a size membership  12 size metadata }
  *     metadata         { 0a size ConfState  10 index  18 term }
  *
- * `membership` is the tree in JSON that etcd up to 3.6 reads it from. etcd 3.7 and this program start from the record
- * in the log alone. The files are still written for older versions and tools, and checked, so that damage is found.
+ * `membership` is the JSON tree from which etcd up to 3.6 reads the members. etcd 3.7 and this program start from the
+ * record in the WAL alone. The files are still written for older versions and tools, and checked, so that damage is
+ * found.
  */
 
 import { create, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
@@ -46,7 +47,7 @@ export function encodeSnapshotFile({ index, term, confState, data }: RaftSnapsho
   return toBinary(FileSchema, create(FileSchema, { crc: updateCrc32c(0, snapshot), data: snapshot }));
 }
 
-/** The fault of such a file, in etcd's words. Undefined if there is none. */
+/** Validates a snapshot file. Returns etcd's error text, or undefined if the file is valid. */
 export function snapshotFileFault(bytes: Uint8Array): string | undefined {
   if (bytes.length === 0) return "snap: empty snapshot";
   try {

@@ -1,7 +1,7 @@
 /**
- * Checks of permissions when an entry is applied, because they may have changed since it was proposed. Runs only while
- * access control is enabled. If a requester lacks the right to one part of a request, nothing of the request is done;
- * every member finds the same reason.
+ * Permissions are checked when an entry is applied, because they may have changed since it was proposed. The checks run
+ * only while authentication is enabled. If the requester lacks the permission for one part of a request, no part is
+ * executed, and every member reports the same error.
  */
 import { fromBinary } from "@bufbuild/protobuf";
 import { AuthRoleGetRequestSchema } from "../../gen/etcdserverpb/auth_pb.ts";
@@ -16,15 +16,15 @@ import type { Steps } from "../../base/steps.ts";
 import { StepBudget } from "./outcome.ts";
 import { changesAccess, type EntryRequest, readRequest } from "./request.ts";
 
-// An operation that is not handled here would need no permission.
+// Compilation fails here for a new kind of operation, which would otherwise be allowed without any permission.
 true satisfies Handles<Record<RequestOp["kind"], unknown>, "range" | "put" | "delete" | "txn" | "none">;
 
-/** Undefined: allowed. */
+/** The reason why access is denied, or undefined if it is allowed. */
 type Access = AuthError | undefined;
 
 /**
- * Whether the requester may do this to keys; operations on users and roles look after themselves. Leases may have so many keys,
- * and transactions so many operations, that looking at them takes steps.
+ * Checks the requester's permissions for the keys that a request touches. Operations on users and roles have their own
+ * checks (auth.ts). Leases and transactions can be very large, so they are checked in steps.
  */
 export function checkAccess(keyspace: Keyspace, request: EntryRequest, requester: Requester): Access | Steps<Access> {
   switch (request.kind) {
@@ -44,8 +44,8 @@ export function checkAccess(keyspace: Keyspace, request: EntryRequest, requester
 }
 
 /**
- * Whether the requester may do what an entry is about to ask for, as far as one step tells: that is enough to choose on behalf of
- * which of several users it is proposed.
+ * Returns whether an operation passes the first step of its permission check. This partial check is enough to choose on
+ * behalf of which of several users the entry is proposed.
  */
 export function mayPropose(keyspace: Keyspace, operation: number, body: Uint8Array, requester: Requester): boolean {
   if (operation === RaftOperation.AUTH_ROLE_GET) {
@@ -62,12 +62,12 @@ function beginningOf(txn: Uint8Array): EntryRequest {
   return { kind: "txn", txn: decoder.request };
 }
 
-/** Whether access is permitted as far as one step tells. */
+/** Runs at most one step of a permission check, and returns whether nothing has been denied yet. */
 export function isPermittedSoFar(access: Access | Steps<Access>): boolean {
   return (typeof access === "object" ? access.next().value : access) === undefined;
 }
 
-/** Looks at the keys that the request itself names. Leases that it would attach keys to are added to `leases`. */
+/** Checks the keys that the request itself names. Leases that it would attach keys to are added to `leases`. */
 function operationAccess(
   auth: AuthStore,
   requester: Requester,
@@ -99,7 +99,7 @@ function* txnAccess(keyspace: Keyspace, requester: Requester, request: TxnReques
   return denied === undefined && leases.length > 0 ? yield* attachmentAccess(keyspace, requester, leases) : denied;
 }
 
-/** Both branches count, chosen or not. */
+/** Checks the comparisons and both branches of a transaction, whichever branch will be executed. */
 function* branchesAccess(
   auth: AuthStore,
   requester: Requester,
@@ -133,8 +133,8 @@ function* attachmentAccess(keyspace: Keyspace, requester: Requester, leases: rea
 }
 
 /**
- * To revoke or renew a lease, or to attach one more key to it, is to decide on the keys that are attached; `kind`: or only to
- * hear of them.
+ * Checks the requester's permission for every key that is attached to a lease. Revoking or renewing the lease, or
+ * attaching another key, needs "write". Listing the keys needs "read".
  */
 export function* leaseAccess(
   { auth, lessor }: Keyspace,
@@ -143,7 +143,7 @@ export function* leaseAccess(
   kind: "read" | "write" = "write",
 ): Steps<Access> {
   if (auth.checkAdmin(requester) === undefined) return undefined;
-  // Without it, each put or renewal would check every key of the lease again.
+  // The cover caches a successful check. Without it, each put or renewal would check every key of the lease again.
   const ranges = auth.permittedRanges(requester, kind), cover = ranges && lessor.beginCover(id, ranges);
   if (cover?.isComplete) return undefined;
   const { revision } = auth;
@@ -154,7 +154,7 @@ export function* leaseAccess(
       const error = check.call(auth, requester, key, EMPTY_BYTES);
       if (error !== undefined) return error;
     }
-    // Most leases have few keys.
+    // Most leases have few keys, and are checked without yielding.
     if (keys.length === JOB_STEP_BUDGET) yield;
   }
   if (cover !== undefined && revision === auth.revision) cover.isComplete = true;

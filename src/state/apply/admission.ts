@@ -1,10 +1,11 @@
 /**
- * What may enter the log: the one rule, for what clients ask for and for what other members pass on.
+ * Validates requests before they enter the Raft log. The same rules apply to clients' requests and to proposals that
+ * other members forward.
  *
- * Keelson applies whatever the log holds (see applier). etcd does not: it ends at most of what is refused here, and again at
- * each start. One such entry would stop every member of a mixed cluster that is etcd.
+ * Keelson can apply any entry (see applier.ts). etcd crashes on most of the requests that are refused here, and again
+ * at each restart, so one such entry would stop every etcd member of a mixed cluster.
  *
- * Of several objections the one that etcd would raise comes first: it is all that a client is told.
+ * A client is told only the first error in its request, so the checks run in etcd's order.
  */
 import { PermissionType } from "../auth/mod.ts";
 import { WIRE_BYTES, WireReader } from "../../base/varint.ts";
@@ -74,12 +75,12 @@ export function* objectionToTxn(request: TxnRequest, operationsMax: number): Ste
   return mayKeep ? "key_not_found" : undefined;
 }
 
-/** As in most transactions: nothing can be in the way of anything else. */
+/** Returns whether a branch has at most one operation and no nested transaction, so that no writes can conflict. */
 function isAtMostOne(operations: readonly RequestOp[]): boolean {
   return operations.length === 0 || (operations.length === 1 && operations[0].kind !== "txn");
 }
 
-/** Each nested level is left what the largest list of its parent did not use. */
+/** A nested transaction's limit of operations is its parent's limit minus the length of the parent's longest list. */
 function* objectionToOperations(
   request: TxnRequest,
   operationsMax: number,
@@ -118,9 +119,9 @@ function objectionToOperation(operation: Exclude<RequestOp, { readonly kind: "tx
 
 // --- entries that other members pass on
 
-/** Throws what is wrong with `data`, the content of a normal entry. `membership` is not changed. */
+/** Throws if `data`, the content of a normal entry, is invalid. `membership` is not changed. */
 export function* checkProposal(membership: Membership, data: Uint8Array): Steps<void> {
-  // A leader's own; etcd passes over it.
+  // A new leader appends an empty entry, which etcd skips.
   if (data.length === 0) return;
   const { operation, body, member, sequence } = decodeRaftRequest(data);
   if (operation !== RaftOperation.V2) {
@@ -131,14 +132,14 @@ export function* checkProposal(membership: Membership, data: Uint8Array): Steps<
     ? { kind: "txn" as const, txn: yield* decodeTxn(body) }
     : decodeRequest(operation, body);
   if (request === undefined) throw new Error(`an operation that this version does not know (field ${operation})`);
-  // How many operations a list may have is each member's own setting.
+  // The limit on operations is a per-member setting, so it is not enforced for forwarded proposals.
   const objection = request.kind === "txn" ? yield* objectionToTxn(request.txn, Infinity) : objectionToRequest(request);
   if (objection !== undefined) throw new Error(`an invalid request (${objection})`);
   if (request.kind === "cluster") tryOn(membership, request);
   checkAdministration(operation, body);
 }
 
-/** Throws what is wrong with `data`, the content of an entry that changes the membership. */
+/** Throws if `data`, the content of an entry that changes the membership, is invalid. */
 export function checkConfChange(data: Uint8Array): void {
   const { context } = readConfChange(data).change;
   if (context === undefined || context.isPromote) return;
@@ -156,7 +157,10 @@ function objectionToRequest(request: Exclude<EntryRequest, { readonly kind: "txn
   }
 }
 
-/** The resulting membership must also be readable at the next start. */
+/**
+ * Tries the operation on a copy of the membership. Throws if it fails, or if the result could not be loaded at the next
+ * start.
+ */
 function tryOn(membership: Membership, { perform }: EntryRequest & { readonly kind: "cluster" }): void {
   const trial = new Membership();
   trial.restore(membership.records());
@@ -164,7 +168,7 @@ function tryOn(membership: Membership, { perform }: EntryRequest & { readonly ki
   trial.restore(trial.records());
 }
 
-/** Refuses fields that no member leaves out or makes up: the request comes from another program. */
+/** Refuses missing or invalid fields that no member would send. Such a request comes from another program. */
 function checkAdministration(operation: number, body: Uint8Array): void {
   switch (operation) {
     case RaftOperation.AUTH_USER_ADD:
@@ -182,7 +186,7 @@ function checkAdministration(operation: number, body: Uint8Array): void {
   }
 }
 
-/** Each member would hash it with a salt of its own. */
+/** Refuses a plain-text password, because each member would hash it with a different salt. */
 function checkPassword({ password, hashedPassword }: {
   readonly password: string;
   readonly hashedPassword: string;

@@ -39,8 +39,8 @@ true satisfies Handles<CompactionRequest, "revision" | "physical">;
 true satisfies Handles<typeof LeaseGrantResponseField, "header" | "ID" | "TTL" | "error">;
 
 /**
- * Longer transactions may have so many operations that they take several steps. Shorter ones have at most 8,000, all of them
- * empty, which take a millisecond to read and are then refused.
+ * A transaction of more bytes than this is decoded in several steps. A smaller one has at most about 8,000 operations:
+ * that many are all empty, take a millisecond to decode, and are then refused.
  */
 export const TXN_TURN_SIZE_MAX = 16 * 1024;
 
@@ -51,11 +51,13 @@ export interface ApplyContext {
   readonly nowMs: number;
   /** A caller on this member waits for the response. */
   readonly isWaitedFor: boolean;
-  /** For the records in the response of a transaction or of a deletion; without it, neither has one. */
+  /** Accounts for the memory of a transaction's or deletion's response. If it is absent, no such response is built. */
   readonly reservation?: Reservation;
-  /** The log is being replayed at start: hashes of compactions are not kept, as etcd forgets them with the process. */
+  /**
+   * The WAL is being replayed at startup. Compaction hashes are then not kept, because etcd loses them at a restart.
+   */
   readonly isReplay: boolean;
-  /** On whose behalf; looked at only while access control is enabled. */
+  /** The user on whose behalf the entry was proposed. It is checked only while authentication is enabled. */
   readonly requester: Requester;
 }
 
@@ -95,7 +97,7 @@ export class Applier {
     return typeof access === "string" ? failed(access) : this.#executeAfter(access, request, context);
   }
 
-  /** Looks first at permissions for the keys of a lease, which may be a million. */
+  /** Executes the request after a permission check that takes several steps: a lease may have a million keys. */
   *#executeAfter(
     access: Steps<AuthError | undefined>,
     request: EntryRequest,
@@ -178,7 +180,7 @@ export class Applier {
 
   *#txn(request: TxnRequest, context: ApplyContext): Steps<Outcome> {
     const hasRoom = this.#keyspace.quota.hasRoomFor(txnCost(request));
-    // Without space the response is not made, since it would not be sent.
+    // If the quota is exceeded, the client gets an error, so no response is built.
     const outcome = yield* applyTxn(this.#keyspace, request, hasRoom ? context.reservation : undefined);
     return hasRoom || outcome.error !== undefined ? outcome : withoutSpace(outcome);
   }
@@ -229,7 +231,7 @@ export class Applier {
   }
 
   #leaseCheckpoint(checkpoints: readonly LeaseCheckpoint[], context: ApplyContext): Outcome {
-    // Older members would not know what to do with it in the database.
+    // Members before 3.6 do not understand a remaining TTL in the database.
     const isSaved = this.#membership.hasVersion(3, 6);
     for (const { ID, remainingTTL } of checkpoints) {
       this.#keyspace.lessor.checkpoint(ID, clampInt64(remainingTTL), isSaved, context.nowMs);

@@ -31,10 +31,10 @@ import { RaftOperation } from "../../transport/wire/mod.ts";
 import { type LoginFields, loginFieldsOf } from "./login_fields.ts";
 import { type Decode, encode } from "./message.ts";
 
-/** An error, or the response after its header: nothing, for most. */
+/** An error, or the encoded response without its header. Most responses have only a header, and are undefined. */
 export type AuthResponse = AuthError | Uint8Array | undefined;
 
-/** The entry that an operation comes with. */
+/** Information about the log entry that carries an operation. */
 export interface AuthContext {
   readonly index: number;
   readonly requester: Requester;
@@ -43,19 +43,19 @@ export interface AuthContext {
   readonly tokens: TokenListener | undefined;
 }
 
-/** Simple tokens are not part of the replicated state. Their owner hears of each entry that issues or ends one. */
+/** Simple tokens are not part of the replicated state. This listener is told of each login and logout. */
 export interface TokenListener {
   addLogin(login: AppliedLogin): void;
   addLogout(endedToken: string, loginIndex: number): void;
 }
 
 export interface AppliedLogin extends Pick<AuthContext, "isReplay" | "isWaitedFor">, LoginFields {
-  /** With a `secretDigest`, that stands in the place of the secret. */
+  /** If the login has a `secretDigest`, the digest replaces the secret part of this token. */
   readonly token: string;
   readonly username: string;
 }
 
-/** One operation whose request has been read. */
+/** A decoded operation on users or roles, ready to be executed. */
 export type AuthOperation = (auth: AuthStore, context: AuthContext) => AuthResponse;
 
 /** Reads an operation on users and roles; undefined: `operation` is not one of them. Throws WireError. */
@@ -73,7 +73,7 @@ function administration<Schema extends DescMessage>(
   return query(schema, (auth, request, { requester }) => auth.checkAdmin(requester) ?? perform(auth, request));
 }
 
-/** An operation that every caller may use, or at least about themselves. */
+/** An operation that does not always need the root role. `perform` does its own permission check, if any. */
 function query<Schema extends DescMessage>(
   schema: Schema,
   perform: (auth: AuthStore, request: MessageShape<Schema>, context: AuthContext) => AuthResponse,
@@ -84,7 +84,10 @@ function query<Schema extends DescMessage>(
   };
 }
 
-/** Every member derives the same token, as etcd does. Without a prefix, the proposer issues a signed one. */
+/**
+ * Decodes a login. Every member derives the same simple token from the entry's random prefix and its index, as etcd
+ * does. If the entry has no prefix, the proposer issues a signed token instead.
+ */
 function readLogin(request: Uint8Array, decode: Decode): AuthOperation {
   const { name, simpleToken } = decode(InternalAuthenticateRequestSchema, request), fields = loginFieldsOf(request);
   const { user: username = name, secretDigest: prefix = simpleToken, endedToken, loginIndex = 0 } = fields;

@@ -21,7 +21,7 @@ import {
 import { decodeV2Request, RaftOperation, type V2Request } from "../../transport/wire/mod.ts";
 import { decodeMessage } from "./message.ts";
 
-/** One operation whose request has been read. Throws MembershipError, having changed nothing, if it is impossible. */
+/** A decoded operation on the cluster. If it is invalid, it changes nothing and throws MembershipError. */
 export type ClusterOperation = (membership: Membership) => void;
 
 /** Reads an operation on the cluster; undefined: `operation` is not one of them. Throws WireError. */
@@ -65,13 +65,13 @@ const READERS: ReadonlyMap<number, Reader> = new Map<number, Reader>([
 const MEMBER_ATTRIBUTES = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
 const CLUSTER_VERSION_PATH = "/0/version";
 
-/** Whether nothing of such a request is lost here. */
+/** Returns whether Keelson can apply this request of the v2 API without losing data. */
 export function isKeptV2Request({ method, path }: V2Request): boolean {
   return isWithoutEffect(method) ||
     (method === "PUT" && (MEMBER_ATTRIBUTES.test(path) || path === CLUSTER_VERSION_PATH));
 }
 
-/** A read, and the expiry of what cannot be there. */
+/** QGET is a v2 read, and SYNC expires v2 keys, which Keelson never stores. Neither changes the state. */
 function isWithoutEffect(method: string): boolean {
   return method === "QGET" || method === "SYNC";
 }
@@ -111,7 +111,7 @@ export function publisherOf(operation: number, body: Uint8Array): bigint | undef
   return id === undefined ? undefined : idFromText(id);
 }
 
-/** A committed change of the membership, as raft has to execute it: of member 0, without effect, if it was refused. */
+/** A committed membership change, to be passed to Raft. A refused change has member ID 0, which Raft ignores. */
 export interface AppliedConfChange {
   /** raftpb.ConfChangeType. */
   readonly type: number;
@@ -121,7 +121,7 @@ export interface AppliedConfChange {
   readonly error: ChangeError | undefined;
 }
 
-/** Brings the change of an entry of type ConfChange into force, if it is possible and still allowed. */
+/** Applies an entry of type ConfChange to the membership, if the change is valid and still allowed. */
 export function applyConfChange(membership: Membership, entry: Uint8Array): AppliedConfChange {
   let read;
   try {

@@ -1,7 +1,7 @@
 /** Estimates what requests cost before they are executed: bytes of the quota, as etcd does, and time. */
 import type { PutRequest, RequestOp, TxnRequest } from "../../transport/wire/mod.ts";
 
-/** Beside a key and its value. */
+/** Bytes that a put is charged in addition to its key and value. */
 const KEY_VALUE_OVERHEAD = 256;
 
 /** About 2 microseconds per operation and 0.5 per KiB. Powers of two, so that sums of estimates are exact. */
@@ -12,7 +12,7 @@ export function estimateApplyMs(operationCount: number, size: number): number {
   return operationCount * APPLY_MS_PER_OPERATION + size * APPLY_MS_PER_BYTE;
 }
 
-/** The comparisons and operations of both branches, including nested ones. */
+/** Counts the comparisons and operations of both branches, including nested ones. */
 export function operationCount({ compare, success, failure }: TxnRequest): number {
   return compare.length + branchCount(success) + branchCount(failure);
 }
@@ -27,7 +27,7 @@ export function putCost(request: PutRequest): number {
   return KEY_VALUE_OVERHEAD + request.key.length + request.value.length;
 }
 
-/** The dearer of the two branches: which one will be chosen is not known yet. 0: it puts nothing. */
+/** Returns the cost of the more expensive branch, since either may be chosen. It is 0 if there are no puts. */
 export function txnCost(request: TxnRequest): number {
   return Math.max(operationsCost(request.success), operationsCost(request.failure));
 }

@@ -1,13 +1,13 @@
 /**
- * Refuses what raised alarms forbid. This is the first check of an operation: CORRUPT, then NOSPACE; permissions
- * follow.
+ * Refuses the operations that an active alarm forbids. CORRUPT is checked first, then NOSPACE, and both before
+ * permissions.
  */
 import { type Alarms, AlarmType } from "../keyspace/mod.ts";
 import { txnCost } from "./cost.ts";
 import type { ApplyError } from "./outcome.ts";
 import type { EntryRequest } from "./request.ts";
 
-/** Undefined: the operation may go ahead. */
+/** Returns the error with which an alarm refuses the request, or undefined if the request may be executed. */
 export function gate(alarms: Alarms, request: EntryRequest): ApplyError | undefined {
   if (alarms.isEmpty) return undefined;
   if (alarms.isRaised(AlarmType.CORRUPT) && FORBIDDEN_WHEN_CORRUPT.has(request.kind)) return "corrupt";

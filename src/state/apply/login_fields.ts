@@ -22,7 +22,10 @@ export interface LoginFields {
    */
   wallMs?: number;
   ttlMs?: number;
-  /** These replace etcd's fields. The digest is that of the token's random part, so the entry is no credential. */
+  /**
+   * These replace etcd's `name` and `simple_token`. The entry has only a digest of the token's random part, so it
+   * cannot be used as a credential.
+   */
   user?: string;
   secretDigest?: string;
   /** The entry is a logout. These are the key of the token's row in the token table, and the index of its login. */

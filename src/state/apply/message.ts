@@ -18,12 +18,12 @@ export class TextError extends WireError {
   }
 }
 
-/** A million fields that are unknown fit into one request: to keep them takes the library half a second. */
+/** Unknown fields are discarded. One request can hold a million, and keeping them takes the library half a second. */
 const WITHOUT_UNKNOWN = { readUnknownFields: false };
 
 /**
- * Decodes a message by generated code. Throws WireError, whatever is wrong. Generated code passes over flaws of fields that
- * it does not know, and Go does not, so the fields are walked by hand first.
+ * Decodes a message by generated code. Throws WireError, whatever is wrong. Generated code accepts malformed unknown
+ * fields, which Go refuses, so all fields are validated first.
  */
 export function decodeMessage<Desc extends DescMessage>(schema: Desc, bytes: Uint8Array): MessageShape<Desc> {
   const reader = new WireReader(bytes);
@@ -31,7 +31,7 @@ export function decodeMessage<Desc extends DescMessage>(schema: Desc, bytes: Uin
   try {
     return fromBinary(schema, bytes, WITHOUT_UNKNOWN);
   } catch (error) {
-    // The decoder of texts throws a TypeError of its own.
+    // TextDecoder reports invalid UTF-8 with a TypeError.
     throw error instanceof TypeError ? new TextError() : new WireError((error as Error).message);
   }
 }

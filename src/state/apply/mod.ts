@@ -8,17 +8,17 @@
  * 1. Whether an operation succeeds depends on the state and the operation alone.
  * 2. An operation that fails changes nothing: everything that can fail is checked before the first write. The exception
  *    is "no_space" from the quota: the operation is executed, since members with more space execute it.
- * 3. Long operations are steps; between two steps of one operation no other operation and no read of the head runs.
+ * 3. Long operations run in steps; between two steps of one operation no other operation and no read of the head runs.
  * 4. A response is built only when a caller here waits for it, and building it never changes the state.
  *
- * 5. Whatever an entry holds, it has an outcome: what is no request, or an impossible one, changes nothing. Neither a client
- *    nor another member can therefore stop a member for good by what it brings into the log.
+ * 5. Every entry has an outcome, and a malformed or invalid request changes nothing. So neither a client nor another
+ *    member can permanently stop a member with an entry.
  *
- * Read: outcome, message, request, cost, gates, access, operations, values, txn_writes, txn, response, auth, cluster, applier, admission,
- * old_requests.
+ * Read: limits, outcome, message, request, cost, gates, access, operations, values, txn_writes, txn, response,
+ * login_fields, auth, cluster, applier, admission, old_requests.
  *
- * A WAL with v2 requests opens if etcd 3.6 would open it, and is otherwise refused; 3.7 crashes, except on requests for
- * member attributes and the cluster version. One with a plain-text password (before 3.5) is refused.
+ * A WAL with v2 requests is accepted if etcd 3.6 would accept it. (etcd 3.7 crashes on all v2 requests except those for
+ * member attributes and the cluster version.) A WAL with a plain-text password, from etcd before 3.5, is refused.
  */
 export * from "./outcome.ts";
 export {

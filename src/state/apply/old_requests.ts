@@ -1,6 +1,6 @@
 /**
- * Requests in logs of old versions of etcd whose data this program cannot keep. Applied, they change nothing. A member that
- * takes such a log over would therefore lose data without a word, so it refuses to start, and says what to do.
+ * Detects requests in the WAL of an old etcd whose data Keelson cannot store. Applying them would change nothing and
+ * silently lose that data, so the member refuses to start and tells the operator what to do.
  */
 import { AuthUserAddRequestSchema, AuthUserChangePasswordRequestSchema } from "../../gen/etcdserverpb/auth_pb.ts";
 import type { Membership } from "../../cluster/membership/mod.ts";
@@ -18,9 +18,9 @@ export class OldRequestError extends Error {
 
 type OperationOfEntry = Pick<RaftRequest, "operation" | "body">;
 
-/** Throws OldRequestError. To be asked about each entry of a log, before it is applied at a start. */
+/** Throws OldRequestError if applying the entry would lose data. Call it for each entry that is replayed at startup. */
 export function refuseOldRequest(membership: Membership, { operation, body }: OperationOfEntry): void {
-  // Clusters of 3.6 and later have no member that writes any: what looks like one is garbage, and is passed over.
+  // No member of a 3.6 or later cluster writes such requests, so an entry that looks like one is garbage to skip.
   if (!MAY_BE_OLD.has(operation) || membership.hasVersion(3, 6)) return;
   if (readRequest(operation, body) === undefined) return;
   if (operation === RaftOperation.V2) refuseV2Request(body);
@@ -35,7 +35,7 @@ const MAY_BE_OLD: ReadonlySet<number> = new Set([
   RaftOperation.AUTH_USER_CHANGE_PASSWORD,
 ]);
 
-/** Writes to a store that no version of etcd has had since 3.6. */
+/** Refuses writes to the v2 store, which etcd removed in 3.6. */
 function refuseV2Request(body: Uint8Array): void {
   const request = decodeV2Request(body);
   if (isKeptV2Request(request)) return;
@@ -45,7 +45,7 @@ function refuseV2Request(body: Uint8Array): void {
   );
 }
 
-/** Each member of etcd before 3.5 hashes such a password with a salt of its own. Hashing is not done here. */
+/** Before etcd 3.5, each member hashed a plain-text password with its own salt. This state machine does not hash. */
 function refusePlainPassword(user: {
   readonly name: string;
   readonly password: string;

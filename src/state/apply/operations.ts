@@ -16,7 +16,10 @@ true satisfies Handles<DeleteRangeRequest, "key" | "rangeEnd" | "prevKv">;
 
 const previous = new RecordView();
 
-/** Puts a key. The lease is known to exist, and the key too if the request keeps a part of it. A kept value is loaded. */
+/**
+ * Puts a key. The caller has checked that the lease exists, and for `ignoreValue` or `ignoreLease` that the key does.
+ * For `ignoreValue`, it has also loaded the old value.
+ */
 export function putIn(keyspace: Keyspace, write: WriteTransaction, request: PutRequest): void {
   const { store, lessor } = keyspace;
   let { value, lease } = request;
@@ -38,8 +41,9 @@ export function putIn(keyspace: Keyspace, write: WriteTransaction, request: PutR
 }
 
 /**
- * Brings a range to its end, and returns whether it has one: a compaction may overtake it, or a sort may fail to read a value. What it holds counts in `reservation`,
- * which closes it; where there is no space for that, `reservation` is over, and so is the range.
+ * Runs a range job to its end. The job fails if a compaction removes its revision, or if a sort cannot read a value.
+ * Its memory is charged to `reservation`, which also closes the job. If that memory is refused, the reservation is
+ * ended and the job stops early with "done", so the caller must check `reservation.isOver`.
  */
 export function* finishRange(job: RangeJob, reservation: Reservation): Steps<"done" | "compacted" | "unreadable"> {
   reservation.keep(job);
@@ -51,7 +55,7 @@ export function* finishRange(job: RangeJob, reservation: Reservation): Steps<"do
     const state = job.step(JOB_STEP_BUDGET);
     if (state === "compacted" || state === "unreadable") return state;
     let size = job.heldSize;
-    // A few records will be copied. Of many, one at least has to be held while it is sent.
+    // A small result is copied whole. A large one is streamed, and needs memory for at least its largest record.
     if (state === "done") size += job.size <= RESPONSE_COPY_SIZE_MAX ? job.size : job.largestSize;
     if (!reservation.tryHold(size - held)) reservation.end();
     held = size;

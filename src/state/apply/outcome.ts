@@ -18,9 +18,9 @@ export type ApplyError =
   | "future_revision"
   | "no_space"
   | "corrupt"
-  /** The log holds what is no request, or one that is impossible. No client's gets that far. */
+  /** The entry is malformed or invalid. Clients' requests are validated earlier, and never cause this error. */
   | "invalid_request"
-  /** The member has no space for what the response holds. Writes are executed all the same. */
+  /** The member has no memory to spare for the response. The request's writes are still executed. */
   | "response_too_large"
   /** A value for the response could not be read from this member's disk. Writes are executed all the same. */
   | "unreadable"
@@ -33,7 +33,7 @@ export interface Outcome {
   readonly revision: number;
   /** The response after its header, in wire form; empty when no caller waits for it. */
   readonly body: readonly BodyPart[];
-  /** The history rows it wrote: [firstRow, endRow), for the watchers. */
+  /** The entry wrote the history rows [firstRow, endRow), which are published to watchers. */
   readonly firstRow: number;
   readonly endRow: number;
   /** A compaction that was scheduled and still has to be executed. */
@@ -49,17 +49,20 @@ export function withoutSpace(outcome: Outcome): Outcome {
   return { ...outcome, error: "no_space" };
 }
 
-/** The outcome of an entry that nothing else runs beside, as in a replay. */
+/** Runs an entry's steps to the end without yielding. Use it only when no other work waits, as in a WAL replay. */
 export function finished(result: Outcome | Steps<Outcome>): Outcome {
   return "next" in result ? runThrough(result) : result;
 }
 
-/** Says when steps that go through a transaction's operations should let others have their turn. */
+/** Decides when a loop over a transaction's operations should yield to other work. */
 export class StepBudget {
   #count = 0;
   #spent = 0;
 
-  /** Counts work in the units of jobs. Hundreds of operations that each stay just below a step would take seconds. */
+  /**
+   * Adds work, in the units of JOB_STEP_BUDGET. If only operations were counted, hundreds of large ones could run for
+   * seconds without yielding.
+   */
   spend(units: number): void {
     this.#spent += units;
   }

@@ -1,7 +1,4 @@
-/**
- * Reads an entry's request completely before anything is done about it. Only reading can find an entry malformed, and
- * then nothing has changed yet.
- */
+/** Decodes an entry's request completely before any of it is executed, so that a malformed entry changes nothing. */
 import { TXN_STEP_OPERATIONS } from "./limits.ts";
 import { WireError } from "../../base/varint.ts";
 import {
@@ -42,12 +39,12 @@ export type EntryRequest =
   | { readonly kind: "auth"; readonly perform: AuthOperation }
   | { readonly kind: "cluster"; readonly perform: ClusterOperation };
 
-/** Whether an operation changes users or roles, or whether they count. */
+/** Returns whether an operation belongs to the Auth service, and so may change users, roles or authentication. */
 export function changesAccess(operation: number): boolean {
   return operation >= RaftOperation.AUTH_ENABLE && operation < RaftOperation.CLUSTER_VERSION_SET;
 }
 
-/** The content of a normal entry. One that is malformed comes out as one without an operation. */
+/** Decodes a normal entry. A malformed entry is returned as a request without an operation. */
 export function readEntry(data: Uint8Array): RaftRequest {
   try {
     return decodeRaftRequest(data);
@@ -63,7 +60,7 @@ export function mayCreateKeys(data: Uint8Array): boolean {
   return operation === RaftOperation.PUT || operation === RaftOperation.TXN;
 }
 
-/** Undefined: malformed, or of an operation that no version up to this one has. */
+/** Decodes a committed request. Returns undefined if it is malformed, or if its operation is unknown. */
 export function readRequest(operation: number, body: Uint8Array): EntryRequest | undefined {
   try {
     return decodeRequest(operation, body, decodeCommitted);
@@ -96,7 +93,7 @@ export function* readLongTxn(body: Uint8Array): Steps<EntryRequest | undefined> 
   }
 }
 
-/** Throws a WireError for what is no transaction. */
+/** Decodes a transaction in steps. Throws WireError if it is malformed. */
 export function* decodeTxn(body: Uint8Array): Steps<TxnRequest> {
   const decoder = new TxnDecoder(body);
   while (!decoder.step(TXN_STEP_OPERATIONS)) yield;

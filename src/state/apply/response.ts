@@ -1,6 +1,6 @@
 /**
- * Responses of the key-value operations, written from results into parts: runs of bytes, and large contents left in the
- * store until there is space for them on the wire.
+ * Encodes the responses of key-value operations as lists of parts. A part is either bytes, or a large result that stays
+ * in the store until the transport can send it.
  */
 import { varintSize, WIRE_BYTES, WireWriter } from "../../base/varint.ts";
 import type { Handles } from "../../base/handles.ts";
@@ -26,7 +26,7 @@ true satisfies Handles<typeof DeleteRangeResponseField, "header" | "deleted" | "
 true satisfies Handles<typeof TxnResponseField, "header" | "succeeded" | "responses">;
 true satisfies Handles<typeof ResponseOpField, "responseRange" | "responsePut" | "responseDeleteRange" | "responseTxn">;
 
-/** Records that a read has found, as its response takes them out of the store: all at once, or piece by piece. */
+/** The records that a read has found. A response copies them from the store at once, or piece by piece. */
 export interface FoundRange extends PartSource {
   /** The store's revision at the time, for the response header. */
   readonly headerRevision: number;
@@ -38,15 +38,15 @@ export interface FoundRange extends PartSource {
   key(position: number): Uint8Array;
   /** Copies all records and returns the offset after them. */
   copyAll(target: Uint8Array, offset: number): number;
-  /** Whether `copyAll` needs no read; otherwise `copyLater` takes its place. */
+  /** Whether all values are in memory. If not, use `copyLater`, because `copyAll` would block on the disk. */
   readonly isInMemory: boolean;
   copyLater(): DeferredCopy;
-  /** From now on a client reads, at its own pace. */
+  /** Marks the result as streamed at a client's pace, so that a compaction does not wait for it indefinitely. */
   leaveToClient(): void;
   close(): void;
 }
 
-/** What a response needs of a few records that it copies at once. */
+/** The part of FoundRange that is needed to copy a small result at once. */
 export type SmallRange = Pick<FoundRange, "headerRevision" | "size" | "more" | "count" | "copyAll" | "close">;
 
 /** The result of one operation of a transaction; `size` is that of its encoded response. */
@@ -100,14 +100,14 @@ export function rangeBody(found: FoundRange): BodyPart[] {
   return writer.finish();
 }
 
-/** The same, of a range with few records, behind what is in `writer`; the range is closed. */
+/** Appends a small range's RangeResponse, without its header, to `writer`, and closes the range. */
 export function writeSmallRange(writer: WireWriter, found: SmallRange): void {
   copyRecords(writer, found);
   writer.boolField(RangeResponseField.more, found.more);
   writer.integerField(RangeResponseField.count, found.count);
 }
 
-/** The fields `more` and `count`. Without space for them, the writer would double its buffer behind the records. */
+/** Bytes reserved for the fields `more` and `count`, so that the writer does not double its buffer for them. */
 const RANGE_END_SIZE_MAX = 16;
 
 function copyRecords(writer: WireWriter, found: SmallRange): void {
@@ -124,8 +124,8 @@ export function deletedBody(deleted: DeletedResult): BodyPart[] {
 }
 
 /**
- * TxnResponse without its header. Undefined where `reservation` is over, perhaps since the last step: its
- * records are not held any more.
+ * Encodes a TxnResponse without its header. Returns undefined if `reservation` has ended, which releases the records.
+ * That can happen between any two steps.
  */
 export function* txnBody(txn: TxnResult, reservation: Reservation): Steps<BodyPart[] | undefined> {
   if (reservation.isOver) return undefined;
@@ -147,7 +147,7 @@ function partOf(copy: DeferredCopy): BodyPart {
 
 const PART_COPY_SIZE_MAX = 256;
 
-/** Bytes in one buffer until a part comes that stays in the store. */
+/** Builds the parts of a response. Bytes accumulate in one buffer until a streamed or deferred part interrupts them. */
 class PartWriter {
   readonly #parts: BodyPart[] = [];
   #writer = new WireWriter();
@@ -168,7 +168,7 @@ class PartWriter {
     if (deleted.prevKvs !== undefined) this.#records(deleted.prevKvs);
   }
 
-  /** False: `reservation` is over. */
+  /** Returns false if `reservation` ended before the body was complete. */
   *txnBody(txn: TxnResult, reservation: Reservation, pace: StepBudget): Steps<boolean> {
     this.#writer.boolField(TxnResponseField.succeeded, txn.succeeded);
     for (const operation of txn.operations) {
@@ -202,7 +202,7 @@ class PartWriter {
     this.#writer.integerField(ResponseHeaderField.revision, revision);
   }
 
-  /** Copies a few records, and lets go of them; many stay in the store until there is space for them on the wire. */
+  /** Copies and closes a small result. A large one stays in the store until the transport can send it. */
   #records(found: FoundRange): void {
     if (found.size > RESPONSE_COPY_SIZE_MAX) {
       this.#cut();
@@ -226,7 +226,7 @@ class PartWriter {
   }
 }
 
-/** ResponseHeader with nothing but a revision, tag and length included. */
+/** Returns the size of a ResponseHeader that has only a revision, including its tag and length. */
 function headerSize(revision: number): number {
   return revision === 0 ? 2 : 3 + varintSize(revision);
 }
@@ -239,7 +239,7 @@ function deletedSize({ deleted, prevKvs }: DeletedResult): number {
   return (deleted === 0 ? 0 : 1 + varintSize(deleted)) + (prevKvs?.size ?? 0);
 }
 
-/** A ResponseOp without its own tag and length. */
+/** Returns the size of a ResponseOp without its own tag and length. */
 function operationSize(operation: OperationResult): number {
   return 1 + varintSize(operation.size) + operation.size;
 }

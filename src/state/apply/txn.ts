@@ -55,12 +55,12 @@ interface View {
 }
 
 /**
- * A transaction that only reads, and is not replicated: all of it at the revision that is the newest when it begins,
- * though other entries may be applied between its steps. Fails if a compaction overtakes it there, which a transaction
- * of one step never sees. Whatever it holds is in `reservation`, also when its steps are not run to their end.
+ * Executes a read-only transaction, which is not replicated. All reads use the revision that is current at the start,
+ * even if entries are applied between steps. The transaction fails if a compaction passes that revision between two
+ * steps. `reservation` owns its resources, so they are released even if the steps are abandoned.
  */
 export function* readTxn(keyspace: Keyspace, request: TxnRequest, reservation: Reservation): Steps<Outcome> {
-  // A snapshot from the leader may take the keyspace's store and lessor away between two steps.
+  // A snapshot from the leader may replace the keyspace's store and lessor between two steps.
   const { store, lessor } = keyspace;
   const { revision } = store;
   const pin = store.pin(revision);
@@ -81,7 +81,10 @@ export function* readTxn(keyspace: Keyspace, request: TxnRequest, reservation: R
   return body === undefined ? failed(execution.dropReason) : succeeded(revision, body);
 }
 
-/** A transaction from the log. `reservation` is for its response, undefined where no caller here wants it. */
+/**
+ * Executes a transaction from the Raft log. `reservation` accounts for the response's memory, and is undefined if no
+ * local caller needs a response.
+ */
 export function* applyTxn(
   keyspace: Keyspace,
   request: TxnRequest,
@@ -102,7 +105,7 @@ export function* applyTxn(
   assert(result !== undefined, "nothing is compacted while an entry is applied");
   const { revision, endRow } = write;
   const body = reservation === undefined ? [] : yield* txnBody(result, reservation);
-  // In the last step, so that no caller reads the new revision before it is published.
+  // The commit is in the last step, so that no caller reads the new revision before it is published.
   write.commit();
   const outcome: Outcome = { error: undefined, revision, body: [], firstRow, endRow, compaction: undefined };
   return body === undefined ? { ...outcome, error: execution.dropReason } : { ...outcome, body };
@@ -139,8 +142,9 @@ class Path {
 }
 
 /**
- * Undefined: a compaction has overtaken the view between two steps, or `reservation` is over for want of space. Of an entry of the
- * log nothing is counted: one is applied at a time, and it has to be. An error: a compared value could not be read.
+ * Evaluates the comparisons, and returns the chosen branches. Returns undefined if the view's revision was compacted
+ * between two steps or `reservation` refused memory, and an error if a compared value could not be read. Log entries
+ * have no reservation here: they are applied one at a time, and must not be refused.
  */
 function* choosePath(
   store: Store,
@@ -153,7 +157,7 @@ function* choosePath(
   return (yield* choose(choice, request)) ? choices : choice.error;
 }
 
-/** What the transactions of a tree share while their branches are chosen. */
+/** The state that a transaction and its nested transactions share while their branches are chosen. */
 interface Choice {
   readonly store: Store;
   readonly view: View;
@@ -163,7 +167,7 @@ interface Choice {
   error: Error | undefined;
 }
 
-/** False: ended likewise. */
+/** Returns false if a comparison could not be evaluated, for one of the reasons that `choosePath` lists. */
 function* choose(choice: Choice, request: TxnRequest): Steps<boolean> {
   const { store, view, choices, pace } = choice;
   let holds: boolean | undefined = true;
@@ -232,7 +236,7 @@ function* compareRange(choice: Choice, compare: Compare): Steps<boolean | undefi
   }
 }
 
-/** Runs the job of a comparison to its end. False: a compaction has overtaken it, or there is no space for what it holds. */
+/** Runs a comparison's range job to its end. Returns false if its revision was compacted, or memory was refused. */
 function* finish(job: RangeJob, reservation: Reservation | undefined): Steps<boolean> {
   for (;;) {
     const held = job.heldSize;
@@ -244,7 +248,7 @@ function* finish(job: RangeJob, reservation: Reservation | undefined): Steps<boo
   }
 }
 
-/** Ends `reservation` where it has no space. */
+/** Reserves `size` bytes. If they are refused, ends `reservation` and returns false. */
 function tryHold(reservation: Reservation | undefined, size: number): boolean {
   if (reservation === undefined || reservation.tryHold(size)) return true;
   reservation.end();
@@ -303,7 +307,7 @@ function isResult(compare: Compare, order: number): boolean {
 class BranchCheck {
   readonly #keyspace: Pick<Keyspace, "store" | "lessor">;
   readonly #path: Path;
-  /** The newest one. */
+  /** The newest revision that the transaction may read. */
   readonly #revision: number;
   /** Deletions of the earlier operations. They are gathered, and sorted only when a put needs them. */
   readonly #deletions: DeleteRangeRequest[] = [];
@@ -362,7 +366,7 @@ class BranchCheck {
   }
 }
 
-/** What the transactions of a tree share while they are executed. */
+/** The state that a transaction and its nested transactions share while they are executed. */
 interface Execution {
   readonly keyspace: Keyspace;
   readonly view: View;
@@ -370,7 +374,7 @@ interface Execution {
   readonly path: Path;
   readonly reservation: Reservation | undefined;
   readonly pace: StepBudget;
-  /** Why there is no response, once `reservation` is over. */
+  /** The error to report instead of the response if `reservation` has ended. */
   dropReason: "response_too_large" | "unreadable";
 }
 
@@ -392,7 +396,7 @@ function newExecution(
   };
 }
 
-/** Undefined: a compaction has overtaken the view; nothing is held any more. */
+/** Executes the chosen branch. Returns undefined if a revision that it reads has been compacted. */
 function* execute(execution: Execution, request: TxnRequest): Steps<TxnResult | undefined> {
   const { keyspace, view, write, path, reservation, pace } = execution;
   const holds = path.take();
@@ -424,7 +428,7 @@ function* execute(execution: Execution, request: TxnRequest): Steps<TxnResult | 
           const error = yield* withValue(keyspace.store, write.getRow(put.key, 0), () => putIn(keyspace, write, put));
           if (error instanceof Error) throw error;
         } else putIn(keyspace, write, put);
-        // A value that is kept is copied, and may be far larger than the request.
+        // With `ignoreValue` the old value is copied, and it may be far larger than the request.
         if (put.ignoreValue) pace.spend(JOB_STEP_BUDGET);
         operations.push(putResult(write.revision, prevKv));
         break;
@@ -443,7 +447,7 @@ function* execute(execution: Execution, request: TxnRequest): Steps<TxnResult | 
         break;
       }
       case "none":
-        // No client gets one into the log; etcd passes over it, too.
+        // Validation keeps clients' empty operations out of the log. etcd also skips them.
         break;
     }
     if (pace.countOperation()) yield;

@@ -23,7 +23,7 @@ export class DeletedRanges {
     return this.#tree.contains(key);
   }
 
-  /** Both together: one of the two, which has grown by the other. */
+  /** Merges the smaller of the two sets into the larger, and returns the larger. */
   with(other: DeletedRanges): DeletedRanges {
     if (other.#requests.length > this.#requests.length) return other.with(this);
     for (const request of other.#requests) this.add(request);
@@ -35,8 +35,8 @@ export class DeletedRanges {
  * Whether a key may be put twice, or both put and deleted. The branches of one nested transaction exclude each other, so
  * they may put the same key.
  *
- * As in etcd, a deletion "from a key on" does not count here: a transaction may put a key that it covers. The operations
- * then take effect in their order.
+ * As in etcd, an open-ended deletion (from a key to the end of the keyspace) does not count here: a transaction may put
+ * a key that it covers. The operations then take effect in their order.
  */
 export function* writesKeyTwice(operations: readonly RequestOp[], pace: StepBudget): Steps<boolean> {
   return (yield* collectWrites(operations, pace)) === undefined;
@@ -48,7 +48,7 @@ interface Writes {
   readonly deletes: DeletedRanges;
 }
 
-/** Undefined: a key may be written twice. */
+/** Collects a branch's puts and deletions. Returns undefined if a key may be written twice. */
 function* collectWrites(operations: readonly RequestOp[], pace: StepBudget): Steps<Writes | undefined> {
   let deletes = new DeletedRanges();
   for (const operation of operations) {
@@ -80,7 +80,7 @@ function* collectWrites(operations: readonly RequestOp[], pace: StepBudget): Ste
   return { puts, deletes };
 }
 
-/** The larger of the two, which has taken in the other: however deep a key lies, it is seldom moved. */
+/** Merges the smaller map into the larger and returns the larger, so that even a deeply nested key is rarely copied. */
 function union<V>(a: Map<string, V>, b: Map<string, V>): Map<string, V> {
   if (a.size < b.size) return union(b, a);
   for (const [key, value] of b) a.set(key, value);
@@ -94,14 +94,17 @@ function haveCommonKey(a: ReadonlyMap<string, unknown>, b: ReadonlyMap<string, u
 }
 
 /**
- * Whether a put may find its key gone that keeps the key's value or lease, since a deletion "from a key on" comes before it
- * in the same transaction. etcd does not foresee that: having written a part of the transaction, it ends.
+ * Returns whether a put with `ignoreValue` or `ignoreLease` may follow an open-ended deletion of its key in the same
+ * transaction. etcd does not check for this, and crashes with the transaction partly written.
  */
 export function* mayKeepDeletedKey(operations: readonly RequestOp[], pace: StepBudget): Steps<boolean> {
   return (yield* deletedFrom(operations, undefined, pace)) === "kept";
 }
 
-/** The lowest key that may be deleted after these operations, with everything above it, if `from` on was before them. */
+/**
+ * Returns the lowest start of an open-ended deletion so far, where `from` is the lowest before these operations.
+ * Returns "kept" if a put needs the value or lease of a key that may have been deleted that way.
+ */
 function* deletedFrom(
   operations: readonly RequestOp[],
   from: Uint8Array | undefined,

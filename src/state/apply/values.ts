@@ -15,7 +15,7 @@ import {
 import { TXN_STEP_OPERATIONS } from "./limits.ts";
 import { readEntry } from "./request.ts";
 
-/** Keys of a compared range that are looked up ahead. The entry reads the others when it is applied. */
+/** The number of keys of a compared range whose values are prefetched. The rest are read when the entry is applied. */
 const EXPECTED_RANGE_ROWS = 16;
 
 /** Calls `use` once the row's value is in memory. If it cannot be read, returns the error instead. */

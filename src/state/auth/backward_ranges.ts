@@ -2,12 +2,12 @@ import { compareBytes } from "../../base/bytes.ts";
 import { endOf, type Permission } from "./permission.ts";
 
 /**
- * Whether etcd lets a user ask for a range that ends before its first key. There is nothing in it, but a transaction with such
- * a range is executed on all members or on none, so they have to agree.
+ * Whether etcd lets a user ask for a range that ends before its first key. Such a range is empty, but a transaction
+ * with such a range is executed on all members or on none, so Keelson must decide as etcd does.
  *
- * etcd keeps a user's permissions in an interval tree (Cormen et al., Introduction to Algorithms, chapters 13 and 14), and its
- * search passes over some of them here: which ones depends on the shape of the tree. So this is the same tree, built in the
- * same order, and the same search. Frozen.
+ * etcd keeps a user's permissions in an interval tree (Cormen et al., Introduction to Algorithms, chapters 13 and 14),
+ * and its search skips some permissions for such a range. Which ones depends on the shape of the tree. So this is the
+ * same tree, built in the same order, and the same search. This behavior must not change.
  */
 export class BackwardRanges {
   #root: Node | undefined;
@@ -17,7 +17,7 @@ export class BackwardRanges {
     this.#root?.findMaxEnd();
   }
 
-  /** `rangeEnd` is not behind `key`. */
+  /** `rangeEnd` must be less than or equal to `key`. */
   covers(key: Uint8Array, rangeEnd: Uint8Array): boolean {
     const search = (node: Node | undefined): boolean => {
       if (node === undefined) return false;
@@ -62,7 +62,7 @@ export class BackwardRanges {
     }
   }
 
-  /** Lets a node become the child, on that side, of the one that takes its place. */
+  /** Rotates the tree so that `node` becomes the `side` child of the node that takes its place. */
   #lower(node: Node, side: Side): void {
     const risen = node.children[other(side)]!;
     const moved = risen.children[side];
@@ -81,13 +81,13 @@ const LEFT = 0;
 const RIGHT = 1;
 const other = (side: Side): Side => side === LEFT ? RIGHT : LEFT;
 
-/** Undefined ends are those of ranges without one. */
+/** The end of a range, or undefined if the range is open-ended. */
 type End = Uint8Array | undefined;
 
 class Node {
   readonly start: Uint8Array;
   readonly end: End;
-  /** The last end in this subtree, once the tree is complete. */
+  /** The greatest end in this subtree, once the tree is complete. */
   maxEnd: End;
   isRed = true;
   parent: Node | undefined;

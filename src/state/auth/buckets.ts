@@ -6,7 +6,10 @@ import { AuthRecordError } from "./errors.ts";
 
 export interface Stored<T> {
   readonly value: T;
-  /** The value as it stands in the database: what was read is kept as it was until it changes. Undefined: not encoded yet. */
+  /**
+   * The encoded key and value. A loaded record keeps its original bytes until it changes. This is undefined until a
+   * changed record is encoded.
+   */
   pair: Pair | undefined;
 }
 

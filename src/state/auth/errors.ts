@@ -1,4 +1,4 @@
-/** Why an operation on users and roles had no effect, or an operation is not allowed. Texts are the api's. */
+/** Why an operation on users and roles had no effect, or an operation is not allowed. The error texts are in `api`. */
 export type AuthError =
   | "root_user_not_exist"
   | "root_role_not_exist"
@@ -14,7 +14,7 @@ export type AuthError =
   | "permission_denied"
   | "auth_failed"
   | "no_password_user"
-  /** The log holds it in plain text, as logs of etcd before 3.5 do. */
+  /** The entry has a plain-text password, as etcd before 3.5 wrote it. */
   | "password_not_hashed"
   | "auth_not_enabled"
   | "auth_old_revision"

@@ -1,17 +1,17 @@
 /**
- * The order in which Go's sort.Sort (since Go 1.19) leaves equal elements. It is no stable sort, and etcd writes its
- * result to the database: permissions of one key stand there in the order that this algorithm happens to give them. So
- * the very same exchanges are made: a pattern-defeating quicksort (Peters, arXiv 2106.05123) with Go's choice of pivots,
- * thresholds and pseudo-random exchanges. Frozen.
+ * Reproduces the order in which Go's sort.Sort (since Go 1.19) leaves equal elements. That sort is not stable, and etcd
+ * stores its result: permissions with the same key are saved in whatever order the algorithm gives them. So this file
+ * makes exactly the same swaps: a pattern-defeating quicksort (Peters, arXiv 2106.05123) with Go's pivots, thresholds
+ * and pseudo-random swaps. This behavior must not change.
  */
 
-/** Up to so many elements are sorted by insertion. */
+/** Up to this many elements are sorted by insertion. */
 const INSERTION_MAX = 12;
-/** From so many elements on the pivot is a median of medians, and a nearly sorted list is fixed in place. */
+/** With at least this many elements, the pivot is a median of medians, and a nearly sorted list is fixed in place. */
 const LONG_MIN = 50;
-/** Places out of order that are fixed before it counts as unsorted. */
+/** The number of out-of-order pairs that are fixed in place before a list is treated as unsorted. */
 const MENDED_MAX = 5;
-/** A median of medians exchanges so often only if the list runs backwards. */
+/** Choosing a pivot takes this many swaps only if all samples are in descending order. */
 const EXCHANGES_MAX = 12;
 
 type Less<T> = (a: T, b: T) => boolean;
@@ -53,7 +53,7 @@ class GoSort<T> {
       }
       const isLikelySorted = isBackwards || this.#exchanges === 0;
       if (isBalanced && isPartitioned && isLikelySorted && this.#mend(start, end)) return;
-      // Nothing here is less than the element before: if the pivot equals that one, so do many others.
+      // The element before `start` is a lower bound of this range. If the pivot equals it, duplicates are likely.
       if (start > 0 && !this.#less(start - 1, pivot)) {
         start = this.#partitionEqual(start, end, pivot);
         continue;
@@ -135,7 +135,7 @@ class GoSort<T> {
     return this.#median(first, second, third);
   }
 
-  /** Which of three places holds the middle one of their elements; counts how far they were out of order. */
+  /** Returns the index of the median of three elements, and counts the swaps that sorting them would take. */
   #median(a: number, b: number, c: number): number {
     if (this.#less(b, a)) {
       [a, b] = [b, a];
@@ -165,7 +165,7 @@ class GoSort<T> {
       if (end - start < LONG_MIN) return false;
       this.#swap(i, i - 1);
       if (i - start >= 2) {
-        // As in Go, this may continue below the start: what lies there is not greater, so it never does.
+        // As in Go, the loop's bound is 1, not `start`. Earlier elements are never greater, so it stops at `start`.
         for (let j = i - 1; j >= 1 && this.#less(j, j - 1); j--) this.#swap(j, j - 1);
       }
       if (end - i >= 2) {
@@ -175,7 +175,7 @@ class GoSort<T> {
     return false;
   }
 
-  /** Brings what is less than the pivot before it, the rest behind it. */
+  /** Moves the elements that are less than the pivot before it, and the others after it. */
   #partition(start: number, end: number, pivot: number): { middle: number; wasPartitioned: boolean } {
     this.#swap(start, pivot);
     let i = start + 1;
@@ -191,7 +191,7 @@ class GoSort<T> {
     return { middle: j, wasPartitioned: exchanges === 0 };
   }
 
-  /** Brings what equals the pivot, the least here, to the front; returns where the rest begins. */
+  /** Moves the elements that equal the pivot, which is the minimum, to the front. Returns where the rest begins. */
   #partitionEqual(start: number, end: number, pivot: number): number {
     this.#swap(start, pivot);
     let i = start + 1;

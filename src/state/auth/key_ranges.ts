@@ -2,24 +2,24 @@ import { compareBytes, EMPTY_BYTES, isFromKey } from "../../base/bytes.ts";
 import { BackwardRanges } from "./backward_ranges.ts";
 import { endOf, type Permission, PermissionType } from "./permission.ts";
 
-/** Keys from `start` on, up to `end`, which is not one of them; undefined: all that follow. */
+/** The keys in [start, end). An undefined `end` means all keys from `start` on. */
 export interface KeySpan {
   readonly start: Uint8Array;
   readonly end: Uint8Array | undefined;
 }
 
-/** The union of key ranges, asked whether it covers another range. Ranges that meet are one. */
+/** A union of key ranges that can tell whether it covers another range. Adjacent and overlapping ranges are merged. */
 export class KeyRanges {
-  /** Disjoint, ascending and apart: [starts[i], ends[i]), without an end where it is undefined. */
+  /** The ranges [starts[i], ends[i]) are ascending, and neither overlap nor touch. An undefined end is open. */
   readonly #starts: Uint8Array[] = [];
   readonly #ends: (Uint8Array | undefined)[] = [];
   readonly #permissions: readonly Permission[];
-  /** Made for the first range that ends before it begins: there are hardly any. */
+  /** This is built on demand, because requests for a range that ends before its start are rare. */
   #backwardRanges: BackwardRanges | undefined;
   #spans: readonly KeySpan[] | undefined;
 
   constructor(permissions: readonly Permission[]) {
-    // Old versions of etcd let ranges without keys be granted: they permit nothing.
+    // Old versions of etcd accepted permissions with an empty key. They permit nothing.
     this.#permissions = permissions.filter(({ key }) => key.length > 0);
     for (const permission of this.#permissions.toSorted((a, b) => compareBytes(a.key, b.key))) {
       this.#add(permission.key, endOf(permission));
@@ -45,7 +45,7 @@ export class KeyRanges {
     return this.covers(key, EMPTY_BYTES);
   }
 
-  /** The same keys as spans, in order, that do not meet. Always the same array. */
+  /** The ranges as sorted spans that do not touch. Every call returns the same array. */
   get spans(): readonly KeySpan[] {
     return this.#spans ??= this.#starts.map((start, index) => ({ start, end: this.#ends[index] }));
   }
@@ -76,7 +76,7 @@ export class KeyRanges {
   }
 }
 
-/** What a user may read and write, all roles together. */
+/** The keys that a user may read and write, combined over all its roles. */
 export interface UserRanges {
   readonly read: KeyRanges;
   readonly write: KeyRanges;

@@ -1,4 +1,4 @@
-/** Undefined: not base64 as Go's base64.StdEncoding reads it, which passes over ends of lines. */
+/** Decodes base64 like Go's base64.StdEncoding, which ignores line breaks. Returns undefined if it is invalid. */
 export function decodeHash(base64: string): Uint8Array | undefined {
   const text = base64.replaceAll(/[\r\n]/g, "");
   if (!BASE64.test(text)) return undefined;

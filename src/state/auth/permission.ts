@@ -3,7 +3,7 @@ import { compareBytes, equalBytes, isFromKey, successor } from "../../base/bytes
 import { Type } from "../../gen/fields/authpb.ts";
 import { goSort } from "./go_sort.ts";
 
-/** Unknown numbers are kept as they came and permit nothing. */
+/** A permission of an unknown type is stored unchanged, and permits nothing. */
 export const PermissionType = Type;
 
 /** What a role may do with a range of keys. */
@@ -14,29 +14,28 @@ export interface Permission {
   readonly rangeEnd: Uint8Array;
 }
 
-/** What the root role may do, whatever was granted to it. */
+/** The root role always has this permission for all keys, whatever was granted to it. */
 export const ROOT_PERMISSION: Permission = {
   type: PermissionType.READWRITE,
   key: new Uint8Array(0),
   rangeEnd: Uint8Array.of(0),
 };
 
-/** The end of a permission's range; undefined for none. That of a single key ends right behind it. */
+/** Returns the exclusive end of a permission's range, or undefined if the range is open-ended. */
 export function endOf({ key, rangeEnd }: Permission): Uint8Array | undefined {
   if (rangeEnd.length > 0) return isFromKey(rangeEnd) ? undefined : rangeEnd;
   return successor(key);
 }
 
-/** The range of a permission that is granted holds at least one key. */
+/** A permission can be granted only for a range that contains at least one possible key. */
 export function isValidRange(key: Uint8Array, rangeEnd: Uint8Array): boolean {
   if (key.length === 0) return false;
   return rangeEnd.length === 0 || compareBytes(key, rangeEnd) < 0 || isFromKey(rangeEnd);
 }
 
 /**
- * The permissions of a role after one more was granted, sorted by key. It replaces that of the same range, where etcd
- * finds it: etcd looks only at the first permission of the same key, so that of several ranges from one key all but the
- * first are added again.
+ * Returns a role's permissions after a grant, sorted by key. As in etcd, the grant replaces an existing permission for
+ * the same range only if that is the first permission with this start key. Otherwise it is added as a duplicate.
  */
 export function withPermission(permissions: readonly Permission[], granted: Permission): readonly Permission[] {
   const index = lowerBound(permissions, granted.key);
@@ -46,7 +45,10 @@ export function withPermission(permissions: readonly Permission[], granted: Perm
   return goSort([...permissions, granted], (a, b) => compareBytes(a.key, b.key) < 0);
 }
 
-/** Whether the role would keep access to this very range that `granted` is meant to take away (see `withPermission`). */
+/**
+ * Returns whether a grant that should narrow the access to a range would leave the old permission for that range in
+ * place (see `withPermission`).
+ */
 export function failsToReduce(permissions: readonly Permission[], granted: Permission): boolean {
   if (granted.type === PermissionType.READWRITE) return false;
   return withPermission(permissions, granted)

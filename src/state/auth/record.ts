@@ -32,7 +32,7 @@ export interface User {
   readonly name: string;
   /** The text of a bcrypt hash; empty when the user has no password. */
   readonly password: Uint8Array;
-  /** In the order of their bytes. */
+  /** The role names, sorted by their bytes. */
   readonly roles: readonly string[];
   readonly options: UserOptions | undefined;
 }
@@ -44,7 +44,7 @@ export interface UserOptions {
 
 export interface Role {
   readonly name: string;
-  /** In the order of their keys. */
+  /** The permissions, sorted by key. */
   readonly permissions: readonly Permission[];
 }
 

@@ -1,8 +1,8 @@
-/** What users may do, derived from their roles. A change of a user or role discards only what follows from that one. */
+/** Caches each user's effective permissions. A change of a user or role invalidates only the affected users. */
 import { type UserRanges, userRanges } from "./key_ranges.ts";
 import type { Role, User } from "./record.ts";
 
-/** What one user may do. */
+/** The effective permissions of one user. */
 export interface Rights extends UserRanges {
   /** Has the root role, and so may do everything. */
   readonly isAdministrator: boolean;
@@ -11,7 +11,7 @@ export interface Rights extends UserRanges {
 /** "gain": the user may do all that it could before. "loss": it may have lost a permission, or its password has changed. */
 export type AccessChange = "gain" | "loss";
 
-/** By user; "all" if authentication was enabled or disabled, or the whole state replaced. */
+/** The changes by user name, or "all" if authentication was enabled or disabled, or the whole state replaced. */
 export type AccessChanges = ReadonlyMap<string, AccessChange> | "all";
 
 export class RightsIndex {
@@ -21,7 +21,7 @@ export class RightsIndex {
   readonly #byRole = new WeakMap<Role, UserRanges>();
   /** The revision of each user's last loss, where that is later than `#allRevision`. */
   readonly #lossRevisions = new Map<string, number>();
-  /** The same for each user's last gain or loss. */
+  /** The revision of each user's last gain or loss of access, where that is later than `#allRevision`. */
   readonly #changeRevisions = new Map<string, number>();
   #allRevision = 0;
   #changes: Map<string, AccessChange> | "all" = new Map();
@@ -33,7 +33,7 @@ export class RightsIndex {
     return rights;
   }
 
-  /** The same object until the role changes, so all users who have only this role share it. */
+  /** Returns the same object until the role changes, so all users who have only this role share it. */
   rangesOf(role: Role): UserRanges {
     if (!this.#byRole.has(role)) this.#byRole.set(role, userRanges(role.permissions));
     return this.#byRole.get(role)!;
@@ -43,7 +43,7 @@ export class RightsIndex {
     return [...this.#holders.get(role) ?? []];
   }
 
-  /** A user was added, changed or deleted. */
+  /** Updates the index after a user was added, changed or deleted. */
   replaceUser(before: User | undefined, after: User | undefined): void {
     for (const role of before?.roles ?? []) {
       const holders = this.#holders.get(role);

@@ -32,37 +32,37 @@ export interface Password {
   readonly hashed: string;
 }
 
-/** On whose behalf an operation was proposed: no name while access control was disabled. */
+/** The user on whose behalf an operation was proposed. The name is empty if authentication was disabled. */
 export interface Requester {
   readonly username: string;
   /** The auth revision at which the proposer looked at the user's permissions. */
   readonly authRevision: number;
   /** A guest has no user, and may read what this role may read. No entry of the WAL carries it. */
   readonly guestRole?: string;
-  /** It is checked even while authentication is disabled. No entry of the WAL carries this either. */
+  /** If true, permissions are checked even while authentication is disabled. No WAL entry carries this field. */
   readonly isConfined?: boolean;
 }
 
-/** No user: every caller while authentication is disabled, and the members themselves. */
+/** The requester that callers and members use while authentication is disabled. */
 export const NO_USER: Requester = { username: "", authRevision: 0 };
 
 /** Our key in the bucket `auth` (frozen). It exists after the first logout, and etcd ignores it. */
 const LOGOUT_INDEX_KEY = "keelsonLogoutIndex";
 
-/** Users, roles, and whether they count. See mod.ts. */
+/** Stores users, roles, and whether authentication is enabled. See mod.ts. */
 export class AuthStore {
   #isEnabled = false;
-  /** Whether the database says enabled or disabled; a store that was never enabled says neither. */
+  /** Whether the database has the key `authEnabled`, which is absent until authentication is first enabled. */
   #saysEnabled = false;
   #revision = 1;
   readonly #users = new Map<string, Stored<User>>();
   readonly #roles = new Map<string, Stored<Role>>();
   #rights = new RightsIndex();
   readonly #requesters = new Map<string, Requester>();
-  /** The revision that last revoked a user's simple tokens, and that which may have revoked those of all users. */
+  /** The auth revision that last revoked each user's simple tokens, and the last that may have revoked all tokens. */
   readonly #revokedRevisions = new Map<string, number>();
   #allRevokedRevision = 0;
-  /** The revision that gave a user the present password, as far as this process has seen it happen. */
+  /** The auth revision at which each user's password last changed, as far as this process knows. */
   readonly #passwordRevisions = new Map<string, number>();
 
   #logoutIndex = 0;
@@ -72,7 +72,6 @@ export class AuthStore {
     return this.#isEnabled;
   }
 
-  /** Also true after it was disabled again. */
   get wasEverEnabled(): boolean {
     return this.#saysEnabled;
   }
@@ -87,7 +86,10 @@ export class AuthStore {
     return this.#logoutIndex;
   }
 
-  /** The same for the entries that this process has not applied itself. The database does not say which tokens they ended. */
+  /**
+   * The index of the last logout that this process has not applied itself, but loaded with a database. The database
+   * does not say which tokens such logouts ended.
+   */
   get skippedLogoutIndex(): number {
     return this.#skippedLogoutIndex;
   }
@@ -156,7 +158,7 @@ export class AuthStore {
     return undefined;
   }
 
-  /** The root role needs not exist to be granted. */
+  /** The root role can be granted even if it does not exist. */
   grantRole(name: string, role: string): AuthError | undefined {
     const user = this.user(name);
     if (user === undefined) return "user_not_found";
@@ -176,7 +178,7 @@ export class AuthStore {
     return undefined;
   }
 
-  /** Why the user gets no token. The member that proposed the login has checked the password. */
+  /** Returns why the user cannot log in, if there is a reason. The proposing member has checked the password. */
   checkLogin(name: string): AuthError | undefined {
     if (!this.#isEnabled) return "auth_not_enabled";
     const user = this.user(name);
@@ -192,7 +194,7 @@ export class AuthStore {
     return this.#users.has(name) && revokedRevision <= sinceRevision;
   }
 
-  /** The user as who asks for something now: the same object until users or roles change. */
+  /** Returns the requester for a user at the current auth revision. It is the same object until that changes. */
   requesterOf(username: string): Requester {
     let requester = this.#requesters.get(username);
     if (requester === undefined) {
@@ -206,12 +208,12 @@ export class AuthStore {
     return this.#users.get(name)?.value;
   }
 
-  /** Whether the user has had the same password since that revision: else a client that logged in then has to do so again. */
+  /** Returns whether the password is unchanged since that revision. If not, earlier logins must be repeated. */
   hasKeptPassword(name: string, sinceRevision: number): boolean {
     return (this.#passwordRevisions.get(name) ?? 0) <= sinceRevision;
   }
 
-  /** In the order of their bytes. */
+  /** Returns the names sorted by their bytes. */
   userNames(): string[] {
     return [...this.#users.keys()].sort(compareNames);
   }
@@ -260,25 +262,25 @@ export class AuthStore {
     return undefined;
   }
 
-  /** What a role permits: for the root role everything, once it exists. Undefined: there is no such role. */
+  /** Returns a role's permissions, or undefined if it does not exist. The root role has access to all keys. */
   permissions(name: string): readonly Permission[] | undefined {
     const role = this.#roles.get(name)?.value;
     return role !== undefined && name === ROOT ? [ROOT_PERMISSION] : role?.permissions;
   }
 
-  /** In the order of their bytes. */
+  /** Returns the names sorted by their bytes. */
   roleNames(): string[] {
     return [...this.#roles.keys()].sort(compareNames);
   }
 
-  /** On whose behalf the members themselves ask for something that users may need permissions for. */
+  /** The requester for a member's internal requests, which must pass all permission checks. */
   get ownRequester(): Requester {
     return this.#isEnabled ? this.requesterOf(ROOT) : NO_USER;
   }
 
-  // --- what a user may do, as the state machine asks it; undefined: it is allowed
+  // --- permission checks, which return undefined if access is allowed
 
-  /** Whether the requester may administer. While access control is disabled, all may that are not confined. */
+  /** Checks for the root role. While authentication is disabled, only requesters with `isConfined` are checked. */
   checkAdmin({ username, isConfined }: Requester): AuthError | undefined {
     if (!this.#isEnabled && !isConfined) return undefined;
     if (username === "") return "user_empty";
@@ -292,12 +294,12 @@ export class AuthStore {
     return this.#check(requester, key, rangeEnd, "read");
   }
 
-  /** Whether the requester may put or delete there. */
+  /** Whether the requester may put or delete in a range. */
   checkWrite(requester: Requester, key: Uint8Array, rangeEnd: Uint8Array): AuthError | undefined {
     return this.#check(requester, key, rangeEnd, "write");
   }
 
-  /** All that the requester may read or write, as spans in order that do not meet. */
+  /** Returns all keys that the requester may read or write, as sorted spans that do not touch. */
   permittedKeys(
     { username, authRevision, guestRole, isConfined }: Requester,
     kind: keyof UserRanges,
@@ -310,7 +312,10 @@ export class AuthStore {
     return rights.isAdministrator ? ALL_KEYS : rights[kind].spans;
   }
 
-  /** A user's own ranges: the same object until its permissions change. Undefined if its checks do not depend on them alone. */
+  /**
+   * Returns a user's permitted ranges, as the same object until its permissions change. Returns undefined if the ranges
+   * alone do not decide its checks, as for root or an outdated auth revision.
+   */
   permittedRanges({ username, authRevision }: Requester, kind: keyof UserRanges): KeyRanges | undefined {
     const rights = this.#isEnabled && authRevision >= this.#revision ? this.#rightsOf(username) : undefined;
     return rights?.isAdministrator === false ? rights[kind] : undefined;
@@ -321,17 +326,20 @@ export class AuthStore {
     return this.#users.has(username) ? this.#rights.lossRevisionOf(username) : -1;
   }
 
-  /** The same for a gain or a loss. */
+  /** The last revision at which the user gained or lost a permission; -1 if there is no such user. */
   changeRevisionOf(username: string): number {
     return this.#users.has(username) ? this.#rights.changeRevisionOf(username) : -1;
   }
 
-  /** Whose access has changed since the last call. */
+  /** Returns the users whose access has changed since the last call. */
   takeChanges(): AccessChanges {
     return this.#rights.takeChanges();
   }
 
-  /** What guests with this role may read: the same object until the role changes. Undefined if it does not exist. */
+  /**
+   * Returns the keys that guests with this role may read, as the same object until the role changes. Returns undefined
+   * if the role does not exist.
+   */
   guestRanges(name: string | undefined): KeyRanges | undefined {
     const role = name === undefined ? undefined : this.#roles.get(name)?.value;
     return role && this.#rights.rangesOf(role).read;
@@ -374,7 +382,10 @@ export class AuthStore {
     }
   }
 
-  /** This store comes from a snapshot, and replaces `earlier`. It keeps what that one knew of the things that have not changed. */
+  /**
+   * Called when this store, loaded from a snapshot, replaces `earlier`. It inherits the revisions of unchanged
+   * passwords and the logout indexes, which say more than a snapshot does.
+   */
   succeed(earlier: AuthStore): void {
     for (const [name, revision] of earlier.#passwordRevisions) {
       const password = this.user(name)?.password;
@@ -391,7 +402,7 @@ export class AuthStore {
       this.#saysEnabled = true;
       this.#isEnabled = value.length === 1 && value[0] === 1;
     } else if (key === "authRevision") {
-      // etcd writes no 0 and takes it for none.
+      // etcd never stores revision 0, and treats it as unset.
       this.#revision = Math.max(readNumber(key, value), 1);
     } else if (key === LOGOUT_INDEX_KEY) this.#logoutIndex = readNumber(key, value);
   }
@@ -412,7 +423,7 @@ export class AuthStore {
     return isPermitted ? undefined : "permission_denied";
   }
 
-  /** Undefined: there is no such user. */
+  /** Returns undefined if there is no such user. */
   #rightsOf(username: string): Rights | undefined {
     return this.#rights.of(username, this.#derive);
   }
@@ -420,7 +431,7 @@ export class AuthStore {
   readonly #derive = (username: string): Rights | undefined => {
     const user = this.user(username);
     if (user === undefined) return undefined;
-    // The root role can be granted without being there.
+    // The root role can be granted even if it does not exist.
     const roles = user.roles.flatMap((role) => this.#roles.get(role)?.value ?? []);
     const ranges = roles.length === 1
       ? this.#rights.rangesOf(roles[0])
@@ -428,7 +439,7 @@ export class AuthStore {
     return { isAdministrator: hasRole(user, ROOT), ...ranges };
   };
 
-  /** False: the user does not have it. */
+  /** Removes a role from a user. Returns false if the user does not have it. */
   #takeRole(user: User, role: string): boolean {
     const roles = user.roles.filter((name) => name !== role);
     if (roles.length === user.roles.length) return false;
@@ -462,12 +473,12 @@ function passwordHash({ plain, hashed }: Password): Uint8Array | AuthError {
   return decodeHash(hashed) ?? "no_password_user";
 }
 
-/** By etcd's binary search, which may miss a role only in a list that is not sorted. */
+/** Uses etcd's binary search, which may miss a role only in a list that is not sorted. */
 function hasRole({ roles }: User, role: string): boolean {
   return roles[partitionPoint(roles, (name) => compareNames(name, role) < 0)] === role;
 }
 
-/** The order of their bytes. That of JavaScript's strings differs from it only beyond U+D7FF. */
+/** Compares names by their UTF-8 bytes. JavaScript's string order differs from that only beyond U+D7FF. */
 function compareNames(a: string, b: string): number {
   if (HIGH_CHARACTER.test(a) || HIGH_CHARACTER.test(b)) return compareBytes(rawBytes(a), rawBytes(b));
   return a < b ? -1 : a > b ? 1 : 0;

@@ -6,7 +6,7 @@ true satisfies Handles<typeof AlarmMemberField, "memberID" | "alarm">;
 
 export { AlarmType };
 
-/** How etcd writes the type of an alarm where people read it. */
+/** Returns etcd's display name for an alarm type. */
 export function alarmName(type: number): string {
   return type === AlarmType.NOSPACE ? "NOSPACE" : "CORRUPT";
 }

@@ -6,7 +6,7 @@ import { Alarms } from "./alarms.ts";
 import { Quota } from "./quota.ts";
 
 export interface KeyspaceOptions {
-  /** Leases are granted for at least one and a half of this. */
+  /** The minimum lease TTL is 1.5 times this timeout. */
   readonly electionTimeoutMs: number;
   /** An expired lease whose revocation has not been applied after this long is revoked again. */
   readonly revokeRetryMs: number;

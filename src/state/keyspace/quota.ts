@@ -5,14 +5,14 @@
  * quota at once.
  *
  * Tombstones do not count. No quota may refuse a delete, so a delete must not raise the usage: it would stop all other
- * clients. Reserving their space instead would refuse data that fitted before. They stay limited, since each is smaller
- * than the put that it ends, and a compaction removes both or leaves the tombstone to the next.
+ * clients. Reserving their space instead would refuse data that fitted before. Their total size is still limited: each
+ * is smaller than the put that it deletes, and is removed by the same compaction as that put, or by the next.
  */
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { Lessor } from "../lease/mod.ts";
 import type { Store } from "../mvcc/mod.ts";
 
-/** etcd's quota where none is set, and the size above which it warns. Bytes. */
+/** etcd's default quota, and the quota above which it warns, in bytes. */
 export const QUOTA_SIZE_DEFAULT = 2 * 1024 ** 3;
 export const QUOTA_SIZE_SUGGESTED_MAX = 8 * 1024 ** 3;
 
@@ -25,11 +25,11 @@ const MEASURE_STEP_ROWS = JOB_STEP_BUDGET / 2;
 export class Quota {
   /** Bytes; Infinity if there is no limit. */
   readonly limit: number;
-  /** As given: what etcd reports if there is no limit. */
+  /** The configured value, which etcd reports unchanged if there is no limit. */
   readonly setting: number;
   readonly #store: Store;
   readonly #lessor: Lessor;
-  /** The bytes of the rows up to `row` that a compaction at `revision` keeps, and whether a pass has reached the end. */
+  /** The progress of `measure`: the sizes of the rows up to `row` that survive a compaction at `revision`. */
   #kept = { revision: -1, row: 0, size: 0, chargedSize: 0, isComplete: true };
 
   /** `setting` as `--quota-backend-bytes`: 0 for the default, negative for no limit. */
@@ -45,12 +45,12 @@ export class Quota {
     return this.#store.isCompacting && this.measure() ? this.#kept.size : this.#store.storedSize;
   }
 
-  /** Bytes that count: the retained rows other than tombstones, and the leases. */
+  /** Bytes that count against the quota: the retained rows other than tombstones, and the leases. */
   get used(): number {
     return (this.#store.isCompacting && this.measure() ? this.#kept : this.#store).chargedSize + this.#leasesSize;
   }
 
-  /** The same with the tombstones: what a database file has to hold. */
+  /** `used` plus the tombstones: the bytes that a database file has to hold. */
   get grossSize(): number {
     return this.retainedSize + this.#leasesSize;
   }
@@ -78,7 +78,8 @@ export class Quota {
     const store = this.#store;
     const { compactRevision, endRow } = store;
     if (!store.isCompacting) return true;
-    // A pass continues while its compaction runs, or frequent compactions would keep the quota from being enforced.
+    // A newer compaction restarts an unfinished measurement only once the measured compaction has finished. Otherwise
+    // frequent compactions would keep the quota from being enforced.
     const isOutdated = this.#kept.isComplete || this.#kept.revision <= store.finishedCompactRevision;
     if (isOutdated && this.#kept.revision !== compactRevision) {
       this.#kept = { revision: compactRevision, row: 0, size: 0, chargedSize: 0, isComplete: false };

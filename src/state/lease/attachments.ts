@@ -1,6 +1,6 @@
 /**
- * Which key is attached to which lease. A key is an entry of a packed set, and a lease holds the numbers of its entries:
- * some 45 bytes beside the key, so that a million keys on one lease stay cheap.
+ * Records which key is attached to which lease. A key is an entry of a packed set, and a lease holds the numbers of its
+ * entries: about 45 bytes in addition to the key, so that a million keys on one lease stay cheap.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -12,7 +12,7 @@ const ENTRIES_MIN = 64;
 
 export class Attachments {
   readonly keys: KeySet;
-  /** By entry: the lease's slot, and where the entry stands in the lease's list. */
+  /** For each key's entry, these hold the slot of its lease and its position in that lease's `entries`. */
   #slots = new Int32Array(ENTRIES_MIN);
   #positions = new Int32Array(ENTRIES_MIN);
 

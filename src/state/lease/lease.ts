@@ -9,7 +9,10 @@ export interface CoveringKeys {
   has(key: Uint8Array): boolean;
 }
 
-/** A set that has every key which was attached to a lease since the check began; once it is complete, also the others. */
+/**
+ * A cached permission check for a lease. `keys` contains every key that was attached since the check began. Once
+ * `isComplete` is set, it is known to contain all of the lease's keys.
+ */
 export interface Cover {
   readonly keys: CoveringKeys;
   isComplete: boolean;
@@ -25,15 +28,15 @@ export class Lease {
   readonly ttl: number;
   /** Seconds left at the last checkpoint, 0 if there was none since the grant or the last renewal. */
   checkpointTtl: number;
-  /** The same, as it was saved when this member started. */
+  /** The remaining TTL that was loaded from the database, in seconds; 0 if there was none. */
   readonly remainingTtl: number;
   /** The keys attached, as entries of the lessor's key set, in no order. */
   readonly entries: number[] = [];
-  /** Where this lease stands in the lessor's table. Local to this process; used again once the lease is gone. */
+  /** The lease's index in the lessor's table. It is local to this process, and reused after a revocation. */
   readonly slot: number;
-  /** A revocation has been taken up and not finished. */
+  /** A revocation has started and not yet finished. */
   isRevoking = false;
-  /** Local to this process. See `Lessor.beginCover`. */
+  /** The cached permission check, which is local to this process. See `Lessor.beginCover`. */
   cover: Cover | undefined = undefined;
 
   constructor(id: bigint, ttl: number, remainingTtl: number, slot: number) {
@@ -44,7 +47,7 @@ export class Lease {
     this.slot = slot;
   }
 
-  /** Seconds that a refresh gives: from the last checkpoint, else the whole time to live. */
+  /** The seconds from a refresh to the expiry: the checkpointed TTL if there is one, and otherwise the full TTL. */
   get refreshTtl(): number {
     return this.checkpointTtl > 0 ? this.checkpointTtl : this.ttl;
   }

@@ -8,22 +8,25 @@ import { Revocation } from "./revocation.ts";
 import { type LeaseCheckpoint, Schedule } from "./schedule.ts";
 import { type LeaseSnapshot, LeaseTable } from "./table.ts";
 
-/** Expired leases that are reported at once. Their revocations stay well below the backlog at which writes are refused. */
+/**
+ * The most expired leases that one call reports. Their revocations stay well below the backlog at which writes are
+ * refused.
+ */
 export const LEASE_EXPIRED_MAX = 2000;
-/** Remaining times proposed in one entry; the rest goes into the next entry. */
+/** The most lease checkpoints in one log entry. The rest go into the next entry. */
 export const LEASE_CHECKPOINTS_MAX = 1000;
 
 export interface LessorOptions {
   /** Shorter grants are raised to this many seconds: 1.5 election timeouts, rounded up to a whole second. */
   readonly minTtl: number;
-  /** An expired lease that is still there after this long is reported again. etcd: the request timeout. */
+  /** An expired lease that is still there after this long is reported again. etcd uses its request timeout. */
   readonly retryMs: number;
   /**
    * Time after a refresh at which the remaining time of a long lease is checkpointed. Infinity: never, which is etcd's
    * default (feature gate LeaseCheckpoint); its interval otherwise is five minutes.
    */
   readonly checkpointIntervalMs: number;
-  /** Any number; members may differ in it. It keeps clients from choosing keys that collide in the hash table. */
+  /** Seeds the hash tables, so that clients cannot choose keys that collide. Members may use different seeds. */
   readonly hashSeed?: number;
 }
 
@@ -33,21 +36,21 @@ export type GrantError = "lease_exists" | "lease_ttl_too_large" | "lease_not_fou
 export type RenewResult =
   | { readonly kind: "renewed"; readonly ttl: number }
   | { readonly kind: "not_found" }
-  /** Past its expiry, or being revoked. Ask again once it is revoked or this member is demoted. */
+  /** The lease has expired or is being revoked. Retry once it is revoked or this member is demoted. */
   | { readonly kind: "expired" }
-  /** Its remaining time was checkpointed: propose a checkpoint of 0 and ask again once that is applied. */
+  /** The lease's remaining TTL was checkpointed. Propose a checkpoint of 0, and retry once that is applied. */
   | { readonly kind: "checkpointed" }
   | { readonly kind: "not_primary" };
 
 export interface LeaseStatus {
-  /** Whole seconds left, toward zero; negative when it expired and is not revoked yet. undefined: not the primary. */
+  /** Seconds left, truncated; negative if the lease has expired but is not yet revoked. Only the primary sets it. */
   readonly ttl: number | undefined;
   readonly grantedTtl: number;
   /** How many keys are attached. */
   readonly keyCount: number;
 }
 
-/** With fewer keys, checking each is as fast as remembering the result. */
+/** Permission checks are cached for leases with at least this many keys. With fewer, checking each is as fast. */
 const COVERED_KEYS_MIN = 8;
 
 const NO_KEYS: readonly Uint8Array[] = [];
@@ -59,7 +62,7 @@ export class Lessor {
   readonly #attachments: Attachments;
   /** Undefined unless this member is the primary. */
   #schedule: Schedule | undefined;
-  /** Leases that the schedule does not hold yet. */
+  /** After a promotion, this job adds the existing leases to the schedule. */
   #promotion: Promotion | undefined;
 
   constructor(options: LessorOptions) {
@@ -129,8 +132,9 @@ export class Lessor {
   }
 
   /**
-   * Remembers that all keys of a lease are among `keys`, until another one is attached. Unless the result is complete already,
-   * the caller checks the present keys, and then completes it. Undefined: the lease has too few keys, or does not exist.
+   * Returns the cached check that all keys of a lease are in `keys`. If it is not complete, the caller checks the
+   * attached keys and then sets `isComplete`. Attaching a key outside `keys` discards the cached check. Returns
+   * undefined if the lease has too few keys, or does not exist.
    */
   beginCover(id: bigint, keys: CoveringKeys): Cover | undefined {
     const lease = this.#leases.find(id);
@@ -146,8 +150,8 @@ export class Lessor {
   }
 
   /**
-   * The keys attached to a lease, in no order, given in portions of `limit` so that a long list does not hold the loop:
-   * each call continues where the last one ended and gives nothing at the end. A key detached meanwhile is left out.
+   * Returns a function that lists a lease's keys in unordered batches of `limit`, so that a long list does not block
+   * the event loop. An empty batch marks the end. Keys that are detached meanwhile are left out.
    */
   keyPortions(id: bigint): (limit: number) => readonly Uint8Array[] {
     const lease = this.#leases.find(id);
@@ -166,8 +170,8 @@ export class Lessor {
   }
 
   /**
-   * Applies a checkpoint: what was left of a lease's time, in seconds, or 0 to forget an earlier one. `isSaved`: it is
-   * saved with the state, too. False: no such lease.
+   * Applies a checkpoint of a lease's remaining TTL, in seconds; 0 clears an earlier one. With `isSaved`, it is also
+   * saved with the state. Returns false if there is no such lease.
    */
   checkpoint(id: bigint, remainingTtl: number, isSaved: boolean, now: number): boolean {
     const lease = this.#leases.find(id);
@@ -184,12 +188,12 @@ export class Lessor {
     return this.#leases.snapshot();
   }
 
-  /** Adds a saved lease, whose keys are attached again afterwards. The lessor was empty before the first one. */
+  /** Adds a lease from the database, starting with an empty lessor. The caller attaches its keys afterwards. */
   restore({ id, ttl, remainingTtl }: LeaseRecord): void {
     this.#leases.add(id, Math.max(ttl, this.#options.minTtl), remainingTtl);
   }
 
-  // --- the primary's
+  // --- expiry, on the primary only
 
   /** Whether expiry is decided here. In etcd's clusters the raft leader is the primary. */
   get isPrimary(): boolean {
@@ -197,8 +201,8 @@ export class Lessor {
   }
 
   /**
-   * Becomes the primary: every lease lives for its time to live, or what was left of it, and `extendMs` from now on. They
-   * expire once `stepPromotion` has returned true.
+   * Makes this lessor the primary. Every lease restarts with its full or checkpointed TTL, plus `extendMs`. All
+   * expiries are scheduled once `stepPromotion` has returned true.
    */
   promote(now: number, extendMs: number): void {
     this.#schedule = new Schedule(this.#leases, this.#options.checkpointIntervalMs, now + extendMs);
@@ -211,19 +215,19 @@ export class Lessor {
     return this.#promotion === undefined;
   }
 
-  /** No longer the primary: no lease expires here. */
+  /** Ends this lessor's role as the primary, so that it expires no more leases. */
   demote(): void {
     this.#schedule = undefined;
     this.#promotion = undefined;
   }
 
-  /** Starts the time of a lease again. Not replicated: only the primary knows the expiry. */
+  /** Restarts a lease's TTL. This is not replicated, since only the primary knows the expiry. */
   renew(id: bigint, now: number): RenewResult {
     if (this.#schedule === undefined) return { kind: "not_primary" };
     const lease = this.#leases.find(id);
     if (lease === undefined) return { kind: "not_found" };
     if (lease.isRevoking || this.#schedule.expiryMs(lease) <= now) return { kind: "expired" };
-    // A checkpoint on its way through the log counts, too: the next leader would end the lease by it.
+    // A proposed checkpoint counts too, because the next leader would use it to expire the lease early.
     const isCheckpointed = lease.checkpointTtl > 0 || this.#schedule.proposed.has(lease.slot);
     if (isCheckpointed && this.#options.checkpointIntervalMs !== Infinity) {
       this.#schedule.cancelCheckpoint(lease);
@@ -233,7 +237,7 @@ export class Lessor {
     return { kind: "renewed", ttl: lease.ttl };
   }
 
-  /** undefined: no such lease. */
+  /** Returns undefined if there is no such lease. */
   timeToLive(id: bigint, now: number): LeaseStatus | undefined {
     const lease = this.#leases.find(id);
     if (lease === undefined) return undefined;
@@ -255,7 +259,7 @@ export class Lessor {
     return this.#schedule === undefined ? [] : this.#schedule.expired(now, limit, this.#options.retryMs);
   }
 
-  /** Checkpoints to propose. To be asked every 500 ms, again while it gives as many as the limit. */
+  /** Returns the checkpoints to propose. Call it every 500 ms, and repeat while it returns `limit` of them. */
   dueCheckpoints(now: number, limit: number = LEASE_CHECKPOINTS_MAX): LeaseCheckpoint[] {
     return this.#schedule === undefined ? [] : this.#schedule.dueCheckpoints(now, limit);
   }

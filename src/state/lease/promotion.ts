@@ -1,6 +1,6 @@
 /**
- * A new primary starts the time of all leases again. It schedules them in steps, because clients wait for a member that
- * has just become the leader. etcd also spreads them over later seconds to suit its revoke rate; Keelson has no such rate.
+ * A new primary restarts the TTLs of all leases. It schedules them in steps, because clients wait for a member that has
+ * just become the leader. etcd also spreads them over later seconds to suit its revoke rate; Keelson has no such rate.
  */
 
 import type { Schedule } from "./schedule.ts";
@@ -25,7 +25,7 @@ export class Promotion {
     const end = Math.min(this.#endSlot, this.#nextSlot + budget);
     for (; this.#nextSlot < end; this.#nextSlot++) {
       const lease = this.#table.at(this.#nextSlot);
-      // Revoked, renewed or granted meanwhile.
+      // Skip a lease that was revoked, renewed or granted since the promotion.
       if (lease === undefined || this.#schedule.has(lease)) continue;
       this.#schedule.set(lease, this.#schedule.expiryMs(lease));
       this.#schedule.scheduleCheckpoint(lease, this.#now);

@@ -12,7 +12,7 @@ import { LeaseField, LeaseTag } from "../../gen/fields/leasepb.ts";
 
 true satisfies Handles<typeof LeaseField, "ID" | "TTL" | "RemainingTTL">;
 
-/** What is saved of a lease. */
+/** The fields of a lease that are saved in the database. */
 export interface LeaseRecord {
   readonly id: bigint;
   /** Granted time to live in seconds. */

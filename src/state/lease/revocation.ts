@@ -4,8 +4,8 @@ import type { Attachments } from "./attachments.ts";
 import type { Lease } from "./lease.ts";
 
 /**
- * A lease on its way out. The keys are deleted in the order of their bytes, so that every member writes the same
- * tombstones; putting a million keys in order takes a second, hence in steps:
+ * A lease revocation in progress. The keys are deleted in the order of their bytes, so that every member writes the
+ * same tombstones; putting a million keys in order takes a second, hence in steps:
  *
  *     while (!revocation.step(budget)) { other work }
  *     for (let i = 0; i < revocation.count; i++) { delete revocation.key(i) from the store, then detach it }
@@ -49,7 +49,7 @@ export class Revocation {
     return this.#attachments.keys.key(this.#sort.sorted[position]);
   }
 
-  /** The lease is gone, and with it every key still attached. */
+  /** Removes the lease, and detaches any keys that are still attached. */
   finish(): void {
     this.#remove(this.#lease);
   }

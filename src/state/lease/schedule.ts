@@ -22,23 +22,23 @@ export class Schedule {
   readonly #startMs: number;
   /** By slot, for the leases in `#notices`: monotonic milliseconds at which the lease expires. */
   #expiriesMs = new Float64Array(SLOTS_MIN);
-  /** When to look at a lease next: at its expiry, and once it has expired again after the retry interval. */
+  /** When to report each lease as expired: first at its expiry, and then after each retry interval. */
   readonly #notices = new SlotHeap();
   /** When to checkpoint the remaining time, where that is scheduled. */
   readonly #checkpoints = new SlotHeap();
   /** Slots of leases whose checkpoint was handed out, and is not applied yet. */
   readonly proposed: Set<number> = new Set();
-  /** Infinity: remaining times are not checkpointed. */
+  /** This is Infinity if lease checkpoints are disabled. */
   readonly #checkpointIntervalMs: number;
 
-  /** A lease that is not scheduled yet has its time from `startMs` on. */
+  /** The TTL of a lease that is not yet scheduled counts from `startMs`. */
   constructor(table: LeaseTable, checkpointIntervalMs: number, startMs: number) {
     this.#table = table;
     this.#checkpointIntervalMs = checkpointIntervalMs;
     this.#startMs = startMs;
   }
 
-  /** Monotonic milliseconds. */
+  /** Returns when the lease expires, in monotonic milliseconds. */
   expiryMs(lease: Lease): number {
     return this.has(lease) ? this.#expiriesMs[lease.slot] : this.#startMs + lease.refreshTtl * 1000;
   }
@@ -48,7 +48,7 @@ export class Schedule {
     return this.#notices.has(lease.slot);
   }
 
-  /** The time of a lease starts again from `now`. */
+  /** Restarts a lease's TTL at `now`. */
   refresh(lease: Lease, now: number): void {
     this.set(lease, now + lease.refreshTtl * 1000);
   }
@@ -70,8 +70,8 @@ export class Schedule {
   }
 
   /**
-   * Ids of leases past their expiry, at most `limit`. Each is given once, and again `retryMs` later if it is still there by
-   * then: its revocation may have been lost with a leader.
+   * Ids of leases past their expiry, at most `limit`. Each is given once, and again `retryMs` later if it is still
+   * there by then: its revocation may have been lost in a leader change.
    */
   expired(now: number, limit: number, retryMs: number): bigint[] {
     const expired: bigint[] = [];

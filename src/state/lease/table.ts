@@ -16,9 +16,9 @@ type SavedChunk = (LeaseRecord | undefined)[];
 
 /** The leases as they were at one moment. Later changes of the table do not show. */
 export interface LeaseSnapshot {
-  /** How many there are. */
+  /** The number of leases. */
   readonly count: number;
-  /** Slots are below this. */
+  /** The exclusive upper bound of the slot numbers. */
   readonly endSlot: number;
   /** Undefined where a slot is empty. */
   at(slot: number): LeaseRecord | undefined;
@@ -30,7 +30,7 @@ export class LeaseTable {
   readonly #id = new Uint8Array(8);
   readonly #idView = new DataView(this.#id.buffer);
   readonly #chunks: Chunk[] = [];
-  /** The same slots, as they are saved: a lease itself until a checkpoint has changed what is left of it. */
+  /** The record to save for each slot. It is the Lease object itself until a checkpoint changes the remaining TTL. */
   readonly #saved: SavedChunk[] = [];
   /** By saved chunk: whether a snapshot refers to it. Such a chunk is copied before it is changed. */
   readonly #isShared: boolean[] = [];
@@ -43,7 +43,7 @@ export class LeaseTable {
     return this.#ids.size;
   }
 
-  /** Slots are below this. */
+  /** The exclusive upper bound of the slot numbers. */
   get endSlot(): number {
     return this.#ids.entryEnd;
   }
@@ -70,7 +70,7 @@ export class LeaseTable {
     return lease;
   }
 
-  /** What is left of a lease is saved with it from now on. */
+  /** Sets the remaining TTL that later snapshots save for this lease. */
   saveRemaining({ id, ttl, slot }: Lease, remainingTtl: number): void {
     this.#save(slot, { id, ttl, remainingTtl });
   }
@@ -83,7 +83,7 @@ export class LeaseTable {
     this.#ids.remove(lease.slot);
   }
 
-  /** Copies a thousandth of the table; the rest is copied as it changes. */
+  /** Takes a copy-on-write snapshot. Only the list of chunks is copied at once. */
   snapshot(): LeaseSnapshot {
     const chunks = this.#saved.slice();
     this.#isShared.fill(true);

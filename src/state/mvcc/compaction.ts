@@ -3,7 +3,7 @@
  * history, index and slabs. A row stays if it is the newest of its key up to C, unless it is a tombstone from before C
  * (etcd keeps a tombstone at C itself until a later compaction).
  *
- *     sweep:  every row up to C in order: into the hash, then out if it does not stay
+ *     sweep:  every row up to C is hashed in order, and removed unless it stays
  *     move:   the live records of partly dead slabs are copied together, so that those slabs can be freed
  *     prune:  the locations of removed rows are dropped, if they are many
  *
@@ -25,7 +25,7 @@ const MOVE = 1;
 const PRUNE = 2;
 const DONE = 3;
 
-/** A value file's locations are copied once they outnumber the store's rows by this factor. */
+/** A value file's locations are pruned once they outnumber the store's rows by this factor. */
 const LOCATIONS_PER_ROW_MAX = 1.5;
 
 export class CompactionJob {
@@ -36,7 +36,7 @@ export class CompactionJob {
   hash: number | undefined = undefined;
 
   readonly #state: StoreState;
-  /** The store's compactions, this one among them, until they are done; oldest first. */
+  /** The store's unfinished compactions, oldest first, including this one. */
   readonly #queue: CompactionJob[];
   /** The compact revision before this one. */
   readonly #previousRevision: number;
@@ -80,17 +80,17 @@ export class CompactionJob {
     return "done";
   }
 
-  /** The job may have removed rows. */
+  /** Whether the job has started, and so may have removed rows. */
   get hasBegun(): boolean {
     return this.#phase !== SWEEP || this.#row > 1;
   }
 
   /**
-   * To be called now and then while `step` says "waiting": ends blocking responses whose clients have read nothing
-   * since the last call, or are still reading after many of them.
+   * Call this periodically while `step` returns "waiting". It aborts responses that block the compaction, if their
+   * clients have read nothing since the last call or are still reading after many calls.
    */
   breakIdlePins(): void {
-    // Those behind it wait for the same responses, and must not look a second time.
+    // Later compactions wait for the same responses. Checking again for them would make active readers look idle.
     if (this.#queue[0] === this) this.#state.pins.breakIdle(this.revision);
   }
 
@@ -100,7 +100,8 @@ export class CompactionJob {
 
   #sweep(budget: number, removalsMax: number): number {
     const history = this.#state.history;
-    // The hash of a store that another one has replaced is not requested. Checksums must not vouch for a damaged value.
+    // A replaced store's hash is never requested. With a damaged value, a hash from stored checksums would hide the
+    // damage. Both cases skip the hash.
     if (history.files.isClosed || history.files.damaged.size > 0) this.#hash = undefined;
     const removedMax = this.removedCount + removalsMax;
     let left = budget;
@@ -180,7 +181,7 @@ export class CompactionJob {
     this.#phase = PRUNE;
   }
 
-  /** The old list is read and extended until the new one has caught up with it. */
+  /** Copies the locations of surviving rows to a new list. The old list stays in use, and may grow, until the end. */
   #prune(budget: number): number {
     const pruning = this.#pruning!, { source, kept } = pruning, { locations } = source;
     let left = budget;

@@ -14,7 +14,7 @@ export function isPlainGet(query: RangeQuery): boolean {
   return query.rangeEnd.length === 0 && !query.keysOnly && !query.countOnly && !hasFilters(query);
 }
 
-/** What a RangeJob finds for a plain get, without its state and its pin. It has to be copied before the store changes. */
+/** The result of a plain get, without a RangeJob's state and pin. It has to be copied before the store changes. */
 export class FoundKey {
   readonly headerRevision: number;
   readonly count: number;
@@ -32,7 +32,7 @@ export class FoundKey {
     this.size = row === NO_ROW ? 0 : state.recordSize(row, RECORD_FULL);
   }
 
-  /** Whether `copyAll` needs no read. */
+  /** Whether the value is in memory, so that `copyAll` does not read the disk. */
   get isInMemory(): boolean {
     return !this.#state.hasStubs || this.#state.isInMemory(this.#row);
   }

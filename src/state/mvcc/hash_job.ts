@@ -34,7 +34,7 @@ export class HashJob {
   #hasLiveKeys = false;
   #isSurveyed: boolean;
 
-  /** `result`: the hash, where a compaction has left it. The job then has nothing to do. */
+  /** `result` is the hash that a compaction has cached, if any. The job then has nothing to do. */
   constructor(state: StoreState, revision: number, kind: HashKind, result?: KeyValueHash) {
     this.#kind = kind;
     this.#state = state;
@@ -44,7 +44,7 @@ export class HashJob {
     this.#window = new ValueWindow(state, "scan");
     this.#result = result;
     this.#pin = state.pins.add(state.compactRevision);
-    // What etcd hashes where no key is alive is just that.
+    // Only HashKV depends on whether any key is alive, so the other kinds skip the search for one.
     this.#isSurveyed = kind !== "hashKv";
   }
 
@@ -54,12 +54,12 @@ export class HashJob {
     return this.#result;
   }
 
-  /** After a step that is "running": what to wait for, if anything. A step before that blocks on the disk. */
+  /** The pending disk read, if any, after `step` returned "running". Stepping before it resolves blocks the thread. */
   get wait(): Promise<void> | undefined {
     return this.#window.wait;
   }
 
-  /** Works for about `budget` units: 256 bytes hashed are one. "compacted": a forced compaction has passed over it. */
+  /** Works for about `budget` units of 256 hashed bytes. Returns "compacted" if a forced compaction broke the pin. */
   step(budget: number): HashState {
     if (this.#result !== undefined) {
       this.close();
@@ -146,7 +146,7 @@ export class HashJob {
     return false;
   }
 
-  /** The next window. It includes rows that are in memory, which might be evicted before their turn. */
+  /** Returns the rows to load next. Rows in memory are included, since they might be evicted before they are hashed. */
   #rowsFrom(first: number): number[] {
     const { history } = this.#state;
     const rows: number[] = [];

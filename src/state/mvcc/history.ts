@@ -6,14 +6,14 @@
  * is its id minus the chunk's first; compaction leaves holes, and a chunk with many holes is packed: its
  * surviving rows move together, and lookups search a sorted array of their ids. A chunk without rows is dropped.
  *
- * A row has: main and sub revision; where its record is; the row of the same key before (0: none; it may be gone by now);
- * `ends`, the main revision in which the next row of the same key was written (Infinity for the newest row), so that a
- * row is what its key says at R exactly when main <= R < ends. With it compaction and HashKV are one pass over rows
- * that never visits the index.
+ * A row has: main and sub revision; where its record is; the row of the same key before (0: none; it may be gone by
+ * now); `ends`, the main revision in which the next row of the same key was written (Infinity for the newest row), so
+ * that a row is its key's current row at revision R exactly when main <= R < ends. With it compaction and HashKV are
+ * one pass over rows that never visits the index.
  *
- * A read at an old revision follows the links of a key back from its newest row. A key may have millions of rows, so each
- * row also names the first row of its key in its block of BLOCK_ROWS ids and in its chunk, and a search leaves a block or a
- * chunk with one hop. The two names share a word with the flags:
+ * A read at an old revision follows the links of a key back from its newest row. A key may have millions of rows, so
+ * each row also names the first row of its key in its block of BLOCK_ROWS ids and in its chunk, and a search leaves a
+ * block or a chunk with one hop. These two references share a word with the flags:
  *
  *     bit 0      5                12                      26
  *         flags  first in block   first in chunk          flags of evictable rows
@@ -77,7 +77,7 @@ export class History {
     this.cache = new ValueCache(this, (row, bytes, start, size) => this.loads.onEvicting(row, bytes, start, size));
     this.loads = new Loads(this, this.cache);
     this.#tail = new HistoryChunk(0, HISTORY_CHUNK_ROWS);
-    // Id 0 stands for "no row", so a removed row takes its place.
+    // Id 0 means "no row", so it is occupied by a row that is marked as removed.
     this.#tail.push(0, 0, REMOVED, 0, 0, 0);
     this.#tail.alive = 0;
     this.#chunks.push(this.#tail);
@@ -111,7 +111,7 @@ export class History {
     const number = (row / HISTORY_CHUNK_ROWS) | 0;
     const chunk = this.#chunks[number - this.#dropped];
     if (chunk === undefined) return -1;
-    // A row from a Float64Array is a double to the engine, and its position would be one too.
+    // `| 0` forces an integer. The engine treats a row from a Float64Array, and values derived from it, as doubles.
     const offset = (row - number * HISTORY_CHUNK_ROWS) | 0;
     if (chunk.offsets === undefined) {
       if (offset >= chunk.count || (chunk.flagsAt(offset) & REMOVED) !== 0) return -1;
@@ -150,7 +150,7 @@ export class History {
     chunk.setEnds(position, main);
   }
 
-  /** Notes the newest row of the key that follows a new key in the index; Infinity: none does. See `successorAt`. */
+  /** For a new key's row, records the newest row of the next key in the index, or Infinity. See `successorAt`. */
   setSuccessor(row: number, successor: number): void {
     const position = this.get(row);
     if (this.chunk.previousAt(position) === 0) this.chunk.setSuccessor(position, successor);
@@ -163,9 +163,9 @@ export class History {
   }
 
   /**
-   * The row that says what the key is at `revision`, starting from its newest row: the first with main <= revision;
-   * 0 if there is none. It takes at most one hop for each chunk, each block of one chunk, and each row of one block.
-   * `steps` counts them.
+   * Returns a key's row at `revision`, searching back from its newest row: the first with main <= revision; 0 if there
+   * is none. It takes at most one hop for each chunk, each block of one chunk, and each row of one block. `steps`
+   * counts them.
    */
   rowAtRevision(newest: number, revision: number): number {
     let row = newest;
@@ -204,7 +204,7 @@ export class History {
     while (bytes[at] >= 0x80) at++;
     at++;
     this.keyBytes = bytes;
-    // A tombstone of the empty key has no byte behind its length, 0: what follows is not its own.
+    // The tombstone of the empty key has length 0, so the next byte belongs to another record.
     if (bytes[at - 1] === 0 || bytes[at] !== KeyValueTag.key) {
       this.keyStart = at;
       this.keySize = 0;
@@ -302,7 +302,7 @@ export class History {
       loads.locate(chunk, position);
       return target.set(loads.bytes.subarray(loads.offset + start, loads.offset + end), offset);
     }
-    // Checkpoints copy a record without its frame, and are not counted.
+    // Checkpoints skip the record's frame (`start` > 0), and their copies do not count as cache hits.
     if (start === 0) loads.countHit(chunk.rowAt(position));
     const first = chunk.valueOffsetAt(position);
     target.set(this.slabs.buffers[chunk.valueSlabAt(position)].subarray(first + start, first + end), offset);

@@ -3,8 +3,8 @@
 export const TOMBSTONE = 1;
 
 /**
- * Whether a compaction at `revision` keeps a row of that revision or before: the newest of its key there, unless it is a
- * tombstone from before.
+ * Returns whether a compaction at `revision` keeps a row with main <= `revision`. It keeps each key's current row at
+ * that revision, unless the row is a tombstone from an earlier revision.
  */
 export function survivesCompaction(revision: number, main: number, ends: number, flags: number): boolean {
   return ends > revision && ((flags & TOMBSTONE) === 0 || main === revision);
@@ -19,7 +19,7 @@ export const STUB = 16;
 export const EVICTABLE: number = 1 << 26;
 /** The cache has a copy of a stub's whole record. */
 export const COPIED: number = 1 << 27;
-/** Read by key, or outdated, since eviction last passed it. */
+/** The row was read by key, or overwritten, since eviction last visited it. */
 export const HOT: number = 1 << 28;
 
 /** Rows of a block, the smaller unit that a search through a key's history can skip. */
@@ -36,7 +36,7 @@ export class HistoryChunk {
   readonly firstRow: number;
   /** Positions in use, removed rows of a dense chunk included. */
   count = 0;
-  /** Rows that are there. */
+  /** The number of rows that have not been removed. */
   alive = 0;
   /** Once packed, the id of each position minus `firstRow`, ascending. */
   offsets: Uint16Array | undefined = undefined;
@@ -68,7 +68,10 @@ export class HistoryChunk {
     return previous > 0 ? previous : 0;
   }
 
-  /** For the index file. A row without a previous one keeps, in that field, the row before which it entered the index; or 0. */
+  /**
+   * For a new key's first row, returns the row that followed it in the index at its insertion, and otherwise 0. The
+   * index file needs this. It is stored, negated, in the unused `previous` field.
+   */
   successorAt(position: number): number {
     return Math.max(0, -this.#numbers[position * 3 + 2]);
   }
@@ -101,7 +104,7 @@ export class HistoryChunk {
     this.#words[position * 4 + 3] = flags;
   }
 
-  /** Where the record is. */
+  /** Sets the slab and offset of the row's record. */
   setAddress(position: number, slab: number, offset: number): void {
     this.#words[position * 4] = slab;
     this.#words[position * 4 + 1] = offset;
@@ -210,7 +213,10 @@ export class HistoryChunk {
   }
 }
 
-/** The bits that name the first rows of a key, for the row at `offset` of a dense chunk whose key was last written in `previous`. */
+/**
+ * Returns the "first in block" and "first in chunk" bits for a new row at `offset` of a dense chunk. `previous` is the
+ * key's previous row.
+ */
 export function firstRows(chunk: HistoryChunk, offset: number, previous: number): number {
   const before = previous - chunk.firstRow;
   if (previous === 0 || before < 0) return (offset % BLOCK_ROWS << BLOCK_FIRST_SHIFT) | (offset << CHUNK_FIRST_SHIFT);

@@ -28,18 +28,22 @@ const MERGED_MAX = INDEX_NODE_KEYS - (INDEX_NODE_KEYS >> 2);
 const LOADED_KEYS = INDEX_NODE_KEYS - (INDEX_NODE_KEYS >> 3);
 
 /**
- * `load` reads only two keys of each leaf, because every key is a cache miss. A leaf's first searches read six each, and only
- * this one reads all: preparing at the first search was a fifth of a restart's WAL replay.
+ * A leaf built by `load` computes its prefix and heads only at its Nth search, because that reads every key, and each
+ * is a cache miss. `load` reads two keys of a leaf, and the earlier searches six each. Computing them at the first
+ * search took a fifth of a restart's WAL replay.
  */
 const PREPARING_SEARCH = 4;
 
 export class Leaf {
   count = 0;
-  /** Live entries among them. */
+  /** The number of entries that are not tombstones. */
   live = 0;
   /** Where the last entry was inserted, for #splitLeaf. */
   lastInserted = -1;
-  /** Bytes that all keys here begin with, and how many. Negative: searches until they and the heads are computed. */
+  /**
+   * The common prefix of the leaf's keys. A negative `prefixSize` counts the searches that remain until the prefix and
+   * the heads are computed.
+   */
   prefix: Uint8Array = EMPTY_BYTES;
   prefixSize = 0;
   readonly heads: Int32Array = new Int32Array(INDEX_NODE_KEYS);
@@ -58,7 +62,7 @@ class Inner {
   readonly entries: Uint32Array = new Uint32Array(INDEX_NODE_KEYS);
 }
 
-/** A node that `load` has built, with what its parent is going to know of it. */
+/** A node that `load` has built, with the separator and counts for its parent. */
 interface Loaded {
   readonly node: Leaf | Inner;
   readonly separator: Uint8Array;
@@ -96,7 +100,7 @@ export class KeyIndex {
   /** Where the last search ended: the first entry not below the key. `slot` may be `leaf.count`. */
   leaf: Leaf;
   slot = 0;
-  /** Whether that entry is the key itself. */
+  /** Whether the last search found the key itself. */
   found = false;
   /** Live keys and entries in the whole tree. */
   live = 0;
@@ -134,7 +138,7 @@ export class KeyIndex {
     return this.found ? leaf.rows[this.slot] : 0;
   }
 
-  /** As `find`, for where a walk begins or ends; the place may be past the end of its leaf. */
+  /** Positions the index at the first entry not below `key`. The position may be past the end of its leaf. */
   seek(key: Uint8Array): void {
     this.find(key, 0, key.length);
   }
@@ -146,7 +150,7 @@ export class KeyIndex {
     return true;
   }
 
-  /** Live keys before the last search's place. */
+  /** Returns the number of live keys before the position of the last search. */
   liveRank(): number {
     let rank = 0;
     for (let depth = 0; depth < this.#height; depth++) {
@@ -177,8 +181,9 @@ export class KeyIndex {
   }
 
   /**
-   * As `nextLeaf`, but skips leaves that hold only tombstones, as a queue leaves behind, in logarithmic time. Also false if that
-   * has passed `rangeEnd`, which is as in a RangeRequest. The current leaf must lie before the one with that end.
+   * Like `nextLeaf`, but skips in logarithmic time the leaves that hold only tombstones, which are common under a
+   * queue. It also returns false if the skip passes `rangeEnd` (as in a RangeRequest). The current leaf must precede
+   * the leaf that contains `rangeEnd`.
    */
   nextLiveLeaf(rangeEnd: Uint8Array): boolean {
     if (this.leaf.next?.live !== 0) return this.nextLeaf();
@@ -189,7 +194,7 @@ export class KeyIndex {
     return isFromKey(rangeEnd) || this.compareRow(this.leaf.rows[this.slot], rangeEnd) < 0;
   }
 
-  /** Entries before the last search's place. */
+  /** Returns the number of entries, including tombstones, before the position of the last search. */
   entryRank(): number {
     let rank = this.slot;
     for (let depth = 0; depth < this.#height; depth++) {
@@ -217,7 +222,7 @@ export class KeyIndex {
     for (let depth = this.#height - 1; depth >= 0; depth--) this.#path[depth].live[this.#slots[depth]] += change;
   }
 
-  /** Inserts the key that was searched and not found; negative for a tombstone. The row is in the history already. */
+  /** Inserts the key that the last search did not find. `row` is in the history, and negative for a tombstone. */
   insertSearched(bytes: Uint8Array, start: number, size: number, row: number): void {
     if (this.leaf.count === INDEX_NODE_KEYS) {
       this.#splitLeaf();
@@ -251,7 +256,7 @@ export class KeyIndex {
   removeFound(): void {
     const leaf = this.leaf;
     const slot = this.slot;
-    // An empty leaf could not be prepared.
+    // Compute a deferred prefix first, because that is impossible once the leaf is empty.
     if (leaf.prefixSize < 0) this.#lengthenLeafPrefix(leaf);
     if (leaf.rows[slot] > 0) this.addLive(-1);
     leaf.rows.copyWithin(slot, slot + 1, leaf.count);
@@ -480,7 +485,7 @@ export class KeyIndex {
     return keyBytes.slice(keyStart, keyStart + common + 1);
   }
 
-  /** Adds a node to the right of the child taken at `depth`, which gave it `live` and `entries` of its own. */
+  /** Inserts a node that was split off the path's child at `depth`. `live` and `entries` move from that child to it. */
   #insertChild(depth: number, separator: Uint8Array, node: Leaf | Inner, live: number, entries: number): void {
     if (depth < 0) {
       const root = new Inner();

@@ -3,8 +3,8 @@
 import { assert } from "../../base/assert.ts";
 
 /**
- * A compaction waits for clients that still read what it removes. It checks them at this interval, and ends a response of
- * which nothing was read since the last check, or that has blocked it for PIN_LOOKS_MAX checks.
+ * A compaction waits for clients that are still reading rows that it would remove, and checks them at this interval. It
+ * aborts a response that has made no progress since the last check, or has blocked it for PIN_LOOKS_MAX checks.
  */
 export const PIN_LOOK_INTERVAL_MS = 15_000;
 export const PIN_LOOKS_MAX = 20;
@@ -12,14 +12,14 @@ export const PIN_LOOKS_MAX = 20;
 export class Pin {
   readonly revision: number;
   readonly #pins: Pins;
-  /** Its position in the list, -1 once released or passed over. */
+  /** The pin's index in `Pins`, or -1 once it is released or invalidated. */
   position: number;
-  /** Its client may never finish: see `Pins.breakIdle`. */
+  /** A client may never finish reading, so a compaction may invalidate such a pin: see `Pins.breakIdle`. */
   mayLapse = false;
-  /** How often it was used, and how often when a compaction that waits last looked. */
+  /** The number of reads under this pin, and that number at a waiting compaction's last check. */
   useCount = 0;
   seenUseCount = -1;
-  /** How often one has looked. */
+  /** The number of times that a waiting compaction has checked this pin. */
   lookCount = 0;
   #isValid = true;
 
@@ -29,7 +29,7 @@ export class Pin {
     this.position = position;
   }
 
-  /** False once a compaction has passed over it without waiting. The rows that it protected may be gone. */
+  /** False once a compaction has stopped waiting for the pin. The rows that it protected may be gone. */
   get isValid(): boolean {
     return this.#isValid;
   }
@@ -39,7 +39,7 @@ export class Pin {
     if (this.position >= 0) this.#pins.remove(this);
   }
 
-  /** For Pins only. */
+  /** Only `Pins` may call this. */
   invalidate(): void {
     this.#isValid = false;
   }

@@ -19,7 +19,7 @@ import { KeyValueTag } from "../../gen/fields/mvccpb.ts";
 
 true satisfies Handles<typeof KeyValueTag, "key" | "createRevision" | "modRevision" | "version" | "value" | "lease">;
 
-/** Also the tag of `PutResponse.prev_kv` and `Event.kv`. */
+/** The first byte of a record: the tag of `RangeResponse.kvs`, `PutResponse.prev_kv` and `Event.kv`. */
 const TAG_FRAME = RangeResponseTag.kvs;
 const VARINT_SIZE_MAX = 10;
 
@@ -81,12 +81,12 @@ export function writePut(
   }
 }
 
-/** The size that the KeyValue of a record has with another value, which is not empty. */
+/** Returns the size of a record's KeyValue if its value is replaced by `value`, which must not be empty. */
 export function sizeWithValue(view: RecordView, value: Uint8Array): number {
   return view.headEnd - view.start + framedSize(value.length) + view.end - view.leaseStart;
 }
 
-/** Writes that record. All other fields keep their bytes. They are few, so loops are faster than views. */
+/** Writes a copy of a record with its value replaced. The other fields are short, so loops are faster than views. */
 export function writeWithValue(target: Uint8Array, offset: number, view: RecordView, value: Uint8Array): void {
   const { bytes, headEnd, end } = view;
   let at = writeFrame(target, offset, sizeWithValue(view, value));
@@ -97,7 +97,7 @@ export function writeWithValue(target: Uint8Array, offset: number, view: RecordV
   for (let i = view.leaseStart; i < end; i++) target[at++] = bytes[i];
 }
 
-/** Writes what stands before a KeyValue of `size` bytes, and returns the offset after it. */
+/** Writes the tag and length for a KeyValue of `size` bytes, and returns the offset after it. */
 export function writeFrame(target: Uint8Array, offset: number, size: number): number {
   target[offset] = TAG_FRAME;
   return writeVarint(target, offset + 1, size);
@@ -173,10 +173,10 @@ export class RecordView {
   headEnd = 0;
   valueStart = 0;
   valueEnd = 0;
-  /** Sizes of the KeyValue and of its value. They are right also where only a record's head was read. */
+  /** The sizes of the KeyValue and of its value. They are also correct after `readHead`, which omits the value. */
   size = 0;
   valueSize = 0;
-  // The lease field with its tag, or nothing.
+  // The offset of the lease field's tag. It equals `end` if there is no lease.
   leaseStart = 0;
   #position = 0;
 
@@ -192,7 +192,7 @@ export class RecordView {
     this.readKeyValue(bytes, this.#position, size);
   }
 
-  /** The same for a KeyValue without a frame. */
+  /** Reads a KeyValue that has no tag and length before it. */
   readKeyValue(bytes: Uint8Array, start: number, size: number): void {
     this.bytes = bytes;
     let at = start;
@@ -251,7 +251,7 @@ export class RecordView {
     return this.bytes.subarray(this.valueStart, this.valueEnd);
   }
 
-  /** 0n when there is none. */
+  /** The lease ID, or 0n if there is none. */
   get lease(): bigint {
     if (this.leaseStart === this.end) return 0n;
     return new WireReader(this.bytes, this.leaseStart + 1, this.end).exactInt64();

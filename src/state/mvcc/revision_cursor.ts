@@ -1,7 +1,8 @@
 /**
- * The rows of a database's `key` bucket, in order: every revision after a given one, without the rows that a compaction
- * at another revision removes, whether it has removed them yet or not. The store may change between two calls as long
- * as a pin keeps those rows, so two cursors opened alike give the same rows.
+ * Iterates over the rows that belong in a database's `key` bucket, in revision order, starting after `afterRevision`.
+ * It skips the rows that a compaction at `compactRevision` removes, even if they are still in memory. The store may
+ * change between calls as long as a pin keeps the other rows, so two cursors with the same arguments yield the same
+ * rows.
  */
 
 import { EVICTABLE, type HistoryChunk, survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
@@ -11,7 +12,7 @@ import { ValueLocations } from "./values/value_locations.ts";
 import { VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "./values/value_window.ts";
 import type { StoreState } from "./state.ts";
 
-/** What a page says about each of its rows. */
+/** Bytes of the header that a bbolt page has for each row. */
 const ELEMENT_SIZE = 16;
 /** Windows of values that `prepare` reads ahead, so that the disk works while the caller copies. */
 export const READ_AHEAD_WINDOWS = 8;
@@ -24,13 +25,13 @@ export class RevisionCursor {
   #chunk: HistoryChunk | undefined;
   #position = -1;
   #isEvictable = false;
-  /** The loaded rows, with `passedSize` before and after each window, and the cursor at the last of them. */
+  /** The windows of loaded values, each with its range of `passedSize`. `#scout` is a cursor at the last loaded row. */
   readonly #windows: { readonly start: number; readonly end: number; readonly values: ValueWindow }[] = [];
   #scout: RevisionCursor | undefined;
   keySize = 0;
   /** Bytes of the KeyValue. */
   valueSize = 0;
-  /** Bytes of the rows passed so far in a database: key, value, and what the file spends on each. */
+  /** The bytes that the rows visited so far take in a database: keys, values and element headers. */
   passedSize = 0;
   readonly locations: ValueLocations = new ValueLocations();
 
@@ -84,7 +85,7 @@ export class RevisionCursor {
     while (windows.length > 0 && windows[0].end < this.passedSize) windows.shift()!.values.close();
     if (windows.length === 0 && !this.#state.hasStubs) return undefined;
     const end = this.passedSize + size;
-    // One window a call beyond those that are needed, so that no call takes long.
+    // Each call loads the windows that are needed and at most one more, so that no call takes long.
     while ((windows.at(-1)?.end ?? -1) < end && this.#loadWindow());
     const aheadSize = (windows.at(-1)?.end ?? Infinity) - this.passedSize;
     if (windows.length < READ_AHEAD_WINDOWS && aheadSize < READ_AHEAD_WINDOWS * VALUE_WINDOW_SIZE) this.#loadWindow();
@@ -137,12 +138,12 @@ export class RevisionCursor {
     history.copyRecord(history.chunk, position, frameSize + start, frameSize + end, target, offset);
   }
 
-  /** The row may be evicted, and then the new file is the only source from which it can be read. */
+  /** Whether the row is evictable. Its position in the new file must then be recorded, so that it can be read back. */
   get needsLocation(): boolean {
     return this.#isEvictable;
   }
 
-  /** The row's KeyValue is written at this position of a file. */
+  /** Records the file position at which the row's KeyValue was written. */
   onWritten(position: number): void {
     if (this.#isEvictable) this.locations.add(this.#row, position, this.#state.history.checksumOf(this.#row));
   }

@@ -29,7 +29,7 @@ export function writeRevisionKey(
   return offset + TOMBSTONE_KEY_SIZE;
 }
 
-/** The key of a whole transaction, as etcd also writes compact revisions. */
+/** Returns a revision's key. With the defaults, this is also the form in which etcd stores compact revisions. */
 export function revisionKey(main: number, sub = 0, isTombstone = false): Uint8Array {
   const key = new Uint8Array(isTombstone ? TOMBSTONE_KEY_SIZE : REVISION_KEY_SIZE);
   writeRevisionKey(key, 0, main, sub, isTombstone);

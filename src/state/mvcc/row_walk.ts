@@ -14,9 +14,9 @@ const ROW_COST = 2;
 export class RowWalk {
   readonly #state: StoreState;
   readonly #prefix: Uint8Array;
-  /** The walk continues at this key... */
+  /** The key at which the walk continues. */
   #key: Uint8Array;
-  /** ... and at this row of it. Infinity: at its newest one. */
+  /** The row of `#key` at which the walk continues, or Infinity for its newest row. */
   #row = Infinity;
   #isDone = false;
 

@@ -22,11 +22,12 @@ export const SLAB_SIZE = 4 * 1024 * 1024;
 /** A record above this gets a buffer of its own instead of leaving the end of a slab unused (at most an eighth). */
 export const LARGE_RECORD_SIZE = SLAB_SIZE / 8;
 /**
- * A compaction leaves at most this share of what cannot be evicted to removed rows. They count against the memory budget,
- * so with more, updates at random would fill it although the live keys fit, and no compaction would free it.
+ * The largest share of unevictable memory that removed rows may still occupy after a compaction. They count against the
+ * memory budget. With a larger share, random updates would exhaust the budget although the live keys fit, and no
+ * compaction would help.
  */
 export const WASTE_SHARE_MAX = 1 / 8;
-/** Empty slabs kept for reuse; those freed above go back to the system at once. */
+/** The number of empty slabs that are kept for reuse. Further slabs are returned to the system at once. */
 const SLAB_POOL_MAX = 2;
 
 export const FRESH = 0;

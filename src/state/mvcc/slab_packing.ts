@@ -3,14 +3,14 @@ import { recordSizeAt } from "./record.ts";
 import { MOVED, WASTE_SHARE_MAX } from "./slab.ts";
 import type { StoreState } from "./state.ts";
 
-/** Values are costly to copy, and the cache's limit includes their dead bytes. */
+/** Value slabs may have more waste: values are costly to copy, and the cache's limit includes their dead bytes. */
 const VALUE_WASTE_SHARE_MAX = 1 / 2;
 
 /** Copies the live records of partly dead slabs together, so that those slabs can be freed. */
 export class SlabPacking {
   isDone: boolean;
   readonly #state: StoreState;
-  /** 1 for the slabs to empty, by number. */
+  /** For each slab number, this holds 1 if the slab is to be emptied. */
   readonly #victims: Uint8Array;
   /** The next row to visit. */
   #row = 1;
@@ -41,7 +41,7 @@ export class SlabPacking {
     return left;
   }
 
-  /** Moves what a row has in the slabs to empty, and returns the cost. */
+  /** Moves a row's record and cached copy out of the slabs that are being emptied, and returns the cost. */
   #visit(chunk: HistoryChunk, position: number): number {
     const { history: { cache }, slabs } = this.#state;
     const isEvictable = (chunk.flagsAt(position) & EVICTABLE) !== 0;
@@ -62,7 +62,7 @@ export class SlabPacking {
     return cost + 1 + size / 256;
   }
 
-  /** The number of a freed slab may have been given to a new one. */
+  /** Checks the waste again, because a freed slab's number may have been reused for a new slab. */
   #isVictim(slab: number): boolean {
     return slab < this.#victims.length && this.#victims[slab] === 1 && this.#isWasteful(slab);
   }

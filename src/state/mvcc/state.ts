@@ -22,7 +22,7 @@ import {
 } from "./types.ts";
 import { writeVarint } from "../../base/varint.ts";
 
-/** Compaction hashes remembered for HashKV, as in etcd; of more, those of the smallest revisions are forgotten. */
+/** The number of compaction hashes that are kept for HashKV, as in etcd. The oldest are dropped first. */
 const COMPACTION_HASHES_MAX = 10;
 
 export class StoreState {
@@ -43,7 +43,7 @@ export class StoreState {
   finishedCompactRevision = -1;
   /** Rows of committed transactions have ids below this. */
   committedEnd = 1;
-  /** For reading one record within this folder. The next reading overwrites it. */
+  /** A scratch view that this folder's files share. Each read of a record overwrites it. */
   readonly view: RecordView = new RecordView();
 
   constructor(pool: SlabPool) {

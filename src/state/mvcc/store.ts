@@ -46,8 +46,8 @@ export interface CompactOptions {
 }
 
 /**
- * A row in etcd's database costs 17 bytes of key (a tombstone's: 18) and 16 of element header besides its KeyValue, of
- * which a record's own frame, two bytes or a little more, stands for the rest.
+ * A row in etcd's database costs 17 bytes of key (a tombstone's: 18) and 16 of element header besides its KeyValue. Two
+ * bytes are subtracted, because a record's size already includes a frame of at least that size.
  */
 const DATABASE_ROW_OVERHEAD = 17 + 16 - 2;
 
@@ -101,7 +101,7 @@ export class Store {
     return this.#state.operations;
   }
 
-  /** Bytes that the records held, live and history, need in etcd's database: key, value and element header of each. */
+  /** The bytes that all records, live and historical, need in etcd's database, with keys and element headers. */
   get storedSize(): number {
     const { slabs, history } = this.#state;
     return slabs.live - history.cache.copiedSize + history.files.size + history.rowCount * DATABASE_ROW_OVERHEAD;
@@ -144,7 +144,7 @@ export class Store {
 
   // --- reading
 
-  /** Undefined where `revision` can be read; 0 and negative stand for the head. */
+  /** Returns why `revision` cannot be read, or undefined if it can. 0 and negative values mean the current revision. */
   checkRevision(revision: number): RevisionError | undefined {
     return this.#state.checkRevision(revision, this.#state.revision);
   }
@@ -164,7 +164,7 @@ export class Store {
     return this.#state.copyRecord(row, form, target, offset);
   }
 
-  /** The same for the bytes [start, end) of the full record. Throws CompactedError if the row is gone. */
+  /** Copies the bytes [start, end) of the full record. Throws CompactedError if the row is gone. */
   copyRecordPart(row: number, start: number, end: number, target: Uint8Array, offset: number): void {
     const { history } = this.#state, position = history.find(row);
     if (position < 0) throw new CompactedError();
@@ -176,7 +176,7 @@ export class Store {
     this.#state.history.readRecord(row, view);
   }
 
-  /** The same without the bytes of the value, which may have to come from the disk. */
+  /** Like `readRecord`, but omits the value's bytes, and so never reads the disk. */
   readHead(row: number, view: RecordView): void {
     this.#state.history.readHead(row, view);
   }
@@ -195,7 +195,7 @@ export class Store {
     return (this.#state.history.flagsOf(row) & TOMBSTONE) !== 0;
   }
 
-  /** Whether the row says what its key is now. */
+  /** Returns whether the row is its key's newest, and not a tombstone. */
   isLive(row: number): boolean {
     const { history } = this.#state;
     const position = history.get(row);
@@ -208,7 +208,7 @@ export class Store {
     return this.#state.recordSize(row, RECORD_FULL) + DATABASE_ROW_OVERHEAD;
   }
 
-  /** The same for `chargedSize`. */
+  /** The part of `chargedSize` that a row takes. */
   chargedSizeOf(row: number): number {
     return this.isTombstone(row) ? 0 : this.storedSizeOf(row);
   }
@@ -243,14 +243,14 @@ export class Store {
   }
 
   /**
-   * The row that says what a key is at a revision, or that it was deleted there; NO_ROW where nothing of it is left.
+   * Returns a key's row at a revision, which may be a tombstone. Returns NO_ROW if there is none or it is compacted.
    */
   newestRow(key: Uint8Array, revision: number): number {
     const { index, history } = this.#state;
     return this.#ifKept(history.rowAtRevision(Math.abs(index.find(key, 0, key.length)), revision));
   }
 
-  /** As `previousRow`, passing over what a scheduled compaction will remove. */
+  /** Like `previousRow`, but returns NO_ROW for a row that a scheduled compaction will remove. */
   previousKeptRow(row: number): number {
     return this.#ifKept(this.previousRow(row));
   }
@@ -267,9 +267,9 @@ export class Store {
   }
 
   /**
-   * What an event's prev_kv is: the row that was live at revision mod_revision-1, unless that is compacted; else NO_ROW.
-   * Rows of the same transaction (a key put and then deleted in it) are passed over. A put that creates its key has none,
-   * even where the same transaction deleted that key before.
+   * Returns the row of an event's prev_kv: the row that was live at revision mod_revision-1, unless that is compacted;
+   * else NO_ROW. Rows of the same transaction (a key put and then deleted in it) are skipped. A put that creates its
+   * key has none, even where the same transaction deleted that key before.
    */
   previousKvRow(row: number): number {
     if (this.isCreate(row)) return NO_ROW;
@@ -280,7 +280,10 @@ export class Store {
 
   // --- ranges
 
-  /** The short way for the most common read: one key at the head, in memory, of at most `sizeMax` bytes. Undefined for any other. */
+  /**
+   * The fast path for the most common read: one key at the head, in memory, of at most `sizeMax` bytes. Returns
+   * undefined for any other read.
+   */
   getAtOnce(query: RangeQuery, sizeMax: number): FoundKey | undefined {
     if (query.revision > 0 || !isPlainGet(query)) return undefined;
     const found = new FoundKey(this.#state, query.key);
@@ -305,7 +308,7 @@ export class Store {
 
   // --- history
 
-  /** Sets the one observer. It does not hear of `restoreRow`. */
+  /** Sets the only observer. It is not notified of rows that `restoreRow` adds. */
   observe(observer: RowObserver | undefined): void {
     this.#state.observer = observer;
   }
@@ -322,7 +325,7 @@ export class Store {
 
   /**
    * The first committed row with a main revision of at least `main`, or endRow. Rows that a scheduled compaction will
-   * remove are passed over already.
+   * remove are skipped.
    */
   rowAtOrAfter(main: number): number {
     return this.#keptRow(this.#state.history.rowAtOrAfter(main));
@@ -349,8 +352,8 @@ export class Store {
   }
 
   /**
-   * The rows behind `afterRevision` (0: all) and below `endRow` as etcd's database holds them, without those that a
-   * compaction at `compactRevision` takes out. The caller pins that revision meanwhile.
+   * Opens a cursor over the rows after `afterRevision` (0 for all) and below `endRow`, in the format of etcd's
+   * database. It skips rows that a compaction at `compactRevision` removes. The caller pins that revision meanwhile.
    */
   openRevisions(afterRevision: number, endRow: number, compactRevision: number): RevisionCursor {
     return new RevisionCursor(this.#state, afterRevision, endRow, compactRevision);
@@ -398,8 +401,8 @@ export class Store {
   }
 
   /**
-   * The hash of all rows that can be read up to `revision` (0: the head), as they are now. `hashKv` covers less: what a key was
-   * at the last compaction counts there only while the key still is that.
+   * The hash of all rows that can be read up to `revision` (0: the head), as they are now. `hashKv` covers less: it
+   * includes a row from before the last compaction only if that row is still current at `revision`.
    */
   hashRows(revision: number): HashJob | RevisionError {
     return this.#hash(revision, "hashRows");
@@ -427,15 +430,18 @@ export class Store {
     return this.#state.pins.count;
   }
 
-  /** Keeps what is readable at `revision`, which must be readable now, until the pin is released. */
+  /**
+   * Keeps compactions from removing the rows visible at `revision` until the pin is released. The revision must be
+   * readable.
+   */
   pin(revision: number): Pin {
     assert(this.checkRevision(revision) === undefined, "a revision that is pinned can be read");
     return this.#state.pins.add(revision <= 0 ? this.#state.revision : revision);
   }
 
   /**
-   * Keeps every row behind `revision`, compacted or not, until the pin is released: a compaction beyond it has to wait.
-   * Undefined where one has begun to remove such rows already.
+   * Keeps every row after `revision`, even if logically compacted, until the pin is released. Later compactions wait
+   * meanwhile. Returns undefined if a compaction has already begun to remove such rows.
    */
   retainBehind(revision: number): Pin | undefined {
     const { finishedCompactRevision, pins } = this.#state;
@@ -501,7 +507,7 @@ export class Store {
     return this.#state.history.find(row) >= 0;
   }
 
-  /** The next evictable rows of the newest file behind `afterRow`, in file order: about `sizeMax` bytes, and none at its end. */
+  /** Returns about `sizeMax` bytes of the newest file's evictable rows after `afterRow`, or no rows at the end. */
   writtenRows(afterRow: number, sizeMax: number): number[] {
     const { locations } = this;
     const { history } = this.#state;
@@ -527,7 +533,10 @@ export class Store {
     return framedSize(stubSize(view));
   }
 
-  /** The rows of a cursor for `restoreBatch`, evictable ones as stubs for these locations. `numbers`: the file's rows so far. */
+  /**
+   * Encodes a cursor's rows as batches for `restoreBatch`. Evictable rows in `locations` become stubs. `numbers` has
+   * the rows that the index file already contains.
+   */
   openBatches(cursor: RevisionCursor, locations: ValueLocations, numbers: RowNumbers = new RowNumbers()): RowBatches {
     return new RowBatches(this.#state, cursor, locations, numbers);
   }
@@ -567,8 +576,8 @@ export class Store {
   }
 
   /**
-   * For a store that another one has replaced. Call the result now and then until it returns true: it ends responses that
-   * no client reads, and closes the files once no read is left.
+   * Retires a store that was replaced. Call the returned function periodically until it returns true: it aborts
+   * responses that no client reads, and closes the files once no read is left.
    */
   retire(): () => boolean {
     return this.#state.history.files.retire(this.#state.pins);
@@ -583,9 +592,9 @@ export class Store {
 
   /**
    * Appends a revision from a database, in revision order: `source[start, start + size)` is the KeyValue as etcd's key
-   * bucket holds it. Throws WireError where it is not what etcd writes. Then `finishRestore`.
-   * `position`: where the newest value file has it, or 0. An evictable value that has one stays in memory only with
-   * `fillsCache`, and if the cache has space.
+   * bucket holds it. Throws WireError where it is not what etcd writes. Call `finishRestore` after the last row.
+   * `position` is the KeyValue's offset in the newest value file, or 0. An evictable value with a position stays in
+   * memory only if `fillsCache` is set and the cache has space.
    */
   restoreRow(
     main: number,
@@ -623,7 +632,7 @@ export class Store {
     this.#restore.endBulk(compactRevision);
   }
 
-  /** The first row behind `row` that is its key's newest and names a lease; endRow if there is none. */
+  /** The first row after `row` that is its key's newest and names a lease; endRow if there is none. */
   nextLeasedRow(row: number): number {
     return Math.min(this.#state.history.nextLeasedRow(row + 1), this.#state.committedEnd);
   }

@@ -15,7 +15,7 @@ export class CompactedError extends ExpectedError {
   }
 }
 
-/** The row id that is no row. Row ids start at 1, only grow, and are never used twice in the life of a store. */
+/** The id that means "no row". Row ids start at 1, only grow, and are never used twice in the life of a store. */
 export const NO_ROW = 0;
 
 /**
@@ -25,13 +25,16 @@ export const NO_ROW = 0;
  */
 /** The KeyValue as it is stored. */
 export const RECORD_FULL = 0;
-/** Without the value. Unlike in etcd 3.7, the lease stays. */
+/** The KeyValue without its value. Unlike in etcd 3.7, the lease is included. */
 export const RECORD_KEYS_ONLY = 1;
 /** For a watch event: a put as it is stored, a tombstone as {key, mod_revision}. */
 export const RECORD_EVENT = 2;
 export type RecordForm = 0 | 1 | 2;
 
-/** Hears of every row that comes or goes. It may read rows, but must not use the index, which its caller is walking. */
+/**
+ * An observer is notified of every row that is added or removed. It may read rows, but must not use the index, which
+ * its caller is walking.
+ */
 export interface RowObserver {
   /** `replacedRow` was live until `row` was written, or is NO_ROW. The sizes are those of their values. */
   onPut(key: Uint8Array, row: number, size: number, replacedRow: number, replacedSize: number): void;
@@ -67,9 +70,9 @@ export interface StoreSizes {
 
 /** Reads of evictable values. */
 export interface ValueCounts {
-  /** Copied out of the cache. */
+  /** Values that were copied from the cache. */
   hits: number;
-  /** Read from the database file. */
+  /** Values that were read from the database file. */
   misses: number;
   /** The misses that no load preceded, and that blocked the thread. */
   blockingReads: number;

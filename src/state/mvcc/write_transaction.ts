@@ -14,7 +14,7 @@ import { FRESH, FRESH_VALUES } from "./slab.ts";
 import type { StoreState } from "./state.ts";
 import { NO_ROW, type RangeQuery, type RevisionError } from "./types.ts";
 
-/** There is one per store, begun again for each transaction. */
+/** Each store has one instance, which it reuses for every transaction. */
 export class WriteTransaction {
   /** After a put: the live row it replaced, or NO_ROW. */
   previousRow = NO_ROW;
@@ -30,7 +30,7 @@ export class WriteTransaction {
     this.#state = state;
   }
 
-  /** For Store only. */
+  /** Only `Store` may call this. */
   begin(): void {
     assert(!this.#isOpen, "one write transaction at a time");
     this.#isOpen = true;
@@ -53,9 +53,7 @@ export class WriteTransaction {
     return this.#state.history.nextRow;
   }
 
-  /**
-   * The revision for a response's header: the transaction's own once it has changed a key, before that the one before.
-   */
+  /** The revision for a response's header: the new revision once a key has changed, and until then the previous one. */
   get revision(): number {
     return this.endRow > this.firstRow ? this.#main : this.#main - 1;
   }
@@ -129,8 +127,8 @@ export class WriteTransaction {
     this.#operationCount++;
     this.#state.operations.ranges++;
     const read = query.revision <= 0 ? revision : query.revision;
-    // What this transaction later deletes or overwrites is not live at its own revision, and a compaction there would
-    // remove it: the revision before keeps it.
+    // Pin the previous revision at most. The transaction may still delete or overwrite rows of the result, and a
+    // compaction at its own revision would remove those.
     return new RangeJob(this.#state, query, read, revision, true, Math.min(read, this.#main - 1));
   }
 
@@ -231,7 +229,8 @@ export class DeleteJob {
     }
   }
 
-  // Copies the place, because the request's buffer is used again and the index may change before the next step.
+  // Copies the keys at which the walk resumes and ends, because the request's buffer is used again and the index may
+  // change before the next step.
   #continueAfter(entry: number): void {
     if (!this.#isAfter) this.#rangeEnd = this.#rangeEnd.slice();
     this.#key = this.#state.history.copyKey(Math.abs(entry));

@@ -6,14 +6,17 @@ import type { Copier, WatchedStore } from "./watched_store.ts";
 import { addRow, RowReader } from "./row_runs.ts";
 import { SELECT_NO_DELETES, SELECT_NO_PUTS, SELECT_PREVIOUS, SELECTION_COUNT } from "./selection.ts";
 
-/** Watch: distinct revisions in one response of a watcher that catches up (etcd's value); the rest goes into the next one. */
+/** The most revisions in one response to a watcher that is catching up, as in etcd. */
 export const WATCH_BATCH_REVISIONS_MAX = 1000;
-/** Watch: bytes after which a response of a watcher that catches up takes no further revision. */
+/** A response to a watcher that is catching up takes no further revision once it has this many bytes. */
 const WATCH_BATCH_SIZE = 128 << 10;
-/** ... and the same for one that is too large to be encoded at once (etcd has no such limit). */
+/** Replaces WATCH_BATCH_SIZE for a response that is too large to be encoded at once. etcd has no such limit. */
 const WATCH_LARGE_BATCH_SIZE = 16 << 20;
 
-/** Encoded events of one response, shared by all watchers that get the same. Once `copy` is complete, not changed while it is queued. */
+/**
+ * The encoded events of one response, shared by all watchers that get the same events. Once `copy` is complete, the
+ * bytes do not change while the block is queued.
+ */
 export class Block {
   /** The header's revision. */
   readonly revision: number;
@@ -21,7 +24,7 @@ export class Block {
   readonly eventCount: number;
   /** A watcher that does not get this block has to continue from here. */
   readonly firstRevision: number;
-  /** Where values of the events were on disk: they are sent once this is complete. */
+  /** This is set if some values had to be read from the disk. The block is sent once the copy is complete. */
   readonly copy: DeferredCopy | undefined;
 
   constructor(revision: number, events: Uint8Array, eventCount: number, firstRevision: number, copy?: DeferredCopy) {
@@ -33,7 +36,10 @@ export class Block {
   }
 }
 
-/** Watch: bytes of the buffer for published events, and the size from which an event goes there. Smaller arrays are cheap. */
+/**
+ * The size of the reused buffer for published events, and of the smallest event that uses it. Smaller arrays are cheap
+ * to allocate.
+ */
 export const WATCH_EVENT_BUFFER_SIZE = 1 << 20;
 const WATCH_BUFFERED_EVENT_SIZE_MIN = 1000;
 
@@ -47,17 +53,17 @@ export class EventCache {
   readonly #events = new Map<number, Uint8Array>();
   #buffer: Uint8Array | undefined = undefined;
   #usedSize = 0;
-  /** Copies into the buffer. One may still be reading from the disk after its outbox has dropped it. */
+  /** The deferred copies that write into the buffer. One may still be running after its outbox has dropped it. */
   readonly #copies: DeferredCopy[] = [];
 
-  /** No outbox has an event of this cache any more, so their bytes may be overwritten. */
+  /** Allows the buffer to be overwritten. Call it only when no outbox holds an event of this cache. */
   recycle(): void {
     assert(this.#events.size === 0, "events are recycled between revisions");
     if (this.#usedSize === 0 || this.#copies.some((copy) => copy.wait !== undefined)) return;
     this.#usedSize = this.#copies.length = 0;
   }
 
-  /** Forgets everything: another revision is published. */
+  /** Forgets the cached events before the next revision is published. */
   clear(): void {
     if (this.#events.size > 0) this.#events.clear();
   }
@@ -74,7 +80,7 @@ export class EventCache {
     return event;
   }
 
-  /** For events whose values are on disk. */
+  /** Allocates a deferred copy for events whose values are on disk. */
   defer(history: WatchedStore, size: number): DeferredCopy {
     const usedSize = this.#usedSize;
     const copy = new DeferredCopy(history, this.#allocate(size));
@@ -128,13 +134,13 @@ class EventSums {
   }
 }
 
-/** The place in a batch from which a watcher gets events that wants only some later revisions. */
+/** A revision boundary inside a batch, at which a watcher starts that does not want the earlier revisions. */
 export class BatchPosition {
-  /** The first revision behind this place. */
+  /** The first revision after the boundary. */
   readonly main: number;
-  /** Where its rows begin. */
+  /** The index in the batch's row list at which that revision begins. */
   readonly start: number;
-  /** The events before it. */
+  /** The counts and sizes of the events before the boundary. */
   readonly before: EventSums;
   readonly blocks: (Block | undefined)[] = new Array(SELECTION_COUNT).fill(undefined);
 
@@ -154,7 +160,7 @@ export class Batch extends EventSums {
   lastMain = 0;
   /** Whether the sizes of prev_kv are counted, so that the events can be sent with them. */
   readonly countsPrevious: boolean;
-  /** Bytes encoded for its watchers so far, and as many as would take as long as what was copied. */
+  /** The work done for this batch so far, in encoded bytes. Copies are converted to bytes of equal cost. */
   encodedSize = 0;
   readonly #compactRevision: number;
   /** See row_runs.ts. */
@@ -162,9 +168,9 @@ export class Batch extends EventSums {
   #lastRow = NO_ROW;
   #revisionCount = 0;
   #block: Block | undefined = undefined;
-  // Of other selections than 0, which is by far the most frequent.
+  // The blocks for selections other than 0. Selection 0 is by far the most frequent, and uses `#block`.
   #otherBlocks: (Block | undefined)[] | undefined = undefined;
-  // One for each revision but the first. Made when the first watcher begins at one of them.
+  // The start of each revision but the first. The list is built when a watcher first needs it.
   #marks: BatchPosition[] | undefined = undefined;
 
   constructor(history: WatchedStore, countsPrevious: boolean) {
@@ -173,15 +179,16 @@ export class Batch extends EventSums {
     this.countsPrevious = countsPrevious;
   }
 
-  /** Numbers held for its rows. */
+  /** The length of the packed row list, as a measure of the batch's memory. */
   get heldCount(): number {
     return this.#rows.length;
   }
 
   /**
-   * Enough for one response: the next revision starts another one. Small events are encoded once for all watchers, in blocks
-   * that stay small. What is too large for a block each watcher's client takes from the store, so it may as well be as much
-   * as etcd sends at once: clients see it in one response, or in marked fragments where they ask for them.
+   * Whether the batch fills a response, so that the next revision starts another. Small events are encoded once for all
+   * watchers, in blocks that stay small. A batch that is too large for a block is streamed from the store for each
+   * watcher, so it may grow as large as etcd's responses. Clients get it as one response, or as fragments if they asked
+   * for them.
    */
   get isFull(): boolean {
     if (this.#revisionCount >= WATCH_BATCH_REVISIONS_MAX) return true;
@@ -189,12 +196,12 @@ export class Batch extends EventSums {
     return size > WATCH_BLOCK_SIZE_MAX ? size >= WATCH_LARGE_BATCH_SIZE : size >= WATCH_BATCH_SIZE;
   }
 
-  /** A compaction has taken rows of it, or what their keys were before: it cannot be encoded any more. */
+  /** Returns whether a compaction may have removed the batch's rows or their prev_kv, so that it cannot be encoded. */
   isStale(history: WatchedStore): boolean {
     return history.compactRevision !== this.#compactRevision && this.firstMain <= history.compactRevision;
   }
 
-  /** Adds a row of revision `main`, after all before. */
+  /** Appends a row of revision `main`. Rows must be added in order. */
   add(history: WatchedStore, row: number, main: number): void {
     if (this.#revisionCount === 0) this.firstMain = main;
     // Each revision begins a run, so that a watcher may begin there.
@@ -208,7 +215,10 @@ export class Batch extends EventSums {
     this.count(history, row, this.countsPrevious);
   }
 
-  /** Where a watcher begins that wants no event below `minRevision`; undefined: at the start. It is not above `lastMain`. */
+  /**
+   * Returns where the events from `minRevision` on begin, or undefined for the start of the batch. `minRevision` must
+   * not exceed `lastMain`.
+   */
   markAt(history: WatchedStore, minRevision: number): BatchPosition | undefined {
     if (minRevision <= this.firstMain) return undefined;
     const marks = this.#marks ??= this.#makeMarks(history);
@@ -274,7 +284,8 @@ export class Batch extends EventSums {
   }
 
   /**
-   * Visits only the rows before the last revision. That one may have millions; the others fill one response at most.
+   * Visits only the rows before the last revision. The last may have millions of rows, while the others fill one
+   * response at most.
    */
   #makeMarks(history: WatchedStore): BatchPosition[] {
     const marks: BatchPosition[] = [];
@@ -292,7 +303,10 @@ export class Batch extends EventSums {
     return marks;
   }
 
-  /** The end of the whole block. Less than a quarter of it is copied, so that no small response keeps a large one. */
+  /**
+   * Returns the part of the block from `mark` on. A part of less than a quarter is copied, so that a small response
+   * does not keep a large buffer in memory.
+   */
   #cut(history: WatchedStore, selection: number, mark: BatchPosition, revision: number): Block {
     const { events, copy } = this.block(history, selection, undefined, revision, undefined);
     const size = this.size(selection, mark);

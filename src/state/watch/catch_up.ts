@@ -17,7 +17,7 @@ export class CatchUp {
   /** Levels of the sweeps begin here, so that they differ from those of the predecessor. */
   readonly #firstLevel: number;
 
-  /** `predecessor`: served a history that was replaced, and still has to release its watchers. */
+  /** `predecessor` is the CatchUp of a store that was replaced. It still has to release its watchers. */
   constructor(registry: Registry, predecessor?: CatchUp) {
     this.#registry = registry;
     this.#resuming = predecessor === undefined ? [] : predecessor.#resuming.splice(0);
@@ -29,37 +29,39 @@ export class CatchUp {
     return this.#resuming.length > 0 || this.#sweeps.some((sweep) => sweep.hasWork);
   }
 
-  /** The watchers taken up here have had what is below; Infinity: there are none. */
+  /** The revision below which all watchers in the sweeps have had their events; Infinity if there are no watchers. */
   get position(): number {
     return Math.min(...this.#sweeps.map((sweep) => sweep.position));
   }
 
-  /** Takes up a watcher that is in no list and behind. */
+  /** Assigns an unsynced watcher, which must be in no list, to the sweep that suits its lag. */
   add(watcher: Watcher): void {
     const { history } = this.#registry;
     const behind = history.endRow - history.rowAtOrAfter(watcher.minRevision);
     this.#sweeps[LEVEL_ROWS.findIndex((rows) => behind <= rows)].add(watcher);
   }
 
-  /** Whether a watcher that is late or swept was taken up here. */
+  /** Returns whether a watcher in state LATE or SWEPT belongs to one of these sweeps. */
   has(watcher: Watcher): boolean {
     return this.#sweeps[watcher.level - this.#firstLevel] !== undefined;
   }
 
-  /** Lets go of a watcher that was taken up here. */
+  /** Removes a watcher from its sweep. */
   remove(watcher: Watcher): void {
     this.#sweeps[watcher.level - this.#firstLevel].remove(watcher);
   }
 
-  /** Takes up the watchers that found the client's outbox full. */
+  /** Resumes the watchers that were parked because the client's outbox was full. */
   resume(client: Client): void {
-    // The watchers parked earlier are still being taken up; `#resume` looks at the others afterwards.
+    // Watchers that were parked earlier are still being resumed. `#resume` handles the new ones afterwards.
     if (!client.resuming.isEmpty) return;
     client.parked.moveTo(client.resuming);
     this.#resuming.push(client);
   }
 
-  /** Works for about `budget` units, shared by the sweeps: what those near the head leave the others get. */
+  /**
+   * Works for about `budget` units, shared by the sweeps. Budget that one leaves unused goes to those further behind.
+   */
   step(budget: number): void {
     let left = this.#resume(budget);
     let count = 0;
@@ -71,7 +73,7 @@ export class CatchUp {
     }
   }
 
-  /** Gives back one of the watchers, as `Sweep.release`. */
+  /** Removes and returns one watcher. See `Sweep.release`. */
   release(): Watcher | undefined {
     for (const sweep of this.#sweeps) {
       const watcher = sweep.release();

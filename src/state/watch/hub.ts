@@ -18,14 +18,14 @@ export class WatchHub {
   readonly #clients = new Set<Client>();
   /** Work that visits all watchers of a client, some in each step. */
   readonly #chores: Generator<undefined, void>[] = [];
-  /** After a restore: passes the watchers on from the former catch-up. Nothing is published until it is done. */
+  /** After a restore, this job moves all watchers to the new CatchUp. Nothing is published until it is done. */
   #restart: Generator<undefined, void> | undefined = undefined;
   #former: CatchUp | undefined = undefined;
   /** The clients that have ever asked for progress notifications. A tick visits no others. */
   readonly #notified = new Set<Client>();
   #tickMs = 0;
 
-  /** `hashSeed`: any number. It keeps clients from choosing keys that collide in the hash table. */
+  /** `hashSeed` can be any number. It keeps clients from choosing keys that collide in the hash table. */
   constructor(history: WatchedStore, hashSeed = 0) {
     this.#registry = new Registry(history, hashSeed);
     this.#publication = new Publication(this.#registry, this.#output);
@@ -43,12 +43,12 @@ export class WatchHub {
     return this.#registry.watcherCount;
   }
 
-  /** Those of them that are behind. */
+  /** The number of unsynced watchers. */
   get slowWatcherCount(): number {
     return this.#registry.slowCount;
   }
 
-  /** Revisions that the one furthest behind has still to see, nearly. */
+  /** The approximate number of revisions by which the slowest watcher is behind. */
   get lag(): number {
     if (this.slowWatcherCount === 0) return 0;
     let position = this.#catchUp.position;
@@ -88,8 +88,8 @@ export class WatchHub {
   }
 
   /**
-   * Continues with what takes long, for about `budget` units of a fifth of a microsecond to one: first with events for the
-   * synced watchers, then with bringing others forward. Returns whether there is more to do before the next `flush`.
+   * Does pending work for about `budget` units of 0.2 to 1 microseconds. It publishes events to synced watchers first,
+   * and then lets unsynced ones catch up. Returns whether there is more to do before the next `flush`.
    */
   step(budget: number): boolean {
     if (this.#restart !== undefined) {
@@ -99,7 +99,8 @@ export class WatchHub {
     const left = this.#publication.hasWork ? budget / 2 + this.#publication.step(budget / 2) : budget;
     const chore = this.#chores.shift();
     if (chore !== undefined) this.#run(chore);
-    // A sweep would find these outboxes full, park their watchers, and have to visit the same rows for them again.
+    // Catching up waits until the outboxes are flushed. A sweep would find them full, park their watchers, and have to
+    // visit the same rows for them again.
     if (left > 0 && !this.#output.hasReady) this.#catchUp.step(left);
     return this.hasWork && (!this.#output.hasReady || this.#publication.hasWork);
   }
@@ -147,8 +148,8 @@ export class WatchHub {
   }
 
   /**
-   * The revision that progress notifications tell: all synced watchers have every event up to it queued, and none after
-   * it. Undefined while a revision is being published.
+   * The revision that progress notifications report: all synced watchers have every event up to it queued, and none
+   * after it. Undefined while a revision is being published.
    */
   get progressRevision(): number | undefined {
     return this.#publication.hasWork || this.#restart !== undefined ? undefined : this.#publication.revision;
@@ -207,12 +208,12 @@ export class WatchHub {
     else this.#catchUp.add(watcher);
   }
 
-  /** What a watcher watches, in WatchCreateRequest's terms; undefined: compaction has ended it. */
+  /** Returns a watcher's range as in a WatchCreateRequest, or undefined if a compaction has ended the watcher. */
   rangeOf({ state, interest }: Watcher): ReturnType<InterestIndex["rangeOf"]> | undefined {
     return state === WatcherState.COMPACTED ? undefined : this.#registry.index.rangeOf(interest);
   }
 
-  /** A watcher is cancelled. */
+  /** Removes a cancelled watcher. */
   dropWatcher(watcher: Watcher): void {
     if (watcher.state !== WatcherState.COMPACTED) this.#retire(watcher);
     watcher.client.behindCount--;
@@ -220,7 +221,10 @@ export class WatchHub {
     watcher.client.remove(watcher);
   }
 
-  /** Compaction took the next response of a watcher from its outbox. Returns the message for its client, unless it has one. */
+  /**
+   * Ends a watcher whose queued response lost its rows to a compaction. Returns the cancel message, or undefined if the
+   * watcher has already ended.
+   */
   #compactWatcher(watcher: Watcher): Uint8Array | undefined {
     if (watcher.state === WatcherState.COMPACTED || watcher.state === WatcherState.CLOSED) return undefined;
     this.#retire(watcher);
@@ -279,7 +283,7 @@ export class WatchHub {
     }
   }
 
-  /** Synced watchers that had nothing to report since the last time do so. */
+  /** Queues a progress notification for each synced watcher that wants one and had no event in the last interval. */
   *#notifyProgress(client: Client): Generator<undefined, void> {
     let count = 0;
     for (const watcher of client.watchers.values()) {

@@ -7,12 +7,12 @@ import { Interest } from "./watcher.ts";
 
 const NO_END = new Uint8Array(1);
 
-/** All interests, found by key. */
+/** Indexes the interests (the watched keys and ranges), to find those that contain a key. */
 export class InterestIndex {
   readonly #keys: KeySet;
   readonly #ofKeys: (Interest | undefined)[] = [];
   readonly #ranges = new IntervalTree<Interest>();
-  /** Used again for every search. */
+  /** The result array, which every search reuses. */
   readonly #found: Interest[] = [];
 
   constructor(hashSeed: number) {
@@ -23,7 +23,7 @@ export class InterestIndex {
     return this.#keys.size + this.#ranges.size;
   }
 
-  /** The interest in one key, for one more watcher. */
+  /** Finds or creates the interest in one key, and counts one more watcher for it. */
   takeKey(key: Uint8Array): Interest {
     const entry = this.#keys.insert(key, 0, key.length);
     let interest = this.#ofKeys[entry];
@@ -36,7 +36,7 @@ export class InterestIndex {
     return interest;
   }
 
-  /** The interest in [start, end), for one more watcher. No end: to the end of all keys. The limits are copied. */
+  /** Like `takeKey`, for the range [start, end), whose bounds are copied. An undefined `end` is open. */
   takeRange(start: Uint8Array, end: Uint8Array | undefined): Interest {
     let interest = this.#ranges.get(start, end);
     if (interest === undefined) {
@@ -47,13 +47,13 @@ export class InterestIndex {
     return interest;
   }
 
-  /** What is watched, in WatchCreateRequest's terms. */
+  /** Returns the interest's key and range end as in a WatchCreateRequest. */
   rangeOf({ entry, start, end }: Interest): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
     if (entry >= 0) return { key: this.#keys.key(entry), rangeEnd: EMPTY_BYTES };
     return { key: start!, rangeEnd: end ?? NO_END };
   }
 
-  /** One watcher less. The last one takes the interest with it. */
+  /** Counts one watcher less, and removes the interest if none is left. */
   release(interest: Interest): void {
     interest.watcherCount--;
     if (interest.watcherCount > 0) return;
@@ -66,10 +66,7 @@ export class InterestIndex {
     if (this.#keys.size === 0) this.#ofKeys.length = 0;
   }
 
-  /**
-   * Finds interests that hold the key of a record, at most WATCH_FOUND_MAX at once: all of them, or those that follow `after`,
-   * the last one found before.
-   */
+  /** Returns up to WATCH_FOUND_MAX interests that contain a record's key. To get more, pass the last one as `after`. */
   find({ bytes, keyStart, keyEnd }: RecordView, after: Interest | undefined): readonly Interest[] {
     const found = this.#found;
     found.length = 0;

@@ -8,13 +8,13 @@ import { SELECT_PREVIOUS } from "./selection.ts";
 
 /** The watcher that a response is for. */
 export interface Recipient {
-  /** A number where that is exact and not negative, else a bigint. */
+  /** The watch ID: a number if it is a non-negative safe integer, and otherwise a bigint. */
   readonly id: number | bigint;
   readonly selection: number;
   readonly wantsFragments: boolean;
   /**
-   * Compaction has taken a response that was queued for it. Responses queued behind must not be sent, or there would be
-   * a gap.
+   * A response to this watcher was dropped, as after a compaction. Later ones must not be sent, or there would be a
+   * gap.
    */
   isAborted: boolean;
   /** Its client may not read these keys at present: its responses are withheld. */
@@ -30,8 +30,8 @@ export interface WatchBody {
   /** After this message the watcher has every event up to this revision, and no later one. 0: it ends inside a revision. */
   readonly completeRevision: number;
   /**
-   * Writes the next bytes at the start of `target`; 0 at the end, and until `whenReadable`. Throws CompactedError when they are
-   * gone, and the error of a value that cannot be read.
+   * Writes the next bytes to `target` and returns their number. It returns 0 at the end, and while a disk read is
+   * pending (see `whenReadable`). Throws CompactedError if the rows are gone, or the error of a failed read.
    */
   read(target: Uint8Array): number;
   whenReadable(): Promise<void>;
@@ -41,8 +41,8 @@ export interface WatchBody {
 }
 
 /**
- * A response too large to be encoded at once: the rows are remembered, and encoded when the client takes them. Nothing
- * is pinned for it. A compaction that passes it ends the watcher as one that passes a slow watcher does.
+ * A response too large to be encoded at once: the rows are remembered, and encoded when the client takes them. The rows
+ * are not pinned. If a compaction removes them, the watcher is cancelled like any other slow watcher.
  */
 export class LargeResponse {
   readonly #recipient: Recipient;
@@ -55,9 +55,12 @@ export class LargeResponse {
   readonly #firstMain: number;
   readonly #lastMain: number;
   readonly #compactRevision: number;
-  /** It has previous values, or maybe a key that was deleted and put again in one transaction. */
+  /**
+   * Whether the response may need rows that a compaction at its first revision removes: previous values, or the rows of
+   * a key that one transaction both deleted and put.
+   */
   readonly #dependsOnEarlier: boolean;
-  // The next row to send, and the events left with it.
+  // The next row to send, and the number of events that remain.
   #rows: RowReader;
   #left: number;
 
@@ -106,7 +109,9 @@ export class LargeResponse {
     return this.#left === 0;
   }
 
-  /** Whether a client that asked for fragments gets more than one, which must be smaller than `sizeMax`. */
+  /**
+   * Returns whether the response must be split: the client asked for fragments, and it has at least `sizeMax` bytes.
+   */
   isFragmented(header: Uint8Array, sizeMax: number): boolean {
     const size = header.length + watchIdSize(this.#recipient.id) + this.size;
     return this.#recipient.wantsFragments && size >= sizeMax && this.eventCount > 1;
@@ -153,7 +158,7 @@ export class LargeResponse {
     const headEnd = writeWatchId(id, head, header.length);
     if (isFragment) writeFragmentMark(head, headEnd);
     let rows = first.copy(), left = count;
-    // The rest of the head, or of an event that did not fit into a target; and the bytes read of the first span.
+    // `spans` is the unsent part of the head, or of an event that did not fit. `spanStart` is an offset in `spans[0]`.
     let spans: Span[] = [spanOf(head)], spanStart = 0;
     const window = new ValueWindow(history, "scan");
     // The window has the values of the event in `spans`, and of this many of the next ones.
@@ -183,7 +188,8 @@ export class LargeResponse {
             if (eventSize <= target.length - at) at = writeSelected(history, row, selection, target, at);
             else if (at > 0) break;
             else {
-              // Its values may leave memory while the client pauses, so a window holds them in any case.
+              // The event's values may be evicted while the client pauses, so a window holds them even if they are
+              // cached.
               if (loadedCount === 0) loadedCount = this.#load(window, rows.copy(), 1);
               spans = eventSpans(history, row, previousRow(history, row, selection));
             }

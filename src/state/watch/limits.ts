@@ -1,8 +1,8 @@
 /** Limits shared by several files of this folder. */
 
-/** Watch: bytes of events encoded at once. A larger response is encoded while the client takes it. */
+/** The most bytes of events that are encoded at once. A larger response is encoded while it is sent. */
 export const WATCH_BLOCK_SIZE_MAX = 256 << 10;
-/** Watch: keys and ranges around one key that are looked at in one step; the others follow in the next one. */
+/** The most watched keys and ranges that one lookup of a key returns. Further lookups return the rest. */
 export const WATCH_FOUND_MAX = 1024;
-/** Watch: watchers of one client that are forgotten, or told of progress, in one step. */
+/** The number of watchers that one step visits, for example to remove them or to send progress notifications. */
 export const WATCH_CHORE_WATCHERS = 1024;

@@ -1,7 +1,8 @@
 /**
  * Watching: which watcher gets which event, in what order and in what bytes. A hub serves all streams of one store.
  * Synced watchers get the events of a revision as it is published. Watchers that started in the past, or whose client
- * is slow, are behind: they catch up from the history in steps.
+ * is slow, are behind: they catch up from the history in steps. An *interest* is a watched key or range, a *sweep* is
+ * one pass over the history for many watchers, and an *outbox* is the queue of a stream's responses.
  *
  * It knows nothing of calls, transports, authorization or clocks. A stream's owner takes finished WatchResponse bytes
  * from it while the transport accepts them.
@@ -21,11 +22,11 @@
  * 7. No watcher waits for one that is further behind.
  * 8. Publishing never waits for the disk. A response whose values are being read waits in its outbox, before all later ones.
  *
- * Not here: a limit on watchers. One takes some 250 bytes, and its key or range as much again if it
- * is the only one there; `api/services/watch` counts that against its client's share of the buffered bytes.
+ * This folder does not limit the number of watchers. Each takes about 250 bytes, and so does each distinct key or
+ * range; `api/services/watch` counts that against its client's share of the buffered bytes.
  *
- * Read: history, selection, event, row_runs, batch, response, large_response, outbox, watcher_ids, watcher, interest_index, registry,
- * publication, sweep, catch_up, hub, stream.
+ * Read: limits, watched_store, selection, event, row_runs, batch, response, large_response, outbox, watcher_ids,
+ * watcher, interest_index, registry, publication, sweep, catch_up, hub, stream.
  */
 export { WatchHub } from "./hub.ts";
 export type { WatchBody } from "./large_response.ts";

@@ -11,21 +11,25 @@ import {
   writeWatchId,
 } from "./response.ts";
 
-/** Watch: bytes waiting in one stream's outbox. Above it, the watchers of the stream fall behind and catch up from history. */
+/** The most bytes in one stream's outbox. Above it, the stream's watchers fall behind and catch up from history. */
 export const WATCH_OUTBOX_SIZE_MAX = 1 << 20;
-/** Watch: bytes waiting in all outboxes. Above it, every stream is given one response at a time. */
+/** The most bytes in all outboxes together. Above it, every stream is given one response at a time. */
 export const WATCH_QUEUED_SIZE_MAX = 64 << 20;
 /**
- * Watch: the size of an outbox whose client has fallen behind but is reading, while all outboxes hold little. Each refill
- * takes a few turns and a read from the disk, so with the usual size large events would be sent more slowly than written.
+ * The larger limit for an outbox whose client has fallen behind but is reading, while all outboxes hold little. Each
+ * refill takes a few turns and a read from the disk, so with the usual size large events would be sent more slowly than
+ * written.
  */
 export const WATCH_WIDE_OUTBOX_SIZE_MAX = 4 << 20;
 const WATCH_WIDE_QUEUED_SIZE_MAX = WATCH_QUEUED_SIZE_MAX / 4;
-/** Watch: views of the assembly buffer that are kept, one for each message size below; for a larger message one is made. */
+/** Views of the assembly buffer are cached for each message size below this. A larger message gets a new view. */
 const WATCH_VIEWS_MAX = 4096;
-/** Watch: bytes taken from outboxes in one turn, at least; other streams follow in the next one. */
+/** A flush stops once this many bytes have been taken from outboxes. The other streams follow in the next turn. */
 const WATCH_FLUSH_SIZE = 512 << 10;
-/** Watch: streams that are served in one turn. Each may need a system call of 15 us, and other clients' writes wait meanwhile. */
+/**
+ * The most streams that are served in one turn. Each may need a system call of 15 us, and other clients' writes wait
+ * meanwhile.
+ */
 const WATCH_FLUSH_STREAMS_MAX = 256;
 
 /** Takes the messages of a stream and hands them to a transport. */
@@ -43,17 +47,20 @@ export interface OutboxOptions {
   readonly responseSizeMax: number;
 }
 
-/** Called by an outbox for the watchers that use it. */
+/** The callbacks by which an outbox reports to the hub. */
 export interface OutboxEvents<R> {
   /** Half of the outbox is free again, and watchers have been waiting for that. */
   readonly onRoom: () => void;
-  /** Compaction took the next response of a watcher. Returns the message for its client, unless it has one. */
+  /**
+   * Called if a watcher's next response lost its rows to a compaction. Returns the cancel message, or undefined if the
+   * watcher has already ended.
+   */
   readonly onCompacted: (recipient: R) => Uint8Array | undefined;
   /** Events from `revision` on were dropped instead of being sent to a suspended watcher. */
   readonly onWithheld: (recipient: R, revision: number) => void;
 }
 
-/** What an item counts for beside its events. */
+/** Bytes that each queued response is charged in addition to its events. */
 const ITEM_OVERHEAD = 64;
 
 const SCRATCH_SIZE = 4096;
@@ -64,31 +71,39 @@ interface ReadyOutbox {
   isReady: boolean;
 }
 
-/** What the outboxes of a hub share: their limit, the list of those with something to send, and the buffer for messages. */
+/**
+ * The state that the outboxes of a hub share: their limit, the list of those with something to send, and the buffer for
+ * messages.
+ */
 export class Output {
   /** Bytes queued in all outboxes. */
   queuedSize = 0;
-  /** The part of them that is for guests. */
+  /** The part of `queuedSize` that is in guests' outboxes. */
   guestQueuedSize = 0;
-  /** Bytes taken from all of them so far. */
+  /** Bytes taken from all outboxes so far. */
   takenSize = 0;
   /** Events given to transports so far, and events that wait in the outboxes. */
   sentEventCount = 0;
   queuedEventCount = 0;
-  /** The progress notifications for whole streams, and the last one, which the heartbeats of all streams share. */
+  /**
+   * The set identifies stream-wide progress notifications. The latest is cached, and shared by all streams' heartbeats.
+   */
   readonly progressMessages = new WeakSet<Uint8Array>();
   #progress: { readonly header: Uint8Array; readonly message: Uint8Array } | undefined = undefined;
   readonly #ready = new RingBuffer<ReadyOutbox>();
   readonly #readyGuests = new RingBuffer<ReadyOutbox>();
   #scratch = new Uint8Array(SCRATCH_SIZE);
-  // Of the scratch buffer, by size.
+  // Cached views of the scratch buffer, indexed by their size.
   #views: (Uint8Array | undefined)[] = [];
-  /** What the message in that buffer was made of, and its size. */
+  /** The header, events and size of the message that is in the scratch buffer. */
   #header: Uint8Array | undefined = undefined;
   #events: Uint8Array | undefined = undefined;
   #size = 0;
 
-  /** Whether any user has messages to take. In a crowd some guest always has, so nothing may wait for guests. */
+  /**
+   * Whether a user's stream has messages to send. Guests are excluded: among many guests one always has messages, so
+   * work that waited for them would starve.
+   */
   get hasReady(): boolean {
     return this.#ready.peek() !== undefined;
   }
@@ -148,14 +163,14 @@ export class Output {
 export class Outbox<R extends Recipient> {
   readonly owner: WatchOwner;
   readonly isGuest: boolean;
-  /** Watchers found it full: it takes nothing more until half of it is free. */
+  /** Watchers found the outbox full, so it accepts no more events until half of it is free. */
   isWaitedFor = false;
-  /** In the list of those that have something to send. */
+  /** Whether the outbox is in Output's list of outboxes that have something to send. */
   isReady = false;
   readonly #output: Output;
   readonly #options: OutboxOptions;
   readonly #events: OutboxEvents<R>;
-  /** Items, and beside each the watcher that it is for. A message is as it will be sent. */
+  /** The queued responses, and in parallel the watcher of each. A Uint8Array is a fully encoded message. */
   readonly #items = new RingBuffer<Block | LargeResponse | Uint8Array>();
   readonly #recipients = new RingBuffer<R | undefined>();
   #size = 0;
@@ -163,9 +178,9 @@ export class Outbox<R extends Recipient> {
   #isClosed = false;
   /** The oldest response waits for values from the disk. */
   #isLoading = false;
-  /** Its client has made space for watchers that found it full. */
+  /** Set once the client has drained half of a full outbox. WATCH_WIDE_OUTBOX_SIZE_MAX may then apply. */
   #isWide = false;
-  /** The items that were queued when events were last dropped. Progress notifications among them are untrue. */
+  /** The number of queued items that predate the last drop of events. Progress notifications among them are wrong. */
   #staleCount = 0;
 
   constructor(output: Output, options: OutboxOptions, events: OutboxEvents<R>) {
@@ -176,7 +191,7 @@ export class Outbox<R extends Recipient> {
     this.#events = events;
   }
 
-  /** Bytes waiting, nearly. */
+  /** The approximate number of queued bytes. */
   get size(): number {
     return this.#size;
   }
@@ -185,7 +200,7 @@ export class Outbox<R extends Recipient> {
     return this.#size >= this.#sizeMax;
   }
 
-  /** The bytes of all outboxes that limit this one. */
+  /** The queued bytes that count towards the shared limit. A user's outbox does not count the bytes of guests. */
   get #commonSize(): number {
     return this.#output.queuedSize - (this.isGuest ? 0 : this.#output.guestQueuedSize);
   }
@@ -207,7 +222,7 @@ export class Outbox<R extends Recipient> {
     return item instanceof Block && item.copy?.error !== undefined;
   }
 
-  /** Whether events may be queued. A closed outbox takes all of them, and keeps none. */
+  /** Whether events may be queued. A closed outbox accepts and discards everything. */
   get hasRoom(): boolean {
     if (this.isFull || this.isWaitedFor) return false;
     // Above the common limit, an empty outbox still takes one response. So clients that keep up continue.
@@ -261,7 +276,9 @@ export class Outbox<R extends Recipient> {
     this.#eventCount = 0;
   }
 
-  /** Later responses stay behind the one that waits, progress notifications too. */
+  /**
+   * Resumes sending once the oldest response's values are read. All later responses wait, even progress notifications.
+   */
   #await(wait: Promise<void> | undefined): undefined {
     if (wait === undefined || this.#isLoading) return;
     this.#isLoading = true;
@@ -292,7 +309,10 @@ export class Outbox<R extends Recipient> {
     if (!(item instanceof Uint8Array)) this.#events.onWithheld(recipient, item.firstRevision);
   }
 
-  /** Takes the oldest item without sending it. A client that then saw progress would resume behind its events. */
+  /**
+   * Discards the oldest item. If it has events, queued progress notifications become stale: a client that resumed from
+   * one would skip those events.
+   */
   #drop(): undefined {
     const hasEvents = !(this.#items.peek() instanceof Uint8Array);
     this.#take();

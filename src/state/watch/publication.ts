@@ -17,20 +17,20 @@ const BYTES_PER_UNIT = 1024;
  * afterwards.
  */
 export class Publication {
-  /** Synced watchers have all events up to here queued. */
+  /** The revision up to which all events are queued for the synced watchers. */
   revision: number;
   readonly #registry: Registry;
   readonly #output: Output;
   /** The rows [#row, #endRow) are committed and not gathered yet. */
   #row = NO_ROW;
   #endRow = NO_ROW;
-  /** Of the next row, the last interest that it was gathered for; undefined: none yet. */
+  /** The last interest for which `#row` was gathered, or undefined if that row has not been started. */
   #after: Interest | undefined = undefined;
-  // The revision at work, 0 for none, with its first row, and the compact revision when it was begun.
+  // The revision being published (0 for none), its first row, and the compact revision when publishing it began.
   #main = 0;
   #firstRow = NO_ROW;
   #compactRevision = -1;
-  /** Interests with events of it. Once they are served: the next one, and the watcher of it that is next. */
+  /** The interests that have events in this revision, and the next interest and watcher to serve. */
   readonly #touched: Interest[] = [];
   #isServing = false;
   #nextTouched = 0;
@@ -38,7 +38,7 @@ export class Publication {
   /** Keeps compactions from removing rows that are not published yet, once the work takes more than a turn. */
   #pin: HistoryPin | undefined = undefined;
 
-  // Used again for every row.
+  // A scratch view that is reused for every row.
   readonly #record = new RecordView();
   readonly #cache = new EventCache();
 
@@ -52,7 +52,7 @@ export class Publication {
     return this.#main !== 0 || this.#row < this.#endRow;
   }
 
-  /** Takes up the rows [firstRow, endRow) of one transaction, which have just been committed. */
+  /** Queues the rows [firstRow, endRow) of one transaction, which have just been committed. */
   add(firstRow: number, endRow: number): void {
     if (!this.hasWork) {
       const { watcherCount, slowCount, history } = this.#registry;
@@ -78,7 +78,7 @@ export class Publication {
     return left;
   }
 
-  /** A synced watcher is about to leave its list. */
+  /** Call this before a synced watcher leaves its list, so that an interrupted publication can continue. */
   leave(watcher: Watcher): void {
     if (watcher === this.#nextWatcher) this.#nextWatcher = watcher.next;
   }
@@ -181,8 +181,8 @@ export class Publication {
   }
 
   /**
-   * After a compaction at or beyond the revision at work, its events have no prev_kv any more and are smaller than was
-   * counted. The revision is started again.
+   * After a compaction at or beyond the revision being published, its events have no prev_kv any more and are smaller
+   * than was counted. The revision is started again.
    */
   #checkCompaction(): void {
     const { compactRevision } = this.#registry.history;
@@ -192,7 +192,7 @@ export class Publication {
     this.#main = 0;
   }
 
-  /** Moves the pin behind the published revisions, so that compactions may remove those. */
+  /** Advances the pin to the last published revision, so that compactions may remove earlier ones. */
   #movePin(): void {
     const { history } = this.#registry;
     const keptRevision = (this.#main === 0 ? history.rowMain(this.#row) : this.#main) - 1;

@@ -16,7 +16,7 @@ export class Registry {
   readonly index: InterestIndex;
   /** Watchers that still get events. */
   watcherCount = 0;
-  /** Those of them that are behind. */
+  /** The number of unsynced watchers. */
   slowCount = 0;
 
   constructor(history: WatchedStore, hashSeed: number) {
@@ -24,7 +24,7 @@ export class Registry {
     this.index = new InterestIndex(hashSeed);
   }
 
-  /** A new watcher, in no list yet. Until it is synced it counts as slow. */
+  /** Registers a new watcher, which is in no list yet. It counts as slow until it is synced. */
   add(watcher: Watcher): void {
     if ((watcher.selection & SELECT_PREVIOUS) !== 0) watcher.interest.previousCount++;
     this.watcherCount++;
@@ -32,7 +32,7 @@ export class Registry {
     watcher.client.behindCount++;
   }
 
-  /** A watcher that is in no list gets no more events. */
+  /** Unregisters a watcher, which must be in no list. It gets no more events. */
   forget(watcher: Watcher): void {
     if ((watcher.selection & SELECT_PREVIOUS) !== 0) watcher.interest.previousCount--;
     this.index.release(watcher.interest);
@@ -41,7 +41,7 @@ export class Registry {
     assert(this.slowCount >= 0, "a watcher is forgotten once");
   }
 
-  /** A watcher that is in no list has everything up to the head. */
+  /** Marks a watcher as synced. It must be in no list, and have all events up to the current revision. */
   sync(watcher: Watcher): void {
     watcher.state = WatcherState.SYNCED;
     watcher.interest.synced.add(watcher);
@@ -73,7 +73,7 @@ export class Registry {
     (resuming.first === watcher ? resuming : parked).remove(watcher);
   }
 
-  /** Compaction passed a watcher that is in no list: its client is told. */
+  /** Cancels a watcher whose next revision was compacted, and tells its client. The watcher must be in no list. */
   cancelCompacted(watcher: Watcher): void {
     const { compactRevision } = this.history;
     watcher.client.outbox.control(watcher.id, 0, { canceled: true, compactRevision });
@@ -82,8 +82,8 @@ export class Registry {
   }
 
   /**
-   * Queues what a watcher wants of a batch, if anything. False: its client has no space; nothing was queued. `cache` holds
-   * the events of the revision being published.
+   * Queues the events of a batch that a watcher wants, if any. Returns false, and queues nothing, if the outbox is
+   * full. `cache` holds the events of the revision being published.
    */
   deliver(watcher: Watcher, batch: Batch, revision: number, cache: EventCache | undefined): boolean {
     assert(watcher.state < WatcherState.COMPACTED, "a watcher that has ended gets no event");

@@ -23,7 +23,7 @@ true satisfies Handles<
  */
 export type HeaderWriter = (revision: number) => Uint8Array;
 
-/** What `writeFragmentMark` writes. */
+/** The number of bytes that `writeFragmentMark` writes. */
 export const FRAGMENT_MARK_SIZE = 2;
 
 /** The watch id of responses that concern no single watcher. */

@@ -1,6 +1,6 @@
 /**
- * Which events a watcher gets and in what form: a sum of these. Watchers of one range with the same selection share the
- * encoded events.
+ * A *selection* is a sum of these flags, and says which events a watcher gets and in what form. Watchers of one range
+ * with the same selection share the encoded events.
  */
 export const SELECT_PREVIOUS = 1;
 export const SELECT_NO_PUTS = 2;

@@ -18,13 +18,13 @@ true satisfies Handles<WatchCancelRequest, "watchId">;
 export type { WatchCreateRequest };
 
 export interface WatchStreamOptions extends OutboxOptions {
-  /** Between automatic progress notifications, the stream's own jitter (up to a tenth) included. */
+  /** The interval between automatic progress notifications, including the stream's jitter of up to 10%. */
   readonly progressIntervalMs: number;
   /** Monotonic milliseconds. */
   readonly now: number;
 }
 
-/** What becomes of a watcher: it is sent its events, they are withheld for now, or it ends. */
+/** The result of checking a watcher's access: its events are sent, they are withheld for now, or it is cancelled. */
 export type Verdict = "allow" | "suspend" | { readonly cancelReason: string };
 
 /** `suspendedMs`: for how long the watcher has been suspended; 0 if it is not. */
@@ -53,7 +53,7 @@ export class WatchStream {
     return this.#client.watchers.size;
   }
 
-  /** Bytes that the watchers take, nearly. */
+  /** The approximate bytes of memory that the stream's watchers take. */
   get watchersCost(): number {
     return this.#client.watchersCost;
   }
@@ -68,12 +68,12 @@ export class WatchStream {
     return this.#hub.sentEventCount;
   }
 
-  /** Bytes waiting in the outbox, nearly. */
+  /** The approximate number of bytes in the outbox. */
   get queuedSize(): number {
     return this.#client.outbox.size;
   }
 
-  /** The outbox is over its limit. The owner reads no further requests while it is, as those always get a response. */
+  /** Whether the outbox is over its limit. The owner then stops reading requests, since each would queue a response. */
   get isFull(): boolean {
     return this.#client.outbox.isFull;
   }
@@ -84,8 +84,9 @@ export class WatchStream {
   }
 
   /**
-   * Creates a watcher and responds with its id, or with the reason why not. `denied`: why the client may not watch this.
-   * It is judged after the start revision and before the range, as in etcd. Returns the ID.
+   * Creates a watcher, queues the response, and returns the watch ID unless the request is rejected. `denied` is the
+   * reason, if any, why the client may not watch these keys. As in etcd, it is checked after the start revision and
+   * before the range.
    */
   create(request: WatchCreateRequest, denied?: string): bigint | undefined {
     if (this.#isClosed) return undefined;
@@ -99,7 +100,7 @@ export class WatchStream {
     const id = request.watchId === 0n ? this.#chooseId() : watcherId(request.watchId);
     if (this.#client.watchers.has(id)) return this.#reject(DUPLICATE_ID);
 
-    // Confirmed before the watcher is added, which may cancel it at once because of a compaction.
+    // The creation is confirmed first, because adding the watcher may cancel it at once after a compaction.
     this.#client.outbox.control(id, this.#hub.revision, { created: true });
     this.#hub.addWatcher(
       this.#client,
@@ -165,7 +166,8 @@ export class WatchStream {
     client.suspended!.delete(watcher);
     watcher.isSuspended = false;
     if (missedFrom === undefined) return;
-    // Another watcher with the same ID starts at the gap. The keys are copied first: they are the index's.
+    // A new watcher with the same ID starts at the first missed revision. The keys belong to the index, so they are
+    // copied before the old watcher is dropped.
     const { id, selection, wantsFragments, wantsProgress } = watcher;
     const start = key.slice(), range = hubRange(rangeEnd.slice());
     watcher.isAborted = true;
@@ -193,7 +195,7 @@ export class WatchStream {
     return this.#client.outbox.next();
   }
 
-  /** The client is gone: nothing more is queued or given. */
+  /** Closes the stream after its client has gone. Nothing more is queued or sent. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

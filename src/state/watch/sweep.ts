@@ -4,7 +4,7 @@ import { Batch } from "./batch.ts";
 import type { Registry } from "./registry.ts";
 import { type Interest, SweptInterest, type Watcher, WatcherList, WatcherState } from "./watcher.ts";
 
-/** Watch: rows, or runs of neighbouring ones, gathered by one sweep over all keys and ranges. When full, all are delivered. */
+/** The most rows, or runs of adjacent rows, that one sweep holds in all its batches. Then it delivers all of them. */
 export const WATCH_GATHERED_ROWS_MAX = 1 << 17;
 
 /** Encoded bytes that cost as much of a step's budget as a visited row. */
@@ -22,10 +22,10 @@ const BYTES_PER_UNIT = 1024;
 export class Sweep {
   readonly #registry: Registry;
   readonly #level: number;
-  /** Passes a watcher on that has to begin at another revision. */
+  /** Reassigns a watcher that has to restart at another revision. */
   readonly #add: (watcher: Watcher) => void;
 
-  /** Waiting for the next sweep, which begins at the earliest revision that one of them wants, or before. */
+  /** The watchers that wait for the next sweep, which begins at or before the earliest revision that they want. */
   readonly #late = new WatcherList();
   #lateMinRevision = Infinity;
 
@@ -33,9 +33,9 @@ export class Sweep {
   /** Watchers of this sweep that are not among its interests yet. The sweep visits rows once the list is empty. */
   readonly #joining = new WatcherList();
   readonly #interests: SweptInterest[] = [];
-  /** Revisions below have been visited. This one partly, if #floor is above. */
+  /** All revisions below this one have been visited. If `#floor` is greater, this one has been started too. */
   #position = 0;
-  /** A watcher that wants nothing below can join. */
+  /** A watcher can join the running sweep if its `minRevision` is at least this. */
   #floor = 0;
   /** The next row to visit, and the last interest that it was gathered for; undefined: none yet. */
   #row = 0;
@@ -47,9 +47,9 @@ export class Sweep {
    */
   #lostRevision = 0;
 
-  /** Numbers held by all batches together. */
+  /** The sum of `heldCount` over all batches. */
   #heldCount = 0;
-  /** Interests whose batches are to be delivered before another revision is visited: these, and all in places below #flushEnd. */
+  /** Before the next revision is visited, batches are delivered for `#full` and for the first `#flushEnd` interests. */
   readonly #full: SweptInterest[] = [];
   #flushEnd = 0;
   /** The interest that is being flushed, and its watcher that is next. */
@@ -57,7 +57,7 @@ export class Sweep {
   #nextWatcher: Watcher | undefined = undefined;
   #flushRevision = 0;
 
-  // Used again for every row.
+  // A scratch view that is reused for every row.
   readonly #record = new RecordView();
 
   constructor(registry: Registry, level: number, add: (watcher: Watcher) => void) {
@@ -70,12 +70,12 @@ export class Sweep {
     return this.#isRunning || !this.#late.isEmpty;
   }
 
-  /** All watchers of this sweep have had what is below; Infinity: it has none. */
+  /** The revision below which all watchers of this sweep have had their events; Infinity if it has no watchers. */
   get position(): number {
     return Math.min(this.#lateMinRevision, this.#isRunning ? this.#position : Infinity);
   }
 
-  /** Takes up a watcher that is in no list and behind. */
+  /** Adds an unsynced watcher, which must be in no list. */
   add(watcher: Watcher): void {
     watcher.level = this.#level;
     if (this.#isRunning && watcher.minRevision >= this.#floor) return this.#admit(watcher);
@@ -84,7 +84,7 @@ export class Sweep {
     this.#lateMinRevision = Math.min(this.#lateMinRevision, watcher.minRevision);
   }
 
-  /** Lets go of a watcher that was taken up here. */
+  /** Removes a watcher from this sweep. */
   remove(watcher: Watcher): void {
     if (watcher.state === WatcherState.SWEPT) this.#leave(watcher);
     else (this.#joining.first === watcher ? this.#joining : this.#late).remove(watcher);
@@ -112,8 +112,8 @@ export class Sweep {
   }
 
   /**
-   * Gives back one of the watchers, in no list, with the revision from which it is owed events; undefined when none is left.
-   * For a sweep through a history that was replaced: it must not be stepped any more.
+   * Removes and returns one watcher, with `minRevision` set to the first revision that it still needs. Returns
+   * undefined when none is left. Use it after the store was replaced, and do not step the sweep again.
    */
   release(): Watcher | undefined {
     for (const list of [this.#late, this.#joining]) {
@@ -125,7 +125,7 @@ export class Sweep {
     const swept = this.#interests.at(-1);
     if (swept === undefined) return undefined;
     const watcher = swept.watchers.first!;
-    // One that wants a lost revision has not been told yet, and continues wanting it.
+    // A watcher that needs a compacted revision keeps its `minRevision`, because it has yet to be cancelled.
     if (watcher.minRevision >= this.#lostRevision) {
       watcher.minRevision = Math.max(watcher.minRevision, swept.batch?.firstMain ?? this.#position);
     }
@@ -226,7 +226,7 @@ export class Sweep {
   }
 
   #nextToFlush(): SweptInterest | undefined {
-    // Not while they are being delivered: it would begin again with the last one each time, and never come to the others.
+    // Do not restart a flush that is in progress. It would begin at the last interest each time, and starve the others.
     if (this.#heldCount >= WATCH_GATHERED_ROWS_MAX && this.#flushEnd === 0) this.#flushEnd = Infinity;
     // When an interest leaves, the last one of the list takes its place.
     this.#flushEnd = Math.min(this.#flushEnd, this.#interests.length);
@@ -234,7 +234,7 @@ export class Sweep {
     return this.#full.pop();
   }
 
-  /** Gathers the next row for everyone who wants it. Returns the cost. */
+  /** Adds the next row to the batch of every interest that wants it. Returns the cost. */
   #visit(main: number): number {
     const { history, index } = this.#registry;
     const row = this.#row;
@@ -262,7 +262,7 @@ export class Sweep {
   }
 
   #beginFlush(swept: SweptInterest): void {
-    // All its watchers have left, or there is nothing to tell them.
+    // Skip the interest if all its watchers have left, or if there is nothing to send to them.
     if (swept.position < 0 || (swept.batch === undefined && swept.minRevision >= this.#lostRevision)) return;
     this.#flushed = swept;
     this.#nextWatcher = swept.watchers.first;

@@ -1,6 +1,6 @@
 import type { RecordView, ValueSource } from "../mvcc/mod.ts";
 
-/** Keeps what is readable at its revision until it is released. */
+/** Keeps compactions from removing the rows that are visible at `revision`, until it is released. */
 export interface HistoryPin {
   readonly revision: number;
   release(): void;
@@ -18,7 +18,7 @@ export interface WatchedStore extends ValueSource {
   readonly revision: number;
   /** -1 when never compacted. */
   readonly compactRevision: number;
-  /** Committed rows are below. */
+  /** Committed rows have ids below this. */
   readonly endRow: number;
   /** The first row with main >= `main`, or endRow. */
   rowAtOrAfter(main: number): number;

@@ -5,10 +5,12 @@ import type { Batch } from "./batch.ts";
 import type { Outbox } from "./outbox.ts";
 import { WatcherIds } from "./watcher_ids.ts";
 
-/** What a watcher counts against its client's share of the buffered bytes, beside its keys; one for which there is no space is refused. */
+/**
+ * Bytes that a watcher, without its keys, is charged against its client's share of the buffered bytes. A watcher that
+ * does not fit is refused.
+ */
 export const WATCHER_COST = 512;
 
-/** Where a watcher stands. */
 export const WatcherState = {
   /** Served as revisions are published. */
   SYNCED: 0,
@@ -18,7 +20,7 @@ export const WatcherState = {
   SWEPT: 2,
   /** Behind, and its client's outbox is full: waits for space. */
   PARKED: 3,
-  /** Told that compaction passed it. It stays known to its client until it is cancelled, as in etcd. */
+  /** The watcher's revision was compacted, and its client was told. As in etcd, its ID stays in use until a cancel. */
   COMPACTED: 4,
   /** Cancelled, or its stream is closed. */
   CLOSED: 5,
@@ -37,9 +39,9 @@ const STATE_SHIFT = 5, LEVEL_SHIFT = 13, SELECTION_SHIFT = 21;
 export class Watcher {
   declare readonly client: Client;
   declare readonly interest: Interest;
-  /** A number where that is exact and not negative, else a bigint. */
+  /** The watch ID: a number if it is a non-negative safe integer, and otherwise a bigint. */
   declare readonly id: number | bigint;
-  /** Bytes that it takes, its key included, nearly. */
+  /** The approximate bytes of memory that the watcher takes, including its key. */
   declare readonly cost: number;
   /**
    * The watcher has had, or does not want, all events below this revision. The publication or sweep that serves it
@@ -92,7 +94,7 @@ export class Watcher {
     this.bits = this.bits & ~IS_PROGRESS_DUE | (isDue ? IS_PROGRESS_DUE : 0);
   }
 
-  /** What is queued for it must not be sent: compaction has taken a response, or its client may not watch this any more. */
+  /** Queued responses must not be sent, because a compaction removed one of them or the client has lost access. */
   get isAborted(): boolean {
     return (this.bits & IS_ABORTED) !== 0;
   }
@@ -100,7 +102,7 @@ export class Watcher {
     this.bits = this.bits & ~IS_ABORTED | (isAborted ? IS_ABORTED : 0);
   }
 
-  /** See `Recipient`. It is served as before; the outbox drops what it gets. */
+  /** See `Recipient`. A suspended watcher's responses are still queued, but the outbox drops them. */
   get isSuspended(): boolean {
     return (this.bits & IS_SUSPENDED) !== 0;
   }
@@ -115,7 +117,7 @@ export class Watcher {
     this.bits = this.bits & ~(0xff << STATE_SHIFT) | state << STATE_SHIFT;
   }
 
-  /** While it is late or swept: by which sweep (see CatchUp). */
+  /** In state LATE or SWEPT, this identifies the watcher's sweep (see CatchUp). */
   get level(): number {
     return this.bits >> LEVEL_SHIFT & 0xff;
   }
@@ -124,7 +126,7 @@ export class Watcher {
   }
 }
 
-/** Bytes that a watcher takes, nearly. */
+/** Returns the approximate bytes of memory that a watcher takes. */
 export function watcherCost(key: Uint8Array, rangeEnd: Uint8Array): number {
   return WATCHER_COST + key.length + rangeEnd.length;
 }
@@ -177,7 +179,7 @@ export interface Suspension {
 export class Client {
   readonly outbox: Outbox<Watcher>;
   readonly watchers = new WatcherIds<Watcher>();
-  /** Bytes that they take, nearly. */
+  /** The approximate bytes of memory that the watchers take. */
   watchersCost = 0;
   /** Watchers that found the outbox full. */
   readonly parked = new WatcherList();
@@ -218,7 +220,9 @@ export class Client {
     return (this.#waiting?.get(watcher) ?? 0) <= revision;
   }
 
-  /** The same for all watchers. Watchers that have started are forgotten here, so that each is looked at once. */
+  /**
+   * Returns whether all watchers' start revisions have been reached. It forgets those that have, to check each once.
+   */
   haveAllStarted(revision: number): boolean {
     if (this.#waiting === undefined) return true;
     for (const [watcher, startRevision] of this.#waiting) {
@@ -229,21 +233,21 @@ export class Client {
   }
 }
 
-/** What is watched: a key or a range, once, however many watchers it has and wherever they stand. */
+/** A watched key or range. All watchers of the same key or range share one Interest, whether synced or not. */
 export class Interest {
   /** The watchers that are served as revisions are published. */
   readonly synced = new WatcherList();
   /** Watchers of this interest in any state that still gets events. */
   watcherCount = 0;
-  /** How many of them want prev_kv. */
+  /** The number of watchers that want prev_kv. */
   previousCount = 0;
   /** Events of the revision that is being published. */
   published: Batch | undefined = undefined;
-  /** One for each sweep that serves a watcher of this interest. */
+  /** The head of a linked list with one item for each sweep that serves a watcher of this interest. */
   swept: SweptInterest | undefined = undefined;
-  /** Of a single key: its entry in the index. */
+  /** A single key's entry in the index, or -1 for a range. */
   entry = -1;
-  /** Of a range: its limits. No end: to the end of all keys. */
+  /** The bounds of a range. `end` is undefined for an open-ended range, and both are for a single key. */
   readonly start: Uint8Array | undefined;
   readonly end: Uint8Array | undefined;
 
@@ -256,14 +260,14 @@ export class Interest {
 /** An interest in one sweep. */
 export class SweptInterest {
   readonly interest: Interest;
-  /** The sweep's. */
+  /** The level of the sweep (see CatchUp). */
   readonly level: number;
   readonly watchers = new WatcherList();
   /** Events found and not yet given to the watchers. */
   batch: Batch | undefined = undefined;
   /** No watcher wants events below this revision. */
   minRevision: number;
-  /** Place among the interests of the sweep, -1 once it has left. */
+  /** The index in the sweep's list of interests, or -1 after removal. */
   position: number;
   /** The same interest in another sweep. */
   next: SweptInterest | undefined;

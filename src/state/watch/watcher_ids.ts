@@ -18,7 +18,7 @@ export class WatcherIds<T extends { readonly id: Id }> {
     return this.get(id) !== undefined;
   }
 
-  /** No watcher may have its id yet. */
+  /** The watcher's id must not be in use. */
   add(watcher: T): void {
     let page = this.#pages.get(pageOf(watcher.id));
     if (page === undefined) this.#pages.set(pageOf(watcher.id), page = new Array(PAGE_IDS).fill(undefined));
@@ -34,7 +34,9 @@ export class WatcherIds<T extends { readonly id: Id }> {
     this.size--;
   }
 
-  /** Watchers may come and go meanwhile. Those that stay are all given, once; new ones perhaps. */
+  /**
+   * Watchers may be added and removed during the iteration. Each that stays is yielded once; new ones may be missed.
+   */
   *values(): Generator<T> {
     for (const page of this.#pages.values()) for (const watcher of page) if (watcher !== undefined) yield watcher;
   }

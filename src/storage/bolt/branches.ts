@@ -14,7 +14,7 @@ import { ELEMENT_SIZE, PAGE_HEADER_SIZE } from "./format.ts";
 export class Branch {
   readonly pages: number[] = [];
   readonly keySizes: number[] = [];
-  /** Empty in the first pass, which only counts pages. */
+  /** The keys' bytes. This is empty in the first pass, which only counts pages. */
   keys: Uint8Array = EMPTY_BYTES;
   size = PAGE_HEADER_SIZE;
   #keysSize = 0;
@@ -45,13 +45,13 @@ export class Branch {
   }
 }
 
-/** Where finished branches go. */
+/** The destination of finished branches. */
 export interface BranchWriter {
-  /** Writes it and returns its page id; 0 if there is no space for it now. */
+  /** Writes the branch and returns its page id, or 0 if the output buffer has no space for it. */
   writeBranch(branch: Branch): number;
 }
 
-/** A child on its way into the branch of a level. */
+/** A child that has yet to be added to the branch at `level`. */
 interface Carry {
   readonly level: number;
   readonly page: number;
@@ -60,7 +60,7 @@ interface Carry {
 }
 
 export class Branches {
-  /** The root of the whole tree; once `finish` was true. */
+  /** The page of the tree's root, once `finish` has returned true. */
   rootPage = 0;
   readonly #levels: Branch[];
   readonly #pageSize: number;
@@ -68,14 +68,17 @@ export class Branches {
   #carry: Carry | undefined;
   #finished = 0;
 
-  /** `levels`: the right edge of a tree that grows, the parents of its leaves first. They are changed. */
+  /** `levels` is the right edge of the tree to extend, from the leaves' parent upwards. It is modified in place. */
   constructor(pageSize: number, writer: BranchWriter, levels: Branch[]) {
     this.#pageSize = pageSize;
     this.#writer = writer;
     this.#levels = levels;
   }
 
-  /** Adds a leaf; `settle` must be true before the next one. Its first key is in `source`, if bytes are being written. */
+  /**
+   * Adds a leaf. `settle` must return true before the next call. In the writing pass, `source` has the leaf's first
+   * key.
+   */
   add(page: number, keySize: number, source: Uint8Array | undefined, keyStart: number): void {
     assert(this.#carry === undefined, "the leaf before has found its place");
     if (this.#levels.length === 0) this.#levels.push(new Branch());

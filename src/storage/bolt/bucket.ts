@@ -21,7 +21,7 @@ export type RowVisitor = (
   position: number,
 ) => void;
 
-/** The rows of a bucket in the order of their keys. Nested buckets are passed over. */
+/** The rows of a bucket in the order of their keys. Nested buckets are skipped. */
 export interface BoltScan {
   /** Visits some more rows (about 256 KiB of them); false when there are no more. Throws BoltError, and what `visit` throws. */
   step(visit: RowVisitor): Promise<boolean>;
@@ -99,7 +99,7 @@ export class BoltBucket {
     return this.#inline === undefined ? undefined : inlineNode(this.#source.file.path, this.#inline);
   }
 
-  /** The leaf whose present element has this key. */
+  /** Returns the leaf that has this key, positioned at the key's element, or undefined if there is no such key. */
   async #find(key: Uint8Array): Promise<Node | undefined> {
     const reader = new PageReader(this.#source);
     const node = this.inlineNode() ?? reader.node;
@@ -116,7 +116,7 @@ export class BoltBucket {
   }
 }
 
-/** The bucket whose header is the value of the node's present element. */
+/** Opens the nested bucket whose header is the value of the node's current element. */
 export function bucketOfElement(source: PageSource, node: Node): BoltBucket {
   const value = node.bytes.slice(node.valueStart, node.valueStart + node.valueSize);
   if (value.length < BUCKET_HEADER_SIZE) throw node.error(`a bucket of ${value.length} bytes`);
@@ -126,7 +126,7 @@ export function bucketOfElement(source: PageSource, node: Node): BoltBucket {
   return new BoltBucket(source, root, view.getBigUint64(8, true), inline);
 }
 
-/** Number of elements whose key is smaller. */
+/** Returns the number of the node's elements whose key is less than `key`. */
 function lowerBound(node: Node, key: Uint8Array): number {
   let low = 0;
   let high = node.count;
@@ -164,7 +164,7 @@ interface Level {
 /** Goes from leaf to leaf. It ends even in a damaged file: keys have to rise, so no leaf is visited twice. */
 export class Walk {
   readonly node: Node;
-  /** Pages of the nodes passed so far. */
+  /** The number of pages in the nodes visited so far. */
   pages = 0;
   readonly #reader: PageReader;
   readonly #pageSize: number;
@@ -172,7 +172,7 @@ export class Walk {
   /** The page that is being opened. */
   #page: number;
   #isInline: boolean;
-  /** Until the first leaf is reached: the walk begins with the leaf in which this key belongs. */
+  /** The key at whose leaf the walk begins. It is cleared once that leaf is reached. */
   #from: Uint8Array | undefined;
 
   /** The key read last. Between leaves it is in #scratch. */
@@ -190,21 +190,21 @@ export class Walk {
     this.node = inline ?? this.#reader.node;
   }
 
-  /** Makes the next leaf the present node; false behind the last one. */
+  /** Advances `node` to the next leaf. Returns false after the last. */
   async next(): Promise<boolean> {
     let hasNext: boolean | undefined;
     while ((hasNext = this.tryNext()) === undefined) await this.#reader.open(this.#page);
     return hasNext;
   }
 
-  /** The same for tools: it blocks the thread. */
+  /** Like `next`, but blocks the thread. It is meant for offline tools. */
   nextNow(): boolean {
     let hasNext: boolean | undefined;
     while ((hasNext = this.tryNext()) === undefined) this.#reader.openNow(this.#page);
     return hasNext;
   }
 
-  /** The same, but undefined where it would have to wait. It then continues with the next call. */
+  /** Like `next`, but returns undefined instead of waiting for the disk. The next call resumes at the same page. */
   tryNext(): boolean | undefined {
     const node = this.node;
     if (this.#isInline) {
@@ -242,7 +242,7 @@ export class Walk {
     this.#keySize = keySize;
   }
 
-  /** As `RowVisitor` receives it, of the present element. */
+  /** The file position of the current element's value, or 0 in an inline bucket. */
   get valuePosition(): number {
     const { page, start, valueStart } = this.node;
     return page === 0 ? 0 : page * this.#pageSize + valueStart - start;
@@ -285,7 +285,7 @@ export class Walk {
 
 class Scan implements BoltScan {
   readonly #walk: Walk;
-  /** Until a greater key has been found. */
+  /** Rows up to this key are skipped. It is cleared once a greater key has been found. */
   #after: Uint8Array | undefined;
 
   constructor(walk: Walk, after: Uint8Array | undefined) {

@@ -1,7 +1,7 @@
 /**
  * The consistency check of bbolt (`bbolt check`, `etcdutl snapshot status`): each page below the high-water mark
- * belongs to exactly one node or is free, keys are in order, and branches tell the truth about their children. Problems
- * are reported in bbolt's words where bbolt reports them. It crashes or hangs on most of the others.
+ * belongs to exactly one node or is free, keys are in order, and each branch's keys match its children. Problems are
+ * reported in bbolt's words where bbolt reports them. It crashes or hangs on most of the others.
  */
 
 import { compareBytes, hex } from "../../base/bytes.ts";
@@ -12,7 +12,7 @@ import { FIRST_PAGE, FREELIST_FLAG, type Meta, PAGE_HEADER_SIZE, readUint64 } fr
 import type { Node } from "./node.ts";
 import { PageReader, type PageSource } from "./pages.ts";
 
-/** Problems that one check of a file tells of; it ends with the last of them. */
+/** A check stops once it has found this many problems. */
 const BOLT_PROBLEMS_MAX = 1000;
 
 export async function check(source: PageSource, meta: Meta): Promise<string[]> {
@@ -50,7 +50,7 @@ class Checker {
   readonly #reader: PageReader;
   readonly #freed: PageSet;
   readonly #reachable: PageSet;
-  /** Root pages of nested buckets still to be looked at. A list, as they may be nested deeper than the stack goes. */
+  /** The root pages of nested buckets that remain to be checked. Recursion could overflow the stack. */
   readonly #roots: number[] = [];
 
   constructor(source: PageSource, meta: Meta) {
@@ -70,7 +70,7 @@ class Checker {
     for (let next = this.#roots.pop(); next !== undefined && !this.#isFull; next = this.#roots.pop()) {
       await this.#subtree(next, { least: undefined, below: undefined }, []);
     }
-    // Without a list all pages that are not reached are free.
+    // Without a freelist, all unreachable pages count as free.
     if (freelist === undefined) return;
     for (let page = 0; page < highWater && !this.#isFull; page++) {
       if (!this.#reachable.has(page) && !this.#freed.has(page)) this.#report(`page ${page}: unreachable unfreed`);
@@ -102,7 +102,7 @@ class Checker {
     this.#reach(node, []);
     let start = node.start + PAGE_HEADER_SIZE;
     let count = node.count;
-    // Lists that a 16-bit count has no space for begin with their count.
+    // If the count does not fit in 16 bits, it is stored as the list's first item.
     if (count === 0xffff && start + 8 <= node.end) {
       count = readUint64(node.view, start);
       start += 8;
@@ -132,7 +132,7 @@ class Checker {
     return greatest;
   }
 
-  /** Each page is part of one node only, and not free. False if the node has been looked at already. */
+  /** Marks a node's pages as reachable, and reports shared or freed pages. Returns false if one was reached before. */
   #reach(node: Node, stack: readonly number[]): boolean {
     let isNew = true;
     const count = (node.end - node.start) / this.#source.pageSize;
@@ -162,7 +162,7 @@ class Checker {
   }
 
   async #branch(node: Node, bounds: Bounds, stack: readonly number[]): Promise<Uint8Array | undefined> {
-    // Copied, as the present node changes with the first child.
+    // The elements are copied, because reading the first child overwrites `node`.
     const keys: Uint8Array[] = [];
     const children: number[] = [];
     for (let i = 0; i < node.count; i++) {
@@ -204,7 +204,7 @@ class Checker {
   }
 }
 
-/** As Go prints a slice. */
+/** Formats a list as Go prints a slice. */
 function goList(pages: readonly number[]): string {
   return `[${pages.join(" ")}]`;
 }

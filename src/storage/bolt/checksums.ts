@@ -1,5 +1,5 @@
 /**
- * Checksums of a file of ours: one CRC-32C for each 64 KiB of it, on a fixed grid. Frozen.
+ * Checksums of a file that Keelson wrote: one CRC-32C for each 64 KiB of it, on a fixed grid. Frozen.
  *
  *   file           | metas | pages ... | high-water mark of transaction N | checksum area of N | pages of N+1 ... | area of N+1
  *   checksum area  u32 checksum of each chunk, in order | zeros to the end of the page
@@ -8,9 +8,9 @@
  * checksum covers the beginning of a chunk, and the next transaction continues it. The area of an earlier transaction
  * is ordinary (dead) bytes to the later ones. The meta page's mark holds the CRC of the area.
  *
- * Another program may write to dead pages and behind the high-water mark as soon as it has opened the file, and the
- * mark goes only with its first transaction. If that program is killed before its first transaction, the file counts as
- * damaged although its state is intact. Opening it with that program once more helps.
+ * Another program may write to dead pages and behind the high-water mark as soon as it has opened the file, and our
+ * mark is erased only by its first transaction. If that program is killed before its first transaction, the file counts
+ * as damaged although its state is intact. Opening it with that program once more repairs this.
  *
  * Each append writes the checksums of the whole file: 4 bytes for 64 KiB, 25 KB for 400 MB, half a MiB for 8 GiB.
  */
@@ -57,7 +57,7 @@ export class Checksums {
     return this.#table[chunk];
   }
 
-  /** Whether `bytes[offset...]`, which starts with chunk `chunk` and holds as much of it as the file has, is unchanged. */
+  /** Verifies the checksum of chunk number `chunk`, whose bytes begin at `bytes[offset]`. */
   matches(chunk: number, bytes: Uint8Array, offset: number): boolean {
     const position = chunk * CHUNK_SIZE;
     const start = Math.max(position, this.start);
@@ -72,7 +72,7 @@ export class ChecksumBuilder {
   #table: Uint32Array;
   #position: number;
 
-  /** Continues behind the bytes that `previous` covers; from the start of a file's pages if there are none. */
+  /** Continues after the bytes that `previous` covers. Without `previous`, it starts after the meta pages. */
   constructor(pageSize: number, previous?: Checksums) {
     this.#pageSize = pageSize;
     this.#position = previous === undefined ? FIRST_PAGE * pageSize : previous.end;
@@ -82,7 +82,7 @@ export class ChecksumBuilder {
     }
   }
 
-  /** The next bytes of the file. */
+  /** Adds the next bytes of the file to the checksums. */
   add(bytes: Uint8Array, start: number, end: number): void {
     while (start < end) {
       const chunk = Math.floor(this.#position / CHUNK_SIZE);

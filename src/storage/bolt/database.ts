@@ -26,17 +26,17 @@ export class BoltDatabase {
   readonly pageSize: number;
   /** The transaction id. */
   readonly txid: number;
-  /** In pages; those from here on are not part of the state. */
+  /** The high-water mark, in pages. Pages from this id on are not part of the state. */
   readonly highWater: number;
   /** `highWater` in bytes: what etcd calls the size of the database. */
   readonly size: number;
   readonly checksums: ChecksumState;
   /** A damaged meta page or damaged checksums in a file that can still be read. The state may not be its newest one. */
   readonly damage: BoltError | undefined;
-  /** Pages that the state uses, and dead ones. Known only if "verified". */
+  /** The numbers of used and unused pages. They are known only if `checksums` is "verified". */
   readonly livePages: number | undefined;
   readonly deadPages: number | undefined;
-  /** The bucket of buckets. */
+  /** The root bucket, which contains all top-level buckets. */
   readonly root: BoltBucket;
   readonly meta: Meta;
   /** The checksums that reads are compared with. */
@@ -86,7 +86,7 @@ export class BoltDatabase {
     return new BoltDatabase(file, meta, livePages, compared, checksums, damage ?? damageOf(file, newest, other));
   }
 
-  /** How many bytes a database takes whose first page this is, at least 80 bytes of it; or what is wrong with it, in words. */
+  /** Returns the size that a database declares in its first 80 bytes, or an error text if they are invalid. */
   static announcedSize(head: Uint8Array): number | string {
     const meta = decodeMeta(head);
     return typeof meta === "string" ? meta : meta.highWater * meta.pageSize;
@@ -124,13 +124,13 @@ export class BoltDatabase {
     if (this.compared !== undefined) await new PageReader(this).readAll();
   }
 
-  /** bbolt's consistency check: each problem in its words. Empty: the file is consistent. */
+  /** Runs bbolt's consistency check, and returns the problems with bbolt's texts. A consistent file has none. */
   check(): Promise<string[]> {
     return check(this, this.meta);
   }
 }
 
-/** What one of the two meta pages says: a meta, or why there is none. */
+/** A decoded meta page. If it is invalid, `meta` is undefined and `found` says why. */
 interface MetaPage {
   readonly id: number;
   readonly meta: Meta | undefined;
@@ -162,8 +162,8 @@ async function readMetaPages(file: File, fileSize: number): Promise<readonly [Me
 }
 
 /**
- * The page size that the first valid meta tells. If meta 0 is damaged, meta 1 is looked for at each possible page size.
- * If both are damaged: the fault of meta 0.
+ * Returns the page size from the first valid meta. If meta 0 is damaged, meta 1 is looked for at each possible page
+ * size. If both are damaged, it returns the error text for meta 0.
  */
 function pageSizeOf(head: Uint8Array): number | string {
   if (head.length < PAGE_SIZE_MIN) return "it is too short";
@@ -204,7 +204,7 @@ async function readChecksums(file: File, fileSize: number, page: MetaPage, meta:
   return { checksums: "verified", compared: Checksums.decode(area, meta.pageSize, end), damage: undefined };
 }
 
-/** The damage that the older meta page shows, where the newest one is valid. */
+/** Checks the other meta page against the newest valid one, and returns any damage. */
 function damageOf(file: File, newest: MetaPage, other: MetaPage): BoltError | undefined {
   if (other.meta === undefined) return new BoltError(file.path, other.id, other.found);
   if (newest.mark === undefined) return undefined;

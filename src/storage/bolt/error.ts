@@ -2,7 +2,7 @@
 
 export class BoltError extends Error {
   readonly path: string;
-  /** Undefined where it is about the file as a whole. */
+  /** The damaged page, or undefined if the error concerns the whole file. */
   readonly page: number | undefined;
 
   constructor(path: string, page: number | undefined, found: string) {

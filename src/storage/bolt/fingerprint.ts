@@ -1,5 +1,6 @@
 /**
- * Identifies one state of a file of ours by its contents, and recognizes it in the later states of that file.
+ * Identifies one state of a file that Keelson wrote by its contents, and recognizes it in the later states of that
+ * file.
  *
  * Transaction ids cannot do that: every new file starts with the same one. The checksums can, since they cover every
  * byte of the state, and appending changes none of these bytes. Frozen: fingerprints are stored in the index file.
@@ -13,11 +14,11 @@ export interface Fingerprint {
   readonly txid: number;
   /** The high-water mark, in bytes. */
   readonly size: number;
-  /** 64 bits over the checksums of all chunks below it. */
+  /** A 64-bit hash of the checksums of all chunks below the high-water mark. */
   readonly digest: bigint;
 }
 
-/** Undefined where the file has no checksums: another program wrote it last. */
+/** Returns undefined if the file has no usable checksums, as when another program wrote it last. */
 export function fingerprintOf({ compared, txid, size }: BoltDatabase): Fingerprint | undefined {
   if (compared === undefined) return undefined;
   const last = lastChunkOf(size);
@@ -31,7 +32,7 @@ export async function descendsFrom(database: BoltDatabase, { txid, size, digest 
   const last = lastChunkOf(size);
   if (size === database.size) return txid === database.txid && digest === digestOf(compared, last, compared.of(last));
   if (size > database.size || txid >= database.txid) return false;
-  // A later transaction has continued the last chunk, and with it its checksum.
+  // A later transaction may have extended the state's last chunk, so its old checksum has to be recomputed.
   const start = Math.max(last * CHUNK_SIZE, compared.start);
   const bytes = new Uint8Array(size - start);
   if (await file.read(bytes, start) < bytes.length) return false;

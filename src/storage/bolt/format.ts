@@ -39,7 +39,7 @@ export const META_FLAG = 4;
 export const FREELIST_FLAG = 16;
 export const BUCKET_ELEMENT_FLAG = 1;
 
-/** The size of pages in files that we write. Other programs take that of the machine. */
+/** The page size of files that Keelson writes. Other programs use the machine's page size. */
 export const PAGE_SIZE = 4096;
 export const PAGE_SIZE_MIN = 512;
 export const PAGE_SIZE_MAX = 65536;
@@ -57,7 +57,7 @@ export interface Meta {
   readonly pageSize: number;
   readonly root: number;
   readonly sequence: bigint;
-  /** Undefined where no list of free pages is kept. */
+  /** The page of the freelist, or undefined if none is stored. */
   readonly freelist: number | undefined;
   readonly highWater: number;
   readonly txid: number;
@@ -69,7 +69,7 @@ export interface MetaMark {
   readonly areaCrc: number;
 }
 
-/** An unsigned 64-bit integer; exact up to 2^53, and larger than any page id or size beyond. */
+/** Reads a uint64. A value above 2^53 is inexact, but still larger than any valid page id or size. */
 export function readUint64(view: DataView, offset: number): number {
   return view.getUint32(offset, true) + view.getUint32(offset + 4, true) * 0x100000000;
 }
@@ -98,7 +98,7 @@ export function writePageHeader(
   view.setUint32(offset + 12, overflow, true);
 }
 
-/** Reads the meta at the start of `page`, at least 80 bytes; what is wrong with it, in words, where it is not valid. */
+/** Decodes the meta in the first 80 bytes of `page`. Returns an error text if it is invalid. */
 export function decodeMeta(page: Uint8Array): Meta | string {
   const view = viewOf(page);
   if (view.getUint32(16, true) !== MAGIC) return "this is not a meta page of a bolt database";
@@ -122,7 +122,10 @@ export function decodeMeta(page: Uint8Array): Meta | string {
   return meta;
 }
 
-/** The mark behind the meta of a whole page that is valid; undefined if there are only zeros, "damaged" if it is anything but valid. */
+/**
+ * Decodes Keelson's mark from a whole meta page. Returns undefined if only zeros follow the meta, and "damaged" if the
+ * bytes are not a valid mark.
+ */
 export function decodeMark(page: Uint8Array): MetaMark | "damaged" | undefined {
   if (isZero(page, META_END, page.length)) return undefined;
   const view = viewOf(page);
@@ -132,7 +135,7 @@ export function decodeMark(page: Uint8Array): MetaMark | "damaged" | undefined {
   return isValid ? { livePages: readUint64(view, 88), areaCrc: view.getUint32(96, true) } : "damaged";
 }
 
-/** A whole meta page. */
+/** Encodes a whole meta page, with Keelson's mark if one is given. */
 export function encodeMeta(id: number, meta: Meta, mark: MetaMark | undefined): Uint8Array {
   const page = new Uint8Array(meta.pageSize);
   const view = viewOf(page);

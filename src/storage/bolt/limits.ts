@@ -1,6 +1,6 @@
 /** Limits shared by several files of this folder. */
 
-/** Levels of a tree of pages; a file with more is damaged (a billion rows make nine of them at the least fan-out of ten). */
+/** A tree with more levels than this is damaged. Even at a fan-out of ten, a billion rows need only nine. */
 export const BOLT_DEPTH_MAX = 64;
-/** Bytes of one node of a file, which has to be in memory at once; larger ones are refused. */
+/** The largest node that is read, in bytes. A whole node has to fit in memory. */
 export const BOLT_NODE_SIZE_MAX = 1 << 30;

@@ -11,8 +11,8 @@
  *
  * Absent: changes in place, deletion of single rows, reuse of dead pages (the whole file is rewritten instead), locks.
  *
- * Read: format (the file), checksums (what we add to it); to read it: node, pages, bucket, database, snapshot, check,
- * fingerprint; to write it: rows, stored_rows, branches, tree, output, spine, writer, seal.
+ * Read: limits, error, format (the file), checksums (what we add to it); to read it: node, pages, bucket, database,
+ * snapshot, check, fingerprint; to write it: rows, stored_rows, branches, tree, output, spine, writer, seal.
  */
 export { BoltBucket, type BoltScan, type RowVisitor } from "./bucket.ts";
 export { areaSizeOf, CHUNK_SIZE } from "./checksums.ts";

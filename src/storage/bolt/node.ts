@@ -20,7 +20,7 @@ import {
 const NO_VIEW = viewOf(EMPTY_BYTES);
 
 export class Node {
-  /** 0 for an inline bucket. */
+  /** The node's page id, or 0 for an inline bucket. */
   page = 0;
   bytes: Uint8Array = EMPTY_BYTES;
   view: DataView = NO_VIEW;
@@ -30,7 +30,7 @@ export class Node {
   flags = 0;
   count = 0;
 
-  /** Of the element that `element` or `child` read last. */
+  /** These fields describe the element that `element` or `child` read last. */
   keyStart = 0;
   keySize = 0;
   valueStart = 0;
@@ -106,7 +106,7 @@ export class Node {
     return this.bytes.subarray(this.keyStart, this.keyStart + this.keySize);
   }
 
-  /** Whether key `i` is equal to `key` or greater: 0 or positive; otherwise negative. */
+  /** Compares key `i` with `key`. The result is negative if key `i` is less, 0 if equal, and positive if greater. */
   compareKey(i: number, key: Uint8Array): number {
     if (this.isLeaf) this.element(i);
     else this.child(i);

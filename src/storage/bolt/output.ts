@@ -1,6 +1,6 @@
 /**
- * The pages of a file on their way to the disk, in order: gathered in a buffer while another one is being written, and
- * included in the checksums.
+ * Writes the pages of a file in order, and adds them to the checksums. One buffer is filled while the other is being
+ * written.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -9,8 +9,8 @@ import type { ChecksumBuilder } from "./checksums.ts";
 import { viewOf } from "./format.ts";
 
 /**
- * Bytes of a file being written that are gathered for one write; two such buffers take turns. One has space for the largest
- * page that is written in one piece: a branch with two keys of 32 KiB.
+ * The size of each of the two write buffers. It must hold the largest node that is written in one piece: a branch with
+ * two keys of 32 KiB.
  */
 const BOLT_WRITE_SIZE = 1 << 20;
 
@@ -60,7 +60,7 @@ export class Output {
   /** Starts to write what has been gathered; resolves when there is an empty buffer. */
   async flush(): Promise<void> {
     const { bytes, offset } = this;
-    // Otherwise the writer would flush forever: a page that finds no space in an empty buffer never will.
+    // A page that does not fit in an empty buffer would make the writer flush forever.
     assert(offset > 0, "an empty buffer has room for the next page");
     this.#checksums.add(bytes, 0, offset);
     const before = this.#writing;

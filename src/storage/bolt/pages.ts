@@ -1,9 +1,9 @@
 /**
- * Reads nodes (a page and those it overflows into) of one state of a file. Our own files have their leaves in order, and
- * are read up to 1 MiB at a time, with the next part ahead. etcd reuses free pages, so the leaves of a long-used file are
- * scattered. Of those only their own pages are read. Once the page cache has missed one, the branch above them says which
- * the disk should fetch meanwhile.
- * All bytes are compared with their checksums before they are returned.
+ * Reads nodes (a page and those it overflows into) of one state of a file. Our own files have their leaves in order,
+ * and are read up to 1 MiB at a time, with the next part ahead. etcd reuses free pages, so the leaves of a long-used
+ * file are scattered. For scattered leaves, nothing is read ahead in file order. After a miss in the page cache, the
+ * other children of their parent branch are prefetched instead. All bytes are compared with their checksums before they
+ * are returned.
  *
  * One reader serves one caller at a time. A node is valid until the next one is asked for.
  */
@@ -18,15 +18,15 @@ import { BoltError } from "./error.ts";
 import { FIRST_PAGE, PAGE_HEADER_SIZE, readUint64, viewOf } from "./format.ts";
 import { Node } from "./node.ts";
 
-/** Bytes of one read in order, and of reads from the page cache between two event-loop iterations. */
+/** The most bytes of one sequential read, and of all reads from the page cache in one event-loop iteration. */
 const BOLT_READ_SIZE = 1 << 20;
-/** A read ahead takes this share of what has been in order so far, which limits the bytes that are read in vain. */
+/** Read-ahead is limited to this share of the bytes that have been sequential so far, which limits wasted reads. */
 const AHEAD_SHARE = 1 / 8;
-/** Scattered nodes that the disk fetches at once, and the most bytes of each. */
+/** The number of scattered nodes that are prefetched together, and the most bytes that are prefetched of each. */
 const FETCH_COUNT = 128;
 const FETCH_SIZE_MAX = 256 * 1024;
 
-/** What is known of the state whose pages are read. */
+/** The properties of a database state that are needed to read its pages. */
 export interface PageSource {
   readonly file: File;
   readonly pageSize: number;
@@ -35,7 +35,7 @@ export interface PageSource {
   readonly compared: Checksums | undefined;
 }
 
-/** How long the leaves have followed one another in the file. A gap counts against that. */
+/** Tracks how many bytes of leaves have been sequential in the file, to size the read-ahead. Gaps reduce the count. */
 class LeafOrder {
   #size = 0;
   #end = 0;
@@ -51,7 +51,7 @@ class LeafOrder {
   }
 }
 
-/** Bytes [start, end) of the file, in memory. They begin with a chunk. */
+/** Bytes [start, end) of the file, in memory. In a checksummed read, they begin at a chunk boundary. */
 interface Run {
   readonly start: number;
   readonly end: number;
@@ -69,11 +69,14 @@ export class PageReader {
   readonly #source: PageSource;
   readonly #runSizeMax: number;
   readonly #order = new LeafOrder();
-  /** The last read in order, the one after it, and the last chunk that was read for a scattered node. */
+  /** The last sequential read, the pending read-ahead, and the last chunk that was read for a scattered node. */
   #run = NO_RUN;
   #ahead: Promise<Run | Error> | undefined;
   #chunk = NO_RUN;
-  /** For each such chunk, the checksums of its pages. Otherwise every further node in it would need all of it again. */
+  /**
+   * Per-page checksums of the chunks that were verified for scattered nodes. Without them, each further node in such a
+   * chunk would need the whole chunk to be read again.
+   */
   readonly #pageChecksums = new Map<number, Uint32Array>();
   #scratch = NO_RUN;
   #cachedSize = 0;
@@ -85,7 +88,7 @@ export class PageReader {
     this.node = new Node(source.file.path);
   }
 
-  /** Makes the node of this page the present one if that takes no waiting. Throws BoltError. */
+  /** Loads the page into `node`, or returns false if that would have to wait for the disk. Throws BoltError. */
   tryOpen(page: number): boolean {
     const source = this.#source, run = this.#run, { pageSize } = source, position = page * pageSize;
     requirePage(source, page);
@@ -101,7 +104,7 @@ export class PageReader {
     return this.#setNode(page, this.#scratch, 0, size);
   }
 
-  /** Makes the node of this page the present one. Throws BoltError and DiskError. */
+  /** Loads the page into `node`. Throws BoltError and DiskError. */
   async open(page: number): Promise<void> {
     if (this.tryOpen(page)) return;
     const { pageSize } = this.#source, position = page * pageSize, isScattered = this.#isScattered(position);
@@ -116,7 +119,7 @@ export class PageReader {
     this.#setNode(page, this.#scratch, 0, size);
   }
 
-  /** The same for tools, where `tryOpen` has failed: it blocks the thread. */
+  /** Like `open`, but blocks the thread. Offline tools call it after `tryOpen` has failed. */
   openNow(page: number): void {
     const position = page * this.#source.pageSize;
     this.#cover(position, this.#source.pageSize);
@@ -125,7 +128,7 @@ export class PageReader {
     this.#setNode(page, this.#run, position - this.#run.start, size);
   }
 
-  /** Copies bytes of the state for a caller that reads in order; not of the metas, which have no checksums. */
+  /** Copies bytes of the state for a sequential reader. Do not use it for the meta pages, which have no checksums. */
   async read(target: Uint8Array, position: number, aheadSize = Infinity): Promise<void> {
     assert(position + target.length <= this.#source.size, "reading ends at the high-water mark");
     for (let done = 0; done < target.length;) {
@@ -135,7 +138,7 @@ export class PageReader {
     }
   }
 
-  /** Reads, and so compares, all bytes of the state. */
+  /** Reads all bytes of the state, and so verifies their checksums. */
   async readAll(): Promise<void> {
     while (this.#run.end < this.#source.size) await this.#advance(this.#run.end, Infinity);
   }
@@ -162,7 +165,7 @@ export class PageReader {
     return this.#scratch.bytes.subarray(start, end);
   }
 
-  /** Has the present run hold these bytes. */
+  /** Makes `#run` contain these bytes, with a blocking read if necessary. */
   #cover(position: number, size: number): void {
     if (position >= this.#run.start && position + size <= this.#run.end) return;
     const source = this.#source, blockSize = source.compared === undefined ? source.pageSize : CHUNK_SIZE;
@@ -197,7 +200,10 @@ export class PageReader {
     if (run.end < source.size) this.#ahead = load(run.end, spare).catch((error: Error) => error);
   }
 
-  /** Only a node's header tells its size. So the disk gets two rounds of requests, instead of two for each node in turn. */
+  /**
+   * Prefetches the expected nodes. Only a node's header tells its size, so all headers are requested first, and then
+   * all overflow pages. That takes two rounds of disk requests instead of two per node.
+   */
   async #fetchExpected(page: number): Promise<void> {
     const { file, pageSize, highWater, compared } = this.#source, first = this.expected.indexOf(page);
     const pages = this.expected.subarray(first, first + FETCH_COUNT).filter((one) => one < highWater);
@@ -216,7 +222,7 @@ export class PageReader {
     }
   }
 
-  /** Whole pages. */
+  /** Reads and verifies whole pages without read-ahead. */
   async #readScattered(target: Uint8Array, position: number): Promise<void> {
     const source = this.#source, { compared, pageSize } = source;
     const checksumsOf = (bytes: Uint8Array): Uint32Array =>
@@ -245,7 +251,10 @@ export class PageReader {
     }
   }
 
-  /** A read on another thread takes ten times the CPU time, but now and then one lets the event loop run. */
+  /**
+   * Tries to read from the page cache, which takes a tenth of the CPU time of an asynchronous read. It declines after
+   * BOLT_READ_SIZE bytes, so that an asynchronous read lets the event loop run.
+   */
   #readCached(target: Uint8Array, position: number): boolean {
     this.#cachedSize += target.length;
     if (this.#cachedSize >= BOLT_READ_SIZE) return false;
@@ -261,7 +270,7 @@ export class PageReader {
     }
   }
 
-  /** `count` bytes were read at `position`. */
+  /** Returns a read's byte count. Throws BoltError if it is 0, which means that the file is truncated. */
   #checked(count: number, position: number): number {
     if (count > 0) return count;
     const { path } = this.#source.file;
@@ -269,7 +278,7 @@ export class PageReader {
   }
 }
 
-/** It takes `buffer` if that is large enough. */
+/** Creates a Run, and reuses `buffer` if it is large enough. */
 function runOf(start: number, end: number, buffer: Uint8Array): Run {
   const bytes = buffer.length >= end - start ? buffer : new Uint8Array(end - start);
   return { start, end, bytes, view: viewOf(bytes) };

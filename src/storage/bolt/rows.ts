@@ -1,9 +1,9 @@
-/** Rows on their way into a file. */
+/** The sources of the rows that a BoltWriter writes. */
 
 import { compareBytes } from "../../base/bytes.ts";
 import type { Node } from "./node.ts";
 
-/** Rows in strictly ascending order of their keys; keys are 1 to 32768 bytes, and synchronously at hand. */
+/** A synchronous cursor over rows in strictly ascending key order. Keys have 1 to 32768 bytes. */
 export interface RowCursor {
   /** Moves to the next row, the first time to the first one. False behind the last row. */
   next(): boolean;
@@ -12,9 +12,9 @@ export interface RowCursor {
   copyKey(target: Uint8Array, offset: number): void;
   /** Copies the bytes [start, end) of the value to `target` at `offset`: a large value is asked for in pieces. */
   copyValue(target: Uint8Array, offset: number, start: number, end: number): void;
-  /** Whether `onWritten` must hear of this row. Its bucket is not written inline then. */
+  /** Whether `onWritten` must be called for this row. If so, its bucket is not written inline. */
   readonly needsLocation?: boolean;
-  /** Hears at which position of the file the value of the row begins, unless its bucket is inline. */
+  /** Called with the file position of the row's value, unless its bucket is inline. */
   onWritten?(position: number): void;
 }
 
@@ -23,8 +23,8 @@ export interface BucketSource {
   readonly name: Uint8Array;
   open(): RowCursor;
   /**
-   * In the second pass: makes sure that the present row, and those that begin in the next `size` bytes, can be copied
-   * without blocking. Undefined: they can, in this turn. Else it is called again when the promise has resolved.
+   * Called in the second pass to load the current row and those that begin in the next `size` bytes. Returns undefined
+   * if they can be copied in this turn without blocking. Otherwise the writer awaits the promise and calls it again.
    */
   prepare?(size: number): Promise<void> | undefined;
 }
@@ -77,7 +77,7 @@ export function rowsOfLeaf(node: Node): BoltRow[] {
   return rows;
 }
 
-/** The rows of a leaf that is filled up, then the new ones. */
+/** Concatenates two cursors, such as the rows of a partly filled last leaf and the rows that are appended. */
 export class ContinuedCursor implements RowCursor {
   keySize = 0;
   valueSize = 0;

@@ -37,7 +37,7 @@ export class Seal {
     return checksums === "absent" && damage === undefined && txid >= TXID_MIN;
   }
 
-  /** `head` holds both meta pages. Undefined if one is not valid. */
+  /** Starts sealing a file whose two meta pages are in `head`. Returns undefined if either is invalid. */
   static begin(head: Uint8Array): Seal | undefined {
     const first = head.length < PAGE_SIZE_MIN ? "too short" : decodeMeta(head);
     if (typeof first === "string" || head.length < FIRST_PAGE * first.pageSize) return undefined;
@@ -51,13 +51,13 @@ export class Seal {
     this.#checksums = new ChecksumBuilder(pageSize);
   }
 
-  /** The next bytes of the file, from its first one up to its high-water mark. */
+  /** Adds the next bytes of the file. The caller passes all bytes up to the high-water mark, in order. */
   add(bytes: Uint8Array): void {
     this.#checksums.add(bytes, Math.max(0, FIRST_PAGE * this.#pageSize - this.#size), bytes.length);
     this.#size += bytes.length;
   }
 
-  /** The three writes, in order. */
+  /** Returns the three writes that seal the file, in order. */
   finish(database: BoltDatabase): readonly [area: SealWrite, older: SealWrite, newest: SealWrite] {
     const { meta, size, pageSize } = database;
     assert(Seal.isPossible(database), "the file has no checksums yet");

@@ -1,7 +1,7 @@
 /**
- * A state as the bytes of a database file of its own, as bbolt's `Tx.WriteTo` gives them: two metas of it, the second
- * with the transaction id before, then the pages as they are. Our marks are left out, because they belong to the
- * original file.
+ * Streams a state as a standalone database file, like bbolt's `Tx.WriteTo`: two meta pages, the second with the
+ * previous transaction id, and then all pages unchanged. Our marks are left out, because they belong to the original
+ * file.
  */
 
 import { SNAPSHOT_BLOCK_SIZE } from "../../base/limits.ts";

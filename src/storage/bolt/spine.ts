@@ -11,7 +11,7 @@ import { type BoltRow, rowsOfLeaf } from "./rows.ts";
 import { isFilled } from "./tree.ts";
 
 export interface Spine {
-  /** Rows of the last leaf, if it is filled up: they are written again, before the new ones. */
+  /** The rows of the last leaf, if it has space for more. They are written again, before the new rows. */
   readonly rows: readonly BoltRow[];
   /** The children that the branches on the edge keep, beginning with the parents of leaves. */
   readonly levels: readonly Level[];

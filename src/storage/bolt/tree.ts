@@ -1,8 +1,8 @@
 /**
- * One bucket on its way into a file: first only sizes, to know how many pages it takes, then the pages.
+ * Writes one bucket in two passes. The first uses only the rows' sizes to count pages, and the second writes them.
  *
- * Leaves are filled to the last row that fits. A page of which large rows would leave more than an eighth unused continues
- * for some more pages; a row of its own may take as many as it likes, and its value is copied in pieces.
+ * Leaves are filled to the last row that fits. If large rows would leave more than an eighth of a leaf unused, it is
+ * extended by overflow pages. A leaf with a single row may span any number of pages, and its value is copied in pieces.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -23,7 +23,7 @@ import {
 import type { Output } from "./output.ts";
 import type { RowCursor } from "./rows.ts";
 
-/** Rows looked at, and bytes of them copied, in one step of writing a file. */
+/** The most rows that one step plans, and the approximate bytes that one step writes. */
 const BOLT_STEP_ROWS_MAX = 4096;
 const BOLT_STEP_SIZE = 256 * 1024;
 
@@ -33,12 +33,12 @@ const SHARED_LEAF_SIZE_MAX = 64 * 1024;
 /** The result of a step of writing. */
 export const Progress = { MORE: 0, FULL: 1, DONE: 2 } as const;
 
-/** Whether a leaf with `used` bytes gets no further rows if they do not fit in its pages. */
+/** Returns whether a leaf with `used` bytes is full enough to be closed, instead of extended by overflow pages. */
 export function isFilled(used: number, pageSize: number): boolean {
   return used >= Math.ceil(used / pageSize) * pageSize * 7 / 8;
 }
 
-/** How the rows are divided into leaves: for each the number of its rows, and of its pages if the rows are several. */
+/** The division of rows into leaves: each leaf's number of rows and, if it has several rows, its number of pages. */
 class LeafPlan {
   length = 0;
   counts = new Uint16Array(16);
@@ -62,23 +62,23 @@ export interface TreeOptions {
   readonly pageSize: number;
   /** The flags of its rows, which tell whether they are buckets. */
   readonly elementFlags: number;
-  /** Whether a small one is written into its parent. */
+  /** Whether the bucket, if it is small, may be stored inline in its parent. */
   readonly mayBeInline: boolean;
   open(): RowCursor;
   /** See BucketSource. */
   prepare?(size: number): Promise<void> | undefined;
-  /** The right edge of the tree that it continues, created again for each pass. */
+  /** Returns the right edge of the existing tree that is extended. Each pass needs a new copy. */
   levels(): Branch[];
-  /** Of the rows that are there already; empty if there are none. */
+  /** The greatest key of the existing rows that stay in place, or empty if there are none. */
   readonly lastKey: Uint8Array;
 }
 
 export class Tree implements BranchWriter {
-  /** Known when `plan` was true. */
+  /** These are set once `plan` has returned true. */
   rowCount = 0;
   pageCount = 0;
   isInline = false;
-  /** Known when `write` was done. With an inline bucket it is 0, and `inline` holds the leaf. */
+  /** The root's page, once `write` is done. For an inline bucket it is 0, and `inline` holds the leaf. */
   rootPage = 0;
   inline: Uint8Array = EMPTY_BYTES;
 
@@ -90,14 +90,14 @@ export class Tree implements BranchWriter {
   /** Undefined in the first pass. */
   #output: Output | undefined;
 
-  // The first pass: the leaf being filled, and the sum of all rows.
+  // The state of the first pass: the leaf being filled, and the total size of all rows.
   #count = 0;
   #used = PAGE_HEADER_SIZE;
   #firstKeySize = 0;
   #rowsSize = 0;
   #mayBeInline: boolean;
 
-  // The second pass.
+  // The state of the second pass.
   #nextLeaf = 0;
   #writtenRowsSize = 0;
   #lastKey: Uint8Array;
@@ -117,7 +117,7 @@ export class Tree implements BranchWriter {
     this.#lastKeySize = options.lastKey.length;
   }
 
-  /** What the bucket's value in its parent takes. */
+  /** The size of the bucket's value in its parent. */
   get valueSize(): number {
     return BUCKET_HEADER_SIZE + (this.isInline ? PAGE_HEADER_SIZE + this.#rowsSize : 0);
   }
@@ -207,7 +207,7 @@ export class Tree implements BranchWriter {
   /** Writes the next leaf, or begins it if it is large. Returns its size, 0 if there is no space. */
   #writeLeaf(output: Output): number {
     const count = this.#leaves.counts[this.#nextLeaf];
-    // The largest leaf, and the beginning of a large one.
+    // This much space is enough for any leaf of several rows, and for the header and key of a single-row leaf.
     if (output.room < SHARED_LEAF_SIZE_MAX) return 0;
     if (count === 1) return this.#writeSingle(output);
     const { bytes, view, offset, page } = output;
@@ -249,7 +249,7 @@ export class Tree implements BranchWriter {
     return start;
   }
 
-  /** A leaf of one row, which may be larger than the buffer. */
+  /** Begins a leaf with a single row, which may be larger than the buffer. `#continueLarge` copies its value. */
   #writeSingle(output: Output): number {
     const cursor = this.#cursor;
     this.#nextRow();
@@ -332,7 +332,7 @@ export class Tree implements BranchWriter {
     this.#lastKeySize = size;
   }
 
-  /** BranchWriter: counts in the first pass, writes in the second. */
+  /** Counts the branch's pages in the first pass, and writes them in the second. */
   writeBranch(branch: Branch): number {
     const pages = Math.ceil(branch.size / this.#pageSize);
     const output = this.#output;

@@ -1,8 +1,8 @@
 /**
- * Writes a whole file, or appends a transaction to one of ours:
+ * Writes a whole file, or appends a transaction to a file that Keelson wrote:
  *
- *   1. behind everything that is there: the growing bucket's new leaves and right edge, the other buckets, the root
- *   2. behind them the checksum area; sync: all that the new meta relies on is durable
+ *   1. at the end of the file: the growing bucket's new leaves and right edge, the other buckets, the root
+ *   2. after them the checksum area; sync: all that the new meta relies on is durable
  *   3. the meta page of the transaction before the last (both, in a new file), one sector; sync
  *
  * After a power loss before the end of 3, the meta of the old state and all its pages are intact, because they are
@@ -32,22 +32,25 @@ import { ArrayCursor, type BoltRow, type BucketSource, ContinuedCursor } from ".
 import { branchesOf, NO_SPINE, readSpine, type Spine } from "./spine.ts";
 import { Progress, Tree } from "./tree.ts";
 
-/** Transaction ids of the two metas of a new file: the newer in page 0, as in bolt the next one then goes to page 1. */
+/**
+ * The transaction id of a new file. bbolt keeps transaction N in meta page N % 2, so page 0 gets it, and page 1 gets
+ * the previous id.
+ */
 const FIRST_TXID = 2;
 
 /** One bucket to be written. */
 interface Part {
   readonly name: Uint8Array;
   readonly tree: Tree;
-  /** Rows that are there already and are written again, and the root of the bucket if there are no others. */
+  /** The number of existing rows that are written again, and the existing root, which stays if no row is added. */
   readonly presentRows: number;
   readonly presentRoot: number;
-  /** Pages that the bucket keeps if it changes, and if it does not. */
+  /** The number of existing pages that stay in use if the bucket changes, and if it does not. */
   readonly keptPages: number;
   readonly presentPages: number;
 }
 
-/** The state that is appended to, or nothing for a new file. */
+/** The starting point of a write: the end of the existing state, or the start of a new file. */
 interface Base {
   readonly file: File;
   readonly pageSize: number;
@@ -59,16 +62,16 @@ interface Base {
 }
 
 /**
- * One writing of a file. Usage: `while (!writer.plan()) yield; (sizes are known) while (!(await writer.step())) yield;
- * writer.written` is the new state. No step works longer than about 2 ms. A DiskError before the metas are written
- * (`isCommitting` is false) leaves the old state as it was; after that the file holds the old state or the new one, so
- * the caller must stop using it.
+ * Writes one transaction. Call `plan` until it returns true, after which the sizes are known, and then `step` until it
+ * returns true. `written` is then the new state. No step works longer than about 2 ms. A DiskError before the metas are
+ * written (`isCommitting` is false) leaves the old state as it was; after that the file holds the old state or the new
+ * one, so the caller must stop using it.
  */
 export class BoltWriter {
-  /** Known when `plan` was true: size of the file afterwards and bytes that are going to be written, checksums included. */
+  /** Once `plan` has returned true, these are the final file size and the bytes to write, including checksums. */
   fileSize = 0;
   writeSize = 0;
-  /** Likewise: pages afterwards that hold the state, and those that hold nothing any more. */
+  /** Once `plan` has returned true, these are the numbers of used and unused pages in the new state. */
   livePages = 0;
   deadPages = 0;
   /** The metas are being written. */
@@ -77,7 +80,7 @@ export class BoltWriter {
   readonly #base: Base;
   readonly #parts: readonly Part[];
   #planned = 0;
-  /** The bucket of buckets, whose rows are the values of the others in it. */
+  /** The root bucket, which has one row for each top-level bucket. */
   #root: Tree | undefined;
   readonly #rootRows: BoltRow[] = [];
   #highWater = 0;
@@ -108,9 +111,8 @@ export class BoltWriter {
   }
 
   /**
-   * Appends a transaction to a file of ours (`checksums` is "verified", no `damage`), open for writing: `growing` holds
-   * only rows behind the last one of its bucket, and may have none; `others` are written whole; buckets named by neither
-   * are gone.
+   * Appends a transaction to a writable, undamaged file whose `checksums` are "verified". `growing` has only the rows,
+   * if any, that follow its bucket's last row. `others` are written whole. All other buckets are dropped.
    */
   static async append(
     database: BoltDatabase,
@@ -129,7 +131,7 @@ export class BoltWriter {
     return new BoltWriter(base, parts);
   }
 
-  /** The state as written; only once `step` was true. */
+  /** The new state, once `step` has returned true. */
   get written(): BoltDatabase {
     assert(this.#database !== undefined, "the writing is done");
     return this.#database;
@@ -201,7 +203,7 @@ export class BoltWriter {
     return this.#database !== undefined;
   }
 
-  /** Between two steps: resolves when no write is in flight. */
+  /** Resolves when no write is in flight. Call it between steps. */
   async settle(): Promise<void> {
     await this.#output?.settle();
   }
@@ -311,7 +313,10 @@ async function growingPart(database: BoltDatabase, growing: BucketSource, livePa
   };
 }
 
-/** Pages of all but one bucket, and of the bucket of buckets. They are rewritten, so reading them costs no more. */
+/**
+ * Counts the pages of the root and of all buckets except `name`. Reading them is no more costly than rewriting them,
+ * which every append does.
+ */
 async function pagesOfOthers(database: BoltDatabase, name: Uint8Array): Promise<number> {
   let pages = await pagesOf(database.root);
   for (const other of await database.bucketNames()) {

@@ -32,7 +32,7 @@ export class WalCursor {
   #offset = 0;
   #crc = 0;
   #nextIndex: number;
-  // Of the read in progress.
+  // The result and the last wanted index of the read in progress.
   #entries: Entry[] = [];
   #lastIndex = 0;
   /** The record at which the next read continues; the rest of the block is ignored. */
@@ -49,8 +49,9 @@ export class WalCursor {
   }
 
   /**
-   * The entries of the next block, up to `lastIndex`, which must be committed and durable. None while the cursor seeks
-   * its first entry. One read at a time. Rejects with WalError for a damaged or missing segment, and with DiskError.
+   * Returns the entries of the next block, up to `lastIndex`, which must be committed and durable. The result is empty
+   * while the cursor seeks its first entry. Reads must not overlap. Rejects with WalError for a damaged or missing
+   * segment, and with DiskError.
    */
   async read(lastIndex: number): Promise<Entry[]> {
     if (this.#nextIndex > lastIndex) return [];
@@ -64,14 +65,14 @@ export class WalCursor {
     const start = this.#offset;
     const end = await scanner.scan(file, start, await file.size(), start + 1);
     this.#offset = this.#stopOffset ?? end;
-    // What follows the wanted entries may be a write in progress, so it is not judged.
+    // Bytes after the wanted entries may belong to a write in progress, so they are not reported as damage.
     if (end > start) return entries;
     if (scanner.found !== undefined) throw damage(file.path, end, scanner.found);
     await this.#open((segments) => segments.find((segment) => segment.sequence === sequence + 1));
     return entries;
   }
 
-  /** Not during a read. */
+  /** Must not be called while a read is in progress. */
   async close(): Promise<void> {
     const segment = this.#segment;
     this.#segment = undefined;

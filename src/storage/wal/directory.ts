@@ -6,7 +6,7 @@ import { LOST_AND_FOUND } from "../path.ts";
 import { damage } from "./error.ts";
 import { parseSegmentName, type SegmentName } from "./segment.ts";
 
-/** The segments of a directory in order; other files are named in the log, but for leftovers of preallocation. */
+/** Lists a directory's segments in order. It warns about other files, except temporary ones and `lost+found`. */
 export async function listSegments(disk: Disk, directory: string, log: Logger): Promise<SegmentName[]> {
   const segments: SegmentName[] = [];
   for (const name of await disk.list(directory)) {

@@ -1,18 +1,18 @@
-/** Entries as records of a log, one after the other, without the head of a segment: what a backup keeps of a log. */
+/** Encodes entries as a sequence of WAL records without a segment header. Backups store entries in this form. */
 
 import type { Entry } from "../../cluster/raft/mod.ts";
 import { damage } from "./error.ts";
 import { RecordReader, RecordType, RecordWriter } from "./record.ts";
 import { RecordScanner } from "./scanner.ts";
 
-/** `size`: how much memory to begin with. */
+/** `size` is the initial size of the buffer. */
 export function encodeEntries(entries: readonly Entry[], size: number): Uint8Array {
   const writer = new RecordWriter(0, size);
   for (const entry of entries) writer.entry(entry);
   return writer.bytes.subarray(0, writer.length);
 }
 
-/** Rejects with WalError, in which `name` stands for the file, for anything else than whole entries. */
+/** Rejects with WalError unless `bytes` consists of whole entry records. The error gives `name` as the file. */
 export async function decodeEntries(name: string, bytes: Uint8Array): Promise<Entry[]> {
   const entries: Entry[] = [];
   const records = new RecordReader();

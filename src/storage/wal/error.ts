@@ -1,4 +1,4 @@
-/** A log that cannot be used: the fault, its place, and what an operator can do. */
+/** Reports an unusable WAL, with the fault, its position, and advice for the operator. */
 
 export class WalError extends Error {
   readonly file: string;

@@ -1,13 +1,13 @@
 /**
- * Reads a log that another process is writing. Where LogReader asks what a crash has left, this asks what is committed so
- * far, and looks again for the rest:
+ * Follows a WAL that another process is writing. Unlike LogReader, which recovers after a crash, it returns the entries
+ * that are committed so far, and can be polled for more.
  *
- * - What cannot be read at the end of the newest segment may be the next record on its way, so reading stops there.
- * - Reading begins in any segment. The positions before its first entry are then unknown (`Run.previous`).
- * - Where the member has received a snapshot, its log continues behind it: another run begins.
+ * - Unreadable bytes at the end of the newest segment may be a write in progress, so reading stops there.
+ * - Reading may begin in any segment. The position before its first entry may then be unknown (`Run.previous`).
+ * - If the member has received a snapshot, its log continues after the snapshot's index, and a new Run begins.
  *
- * An entry is committed once a hard state behind it says so. The last entry's own hard state comes only with the next
- * append, so `confirm` takes what the member says of itself.
+ * An entry is known to be committed once a later hard state says so. For the last entry, that hard state is written
+ * only with the next append, so `confirm` also accepts the member's own report of its applied index.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -22,7 +22,7 @@ import { parseSegmentName, type SegmentName } from "./segment.ts";
 
 /** Committed entries without a gap. */
 export interface Run {
-  /** What is committed right before them, where this part of the log shows it. */
+  /** The committed position just before `entries`, if the part of the WAL that was read shows it. */
   readonly previous: WalPosition | undefined;
   readonly entries: readonly Entry[];
 }
@@ -59,13 +59,13 @@ export class LogFollower {
   #isFirst = true;
   #recordCount = 0;
 
-  /** Complete stretches, and last the one that grows. */
+  /** The finished stretches, followed by the one that is still growing. */
   #stretches: Stretch[] = [{ previous: undefined, entries: [] }];
   /** Position of the last entry read; undefined before the first. */
   #last: WalPosition | undefined;
   /** The newest snapshot record before the first entry. */
   #mark: WalPosition | undefined;
-  /** A snapshot that the member has received, until the log shows that it counts. */
+  /** A snapshot that the member has received, until later records show whether it replaced the log. */
   #received: WalPosition | undefined;
   /** Entries of the growing stretch up to here are committed. */
   #commit = 0;
@@ -80,15 +80,15 @@ export class LogFollower {
   }
 
   /**
-   * Begins where entry `index` is, or with the oldest segment where it is gone. Segments are looked for in all `directories`.
-   * Rejects with DiskError, and with WalError where there is no log.
+   * Starts at the segment that has entry `index`, or at the oldest if that one was purged. Segments may be in any of
+   * `directories`. Rejects with DiskError, and with WalError if there is no WAL.
    */
   static async open(disk: Disk, directories: readonly string[], index: number): Promise<LogFollower> {
     const segments = await listSegments(disk, directories);
     if (segments.length === 0) {
       throw new WalError(directories[0], 0, "no segment", "name the data directory of a member that has been started");
     }
-    // Segments before a gap lead nowhere.
+    // Skip the segments before a gap in the sequence, since reading could not continue past it.
     let first = segments.length - 1;
     while (first > 0 && segments[first].sequence === segments[first - 1].sequence + 1) first--;
     const start = segments.findLastIndex((segment) => segment.firstIndex <= index);
@@ -107,11 +107,11 @@ export class LogFollower {
   }
 
   /**
-   * Reads on, about `sizeMax` bytes. Returns false at the end of what is written. Rejects with WalError for damage, with
-   * LogGoneError and with DiskError.
+   * Reads about `sizeMax` more bytes. Returns false at the end of what is written. Rejects with WalError for damage,
+   * with LogGoneError and with DiskError.
    */
   async read(sizeMax: number): Promise<boolean> {
-    // Looked for before reading: a segment that has a successor is complete.
+    // Look for the next segment before reading, because only a segment that already has a successor is complete.
     const next = await this.#findNext();
     const size = await this.#file.size();
     const until = this.#offset + sizeMax;
@@ -130,9 +130,9 @@ export class LogFollower {
   }
 
   /**
-   * The member is in `term` and has applied all up to `index`. So an entry of that term up to there is committed, with all
-   * before it: no leader of the term can have lacked what was committed before. Older entries say nothing by themselves,
-   * since others may have taken their place in a log that is read a moment earlier or later.
+   * Takes the member's report that it is in `term` and has applied all entries up to `index`. An entry of that term at
+   * or below `index` is then committed, with all before it, because the term's leader had every committed entry. An
+   * entry of an older term proves nothing: it may have been replaced between the report and the read of the WAL.
    */
   confirm({ index, term }: WalPosition): void {
     const { entries } = this.#stretches[this.#stretches.length - 1];
@@ -141,7 +141,7 @@ export class LogFollower {
     if (entry?.term === term) this.#commit = Math.max(this.#commit, entry.index);
   }
 
-  /** Hands out what is committed and was not handed out yet; undefined: nothing. */
+  /** Returns the next committed entries that have not been returned yet, or undefined if there are none. */
   take(): Run | undefined {
     while (this.#stretches.length > 1) {
       const { previous, entries } = this.#stretches.shift()!;
@@ -190,7 +190,7 @@ export class LogFollower {
   #entry(entry: Entry, offset: number): void {
     const { index, term } = entry;
     if (this.#received !== undefined) {
-      // An entry before its end: the member died before the snapshot took the place of its log, which continues.
+      // If the entry does not follow the snapshot, the member crashed before installing it, and the old log continues.
       if (index === this.#received.index + 1) this.#jump(this.#received);
       else this.#received = undefined;
     }
@@ -204,7 +204,7 @@ export class LogFollower {
       if (index <= Math.max(this.#taken, Math.min(this.#commit, last.index))) {
         throw damage(this.#segment.path, offset, `entry ${index} again, although it is committed`);
       }
-      // Never committed, and replaced. What comes before the first entry read is not known any more.
+      // The entry replaces uncommitted ones. If it precedes all that were read, the previous position is unknown.
       const kept = index - stretch.entries[0].index;
       stretch.entries.length = Math.max(0, kept);
       if (kept < 0) stretch.previous = undefined;
@@ -215,11 +215,11 @@ export class LogFollower {
 
   #commitTo(commit: number): void {
     if (this.#received !== undefined && commit >= this.#received.index) this.#jump(this.#received);
-    // A hard state before the first entry is about earlier ones.
+    // A hard state before the first entry refers to entries that were not read, and is ignored.
     if (this.#last !== undefined) this.#commit = Math.max(this.#commit, Math.min(commit, this.#last.index));
   }
 
-  /** A checkpoint of the member, or a snapshot that it has received. */
+  /** Handles a snapshot record, which marks either the member's own checkpoint or a snapshot that it received. */
   #snapshot({ index, term }: WalPosition): void {
     if (index === 0) return;
     if (this.#last === undefined) {
@@ -232,7 +232,7 @@ export class LogFollower {
     this.#received = { index, term };
   }
 
-  /** The log continues behind a snapshot: what was not committed before it is no part of the log any more. */
+  /** Starts a new stretch after a received snapshot, and drops the uncommitted entries before it. */
   #jump(position: WalPosition): void {
     const { entries } = this.#stretches[this.#stretches.length - 1];
     if (entries.length > 0) entries.length = Math.max(0, Math.min(this.#commit - entries[0].index + 1, entries.length));

@@ -5,7 +5,7 @@
  * Invariants
  * 1. An append with `mustSync` resolves only once all it carried is durable.
  * 2. After a failed write or sync the contents of the disk are unknown, so nothing is written again.
- * 3. Reading hands out an entry once, in order, and only when a hard state behind it commits it.
+ * 3. Reading hands out an entry once, in order, and only when a later hard state commits it.
  * 4. Only a torn tail is repaired, and its bytes are kept. Any other damage stops the start, with file and offset.
  * 5. Every name and size that a later step relies on is durable before that step.
  *
@@ -13,8 +13,9 @@
  *
  * Absent: a second copy of the log in memory (followers that lag get their entries through a cursor).
  *
- * Read: record (the format), scanner, segment, directory, wal (append, cut, open), reader, tail (what counts as torn), read_only,
- * scan, follower (a log that another process writes), cursor (committed entries of a running member), entries, purge, error.
+ * Read: limits, record (the format), scanner, segment, directory, wal (append, cut, open), reader, tail (what counts as
+ * torn), read_only, scan, follower (a log that another process writes), cursor (committed entries of a running member),
+ * entries, purge, error.
  *
  * An existing WAL directory is used in place, with its owner and mode; etcd replaces it.
  */

@@ -4,7 +4,7 @@ import { parseSegmentName } from "./segment.ts";
 
 /** A reader of segments that the member itself no longer needs. */
 export interface SegmentRetention {
-  /** The segments with this entry and all later ones are kept; Infinity: none. Never rejects. */
+  /** Returns the index of the first entry that must be kept, or Infinity if none must. Never rejects. */
   firstRetainedIndex(): Promise<number>;
   /** Entries up to this one are about to be removed. */
   onPurging(index: number): void;
@@ -12,7 +12,7 @@ export interface SegmentRetention {
 
 export interface PurgeOptions {
   readonly directory: string;
-  /** Segments to keep, those in use included; 0: all. */
+  /** The number of segments to keep, including those in use. With 0, all are kept. */
   readonly countMax: number;
   /** Sequence of the oldest segment that is still needed. */
   readonly firstNeeded: number;

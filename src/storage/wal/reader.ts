@@ -1,9 +1,9 @@
 /**
- * Reads a log: verifies the chain of checksums record by record, and hands out each entry once a hard state behind it
- * shows that it is committed. Nothing of the log is kept but the entries that are not committed yet.
+ * Reads a WAL: verifies the chain of checksums record by record, and hands out each entry once a later hard state shows
+ * that it is committed. Nothing of the log is kept but the entries that are not committed yet.
  *
- * Stricter than etcd: anything that no writer writes is refused, with file and byte offset. The one exception is the
- * torn tail of the last segment (tail.ts).
+ * It is stricter than etcd: anything that a correct writer would not produce is refused, with file and byte offset. The
+ * one exception is the torn tail of the last segment (tail.ts).
  */
 
 import { WireError } from "../../base/varint.ts";
@@ -14,7 +14,7 @@ import { RecordError, RecordReader, RecordType, type WalMetadata, type WalSnapsh
 import { RecordScanner } from "./scanner.ts";
 import { judgeTail, requireZeros } from "./tail.ts";
 
-/** The position that the reader's state already includes; entries up to it are passed over. */
+/** A position in the Raft log. A reader that starts from it skips the entries up to and including `index`. */
 export interface WalPosition {
   readonly index: number;
   readonly term: number;
@@ -31,7 +31,7 @@ export interface SegmentEnd {
   /** Where the next record goes. */
   readonly offset: number;
   readonly size: number;
-  /** End of the bytes of a torn tail behind `offset`; undefined if there is none. */
+  /** The end of a torn tail that follows `offset`, or undefined if there is none. */
   readonly tornEnd: number | undefined;
 }
 
@@ -53,10 +53,12 @@ export class LogReader {
   #pendingHead = 0;
   /** Everything up to here has been handed out, or is part of the start position. */
   #committed: number;
-  /** 0 at the start position: its term is compared where its record is found. */
+  /** The term of entry `#committed`. It is 0 at the start position, whose term `#snapshot` checks. */
   #committedTerm = 0;
   #hasStart = false;
-  /** The term of the newest entry read at the start position, or of the snapshot there once it is committed; 0: none. */
+  /**
+   * The term last seen at the start index: of an entry, or of the snapshot once it is committed. 0 if there is none.
+   */
   #startTerm = 0;
 
   // The segment being read.
@@ -101,7 +103,10 @@ export class LogReader {
     return undefined;
   }
 
-  /** After the last segment: checks that the log fits the start position; returns the entries not known committed. */
+  /**
+   * Call it after the last segment. Checks that the WAL fits the start position, and returns the entries that are not
+   * known to be committed.
+   */
   finish(): Entry[] {
     const { index, term } = this.#from;
     if (!this.#hasStart) {
@@ -184,7 +189,7 @@ export class LogReader {
     if (this.lastIndex > this.#from.index) this.#restart(offset, `entry ${index} again`);
   }
 
-  /** The log continues behind the start position. */
+  /** Discards the entries read so far, so that the log continues right after the start position. */
   #restart(offset: number, found: string): void {
     if (this.#committed > this.#from.index) {
       throw damage(this.#path, offset, `${found}, although entry ${this.#committed} is committed`);
@@ -204,7 +209,8 @@ export class LogReader {
 
   #state(state: HardState): void {
     this.hardState = state;
-    // A received snapshot has now replaced the log. A checkpoint at the same index may record it again, and replaces nothing.
+    // Once committed, a received snapshot has replaced the log. A later checkpoint may record the same index again, and
+    // must not discard the entries that follow.
     if (this.#hasStart && state.commit >= this.#from.index) this.#startTerm = this.#from.term;
     const pending = this.#pending;
     let head = this.#pendingHead;
@@ -214,7 +220,7 @@ export class LogReader {
       this.#committed = entry.index;
       this.#committedTerm = entry.term;
     }
-    // Moved to the front only when half of it is behind us, so that the cost per entry is constant.
+    // The array is compacted only once half of it is consumed, so that the cost per entry is constant.
     if (head * 2 >= pending.length) {
       pending.copyWithin(0, head);
       pending.length -= head;

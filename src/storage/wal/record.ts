@@ -71,7 +71,7 @@ const ALL_STATE_FIELDS = 0b1110;
 
 /** Encodes records one after the other into one buffer that is used again; the bytes of an entry are copied once. */
 export class RecordWriter {
-  /** `[0, length)` is encoded. Replaced when it grows. */
+  /** The buffer, whose bytes [0, length) are encoded records. It is replaced when it has to grow. */
   bytes: Uint8Array;
   length = 0;
   /** The running CRC-32C. */
@@ -89,7 +89,7 @@ export class RecordWriter {
     if (this.bytes.length > retainedSize) this.bytes = new Uint8Array(retainedSize);
   }
 
-  /** `[start, length)` followed by `size` zeros, which do not count as encoded. */
+  /** Returns the bytes [start, length) followed by `size` zeros, without changing `length`. */
   withZeros(start: number, size: number): Uint8Array {
     if (size > 0) {
       this.#reserve(size);
@@ -131,7 +131,7 @@ export class RecordWriter {
     this.#record(RecordType.STATE, data, size, EMPTY_BYTES);
   }
 
-  /** The head of a segment: carries the chain on from the previous one. */
+  /** Writes a segment's first record, which carries the running CRC over from the previous segment. */
   chain(): void {
     this.#record(RecordType.CRC, EMPTY_BYTES, 0, EMPTY_BYTES);
   }
@@ -231,7 +231,8 @@ export class RecordReader {
 
   /**
    * The entry at `bytes[start, end)`. Its data is a copy: a view would keep a whole block of the log alive, and small
-   * copies cost no more than views do (both about 0.45 us per entry, 300 bytes each, on Bun). Up to `skippedIndex` it may be left out.
+   * copies cost no more than views do (both about 0.45 us per entry, 300 bytes each, on Bun). The data of entries up to
+   * `skippedIndex` may be omitted.
    */
   entry(bytes: Uint8Array, start: number, end: number, skippedIndex = 0): Entry {
     const reader = this.#reader;

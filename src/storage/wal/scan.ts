@@ -1,5 +1,5 @@
 /**
- * Finds where to start reading a log: the last snapshot record that it commits. Reading starts in an earlier segment than
+ * Finds where to start reading a WAL: at its last committed snapshot record. Reading starts in an earlier segment than
  * the one with the snapshot's record. So this scan looks for the record first, from the last segment back, and skips
  * the contents of entries. It verifies nothing, because the same records are read and verified afterwards.
  */
@@ -10,10 +10,10 @@ import type { Disk, File } from "../../io/disk.ts";
 import { FRAME_SIZE, paddingSize, RecordError, RecordReader, RecordType, type WalSnapshot } from "./record.ts";
 import { parseSegmentName } from "./segment.ts";
 
-/** A record's header up to its data, at most. */
+/** The largest size of a record's header, up to its data. */
 const HEADER_SIZE_MAX = FRAME_SIZE + 2 + 6 + 6;
 
-/** Undefined if there is none; then the log is read from its beginning. Rejects with DiskError. */
+/** Returns the last committed snapshot record, or undefined if the whole WAL must be read. Rejects with DiskError. */
 export async function findSnapshot(disk: Disk, directory: string): Promise<WalSnapshot | undefined> {
   const names = (await disk.list(directory)).filter((name) => parseSegmentName(name) !== undefined);
   let commit = 0;
@@ -21,7 +21,7 @@ export async function findSnapshot(disk: Disk, directory: string): Promise<WalSn
     const file = await disk.open(`${directory}/${name}`);
     try {
       const scan = await new SegmentScan(file).run();
-      // A segment begins with what was committed in the one before.
+      // The commit index of a later segment also covers the snapshots in earlier ones.
       commit = Math.max(commit, scan.commit);
       const found = scan.snapshots.findLast((snapshot) => snapshot.index <= commit);
       if (found !== undefined) return found.index > 0 ? found : undefined;
@@ -34,7 +34,7 @@ export async function findSnapshot(disk: Disk, directory: string): Promise<WalSn
 
 /** One segment's commit index and snapshots, as far as its records can be followed. */
 class SegmentScan {
-  /** The greatest one found. A commit index never goes back, but a torn record may look so. */
+  /** The greatest commit index found. It never decreases in a WAL, but a torn record could make it seem to. */
   commit = 0;
   readonly snapshots: WalSnapshot[] = [];
   readonly #file: File;
@@ -75,7 +75,7 @@ class SegmentScan {
     this.#end = position + count;
   }
 
-  /** 0: there is no record. */
+  /** Returns the payload size of the record at `position`, or 0 if there is no record. */
   #payloadSize(position: number): number {
     const at = position - this.#start;
     const block = this.#block;
@@ -84,13 +84,16 @@ class SegmentScan {
     return (block[at] | block[at + 1] << 8 | block[at + 2] << 16 | block[at + 3] << 24) >>> 0;
   }
 
-  /** False for a record that cannot be read: it is the torn tail, or the reader will say what is wrong with it. */
+  /**
+   * Decodes a hard state or snapshot record. Returns false if it is unreadable: it is then the torn tail, or damage
+   * that LogReader will report.
+   */
   #take(type: number, position: number, payload: number): boolean {
     const block = this.#block;
     const end = position - this.#start + FRAME_SIZE + payload;
     let at = position - this.#start + FRAME_SIZE + 3;
     while (at < end && block[at] >= 0x80) at++;
-    // Behind the crc: tag and size of the data.
+    // Skip the last byte of the crc and the data's tag, and then the data's size.
     at += 2;
     while (at < end && block[at] >= 0x80) at++;
     at++;

@@ -1,6 +1,6 @@
 /**
- * Cuts a segment into records and compares each one's checksum. It does not judge what it cannot read: to a member that
- * starts this is a torn tail or damage, to a reader that follows a log that is being written it may be the next record.
+ * Splits a segment into records and verifies their checksums. The caller decides what unreadable bytes mean: at startup
+ * they are a torn tail or damage, but in a WAL that is being written they may be the next record.
  */
 
 import { EMPTY_BYTES } from "../../base/bytes.ts";
@@ -10,7 +10,7 @@ import type { File } from "../../io/disk.ts";
 import { damage } from "./error.ts";
 import { FRAME_SIZE, paddingSize, RecordType } from "./record.ts";
 
-/** What stopped the decoding of a block. */
+/** The reasons why the decoding of a block stops. */
 const Stop = { MORE: 0, END: 1, INVALID: 2 } as const;
 
 /** A record with a valid checksum. Its data is `bytes[start, end)` of the scanner; `offset` is its place in the file. */
@@ -21,12 +21,12 @@ export class RecordScanner {
   crc = 0;
   /** The part of the file that is being decoded; valid while a record is visited. */
   bytes: Uint8Array = EMPTY_BYTES;
-  /** Why the record at the end of the last scan is none; undefined where the file, or what is written of it, ends. */
+  /** Why the bytes at which the last scan stopped are not a valid record; undefined if it found nothing invalid. */
   found: string | undefined;
   readonly #visit: RecordVisitor;
   #size = 0;
   #stop: number = Stop.MORE;
-  /** With MORE: bytes of the record that continues behind the block. */
+  /** After Stop.MORE, this is the size of the record that extends beyond the block. */
   #needed = 0;
 
   constructor(visit: RecordVisitor) {
@@ -34,8 +34,8 @@ export class RecordScanner {
   }
 
   /**
-   * Visits the records of `file`, `size` bytes long, from `position` on. Returns where the last one ends. With `until` it
-   * stops behind the block that reaches it.
+   * Visits the records of `file`, `size` bytes long, from `position` on. Returns where the last one ends. It stops
+   * early after the block that reaches the offset `until`.
    */
   async scan(file: Pick<File, "path" | "read">, position: number, size: number, until = Infinity): Promise<number> {
     this.#size = size;
@@ -63,7 +63,7 @@ export class RecordScanner {
       start = 0;
       end = rest + read;
     }
-    // The end of the file inside a length word.
+    // The file ends inside a length word.
     if (this.#stop === Stop.MORE && start < end && base + end === size) this.#invalid("an incomplete record", start);
     return base + start;
   }

@@ -14,7 +14,7 @@ export function segmentName(sequence: number, firstIndex: number): string {
   return `${sequence.toString(16).padStart(16, "0")}-${firstIndex.toString(16).padStart(16, "0")}.wal`;
 }
 
-/** Undefined for a name that is not a segment's. */
+/** Returns undefined if the name is not that of a segment. */
 export function parseSegmentName(name: string): SegmentName | undefined {
   const match = /^([0-9a-f]{16})-([0-9a-f]{16})\.wal$/.exec(name);
   if (match === null) return undefined;

@@ -1,5 +1,5 @@
 /**
- * Judges the bytes behind the last valid record of the last segment.
+ * Decides whether the bytes after the last valid record of the last segment are a torn tail or damage.
  *
  * A crash interrupts at most one physical write, of at most WAL_WRITE_SIZE_MAX bytes, whose sync had not been reported.
  * Each of its 512-byte sectors may or may not have reached the disk, in any order. Lost sectors read as zeros, because
@@ -8,13 +8,12 @@
  * in it for torn; here the tail must be explained by a lost sector completely:
  *
  * 1. where the length word is lost, the rest of its sector is lost with it;
- * 2. where it is there, the record's own header must agree with it, and a whole sector of the record must be missing
- *    (lost, or beyond the end of the file);
- * 3. nothing lies further behind the lost sector than one write reaches;
- * 4. no later write happened. It would leave traces. A write holds hard states that waited for it, then either entries
- *    and at most one hard state, or a snapshot record; and a hard state never commits an entry of its own write (wal.ts
- *    sees to it). So what does not fit into one write, or commits what was lost, means that the lost bytes had been
- *    durable.
+ * 2. where the length word is intact, the record's own header must agree with it, and a whole sector of the record must
+ *    be missing (lost, or beyond the end of the file);
+ * 3. no data follows the lost sector by more than the size of one write;
+ * 4. no later write happened. One write holds buffered hard states, then either entries and at most one hard state, or
+ *    a snapshot record; and a hard state never commits an entry of its own write (wal.ts ensures this). So records that
+ *    do not fit this pattern, or that commit a lost entry, prove that the lost bytes had been durable.
  *
  * Two kinds of later damage look like a torn tail: a whole sector of the very last write that turned into zeros, and
  * damage to a record of that write whose data contains a sector of zeros. (etcd's followers may commit an entry in the
@@ -52,7 +51,7 @@ export async function judgeTail(position: TailPosition): Promise<number | undefi
   const dataEnd = await findDataEnd(file, offset, size);
   if (dataEnd === offset) return undefined;
 
-  // With some zeros behind, so that a header at the very end can be looked at.
+  // The buffer is padded with zeros, so that a header at the very end can be parsed.
   const tail = new Uint8Array(dataEnd - offset + 3 * FRAME_SIZE);
   await readFully(file, tail.subarray(0, dataEnd - offset), offset);
   const lost = found === undefined ? lostLengthWord(path, tail, offset) : lostSector(path, tail, offset, size, found);
@@ -74,13 +73,13 @@ export async function judgeTail(position: TailPosition): Promise<number | undefi
   return dataEnd;
 }
 
-/** Throws unless everything from `offset` on is zeros: what is behind the end of a segment that is not the last. */
+/** Throws unless all bytes from `offset` on are zeros, as they must be at the end of any segment but the last. */
 export async function requireZeros(path: string, file: File, offset: number, size: number): Promise<void> {
   const dataEnd = await findDataEnd(file, offset, size);
   if (dataEnd !== offset) throw damage(path, dataEnd - 1, "data behind the end of a segment that has a successor");
 }
 
-/** Rule 1. Returns the offset of the lost sector. */
+/** Checks rule 1 at the head of this file. Returns the offset of the lost sector. */
 function lostLengthWord(path: string, tail: Uint8Array, offset: number): number {
   const sectorEnd = SECTOR_SIZE - offset % SECTOR_SIZE;
   const data = firstNonZero(tail, 0, Math.min(sectorEnd, tail.length));
@@ -88,12 +87,12 @@ function lostLengthWord(path: string, tail: Uint8Array, offset: number): number 
   return offset;
 }
 
-/** Rule 2. Returns the offset of the first lost sector. */
+/** Checks rule 2 at the head of this file. Returns the offset of the first lost sector. */
 function lostSector(path: string, tail: Uint8Array, offset: number, size: number, found: string): number {
   const available = size - offset;
   if (available < FRAME_SIZE) return size;
   const total = frameSize(tail, 0);
-  // The first sector boundary behind the length word splits the record's bytes as the disk does.
+  // Split the bytes after the length word at sector boundaries, and look for a piece that is all zeros.
   let start = FRAME_SIZE;
   let lost = -1;
   while (start < total && start < available && lost === -1) {
@@ -104,13 +103,13 @@ function lostSector(path: string, tail: Uint8Array, offset: number, size: number
   }
   if (lost === -1 && total > available) lost = available;
   if (lost === -1) throw damage(path, offset, found);
-  // What is there of the header must agree with the length; it may itself reach into the lost sector.
+  // The header must agree with the length word, except for any part of it that lies in the lost sector.
   const header = parseHeader(tail, 0);
   if (typeof header === "number" && header < lost) throw damage(path, offset, found);
   return offset + lost;
 }
 
-/** Length word, payload and padding as the length word at `at` says; NaN where no writer writes such a word. */
+/** Returns a record's total size according to the length word at `at`, or NaN if that word is invalid. */
 function frameSize(tail: Uint8Array, at: number): number {
   if (at + 3 * FRAME_SIZE > tail.length) return NaN;
   const payload = tail[at] + tail[at + 1] * 0x100 + tail[at + 2] * 0x10000 + tail[at + 3] * 0x1000000;
@@ -163,9 +162,9 @@ function parseHeader(tail: Uint8Array, at: number): Header | number {
 }
 
 /**
- * Rule 4: the position in `tail` of the record that shows that a later write happened, or undefined. While the lengths
- * lead from record to record, each is taken for one; behind a lost length, two in a row whose checksums link, or a hard
- * state that ends the data.
+ * Checks rule 4 at the head of this file. Returns the position in `tail` of a record that proves a later write, or
+ * undefined. Records are trusted as long as their lengths lead from one to the next. After a lost length, the search
+ * resumes at two consecutive records whose checksums chain, or at a hard state that ends the data.
  */
 function findLaterWrite(tail: Uint8Array, dataEnd: number, nextIndex: number): number | undefined {
   const reader = new RecordReader();
@@ -189,7 +188,7 @@ function findLaterWrite(tail: Uint8Array, dataEnd: number, nextIndex: number): n
   return undefined;
 }
 
-/** What one write can hold: hard states, then entries and at most one hard state, or a snapshot. */
+/** Checks that records fit one write: hard states, then either entries and at most one hard state, or a snapshot. */
 class WriteShape {
   #last: "states" | "entries" | "end" = "states";
 
@@ -209,7 +208,7 @@ class WriteShape {
   }
 }
 
-/** Whether the record behind the one at `at` continues its checksum. */
+/** Whether the record after the one at `at` continues its checksum. */
 function isLinked(tail: Uint8Array, at: number, header: Header): boolean {
   const follower = parseHeader(tail, at + header.total);
   if (typeof follower === "number" || follower.dataEnd > tail.length) return false;

@@ -1,5 +1,5 @@
 /**
- * The log of one member. It is read once at the start and appended to afterwards.
+ * The WAL of one member. It is read once at the start and appended to afterwards.
  *
  * Appending is one write and one sync per call. A hard state that needs no sync stays in the buffer and is written with
  * the next append: it is a hint, and losing it loses nothing. (It is never written on its own without a sync: the next
@@ -38,18 +38,21 @@ import { RecordWriter, type WalMetadata, type WalSnapshot } from "./record.ts";
 import { SEGMENT_SIZE, type SegmentName, segmentName } from "./segment.ts";
 import { readFully, SECTOR_SIZE } from "./tail.ts";
 
-/** Log: bytes of the encoding buffer that are kept between appends. A larger append allocates, and lets go after. */
+/** The size of the encoding buffer that is kept between appends. A larger append uses a temporary buffer. */
 const WAL_BUFFER_SIZE = 1 << 20;
-/** Log: bytes of records that need no sync (commit indexes) waiting for the next append. More are written at once. */
+/** Records that need no sync (commit indexes) are buffered until the next append, or until they reach this size. */
 const WAL_UNSYNCED_SIZE_MAX = 128 << 10;
 
 /**
- * A write that reaches a preallocated block for the first time makes the file system sync its own metadata too. With appends
- * of kilobytes that is every one, and nearly doubles its latency on ext4. So such an append also writes this many zeros
- * after its end, over the zeros that are there, and the next ones find their blocks initialized.
+ * A write that reaches a preallocated block for the first time makes the file system sync its own metadata too. Every
+ * append of some kilobytes does so, which nearly doubles its latency on ext4. So such an append also writes this many
+ * zeros after its end, over the zeros that are there, and the next ones find their blocks initialized.
  */
 const ZERO_AHEAD_SIZE = 128 << 10;
-/** Small appends share blocks, and for a large one the second write of its bytes costs more than the metadata. */
+/**
+ * Only appends between these sizes write zeros ahead. Smaller ones share blocks, and for larger ones writing every byte
+ * twice costs more than syncing the metadata.
+ */
 const ZERO_AHEAD_APPEND_SIZE_MIN = 1024;
 const ZERO_AHEAD_APPEND_SIZE_MAX = 32 << 10;
 
@@ -63,7 +66,7 @@ const FIRST_TEMPORARY = "first.tmp";
 
 /** Told about every sync and write, for metrics. */
 export interface WalObserver {
-  /** A sync of the log took this long; as one operation with the write it follows. */
+  /** Reports the duration of a WAL sync, including the write if both are one operation. */
   synced(durationMs: number): void;
   written(size: number): void;
 }
@@ -83,12 +86,15 @@ export interface WalCreateOptions extends WalOptions {
 }
 
 export interface WalOpenOptions extends WalOptions {
-  /** What the state already includes: {0, 0} to read everything. The log must hold a snapshot record for it. */
+  /**
+   * The position that the state already includes, or {0, 0} to read everything. The WAL must have a snapshot record for
+   * it.
+   */
   readonly from: WalPosition;
 }
 
 export interface OpenedWal {
-  /** Ready to append. */
+  /** The WAL, ready for appends. */
   readonly wal: Wal;
   readonly metadata: WalMetadata;
   /** The newest hard state; all zero if none was ever written. */
@@ -120,15 +126,15 @@ export class Wal {
   readonly #segmentSize: number;
   readonly #metadata: WalMetadata;
   readonly #writer: RecordWriter;
-  /** Locked, oldest first; the last one is appended to. */
+  /** The locked segments, oldest first. Appends go to the last. */
   readonly #segments: Segment[];
-  /** End of what was written to the last segment; the writer's buffer belongs there. */
+  /** The end of the data in the last segment, at which the writer's buffer will be written. */
   #offset: number;
   #hardState: HardState;
   #lastIndex: number;
   /** The next cut is not tried before this offset. */
   #cutOffset: number;
-  /** The last segment was written up to here, if that is beyond `#offset`. See ZERO_AHEAD_SIZE. */
+  /** The offset up to which zeros were written ahead in the last segment. See ZERO_AHEAD_SIZE. */
   #zeroedOffset = 0;
   #writtenSize = 0;
   /** The preallocated next segment. Rejections are held as values until a cut needs it. */
@@ -223,7 +229,7 @@ export class Wal {
   }
 
   /**
-   * Locks and reads the log: `visitor` gets the committed entries behind `from`. Rejects with WalError if the log is
+   * Locks and reads the log: `visitor` gets the committed entries after `from`. Rejects with WalError if the log is
    * locked, damaged or does not fit `from`, or if the disk fails.
    */
   static async open(disk: Disk, options: WalOpenOptions, visitor: WalVisitor): Promise<OpenedWal> {
@@ -279,9 +285,9 @@ export class Wal {
   }
 
   /**
-   * Appends `entries`, then `hardState` where there is one. With `mustSync` (entries, or a changed term or vote) both are
-   * durable once this resolves; without, the hard state is durable with the next append that syncs. One at a time:
-   * what is given must not change until this resolves.
+   * Appends `entries`, then `hardState` where there is one. With `mustSync` (entries, or a changed term or vote) both
+   * are durable once this resolves; without, the hard state is durable with the next append that syncs. Calls must not
+   * overlap, and the arguments must not change until this resolves.
    *
    * Rejects with WalError when the write or the sync failed, and on every later call. The contents of the disk are then
    * unknown, so the process must stop. The next start finds everything that was acknowledged.
@@ -319,8 +325,8 @@ export class Wal {
   }
 
   /**
-   * Records that the state at `snapshot.index` is durable outside the log. Durable once this resolves. As `append`: one
-   * at a time, and the same failures.
+   * Durably records that the state at `snapshot.index` is saved outside the WAL. Like `append`, it must not overlap
+   * other calls, and it fails in the same ways.
    */
   async saveSnapshot(snapshot: WalSnapshot): Promise<void> {
     assert(snapshot.index === 0 || snapshot.confState !== undefined, "a snapshot has a configuration");
@@ -344,7 +350,7 @@ export class Wal {
     for (const { file } of this.#segments.splice(0, this.releasableCount(index))) await file.close();
   }
 
-  /** The segments that `releaseTo` would give up. */
+  /** Returns the number of segments that `releaseTo` would unlock. */
   releasableCount(index: number): number {
     const later = this.#segments.findIndex((segment) => segment.name.firstIndex >= index);
     return Math.max(0, (later === -1 ? this.#segments.length : later) - 1);
@@ -401,7 +407,8 @@ export class Wal {
     const end = this.#offset + length;
     if (length > ZERO_AHEAD_APPEND_SIZE_MAX || end <= this.#zeroedOffset || end >= this.#segmentSize) return 0;
     this.#zeroedOffset = Math.min(end + ZERO_AHEAD_SIZE, this.#segmentSize);
-    // The write would cache its range as large folios, and Linux accounts a whole folio for each append that changes it.
+    // The range is read into the page cache first. Otherwise the write would cache its range as large folios, and Linux
+    // accounts a whole folio for each append that changes it.
     this.#tail.file.advise?.("cache", this.#offset, this.#zeroedOffset - this.#offset);
     return this.#zeroedOffset - end;
   }
@@ -414,8 +421,8 @@ export class Wal {
     let start = 0;
     while (writer.length - start > WAL_WRITE_SIZE_MAX) {
       const position = this.#offset + start;
-      // Each part ends with a sector. If the power fails in the next one, its sectors are lost as a whole. Half of one would
-      // look like damage to what was durable, and the member would refuse to start.
+      // Each part ends at a sector boundary, so that a power failure in the next part loses only whole sectors. A
+      // half-written sector would look like damage to durable data, and the member would refuse to start.
       const size = WAL_WRITE_SIZE_MAX - (position + WAL_WRITE_SIZE_MAX) % SECTOR_SIZE;
       await this.#timed(file.writeDurable(writer.bytes.subarray(start, start + size), position));
       start += size;
@@ -493,7 +500,7 @@ export class Wal {
     const path = `${this.#options.directory}/${this.#nextCount % 2}.tmp`;
     let file: File | undefined;
     try {
-      // A crash may have left a file of this name with the head of a segment in it, or one of the other that takes space.
+      // A crash may have left this file with a segment header in it, or the other temporary file, which wastes space.
       await this.#disk.remove(path);
       if (this.#nextCount === 0) await this.#disk.remove(`${this.#options.directory}/1.tmp`);
       file = await this.#disk.open(path, { write: true, create: true });
@@ -554,7 +561,7 @@ async function prepareTail(disk: Disk, options: WalOptions, segment: Segment, en
     await file.truncate(end.offset);
   }
   // If a sync failed before this start, the page cache may hold pages that never reached the disk and count as clean.
-  // Later syncs do not write them; only writing them again does. One write carries no more than this.
+  // Later syncs do not write them; only writing them again does. The failed write had at most WAL_WRITE_SIZE_MAX bytes.
   const start = Math.max(0, end.offset - WAL_WRITE_SIZE_MAX);
   const last = new Uint8Array(end.offset - start);
   await readFully(file, last, start);
@@ -569,7 +576,7 @@ async function prepareTail(disk: Disk, options: WalOptions, segment: Segment, en
     await file.allocate(segmentSize);
     return true;
   } catch (error) {
-    // Ignored: the next append reports a full disk itself.
+    // A disk error is not fatal here, since the next append reports a full disk itself.
     if (!(error instanceof DiskError)) throw error;
     log.warn("cannot preallocate the WAL segment", { "path": path, "error": error.message });
     await file.truncate(end.offset);

@@ -1,15 +1,15 @@
 /**
- * Counts of pages that follow. A reader that pages through a range at one revision asks for [last key + "\0", end)
- * next, and every response says how many keys are left. The number left after a page is the page's count minus its
- * size, and stays so, because a revision never changes. So only the first page of a reader at an old revision has to be
- * counted (a page of 1,000 keys with 100,000 later creations: 11 ms, the pages after it 0.5 ms).
+ * Caches the `count` of the next page of a paginated range. A reader that pages through a range at one revision asks
+ * for [last key + "\0", end) next, and every response says how many keys are left. The number left after a page is the
+ * page's count minus its size, and stays so, because a revision never changes. So only the first page of a reader at an
+ * old revision has to be counted (a page of 1,000 keys with 100,000 later creations: 11 ms, the pages after it 0.5 ms).
  */
 
 import { equalBytes } from "../../../base/bytes.ts";
 
-/** Counts of the pages that follow a page, remembered for readers of old revisions; the oldest is forgotten. */
+/** The number of cached counts. A new count replaces the oldest. */
 const PAGE_COUNTS_MAX = 64;
-/** Keys longer than this are not remembered with a page's count; the count is then made again. */
+/** A count is not cached if its range has a longer key than this. */
 const PAGE_COUNT_KEY_SIZE_MAX = 4096;
 
 interface PageCount {
@@ -23,7 +23,7 @@ export class PageCounts {
   readonly #counts: PageCount[] = [];
   #next = 0;
 
-  /** `count` keys of [lastKey + "\0", rangeEnd) are alive at `revision`. The bytes of `lastKey` become its own. */
+  /** Records that `count` keys of [lastKey + "\0", rangeEnd) are alive at `revision`. Takes ownership of `lastKey`. */
   remember(revision: number, lastKey: Uint8Array, rangeEnd: Uint8Array, count: number): void {
     if (lastKey.length > PAGE_COUNT_KEY_SIZE_MAX || rangeEnd.length > PAGE_COUNT_KEY_SIZE_MAX) return;
     this.#counts[this.#next] = { revision, lastKey, rangeEnd: rangeEnd.slice(), count };

@@ -27,11 +27,11 @@ export class RangeJob {
   readonly form: RecordForm;
   /** The first byte of each record that is copied out: the field it has in the response. */
   tag: number = RangeResponseTag.kvs;
-  /** Bytes of the framed records together. Only when done. */
+  /** The total bytes of the framed records, once the job is done. */
   size = 0;
-  /** Units that the last step took. Only when done. */
+  /** The budget units that the last step used, once the job is done. */
   spent = 0;
-  /** Pays for reading ahead. Without it, or where it refuses, `read` holds no more than `largestSize`. */
+  /** Grants memory for reading ahead. If it is absent or refuses, `read` holds at most `largestSize` bytes. */
   allowance: Allowance | undefined = undefined;
 
   readonly #state: StoreState;
@@ -44,7 +44,7 @@ export class RangeJob {
   #readPosition = 0;
   #readOffset = 0;
   #window: ValueWindow | undefined = undefined;
-  /** What `allowance` has granted. */
+  /** The bytes that `allowance` has granted. */
   #grantedSize = 0;
   #isClosed = false;
 
@@ -67,17 +67,17 @@ export class RangeJob {
     state.openRangeCount++;
   }
 
-  /** Keys in the range at the revision, whatever limit and filters. Only when done. */
+  /** The number of keys in the range, ignoring the limit and filters. It is valid once the job is done. */
   get count(): number {
     return this.#search.count;
   }
 
-  /** Whether the limit cut the result. Only when done. */
+  /** Whether the limit truncated the result. It is valid once the job is done. */
   get more(): boolean {
     return this.#search.more;
   }
 
-  /** Records in the result. Only when done. */
+  /** The number of records in the result, once the job is done. */
   get rowCount(): number {
     return this.#search.rowCount;
   }
@@ -87,19 +87,19 @@ export class RangeJob {
     return this.#search.heldSize;
   }
 
-  /** Bytes that `read` has to hold at least, to copy a record from the disk. Only when done. */
+  /** The minimum memory that `read` needs to copy records from the disk. It is valid once the job is done. */
   get largestSize(): number {
     return this.#mayNeedDisk ? this.#largestSize : 0;
   }
 
-  /** After a step that is "running": what to wait for before the next one, if anything. */
+  /** The pending disk read, if any, to await after `step` returned "running". */
   get wait(): Promise<void> | undefined {
     return this.#search.wait;
   }
 
   /**
    * Works for about `budget` units: an index entry, a row or a comparison is one. A single key is done in the first
-   * step whatever the budget. "compacted": a forced compaction has passed over the job.
+   * step whatever the budget. Returns "compacted" if a forced compaction has invalidated the job's pin.
    */
   step(budget: number): RangeState {
     if (!this.#pin.isValid) return "compacted";
@@ -134,19 +134,19 @@ export class RangeJob {
     return this.#search.rows.subarray(0, this.rowCount);
   }
 
-  /** Whether `copyAll` needs no read. It looks at every row of the result. */
+  /** Whether `copyAll` needs no disk read. It looks at every row of the result. */
   get isInMemory(): boolean {
     if (!this.#mayNeedDisk) return true;
     for (let i = 0; i < this.rowCount; i++) if (!this.#state.isInMemory(this.#search.rows[i])) return false;
     return true;
   }
 
-  /** Copies all records and returns the offset after them: `size` bytes. Not after `leaveToClient`. */
+  /** Copies all records (`size` bytes) and returns the offset after them. Do not call it after `leaveToClient`. */
   copyAll(target: Uint8Array, offset: number): number {
     return this.#copyAll(this.#state, target, offset);
   }
 
-  /** The same without blocking, for a small result. The job may be closed at once. */
+  /** Copies a small result without blocking on the disk. The job may be closed at once. */
   copyLater(): DeferredCopy {
     const copy = new DeferredCopy(this.#state, new Uint8Array(this.size));
     this.#copyAll(copy, copy.bytes, 0);
@@ -163,14 +163,14 @@ export class RangeJob {
     return at;
   }
 
-  /** From now on a client reads, at its own pace: a compaction that waits too long for it takes the records. */
+  /** Marks the result as streamed at a client's pace. A compaction that waits too long may then remove its records. */
   leaveToClient(): void {
     this.#pin.mayLapse = true;
   }
 
   /**
-   * Copies the next bytes of the records and returns how many: 0 at the end, and until `whenReadable`. Throws CompactedError
-   * when they are gone, and the error of a value that cannot be read.
+   * Copies the next bytes of the records and returns their number. It returns 0 at the end, and while a disk read is
+   * pending (see `whenReadable`). Throws CompactedError if the records are gone, or the error of a failed read.
    */
   read(target: Uint8Array): number {
     if (!this.#pin.isValid || this.#isClosed) throw new CompactedError();

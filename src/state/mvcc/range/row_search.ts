@@ -44,7 +44,10 @@ export class RowSearch {
   /** When done: the result is the first `rowCount` of these. */
   rows: Float64Array = NO_ROWS;
   rowCount = 0;
-  /** When done: keys in the range whatever limit and filters, and whether the limit cut the result. */
+  /**
+   * Once done, these are the number of keys in the range, ignoring limit and filters, and whether the limit truncated
+   * the result.
+   */
   count = 0;
   more = false;
 
@@ -54,7 +57,7 @@ export class RowSearch {
   readonly #revision: number;
   readonly #withCount: boolean;
   readonly #hasFilters: boolean;
-  /** Rows after which the walk may end: one more than the limit, where neither sort nor filter needs them all. */
+  /** The walk may stop after this many rows. It is the limit plus one, unless a sort or a filter needs all rows. */
   readonly #rowsWanted: number;
   #phase = COLLECT;
   /** The range: copied from the query once the search outlives its first step. */
@@ -95,7 +98,7 @@ export class RowSearch {
     return this.rows.byteLength + (this.#sort?.heldSize ?? 0);
   }
 
-  /** What to wait for before the next step, if anything. */
+  /** The pending disk read, if any, to await before the next step. */
   get wait(): Promise<void> | undefined {
     return this.#sort instanceof ValueSort ? this.#sort.wait : undefined;
   }
@@ -202,7 +205,7 @@ export class RowSearch {
     if (index.found) index.slot++;
   }
 
-  /** Counts a live row of the range, and adds it to the result if that wants it. */
+  /** Counts a live row of the range, and adds it to the result if the limit and the filters allow. */
   #take(row: number): void {
     if (!this.#isCountKnown) this.count++;
     if (this.rowCount >= this.#rowsWanted || (this.#hasFilters && !this.#passesFilters(row))) return;
@@ -239,9 +242,9 @@ export class RowSearch {
   }
 
   /**
-   * The limit ended the walk. Below the head's revision, if the page before this one was remembered, its count gives
-   * this one. Otherwise the search either continues the walk to count, or takes the head's count and corrects it by
-   * the keys that later rows created and deleted; it chooses the way with less to visit.
+   * Starts counting the range's keys after the limit has ended the walk. At an old revision, the count may be cached
+   * from the previous page. Otherwise the search either continues the walk, or corrects the current count by the keys
+   * that later rows created and deleted, whichever visits fewer items.
    */
   #beginCount(): void {
     if (!this.#needsCount) return this.#afterCount();
@@ -340,7 +343,7 @@ export class RowSearch {
     this.more = limit > 0 && this.rowCount > limit;
     if (!this.more) return;
     this.rowCount = limit;
-    // The next page's count follows only for rows in the order of their keys, at a revision that is committed.
+    // The next page's count can be derived only for rows in the order of their keys, at a revision that is committed.
     if (!this.#withCount || this.#rowsWanted === Infinity || sortTarget !== SortTarget.KEY) return;
     if (this.#revision > state.revision) return;
     const lastKey = state.history.copyKey(this.rows[limit - 1]);

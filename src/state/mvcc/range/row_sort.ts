@@ -37,7 +37,7 @@ export class RowSort {
 
   /** Bytes of memory, the sorted rows included. */
   get heldSize(): number {
-    // Positions, those that the merge sort moves them to, and the rows in their new order.
+    // Each row also has a position, a slot in the merge sort's scratch array, and a slot in the result.
     return this.#numbers.byteLength +
       this.#rows.length * (2 * Int32Array.BYTES_PER_ELEMENT + Float64Array.BYTES_PER_ELEMENT);
   }
@@ -53,7 +53,7 @@ export class RowSort {
     return this.#sort.step(Math.max(left, 1) * 16);
   }
 
-  /** The rows in order, once it is found. */
+  /** Returns the sorted rows, once `step` has returned true. */
   sortedRows(): Float64Array {
     const positions = this.#sort.sorted;
     const rows = new Float64Array(positions.length);

@@ -13,7 +13,7 @@ import { VALUE_WINDOW_SIZE, ValueWindow } from "../values/value_window.ts";
 export class ValueSort {
   /** Why a value could not be read. The sort has ended then, without an order. */
   error: Error | undefined = undefined;
-  /** What to wait for before the next step. */
+  /** The pending disk read, if any, to await before the next step. */
   wait: Promise<void> | undefined = undefined;
   readonly #state: StoreState;
   readonly #sign: number;
@@ -52,7 +52,7 @@ export class ValueSort {
     return next.done === true;
   }
 
-  /** The rows in order, once it is found. */
+  /** Returns the sorted rows, once `step` has returned true. */
   sortedRows(): Float64Array {
     return this.#rows;
   }

@@ -28,7 +28,7 @@ import type { RowNumbers } from "./row_numbers.ts";
 import type { StoreState } from "../state.ts";
 import { stubSize, writeStub } from "../values/stub.ts";
 
-/** Changes with this layout, with the flags in it, with that of a stub, and with the size from which a value is evictable. */
+/** Increment this when the batch layout, its flags, the stub layout or EVICTABLE_SIZE_MIN changes. */
 export const ROW_BATCH_FORMAT = 4;
 
 export const DESCRIPTOR_MAIN = 0;
@@ -44,7 +44,7 @@ export const BATCH_FLAGS: number = TOMBSTONE | HAS_LEASE | CREATE | STUB | EVICT
 
 /** Bytes after which a batch ends: about a millisecond of work. */
 const INDEX_PAYLOAD_SIZE = 128 * 1024;
-/** The same for the keys of an order payload. */
+/** The number of keys after which an order payload ends: also about a millisecond of work. */
 const ORDER_PAYLOAD_KEYS = INDEX_PAYLOAD_SIZE / 32;
 
 export class RowBatches {
@@ -124,7 +124,7 @@ export class RowBatches {
     return number === 0 ? 0 : ~number;
   }
 
-  /** The index may have changed since the last one, but it still has every key of the file. */
+  /** Returns the next order payload. The index may change between calls, but still has every key of the file. */
   #nextOrder(): Uint8Array | undefined {
     if (this.#orderKey === undefined) return undefined;
     const { history, index } = this.#state;

@@ -13,7 +13,10 @@ import { freeBuffer } from "../../../base/bytes.ts";
 import type { StoreState } from "../state.ts";
 import { NO_ROW } from "../types.ts";
 
-/** The fields of a row: its key; and of a key, its entry as in KeyIndex, and the size of its subtree (0: it is not in the tree). */
+/**
+ * Each row has three fields. KEY refers to its key's first row. In that first row, ENTRY is the key's entry as in
+ * KeyIndex, and SIZE is the size of its subtree (0 if the key is not in the tree).
+ */
 const KEY = 0;
 const ENTRY = 1;
 const SIZE = 2;
@@ -46,7 +49,10 @@ export class RowLinks {
     if (link < 0) this.putBefore(row, ~link);
   }
 
-  /** Puts the key of `row` directly before that of `successor`, if that is in the tree; by default behind all keys. */
+  /**
+   * Orders the key of `row` directly before the key of `successor`, or by default after all keys. Does nothing if the
+   * successor is not in the tree.
+   */
   putBefore(row: number, successor: number = END): void {
     const fields = this.#fields;
     const key = fields[row * FIELDS + KEY], parent = fields[successor * FIELDS + KEY];
@@ -84,7 +90,10 @@ export class RowLinks {
     return entries;
   }
 
-  /** Two passes whose cache misses overlap. Following a linked list instead took three times as long. */
+  /**
+   * Computes the postorder in two passes, whose cache misses overlap. Following a linked list instead took three times
+   * as long.
+   */
   #entriesInOrder(): Int32Array {
     const fields = this.#fields, edges = this.#edges, end = this.#edgesEnd;
     const entries = new Int32Array(end / 2);

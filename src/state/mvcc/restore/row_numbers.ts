@@ -1,6 +1,7 @@
 /**
- * Which rows of a store an index file has. The file numbers its rows from 1, and a start gives them those ids; a running
- * store's ids have gaps. After the file's compaction there are none, so only the rows before that are listed.
+ * Maps a store's row ids to the row numbers of an index file. The file numbers its rows consecutively from 1, and a
+ * restart uses those numbers as ids. A running store's ids have gaps, but only up to the file's compact revision, so
+ * only those early rows need to be listed.
  */
 export class RowNumbers {
   count = 0;
@@ -9,12 +10,12 @@ export class RowNumbers {
   #listedCount = 0;
   #lastRow = 0;
 
-  /** The rows with the ids 1 to `count`. */
+  /** Starts with the rows whose ids are 1 to `count`. */
   constructor(count = 0) {
     this.count = this.#lastRow = count;
   }
 
-  /** Rows may be added to one copy at a time. */
+  /** Copies share their list, so rows may be added to only one of them at a time. */
   copy(): RowNumbers {
     const copy = new RowNumbers(this.count);
     copy.#listed = this.#listed;
@@ -38,7 +39,7 @@ export class RowNumbers {
     this.count++;
   }
 
-  /** 0 if the file does not have the row. */
+  /** Returns the row's number in the file, or 0 if the file does not have the row. */
   numberOf(row: number): number {
     const number = this.count - (this.#lastRow - row);
     if (number > this.#listedCount) return number <= this.count ? number : 0;

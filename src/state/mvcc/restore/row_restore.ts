@@ -25,9 +25,9 @@ import { NO_ROW } from "../types.ts";
 
 export class RowRestore {
   readonly #state: StoreState;
-  /** The row that is being added, in its source. */
+  /** A view of the row that is being added, in the caller's buffer. */
   readonly #view = new RecordView();
-  /** During a bulk restore. Rows are not indexed until `endBulk`. */
+  /** This is set during a bulk restore, in which rows are not indexed until `endBulk`. */
   #links: RowLinks | undefined;
 
   constructor(state: StoreState) {
@@ -112,8 +112,9 @@ export class RowRestore {
   }
 
   /**
-   * Adds the record at `batch[at]`, of which `slab` has a copy at `offset`, and returns its size. The engine recompiles a
-   * function after 100 calls that it did not foresee, so as the body of a loop this would stay slow for 100 batches.
+   * Adds the record at `batch[at]`, of which `slab` has a copy at `offset`, and returns its size. This is a separate
+   * function because the engine recompiles code only after 100 calls that break its assumptions. Inside the caller's
+   * loop, it would stay slow for 100 batches.
    */
   #addCopied(batch: Uint8Array, words: DataView, descriptor: number, at: number, slab: number, offset: number): number {
     const { history, slabs } = this.#state;
@@ -125,7 +126,7 @@ export class RowRestore {
     const previous = link > 0 ? link : NO_ROW;
     let row: number;
     if ((flags & (EVICTABLE | STUB)) === EVICTABLE) {
-      // It belongs in a slab of the value cache.
+      // A whole evictable record must be in a slab of the value cache, so it is copied there.
       slabs.reserve(size, FRESH_VALUES);
       slabs.buffers[slabs.slab].set(batch.subarray(at, at + size), slabs.offset);
       row = history.append(main, sub, flags & BATCH_FLAGS, previous, slabs.slab, slabs.offset);

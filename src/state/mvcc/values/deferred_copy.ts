@@ -15,9 +15,9 @@ import type { ValueSource } from "./value_source.ts";
 const RECORD_TAG = RangeResponseTag.kvs;
 
 export class DeferredCopy {
-  /** Complete once there is neither `wait` nor `error`. */
+  /** The message. It is complete once both `wait` and `error` are undefined. */
   readonly bytes: Uint8Array;
-  /** Why it will never be complete. */
+  /** The error that kept the holes from being filled. */
   error: Error | undefined = undefined;
   readonly #source: ValueSource;
   /** The holes: their rows, and where they begin. */
@@ -45,7 +45,7 @@ export class DeferredCopy {
     return this.bytes.length;
   }
 
-  /** While reads are in flight: resolves when they have ended, or this is closed. */
+  /** While reads are in flight, this is a promise that resolves when they have ended or the copy is closed. */
   get wait(): Promise<void> | undefined {
     return this.#loading?.promise;
   }

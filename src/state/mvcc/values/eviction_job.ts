@@ -6,17 +6,22 @@ import type { ValueSegment } from "./value_segment.ts";
 export class EvictionJob {
   readonly #history: History;
   readonly #deliveredRevision: number;
-  /** Segments that the job fills itself are not swept for their outdated values again. */
+  /** Segments from this sequence number on were filled by this job, and are not swept again for outdated values. */
   readonly #sequenceEnd: number;
   /** Bytes swept since the job began, or last evicted a value. */
   #idleSize = 0;
   #segment: ValueSegment | undefined = undefined;
-  /** Where its sweep ends: records may be moved to the end of the same segment. */
+  /**
+   * The entry at which the sweep of `#segment` stops. Records may be moved to the end of the same segment meanwhile.
+   */
   #end = 0;
-  /** Whether the segment was chosen for its outdated values, and so keeps all others. */
+  /** Whether the segment was chosen for its outdated values. Its current values then stay in memory. */
   #keepsCurrent = false;
 
-  /** Watchers have had all events up to `deliveredRevision`, so values that were outdated by then are no `prev_kv` any more. */
+  /**
+   * Watchers have had all events up to `deliveredRevision`, so values that were outdated by then are no longer needed
+   * as `prev_kv`.
+   */
   constructor(history: History, deliveredRevision: number) {
     this.#history = history;
     this.#deliveredRevision = deliveredRevision;
@@ -31,7 +36,7 @@ export class EvictionJob {
       const segment = this.#segment;
       if (segment !== undefined && segment.swept < this.#end && (this.#keepsCurrent || cache.isFull)) {
         left -= this.#sweepNext(segment);
-        // The first round takes the second chance from hot values. What is left after two cannot be evicted.
+        // The first pass over the cache clears the HOT flags. Values that survive two passes cannot be evicted.
         if (this.#idleSize > 2 * cache.size) return true;
       } else if (this.#choose()) {
         left -= this.#history.slabs.count / 16;
@@ -52,7 +57,7 @@ export class EvictionJob {
     return this.#segment !== undefined;
   }
 
-  /** Returns its cost. */
+  /** Evicts or moves the segment's next record, and returns the cost in budget units. */
   #sweepNext(segment: ValueSegment): number {
     const history = this.#history;
     const { cache } = history;

@@ -34,14 +34,14 @@ export class LoadBuffer {
 
 /** An evictable row that loads hold. Without `buffer`, `read` and `error`, its record is in the cache. */
 export class HeldRow {
-  /** The row. */
+  /** The row's id. */
   readonly id: number;
   /** Bytes of the KeyValue. */
   readonly size: number;
   userCount = 0;
   position = 0;
   checksum = 0;
-  /** A point load wants it, so it may enter the cache. */
+  /** A point load has requested the row, so its value may enter the cache. */
   isPoint = false;
   /** The read that is queued or in flight. */
   read: FileRead | undefined = undefined;
@@ -62,7 +62,7 @@ export class FileRead {
   readonly rows: HeldRow[];
   readonly position: number;
   size: number;
-  /** It checks the file, and its bytes are not kept. */
+  /** The read only verifies the file, and its bytes are not kept. */
   readonly isCheck: boolean;
   /** The read fills `target`, which is at `offset` of `buffer`. */
   buffer!: LoadBuffer;
@@ -80,7 +80,7 @@ export class FileRead {
     this.isCheck = isCheck;
   }
 
-  /** Adds a later row, if the bytes in between are fewer than its own. */
+  /** Extends the read to a later row, unless the gap before that row is much larger than the row itself. */
   tryToAdd(source: SourceFile, row: HeldRow): boolean {
     const gap = row.position - this.position - this.size;
     if (source !== this.source || gap < FRAME_SIZE_MAX || gap > row.size + 64) return false;

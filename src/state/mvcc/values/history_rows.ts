@@ -3,7 +3,7 @@ import type { RecordView } from "../record.ts";
 import type { ValueFiles } from "./value_files.ts";
 import type { Slabs } from "../slab.ts";
 
-/** What the value cache and loads use of the History that owns them. */
+/** The part of History that its value cache and its loads use. */
 export interface HistoryRows {
   readonly slabs: Slabs;
   readonly files: ValueFiles;

@@ -26,15 +26,15 @@ const POINT_READS_MAX = 32;
 const SCAN_READS_MAX = 8;
 
 /**
- * "point": the values may enter the cache, and are read first. "scan": nothing leaves the cache. "verify": reads the
- * rows from the disk even if they are in memory, reports damage, and holds nothing.
+ * The values of a "point" load are read first, and may enter the cache. A "scan" load never causes an eviction. A
+ * "verify" load reads the rows from the disk even if they are in memory, reports damage, and keeps nothing.
  */
 export type LoadKind = "point" | "scan" | "verify";
 
 export class Load {
   /** Bytes of the evictable KeyValues among its rows. */
   size = 0;
-  /** For Loads only. */
+  /** Only `Loads` may change these fields. */
   readonly rows: HeldRow[] = [];
   waitCount = 0;
   readonly #onRelease: (load: Load) => void;
@@ -130,7 +130,7 @@ export class Loads {
     this.offset = held.offset;
   }
 
-  /** A record was copied from the cache. That is no hit if the load that brought it there still holds it. */
+  /** Counts a copy from the cache as a hit, unless the load that read the record from the disk still holds it. */
   countHit(row: number): void {
     if (this.#held.get(row)?.buffer === undefined) this.counts.hits++;
   }
@@ -268,7 +268,7 @@ export class Loads {
     const row = chunk.rowAt(position);
     if (this.#lastRead?.id === row) return this.#lastRead;
     this.#history.readHeadAt(chunk, position, this.#view);
-    // It is never released: the caller may have views of several such records.
+    // This row's buffer is never released for reuse, because the caller may have views of several such records.
     const held = new HeldRow(row, this.#view.size);
     held.userCount++;
     const [read] = this.#plan([held], false);

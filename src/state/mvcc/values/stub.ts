@@ -15,7 +15,7 @@ export const STUB_VALUE_SIZE = 12;
 export const STUB_CHECKSUM_OFFSET = 8;
 /**
  * A value of at least this size is *evictable*: it may leave memory once the database has it. A smaller one would save
- * nothing: its stub takes 12 bytes, its place 20, and the entry for a cached copy 8.
+ * nothing: its stub takes 12 bytes, its location 20, and the entry for a cached copy 8.
  */
 export const EVICTABLE_SIZE_MIN = 41;
 
@@ -46,12 +46,12 @@ export function fullSize(stub: RecordView): number {
   return wordOf(stub, 0);
 }
 
-/** The size of its value. */
+/** The size of the value that a stub replaces. */
 export function fullValueSize(stub: RecordView): number {
   return wordOf(stub, 1);
 }
 
-/** The checksum of that KeyValue. */
+/** The checksum of the KeyValue for which a stub stands. */
 export function fullChecksum(stub: RecordView): number {
   return wordOf(stub, 2);
 }

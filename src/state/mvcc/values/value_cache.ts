@@ -26,7 +26,7 @@ const OUTDATED_SIZE_MAX = 32 * 1024 * 1024;
 const OUTDATED_SHARE_MAX = 1 / 4;
 /** Eviction frees this share of the limit for the values that are read until it runs again. */
 const HEADROOM_SHARE = 1 / 16;
-/** A value above this share of the limit is not cached again. */
+/** A value above this share of the limit is not cached when it is read back from the disk. */
 const COPY_SHARE_MAX = 1 / 2;
 
 /** Gets a record just before it leaves memory. */
@@ -37,14 +37,14 @@ export class ValueCache {
   size = 0;
   /** Bytes of the records that no checkpoint has written. */
   unwrittenSize = 0;
-  /** Bytes of the copies. */
+  /** Bytes of the records that were read back from the disk and cached (the COPIED rows). */
   copiedSize = 0;
   /** Bytes appended to the value slabs that exist, swept ones included. */
   usedSize = 0;
   sizeMax = Infinity;
   readonly #history: HistoryRows;
   readonly #onEvicting: EvictionListener;
-  /** By slab number. */
+  /** The segments, indexed by slab number. */
   readonly #segments: (ValueSegment | undefined)[] = [];
   /** The segments that have records that no database file has yet. */
   #unwritten: ValueSegment[] = [];
@@ -65,7 +65,7 @@ export class ValueCache {
     return this.#sequence;
   }
 
-  /** Bytes of the lists that the segments keep of their records, about. */
+  /** The approximate bytes of the segments' lists of records. */
   get listsSize(): number {
     return this.#entryCount * SEGMENT_ENTRY_SIZE;
   }
@@ -103,7 +103,7 @@ export class ValueCache {
     segment.currentSize += size;
   }
 
-  /** The newest file has the evictable rows up to `lastRow`, except those that are compacted. */
+  /** Records that the newest file has all uncompacted evictable rows up to `lastRow`, so that they may be evicted. */
   markWritten(lastRow: number): void {
     let keptCount = 0;
     for (const segment of this.#unwritten) {
@@ -128,7 +128,7 @@ export class ValueCache {
     chunk.setFlags(position, chunk.flagsAt(position) | HOT);
   }
 
-  /** Whether a record that a scan has read is worth a copy. Without it, every list would read each small value again. */
+  /** Returns whether to cache a record that a scan has read. Small ones are cached, or every scan would reread them. */
   wantsScanned(size: number): boolean {
     return size < SMALL_RECORD_SIZE_MAX && this.fits(size);
   }
@@ -179,7 +179,7 @@ export class ValueCache {
     return true;
   }
 
-  /** Compaction removes a row that has a copy. */
+  /** Frees the cached copy of a row that a compaction is removing. */
   dropCopy(chunk: HistoryChunk, position: number): void {
     const slab = chunk.valueSlabAt(position);
     const size = recordSizeAt(this.#history.slabs.buffers[slab], chunk.valueOffsetAt(position));
@@ -197,7 +197,7 @@ export class ValueCache {
     return oldest;
   }
 
-  /** Of the segments before `sequenceEnd`, the one with the smallest share of current values, if that is below half. */
+  /** Returns the segment before `sequenceEnd` with the smallest share of current values, if that is below half. */
   mostOutdated(sequenceEnd: number): ValueSegment | undefined {
     let best: ValueSegment | undefined;
     let bestShare = 1 / 2;
@@ -213,7 +213,7 @@ export class ValueCache {
     return best;
   }
 
-  /** Passes a segment's next entry, whose record the caller then evicts or moves. Returns its size. */
+  /** Advances past a segment's next entry, whose record the caller then evicts or moves. Returns its size. */
   sweepNext(segment: ValueSegment): number {
     const size = segment.sizeOf(segment.swept, ++segment.swept);
     this.size -= size;

@@ -8,7 +8,7 @@
 import type { Pins } from "../pin.ts";
 import type { ValueLocations } from "./value_locations.ts";
 
-/** A value that a file does not have as it was written. */
+/** Describes a value that is unreadable or corrupt in a database file. */
 export interface ValueDamage {
   readonly row: number;
   readonly key: Uint8Array;
@@ -25,7 +25,7 @@ export interface ValueDamage {
 
 /** A file whose bytes do not change while it is held. A read fails with CompactedError if the member has stopped. */
 export interface ValueFile {
-  /** Bytes that the values of this file may take in memory, beside `otherSize` bytes that cannot be evicted. */
+  /** Returns the value cache's limit in bytes, given that `otherSize` bytes of memory cannot be evicted. */
   cacheSizeMax(otherSize: number, tombstonesSize: number): number;
   /** Fills `target`, or throws. It blocks the thread. */
   read(target: Uint8Array, position: number): void;
@@ -47,7 +47,7 @@ export class SourceFile {
   readonly compactRevision: number;
   /** Once a compaction at this revision has finished, a newer value file has all rows of this one that are left. */
   neededUntil = Infinity;
-  /** The store, and each read that is queued or in flight. */
+  /** The reference count: one for the store, and one for each read that is queued or in flight. */
   #userCount = 1;
 
   constructor(file: ValueFile, locations: ValueLocations, compactRevision: number) {
@@ -71,7 +71,7 @@ export class ValueFiles {
   stubCount = 0;
   /** Rows of which a read has failed since they were last written. */
   readonly damaged: Set<number> = new Set();
-  /** The newest first. */
+  /** The files, newest first. */
   #files: SourceFile[] = [];
   #isClosed = false;
 
@@ -94,7 +94,7 @@ export class ValueFiles {
     return undefined;
   }
 
-  /** A new file has all rows so far, except those that a compaction at `compactRevision` removes. */
+  /** Adds a file that has all rows so far, except those that a compaction at `compactRevision` removes. */
   add(file: ValueFile, locations: ValueLocations, compactRevision: number): void {
     for (const source of this.#files) {
       const isNeeded = this.stubCount > 0 && source.compactRevision !== compactRevision;
@@ -103,7 +103,7 @@ export class ValueFiles {
     this.#files.unshift(new SourceFile(file, locations, compactRevision));
   }
 
-  /** Later rows were appended to the newest file. */
+  /** Adds the locations of rows that were appended to the newest file. */
   extend(added: ValueLocations): void {
     const { locations } = this.#files[0];
     for (let i = 0; i < added.count; i++) locations.add(added.rowAt(i), added.positionAt(i), added.checksumAt(i));
@@ -116,7 +116,7 @@ export class ValueFiles {
     this.#files = this.#files.filter(isNeeded);
   }
 
-  /** See Store.retire. The function keeps nothing else of the store in memory. */
+  /** See Store.retire. The returned function does not keep the rest of the store in memory. */
   retire(pins: Pins): () => boolean {
     if (this.stubCount === 0) this.close();
     return () => {

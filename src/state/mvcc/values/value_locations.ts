@@ -22,7 +22,7 @@ export class ValueLocations {
     return this.#count;
   }
 
-  /** 0 if there is none. */
+  /** The id of the last row, or 0 if there is none. */
   get lastRow(): number {
     return this.#count === 0 ? 0 : this.rowAt(this.#count - 1);
   }
@@ -58,7 +58,8 @@ export class ValueLocations {
   seek(row: number): number {
     const { lastRow } = this;
     if (this.#count === 0 || row > lastRow) return this.#count;
-    // Rows are distinct integers, so their distance from both ends limits the index. Where all rows are evictable, that finds it.
+    // Rows are distinct integers, so their distance from both ends limits the index. If all rows are evictable, the
+    // bounds meet and no search is needed.
     let low = Math.max(0, this.#count - 1 - (lastRow - row));
     for (let high = Math.min(this.#count - 1, row - this.rowAt(0)); low < high;) {
       const middle = (low + high) >>> 1;
@@ -68,7 +69,7 @@ export class ValueLocations {
     return low;
   }
 
-  /** -1 if the file does not have the row. */
+  /** Returns the row's index, or -1 if the file does not have the row. */
   indexOf(row: number): number {
     const index = this.seek(row);
     return index < this.#count && this.rowAt(index) === row ? index : -1;

@@ -1,7 +1,7 @@
 const ENTRIES_MIN = 4;
 /** Bytes of memory for an entry, with the unused part of the lists. */
 export const SEGMENT_ENTRY_SIZE = 18;
-/** For a smaller record the read costs far more than its bytes, so it stays in memory for as long as the cache has space. */
+/** Records below this size stay cached while there is space, because rereading costs far more than keeping them. */
 export const SMALL_RECORD_SIZE_MAX = 1024;
 
 /**
@@ -12,7 +12,7 @@ export const SMALL_RECORD_SIZE_MAX = 1024;
  */
 export class ValueSegment {
   readonly slab: number;
-  /** The segment with the smallest is the oldest. */
+  /** Orders the segments by age. The oldest has the smallest number. */
   sequence: number;
   count = 0;
   swept = 0;
@@ -27,7 +27,7 @@ export class ValueSegment {
     this.sequence = sequence;
   }
 
-  /** On average. */
+  /** Whether the average record has at least SMALL_RECORD_SIZE_MAX bytes. */
   get hasLargeRecords(): boolean {
     return this.sizeOf(0, this.count) >= this.count * SMALL_RECORD_SIZE_MAX;
   }

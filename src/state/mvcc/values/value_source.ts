@@ -1,7 +1,7 @@
 import type { Load, LoadKind } from "./loads.ts";
 import type { RecordForm } from "../types.ts";
 
-/** What consumers need of a store to get values without blocking. See Store for each member. */
+/** The part of Store that readers need to get values without blocking. Store documents each method. */
 export interface ValueSource {
   readonly hasStubs: boolean;
   isInMemory(row: number): boolean;

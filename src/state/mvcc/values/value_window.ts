@@ -10,7 +10,7 @@ export const VALUE_WINDOW_SIZE = 512 * 1024;
 export const VALUE_WINDOW_ROWS = 1024;
 
 export class ValueWindow {
-  /** After `loadFrom`: the position behind the window, and the bytes of its records. */
+  /** `loadFrom` sets these to the position after the window, and to the bytes of its records. */
   end = 0;
   size = 0;
   readonly #source: ValueSource;
@@ -24,7 +24,10 @@ export class ValueWindow {
     this.#kind = kind;
   }
 
-  /** While reads are in flight: resolves when they have ended, or the window is closed. A copy before that would block. */
+  /**
+   * While reads are in flight, this is a promise that resolves when they have ended or the window is closed. Copying a
+   * row before then would block.
+   */
   get wait(): Promise<void> | undefined {
     return this.#loading?.promise;
   }
@@ -42,7 +45,7 @@ export class ValueWindow {
     else this.#loading = Promise.withResolvers();
   }
 
-  /** The same for as many of `rows[start, limit)` as fit `sizeMax`, and at least one. */
+  /** Loads as many of `rows[start, limit)` as fit in `sizeMax` bytes, and at least one. */
   loadFrom(rows: Float64Array, start: number, limit: number, sizeMax: number = VALUE_WINDOW_SIZE): void {
     let end = start;
     let size = 0;
