@@ -26,7 +26,7 @@ const OPERATION_NAMES: Readonly<Record<number, string>> = Object.fromEntries(
   Object.entries(RaftOperation).map(([name, operation]) => [operation, name.toLowerCase().replaceAll("_", " ")]),
 );
 
-/** Consequences of an applied operation besides its response: counts, lines in the log, and duties that waited for it. */
+/** Handles the side effects of an applied operation: metrics, log lines, and work that waited for it. */
 export class AppliedOperations {
   readonly #parts: AppliedOperationsParts;
 

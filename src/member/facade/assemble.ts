@@ -27,7 +27,7 @@ export interface FacadeSubsystem {
   readonly leaseDuties: LeaseDuties;
   readonly headers: ResponseHeaders;
   readonly revisionTimes: RevisionTimes;
-  /** This member's own records. */
+  /** Returns the revisions that this member has recorded around a time, without asking its peers. */
   readonly revisionAt: (ms: number) => RevisionAtResponse;
   readonly appliedOperations: AppliedOperations;
 }

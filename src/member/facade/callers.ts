@@ -19,7 +19,7 @@ export interface CallersParts extends Pick<Core, "clock" | "log" | "replica" | "
   readonly access: AccessOptions;
 }
 
-/** What a call shows, and how long it waits for that to be checked. */
+/** A call's token and certificate, and how long the call can wait for their verification. */
 export type Credentials = Patience & Pick<Call, "metadata" | "certificate">;
 
 /** Why a token could not be checked. It may well be valid. */
@@ -28,12 +28,12 @@ export type CallerError = MemberError | "provider_unavailable";
 /** "reader": the method serves guests. In any other, a caller without a credential has no permission. */
 export type GuestUse = "reader" | "other";
 
-/** Finds out who calls, by a token or a certificate. */
+/** Authenticates callers by token or client certificate. */
 export class Callers {
   readonly #parts: CallersParts;
   readonly #people: People;
   readonly #guests: Readonly<Record<GuestUse, Caller>>;
-  /** The claims whose binding was right at their auth revision. It cannot change while that revision lasts. */
+  /** JWT claims that have passed `isBoundHere`. The result cannot change while their auth revision is current. */
   readonly #bound = new WeakSet<TokenClaims>();
 
   constructor(parts: CallersParts) {
@@ -46,7 +46,7 @@ export class Callers {
     };
   }
 
-  /** Costs nothing while access control is disabled. A promise where what the call shows has to be looked at first. */
+  /** Identifies a caller, at no cost while auth is disabled. Returns a promise if verification has to wait. */
   callerOf(call: Credentials, use: GuestUse): Caller | Promise<Caller | CallerError> {
     const { replica: { keyspace: { auth } }, access } = this.#parts;
     if (!auth.isEnabled && !access.confinesGuests) return ANONYMOUS;
@@ -60,14 +60,14 @@ export class Callers {
     return this.#unlessRefused(this.#simple(token, call));
   }
 
-  /** A gateway or a proxy shows its own certificate for every client, so that names none of them. */
+  /** Identifies a caller by its certificate, unless a gateway or proxy presents its own certificate for all clients. */
   #certified({ metadata, certificate }: Credentials): Caller | undefined {
     if (certificate === undefined) return undefined;
     if (metadata.get(GATEWAY_SIGN) !== undefined) return undefined;
     const { certificateUser, guestRole } = this.#parts.access, username = certificateUser?.(certificate);
     if (username && metadata.get(PROXY_METADATA) === undefined) return new CertifiedCaller(this.#parts, username);
     if (username === undefined || guestRole !== undefined) return undefined;
-    // As in etcd. Health checks read a key, and take this error for success.
+    // etcd returns the same error. Health checks read a key, and treat this error as success.
     return new UnidentifiedCaller(this.#parts, "certificate", "permission_denied");
   }
 
@@ -87,7 +87,9 @@ export class Callers {
     return signedTokens === undefined && (providerTokens === undefined || !SIGNED_TOKEN.test(token));
   }
 
-  /** Those of members and of a provider look alike: only the key that has signed one tells whose it is. */
+  /**
+   * Identifies the caller of a JWT. The cluster's own tokens and OIDC tokens are told apart only by their signing key.
+   */
   #signed(token: string, call: Patience): Caller | Promise<Caller | CallerError> {
     const { signedTokens, providerTokens } = this.#parts.access;
     const claims = signedTokens?.known(token);
@@ -98,7 +100,10 @@ export class Callers {
     return this.#people.usersOf(person).length === 0 ? this.#unlessRefused(caller) : caller;
   }
 
-  /** A token from a later auth revision is either new at a member that lags, or from before a restore. A read tells which. */
+  /**
+   * Identifies the caller of a verified JWT. If its auth revision is ahead, either this member lags or the token is
+   * from before a restore. A linearizable read tells which.
+   */
   #claimed(claims: TokenClaims, call: Patience): Caller | Promise<Caller | CallerError> {
     if (claims.authRevision <= this.#parts.replica.keyspace.auth.revision) return this.#current(claims);
     return new Promise((resolve) =>
@@ -108,7 +113,7 @@ export class Callers {
 
   #current(claims: TokenClaims): Caller {
     const parts = this.#parts;
-    // Whatever changed since, it may be this user's password. etcd overlooks that where no key is concerned.
+    // Any later change may have been to this user's password. etcd checks this only for requests on keys.
     if (claims.authRevision !== parts.replica.keyspace.auth.revision) {
       return new UnidentifiedCaller(parts, "jwt", "auth_old_revision");
     }
@@ -137,25 +142,25 @@ export class Callers {
   }
 }
 
-/** The token that a call shows, without its scheme; empty if there is none. */
+/** Returns a call's token without the "Bearer" scheme, or "" if there is none. */
 export function tokenOf(call: Pick<Call, "metadata">): string {
   return withoutScheme(shownToken(call) ?? "");
 }
 
-/** The token that a call shows, as it stands there. */
+/** Returns a call's token exactly as it was sent. */
 export function shownToken({ metadata }: Pick<Call, "metadata">): string | undefined {
   return metadata.get("token") ?? metadata.get("authorization");
 }
 
-/** The case of a scheme does not matter (RFC 9110, section 11.1). No token has a space, so most skip the pattern. */
+/** Strips "Bearer " in any letter case (RFC 9110, section 11.1). The test for a space spares most tokens the regex. */
 function withoutScheme(shown: string): string {
   return shown[BEARER.length - 1] === " " && ANY_BEARER.test(shown) ? shown.slice(BEARER.length).trimStart() : shown;
 }
 
-/** What grpc-gateway makes of its client's `Accept`: by this etcd tells its calls, too. */
+/** The header in which grpc-gateway forwards `Accept`. etcd also recognizes gateway calls by it. */
 const GATEWAY_SIGN = "grpcgateway-accept";
 const BEARER = "Bearer ", ANY_BEARER = /^bearer /i;
-/** Three parts, as a simple token never has. */
+/** A JWT has three dot-separated parts, which a simple token never has. */
 const SIGNED_TOKEN = /^[^.]*\.[^.]*\.[^.]*$/;
 
 type CallerParts = Pick<CallersParts, "clock" | "replica" | "tokens" | "access">;
@@ -233,14 +238,14 @@ class SignedTokenCaller implements Caller {
 }
 
 /**
- * The users that people of an identity provider are. A person is a user here only where there is a user of that name, of their own
- * or of one of their groups. So an entry of the log names its user as etcd's do, and every member finds the same permissions when it
- * applies the entry, whether or not it has ever heard of the provider. The permissions of several groups count together, as each
- * request is made on behalf of a group that may make it.
+ * Maps OIDC identities (persons) to users. A person acts as the user of the same name, or else as the users named after
+ * its groups. So an entry of the log names its user as etcd's do, and every member finds the same permissions when it
+ * applies the entry, whether or not it has ever heard of the provider. The permissions of several groups count
+ * together, as each request is made on behalf of a group that may make it.
  */
 class People {
   readonly #parts: CallersParts;
-  /** Looked up once after every change of users and roles. */
+  /** Caches each person's users until the auth revision changes. */
   readonly #found = new WeakMap<Person, FoundUsers>();
 
   constructor(parts: CallersParts) {
@@ -275,7 +280,7 @@ class People {
     return (users.length > 1 ? users.find(may) : undefined) ?? users[0];
   }
 
-  /** A person with a user of their own is no other user. */
+  /** Looks up a person's users. If a user has the person's own name, the groups are ignored. */
   #find({ usernames }: Person): FoundUsers {
     const { log, replica: { keyspace: { auth } } } = this.#parts;
     const known = usernames.filter((name) => auth.user(name) !== undefined);
@@ -286,7 +291,7 @@ class People {
   }
 }
 
-/** The users that a person is, as of a revision of users and roles. */
+/** The users that a person maps to at one auth revision. */
 interface FoundUsers {
   readonly authRevision: number;
   readonly users: readonly Requester[];

@@ -1,6 +1,7 @@
 /**
- * Whether the quota, the tenants' shares of it, the memory and the disk would take a series of writes. This is all that the
- * check of a plan knows of capacity. It has no thresholds: it asks the gate and the capacity model.
+ * Predicts whether the quota, the tenants' shares of it, the memory and the disk would take a series of writes.
+ * PlanCheck leaves all questions of capacity to this file. It has no thresholds: it asks the gate and the capacity
+ * model.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { formatSize } from "../../base/text/size.ts";
@@ -20,9 +21,9 @@ import {
 import { type Capacity, HistorySurvey } from "../space/mod.ts";
 import type { MaintenanceWrites } from "./maintenance_writes.ts";
 
-/** Bytes of memory that a row takes besides its key, about. */
+/** The approximate bytes of memory that a row takes besides its key. */
 const ROW_MEMORY_SIZE = 100;
-/** The quota overestimates the puts of one transaction until it is applied. This is etcd's default --max-txn-ops. */
+/** Puts assumed per transaction (etcd's default --max-txn-ops). The quota overestimates them until they are applied. */
 const PUTS_AT_ONCE = 128;
 const EMPTY_PUT_COST = putCost({ key: EMPTY_BYTES, value: EMPTY_BYTES } as PutRequest);
 
@@ -41,13 +42,13 @@ export interface Demand {
   readonly loads: readonly KeyedLoad[];
   /** See MAINTENANCE_METADATA. */
   readonly isMaintenance: boolean;
-  /** Pays for measuring. */
+  /** The account that is charged for the CPU time of measuring. */
   readonly account: TimeAccount | undefined;
 }
 
-/** Sentences for the user. */
+/** The result of a forecast, as messages for the user. */
 export interface Verdict {
-  /** A write would be refused, or would stop other clients. */
+  /** Reasons why a write would be refused, or would block other clients. */
   readonly obstacles: readonly string[];
   readonly warnings: readonly string[];
 }
@@ -64,7 +65,7 @@ export async function forecastCapacity(parts: CapacityParts, demand: Demand): Pr
   return judge(parts, demand, history.stored);
 }
 
-/** `historySize`: what automatic compaction can free now; undefined if it is not counted on. */
+/** `historySize` is the bytes that automatic compaction can free now. If undefined, no compaction is assumed. */
 function judge(parts: CapacityParts, { loads, isMaintenance }: Demand, historySize: number | undefined): Verdict {
   const { keyspace: { quota, alarms }, gate, maintenance, capacity } = parts;
   const total = sumOf(loads), putCount = putCountOf(total);
@@ -117,7 +118,7 @@ function judge(parts: CapacityParts, { loads, isMaintenance }: Demand, historySi
   return { obstacles, warnings };
 }
 
-/** `own`: the plan's tenants that cannot write afterwards. */
+/** Warns of puts that will be refused after the plan. `own` names the affected tenants within the plan. */
 function warningsOf(own: readonly string[], stopsOthers: boolean): string[] {
   const named = own.length > 1 ? `${own.length} of these tenants, such as ${own[0]},` : own[0];
   return [

@@ -1,4 +1,4 @@
-/** What a member with `--auth-guest-role` reports about it. */
+/** The conditions that a member reports about `--auth-guest-role`. */
 import { equalBytes, prefixEnd, successor } from "../../base/bytes.ts";
 import { type Condition, condition } from "../../base/conditions/condition.ts";
 import { keyText } from "../../base/text/key_text.ts";

@@ -2,7 +2,8 @@
  * etcd's JWT is valid at one auth revision. After a restore the cluster passes that revision a second time, with other users and
  * passwords. So our tokens also name the incarnation of the cluster and the password for which they were issued.
  *
- * Limit: members that etcd founded, or that joined by `member add`, know no marks. For them only the cluster ID tells a restore.
+ * Limit: members that etcd founded, or that joined by `member add`, know no marks. They detect a restore only by the
+ * cluster ID.
  */
 import { base64, EMPTY_BYTES } from "../../base/bytes.ts";
 import { type Incarnation, isIncarnation, isSameIncarnation } from "../../cluster/membership/mod.ts";
@@ -18,13 +19,15 @@ export interface JwtBindingParts extends Pick<Core, "replica"> {
   readonly history: () => Incarnation;
 }
 
-/** The value of the claim (frozen). */
+/** Returns the JWT claim that binds a token to this cluster and to the user's password (frozen). */
 export function bindingOf(parts: JwtBindingParts, username: string): object {
   const { clusterId, marks } = parts.history();
   return { clusterId, marks, password: passwordDigestOf(parts, username) };
 }
 
-/** Whether the token is for this cluster and the user's current password. True for those of etcd and earlier releases. */
+/**
+ * Whether the token is for this cluster and the user's current password. True for tokens of etcd and earlier releases.
+ */
 export function isBoundHere(parts: JwtBindingParts, { username, binding }: TokenClaims): boolean {
   if (binding === undefined) return true;
   const { password, ...cluster } = binding as Readonly<Record<string, unknown>>, issuer = { ...cluster, ancestors: [] };

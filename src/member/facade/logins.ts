@@ -32,13 +32,13 @@ export interface LoginsParts extends Pick<Core, "clock" | "log" | "replica">, Jw
   readonly access: AccessOptions;
 }
 
-/** Why there is no token, or no hash, besides what the users and roles say. */
+/** The errors of a login or a password hash, other than those of the auth store. */
 export type LoginError = CallerError | "password_too_long" | "verify_only";
 
-/** What became of it: an outcome, which may be an error of its own, or the reason why there is none. */
+/** The outcome of a login, which may itself hold an error, or the reason why there is no outcome. */
 export type LoginResult = Outcome | LoginError;
 
-/** The member itself, as when it provisions users. */
+/** Stands in for the client when the member hashes a password for itself, as when it provisions users. */
 const OWN_CLIENT: PasswordClient = { peer: "", isClosed: false, onCancel() {} };
 
 /** The result for a call that was canceled while it waited. Its client has had its response already. */
@@ -51,14 +51,17 @@ const TIMEOUTS: ReadonlySet<LoginError> = new Set<LoginError>([
   "not_taken",
 ]);
 
-/** Passwords come in here, and go no further: the log holds their hashes, and of a login its user and the digest of its token. */
+/**
+ * Hashes and verifies passwords, and issues tokens. No password reaches the WAL, which holds only password hashes and,
+ * for a login, the user and the token's digest.
+ */
 export class Logins {
   readonly #parts: LoginsParts;
   readonly #queue: PasswordQueue;
   readonly #verified = new VerifiedPasswords();
-  /** Drawn for the first login. */
+  /** The random key for the digests in `#verified`, generated at the first login. */
   #digestKey: Uint8Array | undefined;
-  /** What is compared where there is no such user, so that this takes as long as a wrong password. */
+  /** Passwords of unknown users are compared with this hash, so that they take as long to refuse as wrong ones. */
   readonly #dummyHash: string;
 
   constructor(parts: LoginsParts) {
@@ -89,8 +92,8 @@ export class Logins {
   }
 
   /**
-   * Gives a user a token for a password. Go's client does not repeat the login with which it starts. So
-   * the login is repeated here: after an election, and after any timeout if the call has a later deadline.
+   * Gives a user a token for a password. Go's client does not repeat its initial login. So the login is repeated here:
+   * after an election, and after any timeout if the call has a later deadline.
    */
   async logIn(username: string, password: string, client: PasswordClient & Patience): Promise<LoginResult> {
     for (;;) {
@@ -117,8 +120,8 @@ export class Logins {
     // The token's first write then needs no read of its own.
     tokens.onCurrent(beganMs);
     for (;;) {
-      // A password that was right a moment ago waits its turn too. Otherwise a client could tell a wrong guess by its wait,
-      // and cancel it before it costs a hash.
+      // Even a cached password waits in the queue. Otherwise a client could recognize a wrong guess by its wait, and
+      // cancel it before it costs a hash.
       const checked = await this.#queue.run(client, async () => ({
         hash: replica.keyspace.auth.user(username)?.password ?? EMPTY_BYTES,
         error: await this.#check(username, password),
@@ -127,7 +130,7 @@ export class Logins {
       const { hash, error } = checked;
       if (error !== undefined) {
         if (error !== "auth_not_enabled") {
-          // Any client may send a name as long as a request: a hundred lines of it in a second would fill the disk.
+          // Truncate the name. It can be as long as a request, so logging it whole would let any client fill the disk.
           const user = username.slice(0, LOGIN_NAME_SIZE_MAX);
           log.warn("invalid authentication was requested", { user, error });
         }
@@ -146,7 +149,7 @@ export class Logins {
     const { auth } = this.#parts.replica.keyspace;
     if (!auth.isEnabled) return "auth_not_enabled";
     const user = auth.user(username);
-    // etcd tells these users apart, too.
+    // etcd also has a distinct error for users without a password.
     if (user?.options?.noPassword === true) return "no_password_user";
     return await this.#isRight(user, utf8(password)) ? undefined : "auth_failed";
   }
@@ -181,7 +184,7 @@ export class Logins {
     });
   }
 
-  /** The outcome has the end of a simple token. A JWT is made here. */
+  /** Puts the token into the response: either `secret` plus the index from the outcome, or a newly signed JWT. */
   async #respond(username: string, secret: string, outcome: Outcome): Promise<LoginResult> {
     const { replica, access: { signedTokens } } = this.#parts, schema = AuthenticateResponseSchema;
     try {
@@ -195,7 +198,7 @@ export class Logins {
     }
   }
 
-  /** As etcd's: 16 letters, each drawn evenly. */
+  /** Generates a simple token's secret as etcd does: 16 uniformly random letters. */
   #drawSecret(): string {
     let prefix = "";
     while (prefix.length < TOKEN_PREFIX_SIZE) {
@@ -212,5 +215,5 @@ const BCRYPT_COST = 10;
 
 const TOKEN_PREFIX_SIZE = 16;
 const LETTERS = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
-/** Bytes from here on would favour the first letters. */
+/** Random bytes from this value up are discarded, because they would bias the result towards the first letters. */
 const EVEN_MAX = 256 - 256 % LETTERS.length;

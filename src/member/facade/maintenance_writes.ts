@@ -16,7 +16,7 @@ type Result = Parameters<Settle>;
 
 export interface MaintenanceWritesParts {
   readonly keyspace: Keyspace;
-  /** On this member's own behalf. */
+  /** Proposes an operation as the member itself, without a user. */
   readonly proposeOwn: (operation: number, body: Uint8Array, settle: Settle) => void;
   readonly propose: (
     caller: Caller,
@@ -29,16 +29,16 @@ export interface MaintenanceWritesParts {
 }
 
 /**
- * Root's transactions in a cluster that is out of space: without them, the tenant that filled it could be neither
- * limited nor rolled back.
+ * Lets root write in a cluster that is out of space. Otherwise the tenant that filled it could be neither limited nor
+ * rolled back.
  *
- * Applying is etcd's, which refuses every put under NOSPACE. So three things are proposed together: clearing the
+ * As in etcd, the state machine refuses every put under NOSPACE. So three things are proposed together: clearing the
  * alarms, the transaction, and raising them again. If the last is lost, the next write that does not fit raises one.
  * CORRUPT is never cleared in this way, since nothing would raise it again.
  */
 export class MaintenanceWrites {
   readonly #parts: MaintenanceWritesParts;
-  /** Under the alarm one at a time, or a transaction could be proposed while another has cleared it. */
+  /** Serializes attempts under NOSPACE. Otherwise one could start while another has briefly cleared the alarm. */
   #last: Promise<Result> = Promise.resolve([undefined, undefined]);
 
   constructor(parts: MaintenanceWritesParts) {
@@ -93,7 +93,9 @@ export class MaintenanceWrites {
   }
 }
 
-/** An alarm refused it. A transaction that only exceeds the quota is applied, and has a revision. */
+/**
+ * Whether an alarm refused the transaction. A transaction that only exceeds the quota is applied, and has a revision.
+ */
 function isUnapplied({ error, revision }: Outcome): boolean {
   return error === "no_space" && revision === 0;
 }

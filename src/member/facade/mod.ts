@@ -4,8 +4,9 @@
  *
  * It knows nothing of transports. The MVCC store, the lessor and the watch hub are not exposed.
  *
- * Read: callers (unidentified), logins (password_queue, verified_passwords), state_access, watch_rights, response_headers, state_reads,
- * state_leases, state_usage, applied_operations, revision_times, state_facade; assemble.
+ * Read: callers (unidentified, guests, jwt_binding), logins (password_queue, verified_passwords), state_access,
+ * watch_rights, response_headers, state_reads, result_sizes, state_leases, state_usage, maintenance_writes, plan_check
+ * (capacity_forecast), applied_operations, revision_times (cluster_times), state_facade; assemble.
  */
 
 export { shownToken, tokenOf } from "./callers.ts";

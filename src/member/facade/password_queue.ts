@@ -17,7 +17,7 @@ type Waiter = (isDue: boolean) => void;
  * client's budget.
  */
 export class PasswordQueue {
-  /** By address and connection, each in the order of their turns. No map or set in it is empty. */
+  /** The waiters by address and connection, in round-robin order. No nested map or set is empty. */
   readonly #waiters = new Map<string, Map<string, Set<Waiter>>>();
   #freeCount: number;
 

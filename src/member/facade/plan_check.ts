@@ -1,4 +1,4 @@
-/** Judges a rollback or an import from its totals, as the caller, before it writes. */
+/** Checks from its totals whether a rollback or an import would succeed for its caller, before anything is written. */
 import { compareBytes, EMPTY_BYTES, equalBytes, startsWith } from "../../base/bytes.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { AlarmType } from "../../state/keyspace/mod.ts";
@@ -6,7 +6,7 @@ import type { Caller, MemberOptions, WaitingCall } from "../core/mod.ts";
 import { isDefinitionKey, type KeyedLoad, scopesOf } from "../namespaces/mod.ts";
 import { type CapacityParts, forecastCapacity, type Verdict } from "./capacity_forecast.ts";
 
-/** What the WAL entry of a Put has besides its key and value, at least. */
+/** The minimum bytes of a Put's WAL entry besides its key and value. */
 const ENTRY_OVERHEAD_MIN = 12;
 const OBSTACLES_MAX = 10;
 
@@ -31,7 +31,7 @@ export class PlanCheck {
     this.#parts = parts;
   }
 
-  /** Where the tenant changes within `prefix`, and where the caller's write permission does. All is relative to it. */
+  /** Returns the keys, relative to `prefix`, at which the tenant or the caller's write permission changes. */
   layout(caller: Caller, prefix: Uint8Array): { scopes: ReturnType<typeof scopesOf>; boundaries: Uint8Array[] } {
     const { directory, permissions } = this.#parts.gate;
     const boundaries = permissions.spansOf(caller, "write").flatMap(({ start, end }) => end ? [start, end] : [start])
@@ -41,7 +41,7 @@ export class PlanCheck {
 
   async judge(caller: Caller, call: WaitingCall, totals: PlanTotals): Promise<Verdict> {
     const { keyspace, gate, options } = this.#parts, { loads, largestPutSize } = totals;
-    // As at the gate, a caller without permission learns nothing of the limits.
+    // As in NamespaceGate, a caller without permission learns nothing of the limits.
     const denial = this.#denial(caller, totals);
     if (denial !== undefined) return { obstacles: [denial], warnings: [] };
     const isMaintenance = gate.permissions.isMaintenance(caller, call);

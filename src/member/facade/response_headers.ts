@@ -17,7 +17,7 @@ export class ResponseHeaders {
 
   /** Writes a header as field 1. A revision of 0 is left out. */
   write(writer: WireWriter, revision: number): void {
-    // Reads between two writes all have the same header, and each write has another.
+    // Cache a header only when its revision repeats: reads between two writes share one, but each write has its own.
     if (revision === this.#writtenRevision) return writer.raw(this.bytes(revision));
     this.#writtenRevision = revision;
     writeResponseHeader(writer, this.#identity, revision, this.#term());

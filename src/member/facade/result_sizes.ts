@@ -27,7 +27,7 @@ export class ResultSizes {
     this.#keyspace = keyspace;
   }
 
-  /** For the current records of a key or a range. */
+  /** Estimates the memory for the current records of a key or a range. */
   ofRecords(caller: Caller, key: Uint8Array, rangeEnd: Uint8Array = EMPTY_BYTES, rowsMax: number = Infinity): number {
     if (this.#access.restricts(caller) && this.#access.checkRead(caller, key, rangeEnd) !== undefined) return 0;
     const { store } = this.#keyspace;
@@ -37,13 +37,13 @@ export class ResultSizes {
     }
     const job = store.openRange({ ...newRangeRequest(key, rangeEnd), countOnly: true });
     if (typeof job === "string") return 0;
-    // The index knows the count, unless an entry is half applied. A part of it is good enough then.
+    // One step gives the exact count, unless an entry is half applied. A partial count is good enough then.
     job.step(JOB_STEP_BUDGET);
     job.close();
     return job.count === 0 ? 0 : ROW_SIZE * Math.min(job.count, rowsMax) + RESPONSE_COPY_SIZE_MAX;
   }
 
-  /** For the larger branch. */
+  /** Estimates the memory for the larger branch of a transaction. */
   *ofTxn(caller: Caller, { success, failure }: TxnRequest): Steps<number> {
     let largest = 0;
     for (let branch = 0; branch < 2; branch++) {
@@ -75,7 +75,7 @@ export class ResultSizes {
   }
 }
 
-/** A limit ends the walk unless the rows are sorted first. */
+/** Returns the most rows that a range collects. A sorted range collects all rows, whatever its limit. */
 function rowsMaxOf({ limit, sortOrder }: RangeRequest): number {
   return limit > 0 && sortOrder === 0 ? limit + 1 : Infinity;
 }

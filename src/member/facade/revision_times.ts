@@ -4,7 +4,9 @@ import { type Disk, DiskError } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
 import { TaskGroup } from "../../io/tasks.ts";
 
-/** Milliseconds between two notes of revision and time, between two writings of them, and how many notes are kept. */
+/**
+ * A note pairs a revision with a time. These are the intervals for taking and saving notes, and their maximum count.
+ */
 const REVISION_TIMES_NOTE_MS = 1000;
 const REVISION_TIMES_SAVE_MS = 10_000;
 const REVISION_TIMES_MAX = 65_536;
@@ -12,7 +14,7 @@ const REVISION_TIMES_MAX = 65_536;
 export interface RevisionTimesParts {
   readonly clock: Clock;
   readonly log: Logger;
-  /** The store's, now. */
+  /** Returns the store's current revision. */
   readonly revision: () => number;
   readonly disk: Disk;
   readonly path: string;
@@ -20,7 +22,7 @@ export interface RevisionTimesParts {
   readonly countMax?: number;
 }
 
-/** All revisions up to this one, and behind that of the note before, came to be at `ms`. */
+/** A note that the revisions after the previous note, up to `revision`, had been written by the time `ms`. */
 export interface RevisionTime {
   readonly revision: number;
   readonly ms: number;
@@ -31,35 +33,35 @@ type Note = RevisionTime & { readonly steadyMs: number };
 
 /** The notes on both sides of a time. */
 export interface RevisionsAround {
-  /** Undefined: the notes begin later. */
+  /** The last note at or before the time; undefined if the notes begin later. */
   readonly before: RevisionTime | undefined;
-  /** Undefined: nothing has changed since. Its time may be unknown, which is 0. */
+  /** The next note; undefined if nothing has changed since. Its time is 0 if unknown. */
   readonly after: RevisionTime | undefined;
   /** This member had applied no revision after `before` at that time, and was running. */
   readonly isExact: boolean;
 }
 
-/** Thinning leaves notes at most one part in (REVISION_TIMES_MAX / this) of their age apart. */
+/** After thinning, the gap between two notes is at most their age times THINNING_DIVISOR / REVISION_TIMES_MAX. */
 const THINNING_DIVISOR = 16;
 
-/** Revision and milliseconds since 1970, both as f64, little-endian. */
+/** A stored note is the revision and milliseconds since 1970, both as f64, little-endian. */
 const NOTE_SIZE = 16;
-/** In the place of a time: it is not known. */
+/** The value of `ms` when the time is unknown. */
 const UNKNOWN = 0;
 
 /**
- * When revisions came to be, which the history itself does not say: once a second in which something changed, the newest
- * revision and the clock are noted. When there are too many notes, older ones are thinned out: of a change an hour ago the second
- * is known, of one a week ago some minutes.
+ * Records when revisions were written, which the MVCC store does not. In each second with a change, it notes the newest
+ * revision and the time. When there are too many notes, older ones are thinned out: a change an hour ago is known to
+ * the second, and a change a week ago to a few minutes.
  *
- * The file holds notes one after the other. It is written now and then, and never synced: a crash costs some seconds of it. Whatever
- * happens to it, the member continues.
+ * The file is a sequence of notes. It is written periodically and never synced, so a crash loses a few seconds of
+ * notes. Errors in the file never stop the member.
  */
 export class RevisionTimes {
   readonly #parts: RevisionTimesParts;
-  /** In the order of their revisions. */
+  /** The notes, ordered by revision. */
   #notes: Note[] = [];
-  /** Notes at the beginning that the file holds; 0: it has to be rewritten. */
+  /** How many of the first notes the file holds. With 0, the file has to be rewritten. */
   #savedCount = 0;
   readonly #tasks: TaskGroup;
   #saving: Promise<void> = Promise.resolve();
@@ -91,14 +93,14 @@ export class RevisionTimes {
     await this.#save();
   }
 
-  /** Milliseconds since 1970; 0: not known. */
+  /** Returns when a revision was written, in milliseconds since 1970, or 0 if that is unknown. */
   timeOf(revision: number): number {
-    // A change is often looked at before its second is over.
+    // A revision of the last second has no note yet, so the current time stands for it.
     if (revision > (this.#notes.at(-1)?.revision ?? Infinity)) return Math.round(this.#parts.clock.wallMs());
     return this.#notes[partitionPoint(this.#notes, (note) => note.revision < revision)]?.ms ?? UNKNOWN;
   }
 
-  /** The newest revision that is known to be at least this old; 0: none. No step of the clock since the start changes it. */
+  /** Returns the newest revision known to be at least `ageMs` old, or 0. Clock jumps since the start have no effect. */
   revisionBefore(ageMs: number): number {
     const ms = this.#parts.clock.monotonicMs() - ageMs,
       isOld = (note?: Note) => note !== undefined && note.steadyMs <= ms;
@@ -138,7 +140,7 @@ export class RevisionTimes {
     const { countMax = REVISION_TIMES_MAX } = this.#parts;
     if (this.#notes.length < countMax) return;
     this.#notes = thinned(this.#notes, countMax / THINNING_DIVISOR);
-    // Restarts without end, or a clock that jumps about.
+    // Thinning frees too little after very many restarts or clock jumps. Then the older half is dropped.
     if (this.#notes.length > countMax * 7 / 8) this.#notes = this.#notes.slice(countMax / 2);
     this.#savedCount = 0;
   }
@@ -177,7 +179,7 @@ export class RevisionTimes {
     });
   }
 
-  /** What goes wrong with the file is said once. */
+  /** Runs a file operation. The first disk error is logged, and ends all use of the file. */
   async #keepingOn(work: () => Promise<unknown>): Promise<void> {
     if (!this.#canSave) return;
     try {
@@ -190,12 +192,12 @@ export class RevisionTimes {
   }
 }
 
-/** The newest revision of which a file says when it came to be; undefined: none, or there is no file. Rejects with DiskError. */
+/** Returns the file's newest note with a known time, or undefined if there is none. Rejects with DiskError. */
 export async function newestRevisionTime(disk: Disk, path: string): Promise<RevisionTime | undefined> {
   return (await readNotes(disk, path)).notes.findLast(({ ms }) => ms !== UNKNOWN);
 }
 
-/** `isWhole`: the file holds nothing else. */
+/** Reads the valid notes of a file. `isWhole` is false if other bytes follow them. */
 async function readNotes(disk: Disk, path: string): Promise<{ notes: RevisionTime[]; isWhole: boolean }> {
   if (await disk.stat(path) === undefined) return { notes: [], isWhole: true };
   const file = await disk.open(path);
@@ -213,8 +215,8 @@ async function readNotes(disk: Disk, path: string): Promise<{ notes: RevisionTim
 }
 
 /**
- * Without notes that lie so close together that this hardly matters any more: the step between two grows to a part of their
- * age, one in `precision`. The number of notes then grows with the logarithm of the time that they reach back.
+ * Drops notes until the gap between two is about their age divided by `precision`. The number of notes then grows with
+ * the logarithm of the time that they cover.
  */
 function thinned(notes: readonly Note[], precision: number): Note[] {
   const nowMs = notes.at(-1)!.ms;
@@ -237,7 +239,7 @@ function encode(notes: readonly RevisionTime[]): Uint8Array {
   return new Uint8Array(view.buffer);
 }
 
-/** As many notes as make sense: a crash may have torn the rest. */
+/** Decodes notes up to the first invalid one, since a crash may have torn the end of the file. */
 function decode(bytes: Uint8Array): RevisionTime[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const notes: RevisionTime[] = [];

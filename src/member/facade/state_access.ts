@@ -11,7 +11,7 @@ import {
 } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 
-/** What callers may do, as far as that does not depend on the state that a request is about to read or change. */
+/** Permission checks that do not depend on the data that a request reads or changes. */
 export class StateAccess {
   readonly #replica: Replica;
   readonly #requests: Requests;
@@ -38,12 +38,12 @@ export class StateAccess {
     return isRestricted(this.#replica.keyspace.auth, caller);
   }
 
-  /** The state of authentication as of every acknowledged change, without an entry in the WAL. */
+  /** Reads the authentication status linearizably, without an entry in the WAL. */
   async readStatus(call: Patience): Promise<{ readonly isEnabled: boolean; readonly revision: number } | MemberError> {
     return await this.#catchUp(call) ?? { isEnabled: this.isEnabled, revision: this.#replica.keyspace.auth.revision };
   }
 
-  /** The same for the alarms of one type, or of all for NONE. */
+  /** Reads the alarms of one type linearizably, or all alarms if the type is NONE. */
   async readAlarms(type: number, call: Patience): Promise<readonly Alarm[] | MemberError> {
     return await this.#catchUp(call) ?? this.#replica.keyspace.alarms.list(type);
   }
@@ -68,12 +68,12 @@ export class StateAccess {
     return typeof requester === "string" ? requester : auth.checkRead(requester, key, rangeEnd);
   }
 
-  /** The same for all keys with a prefix, which may be empty. */
+  /** Like `checkRead`, for all keys with a prefix, which may be empty. */
   checkPrefixRead(caller: Caller, prefix: Uint8Array): AuthError | undefined {
     return this.checkRead(caller, prefix.length === 0 ? Uint8Array.of(0) : prefix, prefixEnd(prefix));
   }
 
-  /** Whether the grant would leave the role access that it is meant to take away, as of every acknowledged change. */
+  /** Returns "not_reduced" if a grant meant to narrow a role's access would not do so. The read is linearizable. */
   async checkGrant(
     role: string,
     granted: Permission,
@@ -92,7 +92,10 @@ export class StateAccess {
     return typeof requester === "string" ? requester : auth.checkAdmin(requester);
   }
 
-  /** The same for a change whose entry names no user. A simple token is checked as of every logout that has returned. */
+  /**
+   * Like `checkAdmin`, for a change whose entry names no user. For a simple token it catches up first, so that it sees
+   * every completed logout.
+   */
   async confirmAdmin(caller: Caller, call: Patience): Promise<AuthError | MemberError | undefined> {
     return (caller.proof === "simple token" ? await this.#catchUp(call) : undefined) ?? this.checkAdmin(caller);
   }

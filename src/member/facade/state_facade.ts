@@ -71,7 +71,7 @@ export interface NamedAlarm {
 
 /** Options of a stream of watchers. */
 export interface WatchOptions extends GuardedWatch {
-  /** Its events are sent after those of users. Default: false. */
+  /** Whether the stream is a guest's, whose events are sent after those of users. Default: false. */
   readonly isGuest?: boolean;
   /** A watcher that asked for fragments gets no larger message. */
   readonly responseSizeMax: number;
@@ -80,9 +80,9 @@ export interface WatchOptions extends GuardedWatch {
 }
 
 /**
- * One complete etcd, as its clients may use it: the only interface between the services and the replicated state. Requests come
- * in as bytes or decoded, responses leave as bytes or as bodies that are read in pieces; the store, the lessor and the hub
- * of watchers stay behind it. A member serves one facade, the default one.
+ * The only interface between the services and the replicated state. Requests come in as bytes or decoded, responses
+ * leave as bytes or as bodies that are read in pieces; the store, the lessor and the hub of watchers stay behind it.
+ * Each member has one facade.
  */
 export class StateFacade {
   readonly leases: StateLeases;
@@ -94,7 +94,7 @@ export class StateFacade {
   readonly namespaces: NamespaceGate;
   readonly namespaceAdministration: NamespaceAdministration;
   readonly planCheck: PlanCheck;
-  /** A write asks it first, before any limit can refuse it. */
+  /** Lets a write wait for capacity. Consult it before checking any limit that could refuse the write. */
   readonly capacity: Pick<Capacity, "mustWait" | "wait">;
   readonly #parts: StateFacadeParts;
   readonly #keyspace: Keyspace;
@@ -145,7 +145,7 @@ export class StateFacade {
     this.#parts.headers.write(writer, revision || this.#keyspace.store.revision);
   }
 
-  /** Who makes a call: a promise where what it shows has to be looked at first, which may fail. */
+  /** Identifies the caller. Returns a promise if the credential needs asynchronous verification, which may fail. */
   callerOf(call: Credentials, guest: GuestUse = "other"): Caller | Promise<Caller | CallerError> {
     return this.#callers.callerOf(call, guest);
   }
@@ -165,7 +165,7 @@ export class StateFacade {
     this.#reads.range(caller, call, request, settle);
   }
 
-  /** The same for a part of a longer response, which holds what is found. `request` has to own its bytes. */
+  /** Like `range`, for one part of a longer response, whose reservation it uses. `request` must own its bytes. */
   rangePart(
     caller: Caller,
     call: WaitingCall,
@@ -194,7 +194,7 @@ export class StateFacade {
     reservation?: Reservation,
     call: Patience = NO_DEADLINE,
   ): void {
-    // A public port must not let anyone fill the WAL.
+    // Unidentified callers propose nothing, or anyone who reaches a public port could fill the WAL.
     if (caller.refusal !== undefined) return settle(failed(caller.refusal), undefined);
     const requester = this.#identify(caller, operation, body);
     if (typeof requester === "string") return settle(failed(requester), undefined);
@@ -222,7 +222,7 @@ export class StateFacade {
     return caller.proof === "oidc" ? this.#chooseUser(caller, operation, body) : caller.identify();
   }
 
-  /** Only an OIDC caller can be several users. In `#identify`, this closure would be allocated for every write. */
+  /** Chooses among an OIDC caller's users. It is a separate method, so that other writes allocate no closure. */
   #chooseUser(caller: Caller, operation: number, body: Uint8Array): Requester | AuthError {
     return caller.identify((user) => mayPropose(this.#keyspace, operation, body, user));
   }
@@ -262,7 +262,7 @@ export class StateFacade {
     return stream;
   }
 
-  /** Why the caller may not create such a watcher. */
+  /** Returns an error if the caller lacks permission to create this watcher. */
   checkWatch(caller: Caller, stream: WatchStream, request: WatchCreateRequest): AuthError | undefined {
     return this.#watchRights.check(stream, caller, request);
   }
@@ -272,18 +272,18 @@ export class StateFacade {
     return this.#watchRights.authorizeOrHold(stream);
   }
 
-  /** The client is gone. */
+  /** Closes a watch stream whose client is gone. */
   endWatch(stream: WatchStream): void {
     this.#watchRights.close(stream);
     stream.close();
   }
 
-  /** Users or roles have changed, or whether they count: watchers may end with the right to them. */
+  /** Rechecks the watchers' permissions after users or roles have changed, or auth was enabled or disabled. */
   onAccessChanged(): void {
     this.#watchRights.onChanged();
   }
 
-  /** A stream has been read or changed: watchers that wait for that continue in the next turn. */
+  /** Wakes the loop if watchers can make progress. Call it after reading from a stream or changing it. */
   serveWatchers(): void {
     if (this.#keyspace.watchHub.hasWork) this.#parts.wake();
   }
@@ -309,7 +309,7 @@ export class StateFacade {
     });
   }
 
-  /** The same for the revisions up to `upTo`, or up to the newest if that is not positive. */
+  /** Like `hash`, for the revisions up to `upTo`, or up to the newest if that is not positive. */
   hashKv(upTo: number, isGone: () => boolean): Promise<KeyValueHash & { readonly revision: number } | ApplyError> {
     const begin: Begin<KvHashSettle> = (done, isCancelled) => this.#parts.hashKv(upTo, done, isCancelled);
     return new Promise((resolve) => {
@@ -319,7 +319,7 @@ export class StateFacade {
     });
   }
 
-  /** Runs a job a step at a time: in the time of a client, or in the background. */
+  /** Runs a job in steps, charged to a client's `account`, or as background work without one. */
   runJob(job: Job, account?: TimeAccount): void {
     this.#parts.runJob(job, account);
   }

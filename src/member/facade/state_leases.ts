@@ -24,10 +24,10 @@ export interface StateLeasesParts extends Pick<Core, "clock" | "replica" | "ids"
   readonly hasLeader: () => boolean;
 }
 
-/** Gets what is known of a lease, undefined where there is none; or why that is not known. */
+/** Receives a lease's status (undefined if the lease does not exist), or an error. */
 export type LeaseStatusSettle = (status: LeaseStatus | undefined, error: MemberError | undefined) => void;
 
-/** As RenewalSettle; or the reason why the caller may not renew it. */
+/** Like RenewalSettle, but it can also receive a permission error. */
 export type LeaseRenewalSettle = (ttl: number, error: AuthError | MemberError | undefined) => void;
 
 /** Reads and renewals of leases for clients. Grants and revocations are proposals like any other change. */
@@ -38,7 +38,7 @@ export class StateLeases {
     this.#parts = parts;
   }
 
-  /** An id for a lease that leaves the choice to the server: positive, unique in the cluster. */
+  /** Returns an ID for a lease whose client chose none. It is positive and unique in the cluster. */
   nextId(): bigint {
     return this.#parts.ids.nextInt63();
   }
@@ -57,8 +57,8 @@ export class StateLeases {
   }
 
   /**
-   * A lease's time without its keys. A confirmed leader reports it, as it renews it, without a round to the quorum. Whatever is not
-   * a live lease takes the way of `findStatus`.
+   * Finds a lease's TTL, without its keys. As for a renewal, a recently confirmed leader needs no quorum round trip.
+   * For an unknown or expired lease it falls back to `findStatus`.
    */
   findTime(id: bigint, settle: LeaseStatusSettle, call?: Patience): void {
     const { replica, duties } = this.#parts;
@@ -74,7 +74,7 @@ export class StateLeases {
   findStatus(id: bigint, settle: LeaseStatusSettle, call?: Patience): void {
     const { clock, replica, requests, duties, hasLeader } = this.#parts;
     requests.linearizableRead((error) => {
-      // etcd asks the leader at once, and so notices that there is none.
+      // Report "no_leader" as etcd does, which asks the leader at once and so notices that there is none.
       if (error !== undefined) return settle(undefined, error === "timeout" && !hasLeader() ? "no_leader" : error);
       replica.whenWhole(() => {
         const status = replica.keyspace.lessor.timeToLive(id, clock.monotonicMs());
@@ -87,7 +87,10 @@ export class StateLeases {
     }, call);
   }
 
-  /** The keys attached to a lease now, in portions: the last one is empty. An error instead: the caller may not read one. */
+  /**
+   * Returns a function that reads a lease's keys in batches. It returns an empty batch at the end, or an error if the
+   * caller may not read a key.
+   */
   keys(caller: Caller, id: bigint): (limit: number) => readonly Uint8Array[] | AuthError {
     const { keyspace } = this.#parts.replica;
     const next = keyspace.lessor.keyPortions(id);
@@ -127,7 +130,7 @@ export class StateLeases {
     return yield* leaseAccess(keyspace, requester, id);
   }
 
-  /** As in etcd, a user who may not read one attached key hears of no lease at all. */
+  /** As in etcd, listing leases is denied unless the user may read every key that is attached to any lease. */
   *#listAccess(caller: Caller): Steps<AuthError | undefined> {
     const { keyspace } = this.#parts.replica;
     const requester = identifyUser(caller, (user) => keyspace.auth.checkAdmin(user) === undefined);
@@ -143,7 +146,7 @@ export class StateLeases {
     return undefined;
   }
 
-  /** Runs a check to its end: nearly always it has one step. Without access control there is none. */
+  /** Runs a permission check, nearly always in one step. It is skipped if permissions do not apply to the caller. */
   #check(
     caller: Caller,
     begin: () => Steps<AuthError | undefined>,

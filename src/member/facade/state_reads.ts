@@ -36,12 +36,12 @@ export interface StateReadsParts extends Pick<Core, "clock" | "statistics" | "re
   readonly timeline: () => EntryTimeline;
 }
 
-/** "response_too_large": there is no space for the result. A range waits for space, so it fails only if there can be none. */
+/** "response_too_large" means that the result lacks memory. A range waits, so it fails only if it can never fit. */
 export type ReadError = ApplyError | MemberError;
 
 /**
- * Gets the records that were found, or the reason why there are none. `held` is all that they hold, and ends with the
- * response; without it they are few, hold nothing, and have to be copied before `settle` returns.
+ * Receives the records found, or an error. `held` reserves their memory, and must end with the response. Without `held`
+ * the result is small, and has to be copied before the callback returns.
  */
 export type RangeSettle = (found: SmallRange | FoundRange | ReadError, held: Reservation | undefined) => void;
 
@@ -49,18 +49,18 @@ export type RangeSettle = (found: SmallRange | FoundRange | ReadError, held: Res
 export interface PartOptions {
   /** Keys that a limit leaves out are counted, too. */
   readonly withCount: boolean;
-  /** For what is found, and perhaps for more of the same response. It ends with the call, or where nothing is found. */
+  /** Reserves memory for this part and perhaps others of the response. It ends with the call, or if the read fails. */
   readonly held: Reservation;
 }
 
 export type PartSettle = (found: FoundRange | ReadError) => void;
 
-/** Gets an outcome without an error, or the error. */
+/** Receives a successful outcome, or the error. */
 export type TxnSettle = (outcome: Outcome | ReadError) => void;
 
-/** Work on a range before anything is set up to continue it later. */
+/** The work budget of a range's first step. A range that needs more continues as a job. */
 const SMALL_RANGE_BUDGET = 100;
-/** A result up to this size needs no reservation even if its client holds much. */
+/** A result up to this size needs no reservation even if its client's memory budget is nearly used up. */
 const TINY_RESULT_SIZE_MAX = 1024;
 
 /** Reads of keys: they wait until the state is new enough, and long ones are done in steps. */
@@ -79,7 +79,7 @@ export class StateReads {
     else this.#rangeLater(caller, call, keep(request), settle, sinceMs);
   }
 
-  /** Apart from `range`, which would otherwise allocate the variables of this closure for every read. */
+  /** Runs a range after a ReadIndex round. It is separate from `range`, so that other reads allocate no closure. */
   #rangeLater(caller: Caller, call: WaitingCall, kept: RangeRequest, settle: RangeSettle, sinceMs: number): void {
     const { requests, clock, statistics } = this.#parts;
     requests.linearizableRead((error) => {
@@ -130,7 +130,7 @@ export class StateReads {
     else this.#parts.requests.linearizableRead(run, call);
   }
 
-  /** `sinceMs`: when the request came; `startMs`: when the state was new enough for it. */
+  /** Executes a range. It arrived at `sinceMs`, and the state was new enough for it at `startMs`. */
   #range(
     caller: Caller,
     call: WaitingCall,
@@ -154,7 +154,7 @@ export class StateReads {
       this.#countRange(false, sinceMs, startMs);
       return this.#respond(startMs, settle, job);
     }
-    // Most are small, done at once and copied: they hold nothing longer than this turn.
+    // Most ranges are small, finish at once and are copied, so they need no reservation.
     if (granted === undefined && job.step(SMALL_RANGE_BUDGET) === "done" && job.size <= copySizeMax && job.isInMemory) {
       this.#countRange(true, sinceMs, startMs);
       return this.#respond(startMs, settle, job);
@@ -162,7 +162,7 @@ export class StateReads {
     this.#finishRange(caller, call, keep(request), settle, sinceMs, startMs, job, granted);
   }
 
-  /** A range that finds no space starts again, at the revision of that time, once there is space. */
+  /** Finishes a large range. If its memory cannot be reserved, it starts over at the newer revision once it can. */
   #finishRange(
     caller: Caller,
     call: WaitingCall,
@@ -182,7 +182,7 @@ export class StateReads {
     });
   }
 
-  /** While a read is served, the timeline knows its phases. */
+  /** Calls `settle` with the read's start time set in the timeline, so that a slow response can be explained. */
   #respond<Found>(
     startMs: number,
     settle: (found: Found, held: Reservation | undefined) => void,
@@ -219,7 +219,7 @@ export class StateReads {
     return job === "future" ? "future_revision" : job;
   }
 
-  /** Brings a range to its end; `held` ends where it has none. */
+  /** Runs a range to completion. If the range fails, `held` is ended. */
   #finish(
     caller: Caller,
     call: WaitingCall,
@@ -228,7 +228,7 @@ export class StateReads {
     held: Reservation,
     settle: PartSettle,
   ): void {
-    // The client has left while its read waited: no step will be made that would hand the range over to `held`.
+    // The client left while its read waited. Close the job here, since no step will run that hands it to `held`.
     if (call.isClosed) {
       job.close();
       return held.end();
@@ -253,12 +253,12 @@ export class StateReads {
     return revoked === undefined ? outcome : failed(revoked);
   }
 
-  /** Runs the first step in this turn and the others in the client's time, as long as the call is open. */
+  /** Runs the first step now, and the others as a job charged to the client, as long as the call is open. */
   #runSteps<T>(call: WaitingCall, held: Reservation, steps: Steps<T>, onDone: (result: T) => void): void {
     const job = jobOf(steps, onDone);
     const step = (): JobState => {
       if (!call.isClosed) return job.step();
-      // Steps that are suspended may hold values.
+      // End the generator, so that it releases the values that it holds.
       steps.return(undefined as never);
       held.end();
       return "done";
@@ -281,7 +281,7 @@ function* txnAccess(keyspace: Keyspace, caller: Caller, txn: TxnRequest): Steps<
   return typeof access === "object" ? yield* access : access;
 }
 
-/** A request's bytes belong to its call, whose buffer is used again after this turn. */
+/** Copies a request's keys, because the call's buffer is reused after this turn. */
 function keep(request: RangeRequest): RangeRequest {
   return { ...request, key: request.key.slice(), rangeEnd: request.rangeEnd.slice() };
 }

@@ -10,19 +10,19 @@ export interface StateUsage {
   readonly watcherCount: number;
   /** Watchers that are behind. */
   readonly slowWatcherCount: number;
-  /** Revisions that the one furthest behind has still to see, nearly. */
+  /** The approximate number of revisions by which the slowest watcher lags. */
   readonly watchLag: number;
-  /** Events given to clients since the start, and those that wait for them to read. */
+  /** Events sent since the start, and events queued for clients to read. */
   readonly sentEventCount: number;
   readonly queuedEventCount: number;
   readonly queuedWatchSize: number;
-  /** Reads and writings of the database that keep old revisions. */
+  /** The number of reads and database writes that currently protect old revisions from compaction. */
   readonly pinCount: number;
   readonly authRevision: number;
   readonly tokenCount: number;
-  /** Since the start; `putSize` is that of keys and values. */
+  /** Operation counts since the start. `putSize` is the total bytes of keys and values. */
   readonly operations: Keyspace["store"]["operations"];
-  /** Memory of the slabs that hold revisions, and the part of it that can be read. */
+  /** Memory of the slabs that hold revisions, and the part of it that is live. */
   readonly slabAllocated: number;
   readonly slabLive: number;
   readonly evicted: number;
@@ -34,9 +34,9 @@ export interface StateUsage {
   };
   /** Bytes that count against the quota: live keys, their history and leases. */
   readonly quotaUsed: number;
-  /** The quota does not count them, but the file holds them. */
+  /** Bytes of tombstones. The quota does not count them, but the file holds them. */
   readonly tombstoneSize: number;
-  /** As etcd reports it: the setting where there is no limit. */
+  /** The quota. If it is disabled, this is the flag's negative value, as in etcd. */
   readonly quotaLimit: number;
 }
 

@@ -6,7 +6,7 @@ export interface UnidentifiedParts extends Pick<Core, "replica"> {
 }
 
 /**
- * A caller who is no user: it shows no credential, a certificate without a name, or a token that is not valid.
+ * A caller that is not a user: it presents no credential, a certificate without a name, or a token that is not valid.
  *
  * All such callers count against the guests' limits and against no tenant's, propose no entry, and are only sampled in the
  * audit log. They differ in the error that they get, and in that those without a token may read the public keys.
@@ -19,7 +19,7 @@ export class UnidentifiedCaller implements Caller {
   readonly #parts: UnidentifiedParts;
   readonly #identity: Requester | AuthError;
 
-  /** It may read what `guestRole` may read. */
+  /** With `guestRole`, the caller may read what that role may read. */
   constructor(parts: UnidentifiedParts, proof: Proof, refusal: AuthError, guestRole?: string) {
     this.#parts = parts;
     this.proof = proof;

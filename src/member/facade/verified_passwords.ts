@@ -1,20 +1,20 @@
 import { equalBytes } from "../../base/bytes.ts";
 
-/** Milliseconds for which a password that was right needs not be hashed again, and the number of users of whom that is known. */
+/** How long a verified password is cached, and for how many users. */
 const VERIFIED_PASSWORD_MS = 60_000;
 const VERIFIED_PASSWORDS_MAX = 10_000;
 
 interface Verified {
   /** A digest of the password, keyed by this process: the password itself is kept nowhere. */
   readonly digest: Uint8Array;
-  /** The user's hash that it was compared with: another password has another one. */
+  /** The stored hash that the password matched. A password change replaces it, which invalidates this entry. */
   readonly hash: Uint8Array;
   readonly sinceMs: number;
 }
 
-/** The passwords that users logged in with a moment ago, so that a client with many connections is not hashed for each. */
+/** Caches recently verified passwords, so that a client with many connections does not cost a bcrypt run for each. */
 export class VerifiedPasswords {
-  /** By user; the oldest first. */
+  /** Entries by user name, oldest first. */
   readonly #verified = new Map<string, Verified>();
 
   /** The result of `verify`, unless the same password was right a moment ago. A wrong password is hashed every time. */

@@ -26,7 +26,7 @@ export interface GuardedWatch {
 /** One pass over the watchers of a stream. */
 interface Review {
   readonly steps: Generator<undefined, void>;
-  /** Some watchers are suspended for their credentials, and some for lack of permission. */
+  /** Whether any watcher was suspended for outdated credentials, and whether any was for lack of permission. */
   isStale: boolean;
   isDenied: boolean;
 }
@@ -34,13 +34,13 @@ interface Review {
 interface Open {
   readonly stream: WatchStream;
   readonly watch: GuardedWatch;
-  /** On whose behalf watchers were created, by name: a user with several groups keeps those that any of them permits. */
+  /** The users that created watchers, by name. A caller with several groups keeps a watcher that any group permits. */
   readonly requesters: Map<string, Requester>;
   /** A caller has logged in with a password. A certificate or an OIDC token does not depend on it. */
   usesPassword: boolean;
-  /** A user has created watchers who is only a guest while authentication is disabled. */
+  /** Whether a watcher's creator would be only a guest if authentication were disabled. */
   hasConfinedUser: boolean;
-  /** A change concerns its watchers, and not all of them have been reviewed since. */
+  /** Whether the stream's watchers have yet to be reviewed after a change that concerns them. */
   isDue: boolean;
   /** The last review has suspended a watcher, so a permission that is granted concerns the stream too. */
   hasSuspended: boolean;
@@ -63,14 +63,14 @@ export class WatchRights {
   readonly #streams = new Map<WatchStream, Open>();
   /** The revision of users and roles, negated while authentication is disabled. */
   #seen = 0;
-  /** What guests might read at that revision. */
+  /** The ranges that guests could read at that auth revision. */
   #guestRanges: unknown;
   /** The streams with a watcher of that user. Guests have the empty name. */
   readonly #byUser = new Map<string, Set<Open>>();
   /** The streams that the job has yet to review or to release. */
   readonly #queue = new Set<Open>();
   #hasJob = false;
-  /** Set for the suspension that ends first. */
+  /** The timer for the suspension that ends first. */
   #expiry: { readonly atMs: number; readonly timer: Timer } | undefined;
 
   constructor(parts: WatchRightsParts) {
@@ -105,7 +105,7 @@ export class WatchRights {
     this.#expiry = undefined;
   }
 
-  /** Why the caller may not create such a watcher. */
+  /** Returns an error if the caller may not create this watcher. It also records the user for later reviews. */
   check(stream: WatchStream, caller: Caller, { key, rangeEnd }: WatchCreateRequest): AuthError | undefined {
     const { auth } = this.#parts.replica.keyspace;
     if (!isRestricted(auth, caller)) return undefined;
@@ -130,7 +130,7 @@ export class WatchRights {
     return false;
   }
 
-  /** Users or roles may have changed, or whether they count. */
+  /** Schedules reviews after users or roles may have changed, or authentication was enabled or disabled. */
   onChanged(): void {
     const { replica: { keyspace: { auth } }, access: { keepsWatches, guestRole } } = this.#parts;
     const changes = auth.takeChanges(), seen = auth.isEnabled ? auth.revision : -auth.revision;
@@ -147,7 +147,7 @@ export class WatchRights {
     }
   }
 
-  /** A review that is in progress begins again. */
+  /** Queues a stream for review. A review that is in progress starts over. */
   #schedule(open: Open): void {
     open.isDue = true;
     open.review = undefined;
@@ -178,7 +178,7 @@ export class WatchRights {
     if (review.steps.next().done !== true) return false;
     open.review = undefined;
     open.isDue = false;
-    // A watcher that is created again while its permission is missing would be refused for good.
+    // Keep the stream while a permission is missing: its client would recreate that watcher and be refused for good.
     if (review.isStale && !review.isDenied) open.watch.reauthenticate();
     return true;
   }
@@ -215,13 +215,13 @@ export class WatchRights {
     this.#expiry = { atMs, timer };
   }
 
-  /** A token that has expired in the meantime ends nothing: it was valid when the watcher was created. */
+  /** Checks one watcher's range. Token expiry is ignored, since the token was valid when the watcher was created. */
   #accessOf(open: Open, key: Uint8Array, rangeEnd: Uint8Array): "allowed" | "stale" | "denied" {
     const { auth } = this.#parts.replica.keyspace;
     const { requesters, usesPassword } = open, guest = guestOf(open);
     if (!auth.isEnabled && open.hasConfinedUser) return "stale";
     if (!auth.isEnabled && !guest?.isConfined) return "allowed";
-    // `keepsWatches` is etcd's behavior for users. It never keeps keys public.
+    // `keepsWatches` applies only to users, as in etcd. A guest always loses a key that is no longer public.
     if (guest === undefined ? this.#parts.access.keepsWatches : auth.checkRead(guest, key, rangeEnd) === undefined) {
       return "allowed";
     }

@@ -6,7 +6,7 @@ import { includes } from "./spans.ts";
 /** One revision of a key. */
 export interface KeyChange {
   readonly isDelete: boolean;
-  /** Of a deletion only key and `modRevision` are known. */
+  /** For a deletion, only `key` and `modRevision` are set. */
   readonly head: KeyHead;
   readonly value: Uint8Array;
 }
@@ -30,7 +30,7 @@ export function* changesOf(reader: Reader, key: Uint8Array, beforeRevision: numb
     size += key.length + reader.headOf(row).valueSize;
     row = store.previousKeptRow(row);
   }
-  // The rows may be compacted while their values are read.
+  // Collect these fields first, since the rows may be compacted while their values are read.
   const facts = rows.map((row) => ({ isDelete: store.isTombstone(row), modRevision: store.rowMain(row) }));
   const changes = (yield* reader.records(rows)).map((record, i): KeyChange => {
     const { isDelete, modRevision } = facts[i];

@@ -7,12 +7,12 @@ import { clip, prefixSpan } from "./spans.ts";
 
 export interface FolderQuery {
   readonly prefix: Uint8Array;
-  /** At least one byte. */
+  /** The separator of folder names. It must not be empty. */
   readonly delimiter: Uint8Array;
   /** Name of the last item before this page; empty: none. */
   readonly after: Uint8Array;
   readonly limit: number;
-  /** 0: the newest. */
+  /** The revision to read; 0 means the newest. */
   readonly revision: number;
 }
 
@@ -30,8 +30,8 @@ export interface FolderPage {
 }
 
 /**
- * Goes from item to item: it looks up the first key behind the last item, and of a folder the number of its keys. Both
- * cost the depth of the index, at the newest revision; so a page costs its items, however many keys they stand for.
+ * Lists one page of a folder. For each item it seeks the next key, and counts the keys if the item is a subfolder. At
+ * the newest revision both take one index lookup, so the cost depends on the items, not on the keys below them.
  */
 export function* listFolder(reader: Reader, query: FolderQuery): Steps<FolderPage> {
   const { prefix, delimiter, after, limit } = query;
@@ -81,13 +81,13 @@ export function* listFolder(reader: Reader, query: FolderQuery): Steps<FolderPag
   return { items, more: false, revision, keyCount };
 }
 
-/** Where the items behind one begin; undefined: there can be none. */
+/** Returns the first possible key after an item and its contents, or undefined if no key can follow. */
 function behind(item: Uint8Array, prefixSize: number, delimiter: Uint8Array): Uint8Array | undefined {
   const end = folderEnd(item, prefixSize, delimiter);
   return end === undefined ? successor(item) : prefixSpan(item.slice(0, end)).end;
 }
 
-/** Where the name of the folder ends that a key is in, the delimiter included; undefined for a key in no folder. */
+/** Returns the offset just after the first delimiter that follows the prefix, or undefined if the key has none. */
 export function folderEnd(key: Uint8Array, prefixSize: number, delimiter: Uint8Array): number | undefined {
   const last = key.length - delimiter.length;
   for (let at = key.indexOf(delimiter[0], prefixSize); at >= 0 && at <= last; at = key.indexOf(delimiter[0], at + 1)) {

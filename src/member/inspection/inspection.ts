@@ -28,7 +28,7 @@ export class Inspection {
     return this.#run(caller, call, (reader) => listFolder(reader, query));
   }
 
-  /** What happened to a key before a revision (0: ever), the newest first. */
+  /** Returns a key's changes before a revision, newest first. With 0, it begins at the latest change. */
   changes(
     caller: Caller,
     call: WaitingCall,
@@ -47,7 +47,7 @@ export class Inspection {
     return promise;
   }
 
-  /** Both throw an InspectionError from a step that may not continue. */
+  /** The steps of `search` and `space` throw InspectionError if they cannot continue. */
   search(caller: Caller, query: SearchQuery): ReportingSteps<SearchProgress> {
     return search(new Reader(this.#parts.replica, caller), query);
   }
@@ -57,7 +57,7 @@ export class Inspection {
   }
 }
 
-/** What was found counts only if the caller's permissions are still the same. */
+/** Runs `steps`, and discards the result if the caller's permissions have changed meanwhile. */
 function* whileAllowed<T>(reader: Reader, steps: Steps<T>): Steps<T | ApplyError> {
   const { accessVersion } = reader;
   try {

@@ -1,6 +1,6 @@
 /**
- * What people want to know about the keys: folders with counts, the past of a key, where a text stands, what takes the
- * space. All of it within what the caller may read.
+ * Queries for browsing keys: folders with counts, a key's history, text search, and space usage. Each covers only the
+ * keys that the caller may read.
  *
  * It knows nothing of messages and calls.
  *

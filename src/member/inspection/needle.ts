@@ -1,10 +1,10 @@
 /**
- * A text to be found in bytes, whose letters a to z stand for both cases. It takes time in proportion to what is searched,
- * whatever the text (Knuth, Morris, Pratt): a client must not keep a member busy with "aaaa".
+ * A search pattern that ignores ASCII case. A search takes linear time for any pattern (Knuth-Morris-Pratt), so that a
+ * client cannot keep a member busy with "aaaa".
  */
 export class Needle {
   readonly #text: Uint8Array;
-  /** How much of the text still matches where its first `index` bytes did and the next one does not. */
+  /** The KMP failure table: entry i is the length that still matches after a mismatch that follows i matched bytes. */
   readonly #fallbacks: Uint16Array;
 
   /** `text` has 1 to 65,535 bytes. */
@@ -18,7 +18,7 @@ export class Needle {
     }
   }
 
-  /** Where the text stands first in bytes[start, end); -1: nowhere. */
+  /** Returns the offset of the first match in bytes[start, end), or -1. */
   find(bytes: Uint8Array, start: number, end: number): number {
     const text = this.#text;
     const fallbacks = this.#fallbacks;

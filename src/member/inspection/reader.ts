@@ -7,7 +7,7 @@ import { DeferredCopy, type RangeJob, RecordView, type Store } from "../../state
 import { accessVersion, type Caller, permittedSpans, type Replica } from "../core/mod.ts";
 import { unite } from "./spans.ts";
 
-/** Why an inspection cannot continue. It is thrown between two steps, and ends within this folder. */
+/** Thrown by a step of an inspection that cannot continue. */
 export class InspectionError extends Error {
   readonly reason: ApplyError;
 
@@ -44,14 +44,14 @@ export class Reader {
     return this.#replica.keyspace.store;
   }
 
-  /** All that the caller may read now. */
+  /** Returns the sorted spans of keys that the caller may read now. */
   spans(): readonly KeySpan[] {
     const spans = permittedSpans(this.#replica.keyspace.auth, this.#caller, "read");
     if (typeof spans === "string") throw new InspectionError(spans);
     return unite(spans);
   }
 
-  /** Changes whenever `spans` may have shrunk. */
+  /** A value that changes whenever `spans` may have shrunk. */
   get accessVersion(): unknown {
     return accessVersion(this.#replica.keyspace.auth, this.#caller);
   }
@@ -64,7 +64,7 @@ export class Reader {
     return count;
   }
 
-  /** The rows of the first keys of a span. They are there until the next pause. */
+  /** Returns the rows of the first `limit` keys of a span. They are valid only until the next yield. */
   *rows(span: KeySpan, revision: number, limit: number): Steps<number[]> {
     const job = yield* this.#range(span, revision, limit);
     const rows = Array.from({ length: job.rowCount }, (_, position) => job.row(position));
@@ -91,7 +91,7 @@ export class Reader {
     return keyHead(record);
   }
 
-  /** `limit` 0: the keys are only counted. */
+  /** Runs a keys-only range. With a `limit` of 0, the keys are only counted. */
   *#range({ start, end }: KeySpan, revision: number, limit: number): Steps<RangeJob> {
     const job = this.store.openRange({
       ...newRangeRequest(start, end ?? FROM_KEY),
@@ -110,7 +110,7 @@ export class Reader {
       isDone = true;
       return job;
     } finally {
-      // Also if the caller has left in between.
+      // This also closes the job if the generator is ended early because the caller has left.
       if (!isDone) job.close();
     }
   }

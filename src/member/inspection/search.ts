@@ -7,12 +7,12 @@ import { clip, prefixSpan } from "./spans.ts";
 
 /** Bytes that a search looks at in one step: about half a millisecond. */
 const SEARCH_SIZE_PER_STEP = 512 * 1024;
-/** Of each value so many bytes are searched; longer ones are no text that a user looks for. */
+/** Only this many bytes of each value are searched. Longer values are unlikely to be text. */
 const SEARCHED_VALUE_SIZE_MAX = 1024 * 1024;
 
 export interface SearchQuery {
   readonly prefix: Uint8Array;
-  /** At least one byte. */
+  /** The text to find. It must not be empty. */
   readonly text: Uint8Array;
   readonly inValues: boolean;
   readonly limit: number;
@@ -20,13 +20,13 @@ export interface SearchQuery {
 
 export interface SearchMatch {
   readonly head: KeyHead;
-  /** The part of the value with the text; empty where the key has it. */
+  /** The part of the value around the match; empty if the match is in the key. */
   readonly excerpt: Uint8Array;
   readonly excerptOffset: number;
 }
 
 export interface SearchProgress {
-  /** Those found since the last response. */
+  /** The matches found since the last progress report. */
   readonly matches: readonly SearchMatch[];
   readonly searchedKeys: number;
   readonly totalKeys: number;
@@ -39,8 +39,8 @@ const EXCERPT_SIZE_MAX = 200;
 const EXCERPT_BEFORE = 40;
 
 /**
- * Looks at a portion of the keys in each step, at their newest revision, and says how far it is. So a search holds nothing
- * between two steps but the place where it continues.
+ * Searches a batch of keys per step, at their newest revision, and yields its progress. Between steps it keeps only the
+ * key at which to continue.
  */
 export function* search(
   reader: Reader,

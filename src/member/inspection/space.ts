@@ -5,19 +5,19 @@ import { folderEnd } from "./folder.ts";
 import type { Reader } from "./reader.ts";
 import { clip, includes, prefixSpan } from "./spans.ts";
 
-/** Folders that are measured at once; when full, the smaller half is forgotten. */
+/** Maximum folders that are tracked. At the limit, the smaller half is forgotten. */
 const SPACE_FOLDERS_MAX = 4096;
-/** Bytes of their names. */
+/** Folder names are truncated to this many bytes. */
 const SPACE_NAME_SIZE_MAX = 256;
 
 export interface SpaceQuery {
   readonly prefix: Uint8Array;
-  /** At least one byte. */
+  /** The separator of folder names. It must not be empty. */
   readonly delimiter: Uint8Array;
   readonly limit: number;
 }
 
-/** What a folder, or a single key, takes. Sizes are as the quota counts them. */
+/** The space used by a folder or a single key. Sizes are as the quota counts them. */
 export interface SpaceUse {
   readonly name: Uint8Array;
   readonly isFolder: boolean;
@@ -30,7 +30,7 @@ export interface SpaceUse {
 export interface SpaceProgress {
   readonly countedRevisions: number;
   readonly totalRevisions: number;
-  /** The largest so far, and all together. Sorting them takes a moment. */
+  /** Returns the largest folders and keys so far. It is a function because sorting them takes time. */
   readonly uses: () => readonly SpaceUse[];
   readonly total: SpaceUse;
 }
@@ -41,8 +41,8 @@ type Counter = { -readonly [Field in keyof SpaceUse]: SpaceUse[Field] };
 const ROWS_PER_STEP = JOB_STEP_BUDGET / 8;
 
 /**
- * Goes through the history once. Where there are more folders than can be counted it forgets the smaller half now and
- * then, so the sizes given are at least that.
+ * Measures space in one pass over the history. With too many folders, the smaller half is periodically forgotten, so
+ * the sizes are lower bounds.
  */
 export function* measureSpace(reader: Reader, query: SpaceQuery): Generator<SpaceProgress, void, undefined> {
   const { prefix, delimiter, limit } = query;
@@ -84,7 +84,7 @@ export function* measureSpace(reader: Reader, query: SpaceQuery): Generator<Spac
   }
 }
 
-/** As `folderEnd`. Very long names are cut, and then stand for all keys that begin so. */
+/** Like `folderEnd`, but truncates a very long name, which then stands for all keys with that prefix. */
 function measuredEnd(key: Uint8Array, prefixSize: number, delimiter: Uint8Array): number | undefined {
   const end = folderEnd(key, prefixSize, delimiter);
   const endMax = prefixSize + SPACE_NAME_SIZE_MAX;

@@ -1,4 +1,4 @@
-/** Spans of keys: what a caller may read, cut to what it asks for. */
+/** Operations on spans of keys, used to intersect a caller's permissions with its query. */
 import { partitionPoint } from "../../base/binary_search.ts";
 import type { KeySpan } from "../../state/auth/mod.ts";
 import { compareBytes, isFromKey, prefixEnd } from "../../base/bytes.ts";
@@ -24,7 +24,7 @@ export function clip(spans: readonly KeySpan[], bounds: KeySpan): KeySpan[] {
   return clipped;
 }
 
-/** The same keys in order, in spans that do not meet. */
+/** Sorts the spans, and merges those that overlap or touch. */
 export function unite(spans: readonly KeySpan[]): KeySpan[] {
   const united: KeySpan[] = [];
   for (const span of spans.toSorted((a, b) => compareBytes(a.start, b.start))) {
@@ -42,7 +42,7 @@ export function includes(spans: readonly KeySpan[], key: Uint8Array): boolean {
   return index < spans.length && compareBytes(spans[index].start, key) <= 0;
 }
 
-/** The first span that holds a key from `key` on. */
+/** Returns the index of the first span that ends after `key`. */
 function firstReaching(spans: readonly KeySpan[], key: Uint8Array): number {
   return partitionPoint(spans, ({ end }) => end !== undefined && compareBytes(end, key) <= 0);
 }

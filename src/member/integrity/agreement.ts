@@ -5,9 +5,9 @@ import type { IntegrityParts } from "./parts.ts";
 import type { Quarantine } from "./quarantine.ts";
 
 const RETRY_MS_MIN = 200;
-/** While too few peers respond, which costs one small request to each. */
+/** The longest pause between probes while too few peers respond. A probe is one small request to each peer. */
 const PROBE_PAUSE_MS_MAX = 5000;
-/** After comparisons without a result, for which every member hashes all its data. */
+/** The longest pause after an inconclusive comparison. Each comparison makes every member hash all its data. */
 const COMPARISON_PAUSE_MS_MAX = 3_600_000;
 
 /**

@@ -32,9 +32,9 @@ export interface IntegritySubsystem {
   readonly damage: Damage;
   /** See Member.hasKnownDamage. */
   readonly hasKnownDamage: () => boolean;
-  /** Starts repairs, the scrub and the periodic checks. Peers can be reached by then. */
+  /** Starts repairs, the scrub and the periodic checks. Call it once peers can be reached. */
   readonly start: () => void;
-  /** This member has joined its cluster, and so can be compared with it. */
+  /** Starts the first comparison with the peers. Call it once this member has joined its cluster. */
   readonly onReady: () => void;
   /** Opens a snapshot of the database. Rejects while this member is in quarantine. */
   readonly openSnapshot: () => Promise<PositionedSnapshot>;
@@ -116,7 +116,7 @@ async function openGuarded(parts: IntegrityParts, quarantine: Quarantine, damage
     throw new Error("this member is in quarantine");
   }
   const { file } = parts.directory.database.state!;
-  // The snapshot fails, as it must; the report has the file healed, so that the next one succeeds.
+  // A damaged file must fail this snapshot. Reporting the damage gets the file rewritten, so the next one succeeds.
   const report = (error: Error): never => {
     const isDamage = error instanceof BoltError || (error instanceof DiskError && error.code === "EIO");
     if (isDamage) damage.onFile(file, error.message);

@@ -10,7 +10,10 @@ import { groupByHash, type HashGroup } from "./majority.ts";
 import type { IntegrityParts, KvHash, PeerHashError, RepairResponse } from "./parts.ts";
 import { areContradictory } from "./position.ts";
 
-/** How often a compaction is compared while some members report no hash. A restarted member hashes all its data each time. */
+/**
+ * Maximum comparisons of one compaction while some members report no hash. They are limited because a restarted member
+ * hashes all its data for each.
+ */
 export const COMPACTION_COMPARISONS_MAX = 3;
 
 export interface CorruptionParts
@@ -26,7 +29,7 @@ interface PeerHash {
   readonly theirs: KvHash | PeerHashError;
 }
 
-/** The members disagree: this one may not serve. */
+/** This member's data differs from its peers', so it must not serve. */
 export class CorruptionError extends Error {
   constructor(memberId: bigint) {
     super(
@@ -43,7 +46,7 @@ export class CorruptionChecks {
   readonly #parts: CorruptionParts;
   /** The revision of the newest compaction at which all members were found equal. */
   #checkedRevision = 0;
-  /** The newest compaction that was compared, and how often without a result. */
+  /** The newest compaction that was compared, and the number of its inconclusive comparisons. */
   #vain = { revision: 0, count: 0 };
 
   constructor(parts: CorruptionParts) {
@@ -60,8 +63,8 @@ export class CorruptionChecks {
   }
 
   /**
-   * Rejects with CorruptionError if this member differs from another, unless a quorum holds what it
-   * holds. Then the other one is wrong, and needs this member to find that out, and to repair itself.
+   * Rejects with CorruptionError if this member differs from a peer, unless a quorum agrees with this member. In that
+   * case the peer is wrong, and needs this member running in order to detect that and repair itself.
    */
   async checkAtStart(): Promise<void> {
     const { log, memberId, timeoutMs, settings, keyspace, hash } = this.#parts;
@@ -92,7 +95,7 @@ export class CorruptionChecks {
     else log.info("initial corruption checking passed; no corruption", local);
   }
 
-  /** The leader compares everything. Another member may be behind, but may not hold what the leader does not. */
+  /** Compares hashes of all data, on the leader. A peer may be behind, but must not have data that the leader lacks. */
   async checkAll(): Promise<void> {
     const { log, memberId, keyspace, hash, linearizableRead, raiseAlarm } = this.#parts;
     const before = await hash(keyspace.store, "hashKv");
@@ -122,13 +125,13 @@ export class CorruptionChecks {
   }
 
   /**
-   * The leader compares what the members hashed when they executed the same compaction: that costs nothing. From the
-   * newest one back, to one that all members have.
+   * On the leader, compares the hashes that the members computed during compactions, which needs no new hashing. It
+   * goes from the newest compaction back to one that all members have.
    */
   async checkCompactions(): Promise<void> {
     const { tasks, log, keyspace, memberId, timeoutMs, settings } = this.#parts;
     const hashes = keyspace.store.compactionHashes.filter(({ hashRevision }) => hashRevision > this.#checkedRevision);
-    // etcd compares, and writes its lines, each time, where it is asked to compare at all.
+    // With `alarmsAtCompactions` the check runs and logs every time, as etcd's does. Otherwise repeats are limited.
     if (!settings.alarmsAtCompactions) {
       const revision = hashes.at(-1)?.hashRevision;
       if (revision === undefined) return;
@@ -216,7 +219,7 @@ export class CorruptionChecks {
     }
     if (!hasQuorum) return;
     const responses = await Promise.all(minorities.flatMap(({ members }) => members).map((id) => this.#repair(id)));
-    // What differed may have been compacted since, and this compaction would then be reported for ever.
+    // Mark this compaction as checked. If the difference was compacted since, it would otherwise be reported forever.
     if (responses.every((response) => response === "accepted")) this.#checkedRevision = own.hashRevision;
   }
 
@@ -253,7 +256,7 @@ const INITIAL_REFUSALS: Readonly<Record<Exclude<PeerHashError, undefined>, strin
   cluster_id_mismatch: "cluster ID mismatch",
 };
 
-/** `before` and `after` are the leader's, taken before and after `theirs`. */
+/** Describes how a follower's hash is wrong, if it is. The leader took `before` and `after` around `theirs`. */
 function faultOf(theirs: KvHash, before: KvHash, after: KvHash): string | undefined {
   if (theirs.revision > after.revision) return "revision from follower must be less than or equal to leader's";
   if (theirs.compactRevision > after.compactRevision) {
@@ -265,8 +268,8 @@ function faultOf(theirs: KvHash, before: KvHash, after: KvHash): string | undefi
 }
 
 /**
- * Where no key is alive, members that compute the hash differ from those that remember it from a compaction (etcd raises
- * the alarm then).
+ * Whether two hashes can be compared. Without live keys, a computed hash differs from one cached at a compaction even
+ * for equal data (etcd then raises a false alarm).
  */
 function areComparable(own: KeyValueHash, theirs: KvHash): boolean {
   return theirs.compactRevision === own.compactRevision && (own.compactRevision <= 0 || !own.hasNoLiveKeys);

@@ -14,12 +14,12 @@ const LOGGED_FINDINGS_MAX = 100;
 
 export interface DamageParts extends IntegrityParts {
   readonly isInQuarantine: () => boolean;
-  /** A value that the state needs is neither in memory nor in the file. */
+  /** Called when a value that the state needs is neither in memory nor in the file. */
   readonly onLost: (value: LostValue) => void;
 }
 
 /**
- * What this member knows of damage in its database file, whichever read found it.
+ * Tracks and heals damage in the database file, whichever read has found it.
  *
  * A rewrite heals the file unless a value is lost: it copies only what the state needs, from memory where it can, and verifies
  * the rest. A lost value is a case for `Quarantine`.
@@ -29,7 +29,7 @@ export class Damage {
   /** The file in which damage was found last, and what has been logged about it. */
   #file: File | undefined;
   readonly #findings = new Set<string>();
-  /** What the last read that found a value lost has reported. */
+  /** The most recent report of a lost value. */
   #loss: ValueDamage | undefined;
   #isHealing = false;
 
@@ -42,7 +42,7 @@ export class Damage {
     return this.#file !== undefined && this.#file === this.#parts.directory.database.state?.file;
   }
 
-  /** The read of a value has failed. This is called within that read, so all that touches the store is deferred. */
+  /** Handles a failed read of a value. It runs inside that read, so anything that changes the store is deferred. */
   onValue(damage: ValueDamage): void {
     const { tasks, log, keyspace: { store }, directory: { database }, onLost } = this.#parts;
     const { row, key, main, sub, position, reason, hasCopy } = damage;
@@ -66,7 +66,7 @@ export class Damage {
     tasks.defer(() => onLost({ main, sub, checksum }));
   }
 
-  /** A read of `file` has failed, or its bytes do not match their checksum. */
+  /** Handles a failed read of `file`, or a checksum mismatch in it. */
   onFile(file: File, error: string): void {
     const { log, directory: { database } } = this.#parts;
     if (file !== database.state?.file) return;
@@ -74,7 +74,7 @@ export class Damage {
     this.#heal();
   }
 
-  /** Reads the values that overlap these bytes of the present file. That names the damaged ones, and keeps their copies in memory. */
+  /** Verifies the values in this byte range of the file. Damaged ones are reported, and their cached copies kept. */
   async verifyBetween(start: number, end: number): Promise<void> {
     const { store } = this.#parts.keyspace;
     if (store.locations !== undefined) await verifyRows(store, rowsBetween(store.locations, start, end));
@@ -91,7 +91,7 @@ export class Damage {
       const row = rowOf(store, main, sub);
       const index = row === undefined ? -1 : store.locations?.indexOf(row) ?? -1;
       if (row === undefined || index < 0) continue;
-      // In a file that etcd wrote, nothing but this record shows that a start has read other bytes than were written.
+      // etcd's files have no checksums, so after a restart only the recorded checksum shows that the value has changed.
       if (store.locations!.checksumAt(index) !== checksum) {
         const damage = { key: store.key(row), main, position: store.locations!.positionAt(index) };
         return `${database.path}: ${damagedValueText({ ...damage, reason: "it has changed since it was written" })}`;
@@ -154,7 +154,7 @@ export async function verifyRows(store: Store, rows: readonly number[]): Promise
   return load.size;
 }
 
-/** Undefined if a compaction removes that revision. */
+/** Returns the row of a revision, or undefined if it is compacted. */
 function rowOf(store: Store, main: number, sub: number): number | undefined {
   let row = store.rowAtOrAfter(main);
   const isOfRevision = (): boolean => row < store.endRow && store.rowMain(row) === main;

@@ -43,7 +43,7 @@ export interface Facts {
   readonly record: QuarantineRecord;
   readonly hasAgreed: boolean;
   readonly repairsItself: boolean;
-  /** A name is free under which the old database can be kept. */
+  /** Whether a file name is free for keeping a copy of the old database. */
   readonly canKeepCopy: boolean;
   readonly isBroken: boolean;
   readonly peerCount: number;

@@ -1,5 +1,5 @@
 /**
- * Keeps members apart that started from different states.
+ * Prevents replication between members that started from different states.
  *
  * Members that were restored from different snapshots, or of which only some were restored, have identical Raft logs. Raft
  * would join them into one cluster whose members return different data, and a later snapshot from the leader would overwrite
@@ -19,7 +19,7 @@ import {
 } from "../../cluster/membership/mod.ts";
 import type { IntegrityParts, OriginReport } from "./parts.ts";
 
-/** Between two requests to a peer that has not responded, and to one whose origin differs. */
+/** The retry intervals for a peer that has not responded, and for a peer whose origin differs. */
 const SILENT_RETRY_MS = 100;
 const DIFFERENT_RETRY_MS = 1000;
 /** A difference is logged again after this long. */
@@ -32,7 +32,7 @@ export class FirstContact {
   readonly #parts: IntegrityParts;
   /** Initial members that have not been asked yet, or whose origin differs. */
   readonly #doubted = new Set<bigint>();
-  /** Peers that are being asked because they invited it. */
+  /** Peers whose origin is being fetched because they have asked this member to do so. */
   readonly #inviting = new Set<bigint>();
   readonly #alarmed = new Set<bigint>();
   readonly #repeats = new Repeats(LOG_INTERVAL_MS);
@@ -60,7 +60,7 @@ export class FirstContact {
   /** Whether Raft messages may be exchanged with this peer. */
   admits(id: bigint): boolean {
     const { lineage: { record: { unverified } }, membership, memberId, hasJoined, data } = this.#parts;
-    // A member that was restored alone may have the ID of one that the old cluster still calls.
+    // A member restored as a cluster of one may have an ID that the old cluster still sends messages to.
     if (membership.get(id) === undefined && data.file.record.history.ancestors.length > 0) {
       const isAlone = membership.list().length === 1 && membership.get(memberId) !== undefined;
       if (isAlone && !data.standing().isChanging) return false;
@@ -72,8 +72,9 @@ export class FirstContact {
   }
 
   /**
-   * Responds to a peer. An initial member invites this one to ask in return, so that one that has verified it before also notices
-   * the difference, and learns it from the peer's own address and not from an unauthenticated request.
+   * Returns this member's origin. If `inviter` is set, this member also fetches that peer's origin. So it notices a
+   * difference even if it has verified the peer before, and learns it from the peer's own address rather than from an
+   * unauthenticated request.
    */
   report(inviter: bigint | undefined): OriginReport {
     const { lineage, membership, hasJoined, data } = this.#parts;
@@ -85,7 +86,7 @@ export class FirstContact {
     return { origin: lineage.record.origin, hasJoined: hasJoined(), history, log, revision };
   }
 
-  /** Leaves out what may differ between copies of one state, such as the remaining TTLs of leases. */
+  /** Describes the initial state, except for what may differ between copies of it, such as remaining lease TTLs. */
   async #describeState(): Promise<string> {
     const { keyspace: { store, lessor, auth }, hash } = this.#parts;
     if (store.revision <= 1 && lessor.leaseCount === 0 && auth.revision <= 1) return "";
@@ -150,8 +151,8 @@ export class FirstContact {
         ...origin === lineage.record.origin && { "reason": "one of them is from an earlier restore or founding" },
       });
     }
-    // The cluster runs without data that was restored for it. A peer that has served in this cluster before was restored
-    // over its own directory by mistake, which is no reason to stop the others.
+    // Raise an alarm if the cluster runs without data that was restored for it. A peer that has served in this cluster
+    // before was restored over its own directory by mistake, which is no reason to stop the others.
     const wasMember = hasPeerJoined || (membership.get(id)?.clientUrls.length ?? 0) > 0;
     if (!hasJoined() || origin === "" || wasMember || this.#alarmed.has(id)) return;
     this.#alarmed.add(id);

@@ -12,8 +12,9 @@
  * A snapshot replaces all data, so it brings its sender's failover log along, and is refused if that has forked. A
  * sender without one may be on either side of a fork, so its snapshot is refused while any peer has forked.
  *
- * **The floor** (membership/floor.ts). Each comparison raises it, and requests for votes that are below it are dropped in both
- * directions. A member that merely lags is below the floor too, so only a whole quorum below it is reported.
+ * **The floor** (membership/floor.ts) is what peers, its witnesses, are known to have committed. Each comparison raises
+ * it, and requests for votes that are below it are dropped in both directions. A member that merely lags is below the
+ * floor too, so only a whole quorum below it is reported.
  */
 import { type Condition, condition, sentenceOf } from "../../base/conditions/condition.ts";
 import {
@@ -32,12 +33,12 @@ import type { IntegrityParts, OriginReport } from "./parts.ts";
 
 /** Messages of one peer that wait for a comparison. Further ones are dropped, as a network may. */
 const WAITING_MAX = 1024;
-/** Between two requests to a peer that does not respond, and to one that has forked: it may return with another disk. */
+/** The retry intervals for a peer that does not respond, and for a forked peer, which may return with another disk. */
 const SILENT_RETRY_MS = 100;
 const FORKED_RETRY_MS = 1000;
 /**
- * For so many election timeouts after a peer has failed to respond, its messages do not wait. After so many without a
- * response its appends need no proof, since it may be reachable in one direction only.
+ * After a peer has failed to respond, its messages skip the wait for this many election timeouts. After this many
+ * failures in a row its appends are accepted unchecked, since it may be reachable in one direction only.
  */
 const SILENT_TIMEOUTS = 10;
 
@@ -52,17 +53,17 @@ const UNPROVEN_TEXT =
 
 /** The last comparison with a peer. */
 interface Comparison {
-  /** `Transport.activeSinceMs` when it began, which identifies the connection. */
+  /** `Transport.activeSinceMs` when the comparison began, which identifies the connection. */
   connection: number | undefined;
   /** The highest term that the peer's messages have had. */
   term: number;
-  /** Up to this term the peer, as a leader, holds what this member has committed. Infinity: that is left to Raft. */
+  /** Up to this term, the peer is known to have this member's committed entries. Infinity disables the check. */
   provenTerm: number;
   beganMs: number;
   silentUntilMs: number;
   /** Comparisons in a row without a response. */
   silentCount: number;
-  /** While it is in progress: the messages that wait for it. */
+  /** The deliveries of messages that wait for the comparison; undefined unless it is in progress. */
   waiting: (() => void)[] | undefined;
 }
 
@@ -71,7 +72,7 @@ export class ForkGuard {
   /** See FirstContact.admits. */
   readonly #hasSameOrigin: (id: bigint) => boolean;
   readonly #comparisons = new Map<bigint, Comparison>();
-  /** Of each peer, at the last comparison. */
+  /** Each peer's revision at the last comparison. */
   readonly #revisions = new Map<bigint, number>();
   /** The peers that were below the floor when they last showed their logs. */
   readonly #belowFloor = new Set<bigint>();
@@ -82,7 +83,10 @@ export class ForkGuard {
     this.#hasSameOrigin = hasSameOrigin;
   }
 
-  /** A peer that has forked need not be connected: its member list may lack this member, which was added after the fork. */
+  /**
+   * Reports forks and stopped elections. A peer that has forked need not be connected: its member list may lack this
+   * member, which was added after the fork.
+   */
   get conditions(): Condition[] {
     const { membership, keyspace: { store }, isActive } = this.#parts;
     const isReached = (id: bigint) => isActive(id) || this.#comparisons.get(id)?.silentCount === 0;
@@ -99,7 +103,10 @@ export class ForkGuard {
     return this.#parts.data.forkedPeers.has(id);
   }
 
-  /** A witness may send nothing before the others elect a leader, so each new connection is compared at once. */
+  /**
+   * Starts the comparisons that are due. Each new connection is compared at once, because a peer that knows of
+   * committed entries may send nothing before the others elect a leader.
+   */
   tick(): void {
     const { options: { transport }, peerIds, nowMs } = this.#parts;
     const ids = peerIds();
@@ -151,7 +158,8 @@ export class ForkGuard {
     if (report.log === undefined) {
       // Right after a start, the snapshot arrives before the first comparisons.
       await within(tasks, electionTicks * tickMs, Promise.all(peerIds().map((peer) => this.#compare(peer))));
-      // One that has stopped since still counts: an operator who stops that side does so to keep this member's data.
+      // A forked peer counts even after it has stopped: an operator stops that side in order to keep this member's
+      // data.
       if (data.forkedPeers.size > 0) {
         log.warn(UNPROVEN_TEXT, { "from": idText(id), "forked-peer-ids": [...data.forkedPeers].map(idText) });
         throw new Error("the sender has no failover log, and another member has forked");
@@ -160,7 +168,7 @@ export class ForkGuard {
     data.failover.expectSnapshot(report.log?.ranges ?? []);
   }
 
-  /** The same for a repair, whose sender this member has chosen, and so can ask. */
+  /** Like `checkSnapshot`, for a repair. This member has chosen the sender, so it can ask for the report. */
   async checkRepair(id: bigint): Promise<void> {
     const report = await this.#ask(id);
     if (report === undefined) throw new Error("the sender has not responded to the comparison of logs");
@@ -183,7 +191,7 @@ export class ForkGuard {
   #deliver(message: Message, deliver: (message: Message) => void, drop?: () => void): void {
     if (this.isForked(message.from)) return drop?.();
     if (this.#isBelowFloor(message)) {
-      // A candidate of etcd shows its log only in this way.
+      // An etcd member reveals the end of its log only in vote requests.
       if (!this.#parts.data.floor.late?.isAwaited) this.#belowFloor.add(message.from);
     } else if (this.#isUnproven(message)) this.#beginComparison(message.from);
     else deliver(message);
@@ -202,7 +210,10 @@ export class ForkGuard {
     return !floor.permits(failover.current(), { term: message.logTerm, index: message.index });
   }
 
-  /** While there is no leader: the witness with the most entries that this member lacks. Others may have been reverted too. */
+  /**
+   * While there is no leader, returns the witness with the most committed entries that this member lacks. The other
+   * witnesses may have been reverted too.
+   */
   #missedWitness(): Witness | undefined {
     const { raft, data: { floor, failover } } = this.#parts;
     if (raft.leader !== 0n) return undefined;
@@ -258,7 +269,7 @@ export class ForkGuard {
     return comparison;
   }
 
-  /** Undefined if the peer has not responded by then. */
+  /** Retries the comparison until `endMs`. Returns undefined if the peer has not responded by then. */
   async #compareUntil(id: bigint, endMs: number): Promise<Partial<OriginReport> | undefined> {
     const { tasks, nowMs } = this.#parts;
     while (true) {
@@ -268,9 +279,9 @@ export class ForkGuard {
     }
   }
 
-  /** Undefined if the peer does not respond; it then remains what it was. */
+  /** Fetches and compares a peer's log. Without a response it returns undefined, and the last verdict stands. */
   async #compare(id: bigint): Promise<Partial<OriginReport> | undefined> {
-    // A peer that keeps up may lack what is committed after its response.
+    // Read the witnesses before asking: even a current peer lacks what is committed after its response.
     const { witnesses } = this.#parts.data.floor, report = await this.#ask(id), log = report?.log;
     if (report !== undefined) this.#judge(id, report);
     if (log && witnesses.some((witness) => lacksCommitted(log, witness.log))) this.#belowFloor.add(id);

@@ -21,7 +21,7 @@ export function writeJsonFile(disk: Disk, directory: string, name: string, value
 export class RecordFile<Fields extends object> {
   readonly #write: (record: Fields) => Promise<void>;
   #writing: Promise<void> = Promise.resolve();
-  /** What is durable. */
+  /** The last durable content. */
   record: Fields;
 
   constructor(disk: Disk, directory: string, name: string, record: Fields) {

@@ -4,10 +4,10 @@ import type { Core } from "../core/mod.ts";
 
 /** Why there is no hash at a revision. "unreadable": a value on this member's disk is damaged. */
 export type KvHashError = "compacted" | "future_revision" | "unreadable";
-/** The hash, and the revision of the store at the time of the call; or why there is none. */
+/** Receives the hash and the store's revision at the time of the call, or an error. */
 export type KvHashSettle = (hash: KeyValueHash | undefined, revision: number, error: KvHashError | undefined) => void;
 
-/** Hashes the revisions up to one (0 or less: the newest) in the background. */
+/** Hashes the revisions up to `upTo` in the background. If `upTo` is 0 or less, it hashes all. */
 export function hashStore(
   { statistics, runJob, nowMs }: Core,
   store: Store,
@@ -17,7 +17,7 @@ export function hashStore(
   isCancelled: () => boolean = () => false,
 ): void {
   const { revision } = store;
-  // A compaction's hash is combined from checksums, so it would vouch for the damaged value.
+  // Refuse if a value is damaged. A compaction's hash comes from stored checksums, so it would hide the damage.
   if (store.damagedCount > 0 && kind !== "hashWritten") return settle(undefined, revision, "unreadable");
   const job = store[kind](upTo);
   if (job === "compacted") return settle(undefined, revision, "compacted");

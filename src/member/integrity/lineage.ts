@@ -18,7 +18,7 @@ export interface LineageRecord {
 export class Lineage extends RecordFile<LineageRecord> {
   readonly #read: () => ReturnType<typeof readJsonFile>;
 
-  /** The first record also stands for a damaged file: without `hasAgreed` nothing is overwritten. */
+  /** The default record also applies if the file is damaged. That is safe: without `hasAgreed` no data is replaced. */
   constructor(disk: Disk, dataDirectory: string) {
     super(disk, `${dataDirectory}/member`, "lineage", { origin: "", unverified: [], hasAgreed: false });
     this.#read = () => readJsonFile(disk, `${dataDirectory}/member/lineage`);

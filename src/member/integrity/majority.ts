@@ -15,12 +15,12 @@ export type Judgement =
   | { readonly kind: "different"; readonly members: readonly bigint[]; readonly hash: KvHash; readonly ownHash: KvHash }
   /** All have responded and no quorum agrees, or a member cannot take part. */
   | { readonly kind: "disputed"; readonly reason: string }
-  /** Too few have responded, or they were at other revisions. `members` have responded, if they are a quorum; else empty. */
+  /** Too few peers responded, or they were at other revisions. `members` lists the responders if they are a quorum. */
   | { readonly kind: "unknown"; readonly reason: string; readonly members: readonly bigint[] };
 
 type MajorityParts = Pick<IntegrityParts, "tasks" | "peerIds" | "hash" | "ask">;
 
-/** The positions seen during the attempts of one comparison. Under load only those of different attempts may contradict. */
+/** The positions seen in all attempts of a comparison. Under load, a contradiction may show only across attempts. */
 interface Sightings {
   readonly store: Store;
   readonly own: StatePosition[];
@@ -47,8 +47,8 @@ export class Majority {
   }
 
   /**
-   * A state that is judged "same" while entries are in flight may only be the beginning of the others'. This shows that it lacks
-   * none of their revisions. `catchUp` resolves to a state that holds everything committed before the call.
+   * Whether this member lacks none of its peers' revisions. Under load, a state that is judged "same" may be only a
+   * prefix of theirs. `catchUp` must resolve to a state that holds everything committed before the call.
    */
   async isComplete(catchUp: () => Promise<PositionedStore>): Promise<boolean> {
     const others = this.#parts.peerIds();
@@ -110,7 +110,7 @@ export class Majority {
     return { kind: "unknown", reason: `member ${idText(open)} is not at the same revision`, members };
   }
 
-  /** Those of these members whose position proves that their data is not this member's. */
+  /** Returns the members of `ids` whose position proves that their data differs from this member's. */
   async #contradicting(ids: readonly bigint[], seen: Sightings): Promise<bigint[]> {
     await Promise.all(ids.map(async (id) => {
       const position = await this.#parts.ask.position(id);

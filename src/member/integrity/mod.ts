@@ -7,14 +7,15 @@
  * Invariants:
  *  1. Members that started from different states (first_contact.ts), or whose logs are known to have forked
  *     (fork_guard.ts), exchange no Raft messages and no database.
- *  2. A member's data is replaced only if it once matched that of a quorum of other members, and differs from it now; or
- *     by data with the same checksums, if its own cannot be read; or by that of a quorum, if an entry could not be applied.
+ *  2. A member's data is replaced in only three cases. If it once matched a quorum of other members and now differs, or
+ *     if an entry could not be applied, it is replaced by a quorum's data. If it cannot be read, it is replaced by data
+ *     with the same checksums.
  *  3. A quarantine ends only by a comparison with other members, or when the values that were lost can be read or are gone,
  *     and never while the state is broken.
  *  4. A database that was found to differ is kept until an operator deletes it.
  *
- * `Quarantine` holds the state, and executes what the pure `decide` returns. In every state but the first, the member serves no
- * client, votes, and leaves it to others to lead.
+ * `Quarantine` holds the state, and executes what the pure `decide` returns. In every state but the first, the member
+ * still votes, but serves no client and leaves it to others to lead.
  *
  *   state      event                                                              next state
  *   serving    a quorum of peers agrees on other data (`Majority`)                confirmed

@@ -1,4 +1,4 @@
-/** What the classes of this folder work with. `assemble.ts` gives all of them the same object. */
+/** The dependencies of this folder's classes. `assemble.ts` gives all of them the same object. */
 import type { FailoverLog, Incarnation, OpenedData } from "../../cluster/membership/mod.ts";
 import type { HashKind, KeyValueHash, Store } from "../../state/mvcc/mod.ts";
 import type { Core, CorruptionOptions } from "../core/mod.ts";
@@ -23,7 +23,7 @@ export interface OriginReport {
   /** See LineageRecord. */
   readonly origin: string;
   readonly hasJoined: boolean;
-  /** These are missing in earlier releases. */
+  /** Earlier releases do not send these three fields. */
   readonly history?: Incarnation | undefined;
   readonly log?: FailoverLog | undefined;
   readonly revision?: number | undefined;
@@ -34,7 +34,7 @@ export interface IntegrityRequests {
   hashKv(to: bigint, revision: number): Promise<KvHash | PeerHashError>;
   hashRows(to: bigint, revision: number): Promise<KvHash | PeerHashError | "other_program">;
   position(to: bigint): Promise<StatePosition | undefined>;
-  /** `invites`: the peer should ask this member in return. */
+  /** Fetches a peer's origin. With `invites`, the peer fetches this member's in return. */
   origin(to: bigint, invites: boolean): Promise<OriginReport | "other_program" | undefined>;
   repair(to: bigint): Promise<RepairResponse>;
   /** Has a peer send its database. Resolves to the index of the last entry in it, or to why it did not arrive. */
@@ -50,9 +50,9 @@ export interface IntegrityLinks {
   readonly isActive: (id: bigint) => boolean;
   /** Transfers the leadership, if this member has it. */
   readonly handOver: () => Promise<void>;
-  /** The state has been replaced. */
+  /** Called after a rebuild has replaced the state. */
   readonly onInstalled: () => void;
-  /** This member has entered quarantine. */
+  /** Called when this member enters quarantine. */
   readonly onOutOfService: () => void;
   readonly onFatal: (reason: Error) => void;
 }
@@ -63,9 +63,9 @@ export interface IntegrityParts extends Core, IntegrityLinks {
   /** Resolves when peers can be reached, and repairs may begin. */
   readonly whenStarted: Promise<void>;
   readonly peerIds: () => bigint[];
-  /** The log has an entry from an elected leader. */
+  /** Whether the log has an entry from an elected leader. */
   readonly hasJoined: () => boolean;
-  /** The hash of a store at its newest revision. Undefined: interrupted. */
+  /** Hashes a store at its newest revision. Resolves to undefined if that was interrupted or failed. */
   readonly hash: (store: Store, kind: HashKind) => Promise<KvHash | undefined>;
   /** The next state in which no entry is half applied. Rejects if the state is broken or replaced first. */
   readonly wholeState: () => Promise<PositionedStore>;

@@ -4,7 +4,7 @@
  */
 import type { Store } from "../../state/mvcc/mod.ts";
 
-/** Where a state stands between two entries. On the peer port it is this object as JSON (frozen). */
+/** A state's applied index and revisions. On the peer port it is this object as JSON (frozen). */
 export interface StatePosition {
   readonly index: number;
   readonly revision: number;

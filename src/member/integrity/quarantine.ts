@@ -79,7 +79,10 @@ export class Quarantine {
     return judgement;
   }
 
-  /** A peer reports that this member's data differs. It checks for itself: no single peer can make it give up sound data. */
+  /**
+   * Handles a peer's report that this member's data differs. The member verifies the report, so that no single peer can
+   * make it give up sound data.
+   */
   onReport(): Promise<RepairResponse> {
     const { nowMs, hasJoined, log } = this.#parts;
     if (this.isOn) return Promise.resolve("accepted");
@@ -97,7 +100,7 @@ export class Quarantine {
     });
   }
 
-  /** A value that the state needs cannot be read. The record makes every later start read it again before it serves. */
+  /** Enters quarantine for an unreadable value, and records it, so that every later start checks it before serving. */
   onLost(value: LostValue): void {
     if (!this.isOn) return void this.#enter([value]);
     const { lost } = this.#file.record;
@@ -106,7 +109,7 @@ export class Quarantine {
     void this.#file.update({ lost: [...lost, value] });
   }
 
-  /** The state has entered the phase "broken". Throws `error` if there is no other member. */
+  /** Enters quarantine because an entry could not be applied. Throws `error` if there is no other member. */
   onBroken(error: DamagedValueError): void {
     const { log, peerIds } = this.#parts;
     if (peerIds().length === 0) throw error;
@@ -161,7 +164,7 @@ export class Quarantine {
     }
   }
 
-  /** Rejects if it has to be repeated. */
+  /** Makes one attempt at a repair. Rejects if another attempt is needed. */
   async #attempt(count: number): Promise<void> {
     const { tasks, handOver, onFatal, rebuild, statistics } = this.#parts;
     const canKeepCopy = await this.#file.canKeepCopy();
@@ -218,14 +221,16 @@ export class Quarantine {
     return { kind: "unknown", reason, members: this.#facts.activePeers };
   }
 
-  /** The order matters: a crash before the last write finds a member in quarantine, whatever its database holds. */
+  /**
+   * Ends the quarantine. Its record is written last, so that after an earlier crash the member starts in quarantine.
+   */
   async #serve(): Promise<void> {
     const { tasks, checkpointer, raft, replica, log } = this.#parts;
     const isRebuilt = this.#state === "rebuilt";
     if (isRebuilt) await checkpointer.rewriteNow();
     tasks.throwIfStopped();
     const { lost, foundMs, previousMs } = this.#file.record;
-    // If a read error has passed by itself, nothing was repaired, and the next finding is no repetition.
+    // If a read error was transient, nothing was repaired, so the next quarantine must not count as a repeated one.
     await this.#file.update({ isOver: true, lost: undefined, foundMs: lost && !isRebuilt ? previousMs : foundMs });
     if (replica.isBroken) {
       await this.#file.update({ isOver: false, lost: [], foundMs });
@@ -240,7 +245,7 @@ export class Quarantine {
   async #stay(hold: rules.Hold): Promise<void> {
     const { log, checkpointer, raiseAlarm, memberId, settings } = this.#parts;
     log.error(`this member stays in quarantine: ${rules.HOLD_TEXTS[hold]}`);
-    // The member keeps applying the log. After the rewrite, that no longer changes the file which is kept.
+    // The copy is a hard link. Rewrite the database, so that later checkpoints no longer change the copy.
     if (hold === "never_agreed" && await this.#file.keepCopy()) await checkpointer.rewriteNow();
     if (hold !== "never_agreed" && !settings.alarmsAtCompactions) return;
     if (!await raiseAlarm(memberId)) throw new Error("the alarm could not be raised");

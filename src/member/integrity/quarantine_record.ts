@@ -1,5 +1,6 @@
 /**
- * What a quarantine leaves in `member/snap`. `db.quarantine` is one line of JSON, in milliseconds since 1970:
+ * The files that a quarantine leaves in `member/snap`. `db.quarantine` is one line of JSON, with times in milliseconds
+ * since 1970:
  *
  *     {"foundMs":1766602707000,"previousMs":0,"isOver":false,"copy":1}
  *
@@ -17,27 +18,27 @@ export interface LostValue {
   readonly checksum: number;
 }
 
-/** Lost values that a record lists. Others are found again by the next read or rewrite. */
+/** Maximum lost values that a record lists. Others are found again by the next read or rewrite. */
 export const LOST_VALUES_MAX = 48;
-/** Each is as large as the database. With this many, self-repair waits until one is deleted. */
+/** Maximum copies of diverged databases, each of full size. At the limit, self-repair waits until one is deleted. */
 export const DIVERGED_COPIES_MAX = 5;
 
 export interface QuarantineRecord {
   /** When the member's data was found to differ; 0: never. */
   readonly foundMs: number;
-  /** The time before that; 0: there was none. */
+  /** The `foundMs` of the previous quarantine; 0 if there was none. */
   readonly previousMs: number;
   /** The quarantine has ended. */
   readonly isOver: boolean;
   /** The number under which the database of this quarantine is kept; 0: none is chosen yet. */
   readonly copy: number;
-  /** Present if the state is not known to differ from that of the others, but these values of it cannot be read. */
+  /** The unreadable values. Set only if the quarantine is for damage, and the data is not known to differ. */
   readonly lost?: readonly LostValue[] | undefined;
 }
 
 const NO_QUARANTINE: QuarantineRecord = { foundMs: 0, previousMs: 0, isOver: true, copy: 0 };
 
-/** Stands for a damaged file: the member verifies its data before it serves. */
+/** The record assumed if the file is damaged. It makes the member verify its data before it serves. */
 const UNREADABLE: QuarantineRecord = { foundMs: 0, previousMs: 0, isOver: false, copy: 0 };
 
 const NAME = "db.quarantine";

@@ -47,7 +47,7 @@ export async function scrubDatabase(parts: ScrubParts): Promise<void> {
   }
 }
 
-/** A file that we wrote has a checksum for every byte after its meta pages. */
+/** Verifies a file that Keelson wrote, whose checksums cover every byte after the meta pages. */
 async function checkPages(parts: ScrubParts, state: BoltDatabase): Promise<void> {
   const buffer = new Uint8Array(Math.min(SCRUB_READ_SIZE, state.size));
   const count = Math.ceil(state.size / SCRUB_READ_SIZE);
@@ -62,7 +62,7 @@ async function checkPages(parts: ScrubParts, state: BoltDatabase): Promise<void>
     );
     if (damaged.length > 0) {
       const start = position + damaged[0], end = position + Math.min(damaged.at(-1)! + CHUNK_SIZE, bytes.length);
-      // The values come first: a rewrite that the report starts could evict the only good copy of one.
+      // Verify the values before reporting: the report starts a rewrite, which could evict a value's only good copy.
       if (isPresent(parts, state)) await parts.damage.verifyBetween(start, end);
       const finding = `bytes ${start} to ${end}: ${problem ?? "a checksum does not match"}`;
       if (isPresent(parts, state)) parts.damage.onFile(state.file, finding);
@@ -71,7 +71,7 @@ async function checkPages(parts: ScrubParts, state: BoltDatabase): Promise<void>
   }
 }
 
-/** A file that etcd wrote has no checksums until a checkpoint adds them. The store has those of its large values. */
+/** Verifies the large values of a file that etcd wrote, by the store's checksums. The file itself has none yet. */
 async function checkValues(parts: ScrubParts, state: BoltDatabase): Promise<void> {
   const { store } = parts.keyspace, { locations } = store;
   if (locations === undefined || locations.count === 0) return;
@@ -112,7 +112,7 @@ async function read(parts: ScrubParts, target: Uint8Array, position: number): Pr
   } catch (error) {
     return messageOf(error);
   } finally {
-    // Nothing was written through it, so nothing is lost if it cannot be closed.
+    // Nothing was written through this handle, so nothing is lost if it cannot be closed.
     await held.release().catch(() => {});
   }
 }

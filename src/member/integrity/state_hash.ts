@@ -13,10 +13,10 @@ import type { Core } from "../core/mod.ts";
 
 export type HashedState = Omit<Parameters<typeof captureState>[0], "index" | "term">;
 
-/** Gets a checksum over everything stored, with the revision that it was taken at. Undefined: a value could not be read. */
+/** Receives the checksum of all stored data and its revision. The hash is undefined if a value was unreadable. */
 export type HashSettle = (hash: number | undefined, revision: number) => void;
 
-/** Hashes the next whole state in the background. */
+/** Hashes the state in the background, as soon as no entry is half applied. */
 export function hashWhole({ replica, raft, statistics, runJob, nowMs }: Core, settle: HashSettle): void {
   const startMs = nowMs();
   replica.whenWhole(() => {

@@ -22,7 +22,7 @@ const SENDER_AWAY_MS_MAX = 30_000;
 /** The state that is built beside this member's own. */
 interface Built extends LoadedState {
   readonly replay: ReplayedState;
-  /** The last entry in it. */
+  /** The index of the last entry applied to this state. */
   index: number;
 }
 
@@ -38,14 +38,15 @@ export class MajorityMismatchError extends Error {}
  *   3. the second state takes the place of the first within one turn, in which both are after the same entry
  *   4. `Quarantine` rewrites the database from it
  *
- * Until 4 is durable the old database is what a start finds, and `snap/db.quarantine` says that it is wrong. So a crash at any
- * moment means no more than to begin again. (To put the received file in the place of the old one would save the writing. But
- * then log, file and state would have to be brought together after each crash and each failure in between.)
+ * Until step 4 is durable the old database is what a start finds, and `snap/db.quarantine` says that it is wrong. So a
+ * crash at any moment only restarts the rebuild. (To put the received file in the place of the old one would save the
+ * writing. But then log, file and state would have to be brought together after each crash and each failure in
+ * between.)
  */
 export class StateRebuild {
   readonly #parts: IntegrityParts;
   readonly #majority: Majority;
-  /** Meanwhile applied entries have to stay in memory: the second state still needs them. */
+  /** While a rebuild runs, applied entries must stay in memory, because the second state still needs them. */
   isRunning = false;
 
   constructor(parts: IntegrityParts, majority: Majority) {
@@ -94,7 +95,7 @@ export class StateRebuild {
     if (judgement.kind !== "same") throw new Error(`the rebuilt data cannot be compared: ${judgement.reason}`);
   }
 
-  /** Returns false if this member's state is broken. */
+  /** Throws if the rebuilt state's checksums differ from this member's. Returns false if its own state is broken. */
   async #compareWithOwn(built: Built): Promise<boolean> {
     const { replica, hash } = this.#parts;
     const hashes = await this.#follow(built, () => {
@@ -126,7 +127,7 @@ export class StateRebuild {
     throw new Error(`no member sent its database (${failures.join("; ")}). If that lasts, ${REPLACE}`);
   }
 
-  /** A large database takes long, so there is no deadline while its sender is reachable. */
+  /** Fetches a peer's database. That can take long, so this gives up early only if the sender stays unreachable. */
   #fetch(from: bigint): Promise<number | string> {
     const { tasks, nowMs, ask, isActive } = this.#parts;
     const { promise: lost, resolve } = Promise.withResolvers<string>();
@@ -156,8 +157,8 @@ export class StateRebuild {
   }
 
   /**
-   * Applies what this member has applied. `onEven` is called when both states are after the same entry, and nothing reads the
-   * old one in steps.
+   * Replays this member's applied entries onto `built`. Calls `onEven` once both states have the same applied index,
+   * and no entry or checkpoint is in progress on the old state.
    */
   async #follow<Result>(built: Built, onEven: () => Result): Promise<Result> {
     const { tasks, raft, replica, checkpointer } = this.#parts;

@@ -27,7 +27,7 @@ export function autoCompaction(retention: CompactionRetention, parts: AutoCompac
 }
 
 const HOUR_MS = 3_600_000;
-/** Revisions noted in one interval, and so the tries that a compaction gets in it. */
+/** How often per interval the revision is sampled. Each sample is also a chance to retry a failed compaction. */
 const NOTES_PER_INTERVAL = 10;
 
 /**
@@ -40,7 +40,7 @@ class PeriodicCompaction implements AutoCompaction {
   readonly #periodMs: number;
   readonly #intervalMs: number;
   readonly #notesMax: number;
-  /** The oldest first: as many as reach back one period. */
+  /** The sampled revisions of the last period, oldest first. */
   #notes: number[] = [];
   #startMs = 0;
   #lastSuccessMs = -Infinity;
@@ -85,7 +85,7 @@ class PeriodicCompaction implements AutoCompaction {
 
 const REVISION_INTERVAL_MS = 5 * 60_000;
 
-/** Keeps so many revisions, looking every five minutes. */
+/** Keeps a fixed number of revisions, and compacts every five minutes. */
 class RevisionCompaction implements AutoCompaction {
   readonly #parts: AutoCompactionParts;
   readonly #revisions: number;
@@ -112,7 +112,7 @@ class RevisionCompaction implements AutoCompaction {
   }
 }
 
-/** Proposes a compaction and logs it. It has also succeeded if a client was first. */
+/** Proposes a compaction and logs it. A revision that is already compacted counts as a success. */
 export function compact(
   { tasks, log, propose }: Pick<Core, "tasks" | "log" | "propose">,
   mode: "periodic" | "revision" | "quota",

@@ -40,22 +40,25 @@ import type { Sizes } from "./history_survey.ts";
 import { PeerCapacity, type PeerCapacityParts } from "./peer_capacity.ts";
 import { type Need, Reclaimer, type ReclaimerParts } from "./reclaimer.ts";
 
-/** Writes wait this long after the last progress of a remedy. */
+/** A write waits for space until compactions and checkpoints have made no progress for this long. */
 const WAIT_MS = 5000;
-/** A backlog that lasts this long is no burst of writes, and a leader hands over. That is also the first backoff. */
+/**
+ * A leader transfers leadership if its backlog lasts this long, which is more than a burst of writes. It is also the
+ * first pause between such transfers.
+ */
 const BACKLOG_PATIENCE_MS = 2000;
 const HAND_OVER_PAUSE_MS_MAX = 60_000;
-/** Bytes of writes on the way to a compaction that pass every shortage, between two compactions. */
+/** Between two compactions, this many bytes of writes that enable a compaction are admitted despite any shortage. */
 const ALLOWANCE_SIZE = 256 * 1024;
 /** A member that is behind may catch up into this share of its preallocated WAL. The rest is for deletes. */
 const CATCH_UP_SHARE = 3 / 4;
-/** If a refused snapshot is not sent again within this time, the member may catch up from a log. */
+/** If a refused snapshot is not resent within this time, the member assumes that it can catch up from entries. */
 const SNAPSHOT_PATIENCE_MS = 3 * SNAPSHOT_RETRY_MS;
 /** Bytes of the WAL that an entry takes besides its data, at most. */
 const ENTRY_OVERHEAD_SIZE = 64;
 /** Between ticks, the state is assessed whenever the data has changed by this share of the smallest limit. */
 const ASSESS_SHARE = 1 / 256;
-/** Bytes of memory for a lease, and for a key that is attached to one, about. */
+/** The approximate memory of a lease and of a key's attachment to a lease, in bytes. */
 const LEASE_MEMORY_SIZE = 200;
 const ATTACHMENT_MEMORY_SIZE = 100;
 
@@ -65,14 +68,14 @@ export interface CapacityLinks
   readonly walUnusedSize: () => number;
   /** When a checkpoint last wrote something, on the monotonic clock. */
   readonly writtenMs: () => number;
-  /** Has checkpoints make way for a running compaction. */
+  /** Hurries the checkpoint that a running compaction waits for, because writes wait for that compaction. */
   readonly onAwaited: () => void;
-  /** A repair waits until this member has applied what a peer's database holds, and no checkpoint may succeed before it. */
+  /** Whether a repair is running. It needs this member to keep applying entries, although checkpoints may fail. */
   readonly isRepairing: () => boolean;
-  /** What tenants' writes in flight may cost; undefined without namespaces. */
+  /** The estimated quota cost of the tenants' writes in flight; undefined without namespaces. */
   readonly tenantsCost: () => number | undefined;
   readonly handOver: () => void;
-  /** This member has begun to fall behind. */
+  /** Called when this member begins to fall behind for lack of space. */
   readonly onOutOfService: () => void;
 }
 
@@ -89,23 +92,26 @@ export class Capacity {
   /** The store's size at the last assessment, and the change that calls for the next. */
   #assessed = { size: 0, change: 0 };
   #backlogSizeMax: number;
-  /** Of values that wait for a checkpoint: the same, or less for the sake of a rewrite. */
+  /** The limit for values that wait for a checkpoint: `#backlogSizeMax`, or less if a rewrite needs the disk space. */
   #valuesSizeMax: number;
-  /** As of the last tick. */
+  /** Whether the unapplied entries exceeded `#backlogSizeMax` at the last tick. */
   #hasManyEntries = false;
   #manyValuesSinceMs = Infinity;
   #handOverAtMs = 0;
-  /** When writes began to wait, or a remedy last made progress; Infinity while nothing holds them. */
+  /** When writes began to wait, or a compaction or checkpoint last made progress; Infinity if writes are not held. */
   #progressMs = Infinity;
   #seen = { compactRevision: 0, storedSize: 0 };
   #allowanceSize = ALLOWANCE_SIZE;
-  /** The newest revision, while it is also the compact revision and its tombstones may be what keeps a quorum full. */
+  /** Set to the newest revision if that is compacted, but its tombstones may keep a quorum full. */
   #stuckRevision: number | undefined;
-  /** The end of its log when it last dropped an append for lack of space. It is behind while the log still ends there. */
+  /** The last log index when an append was dropped for lack of space. The member is behind until its log grows. */
   #droppedAtIndex = -1;
-  /** While it is behind for want of a snapshot, its disk counts as exhausted, and as needing this capacity. */
+  /** After a snapshot did not fit, the disk counts as exhausted until `untilMs`, and as needing `neededSize` bytes. */
   #refusedSnapshot = { untilMs: -Infinity, neededSize: 0 };
-  /** Bytes of committed entries that it may still take; Infinity unless it has missed some, as it may have at its start. */
+  /**
+   * Bytes of missed committed entries that an exhausted member may still accept. It is Infinity if none were missed,
+   * which is not known at the start.
+   */
   #catchUpSize: number;
   #waiters: { readonly call: Call; readonly cost: number; readonly resume: () => void }[] = [];
   /** Calls for which no compaction can make space in the quota. */
@@ -127,7 +133,7 @@ export class Capacity {
       : undefined;
   }
 
-  /** The state that everything shows. It is at most a tick old. */
+  /** The capacity state for status reports and metrics. It is at most a tick old. */
   get view(): CapacityView {
     return this.#view;
   }
@@ -162,7 +168,7 @@ export class Capacity {
     this.#parts.wake();
   }
 
-  /** Returns why a proposal is refused, if it is. One that passes a shortage is charged to the allowance. */
+  /** Returns why a write is refused, if it is. A put admitted despite a shortage counts against ALLOWANCE_SIZE. */
   admitWrite(operation: number, body: Uint8Array): Refusal | undefined {
     const { refusal } = this.#view;
     if (refusal === undefined) return undefined;
@@ -179,7 +185,7 @@ export class Capacity {
     return true;
   }
 
-  /** Why puts would be refused after writes that add these sizes, less what a compaction frees meanwhile. */
+  /** Predicts why puts would be refused, if at all, after `added` is written and `compactedSize` bytes are freed. */
   refusalAfter(added: Sizes, compactedSize: number): Refusal | undefined {
     const { sizes: { file, memory }, refusal } = this.#view, growth = added.stored - compactedSize;
     const keptShare = 1 - compactedSize / Math.max(1, file.usedSize + added.stored);
@@ -201,7 +207,7 @@ export class Capacity {
     return this.#view.refusal !== undefined || this.#hasBacklog;
   }
 
-  /** The same for a proposal that is about to reach Raft, and that waits unless this returns true. */
+  /** Whether a forwarded proposal may go to Raft now. Otherwise it has to wait. */
   admitProposal(entry: Entry): boolean {
     if (!this.isLimited || growthOfEntry(entry) !== "values") return true;
     return this.#stuckRevision !== undefined && this.#takeAllowance(entry.data);
@@ -209,7 +215,7 @@ export class Capacity {
 
   /** Returns false if the append is to be dropped. If that is for lack of space, the member falls behind. */
   admitAppend(message: Message): boolean {
-    // A member that catches up gets entries in bursts. Those that it has taken will add to the values.
+    // A member that catches up gets entries in bursts, so its unapplied entries already count as unwritten values.
     const hasBacklog = this.#hasBacklog ||
       (message.commit > message.index && this.#areEntriesOver(this.#backlogSizeMax - this.#valuesSize));
     if (!isExhausted(this.#view) && !hasBacklog) return true;
@@ -223,8 +229,9 @@ export class Capacity {
   }
 
   /**
-   * Without a quorum that has space, entries that are not committed are taken, or the deletes behind them never would be.
-   * So are those that it has missed, as far as they need no free space: of equal disks, one is always measured first.
+   * Whether an exhausted member accepts an append while no quorum has space. It accepts uncommitted entries, or the
+   * deletes after them could never commit. It accepts missed committed entries as far as they fit in the preallocated
+   * WAL, because even among equal disks one is always found full first.
    */
   #takeCatchUpSpace({ entries, index, commit }: Message): boolean {
     // Raft rejects an append that leaves a gap, so it takes no space and says nothing of what was missed.
@@ -248,7 +255,7 @@ export class Capacity {
     const file = fileSizes(), { untilMs, neededSize } = this.#refusedSnapshot;
     this.#valuesSizeMax = Math.min(this.#backlogSizeMax, rewriteBacklogSize(file));
     const lacksSnapshot = nowMs < untilMs && this.#droppedAtIndex === raft.log.lastIndex;
-    // Its next file is then that snapshot, and not a rewrite.
+    // After a refused snapshot, the next file that needs space is that snapshot rather than a rewrite.
     const sizes = {
       file: lacksSnapshot ? { ...file, freshSize: neededSize - file.size } : file,
       memory: this.#memorySizes(),
@@ -280,7 +287,10 @@ export class Capacity {
     return { limit: memoryLimitOf(options), unevictableSize, tombstonesSize: store.tombstonesSize };
   }
 
-  /** A member that is behind could not apply its clients' puts, and so never respond. */
+  /**
+   * Returns the reason to refuse puts, if any. An exhausted member refuses even if a quorum has space, since it could
+   * not apply them and would never respond.
+   */
   #shortage(): Refusal | undefined {
     if (!isExhausted(this.#view) && this.peers.hasQuorumSpace) return undefined;
     return isShort(this.#view) ? causeOf(this.#view) : "no_quorum_space";
@@ -326,7 +336,7 @@ export class Capacity {
     }
   }
 
-  /** Bytes that may not be left in the quota for a write to pass: those in flight, and the part that tenants leave to root. */
+  /** Quota bytes that a new write cannot use: those of writes in flight, and the part that tenants leave to root. */
   get #reservedSize(): number {
     const { keyspace: { quota }, proposals, tenantsCost } = this.#parts, cost = tenantsCost();
     if (cost === undefined) return proposals.pendingSize;
@@ -360,7 +370,7 @@ export class Capacity {
     );
   }
 
-  /** Writes in flight may yet leave history, or fail and leave space. */
+  /** Ends the wait of writes that no compaction can help, once no write is in flight that might still free space. */
   #onFutile(): void {
     const awaitedCost = this.#awaitedCost;
     if (awaitedCost === 0 || this.#parts.proposals.pendingCount > 0) return;
@@ -372,7 +382,7 @@ export class Capacity {
     const { raft, memberId, isLeader, isActive, handOver } = this.#parts;
     this.#manyValuesSinceMs = this.#hasManyValues ? Math.min(this.#manyValuesSinceMs, nowMs) : Infinity;
     const isSlow = nowMs - this.#manyValuesSinceMs >= BACKLOG_PATIENCE_MS;
-    // A slow member keeps its pause, since its successor may be as slow.
+    // A slow member's backoff is not reset after a transfer, since its successor may be just as slow.
     if (!isSlow && !(isShort(this.#view) && isLeader())) return this.#backoff.reset();
     if (!isLeader() || nowMs < this.#handOverAtMs || this.peers.isAsking) return;
     if (!raft.confState.voters.some((id) => id !== memberId && isActive(id) && this.peers.hasSpace(id) !== false)) {
@@ -396,7 +406,10 @@ export class Capacity {
     return options.keepsOldValues || replica.isBroken || isRepairing() ? 0 : replica.keyspace.store.unwrittenSize;
   }
 
-  /** A follower counts only committed entries: the others may need a later append to be committed or replaced. */
+  /**
+   * Whether the unapplied entries exceed `sizeMax` bytes. A follower counts only committed entries: the others may need
+   * a later append to be committed or replaced.
+   */
   #areEntriesOver(sizeMax: number): boolean {
     const { raft: { log, role, commitIndex }, replica } = this.#parts;
     if (log.size <= sizeMax) return false;

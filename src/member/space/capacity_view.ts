@@ -1,4 +1,4 @@
-/** A member's capacity as people see it: in its log, and among its conditions. */
+/** Reports a member's capacity in the server log and as conditions. */
 
 import { formatSize } from "../../base/text/size.ts";
 import { type Condition, conditionOf, statusErrorsOf } from "../../base/conditions/condition.ts";
@@ -17,9 +17,9 @@ export type Refusal = Extract<MemberError, "disk_full" | "memory_full" | "no_quo
 
 export interface CapacityView extends CapacityState {
   readonly sizes: { readonly file: FileSizes; readonly memory: MemorySizes };
-  /** What this member's clients get for a put, once they have waited. */
+  /** The error that this member's clients get for a put after waiting; undefined if puts are accepted. */
   readonly refusal: Refusal | undefined;
-  /** It takes no puts from its leader, and so nothing that follows them. It sends its clients to other members. */
+  /** Whether the member drops its leader's puts, and so all later entries. Its clients are sent to other members. */
   readonly isFallingBehind: boolean;
 }
 

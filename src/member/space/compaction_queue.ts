@@ -4,20 +4,20 @@ import { pacedCompaction } from "./paced_compaction.ts";
 import { type Core, type DatabaseSizes, sizeFields } from "../core/mod.ts";
 
 export interface CompactionQueueParts extends Pick<Core, "clock" | "log" | "statistics" | "runJob"> {
-  /** As MemberOptions. */
+  /** See MemberOptions. */
   readonly compactionBatchLimit: number;
   readonly compactionSleepMs: number;
   readonly databaseSizes: () => DatabaseSizes;
-  /** Looks again at jobs that wait. */
+  /** Retries the jobs that are waiting. */
   readonly retryJobs: () => void;
-  /** A caller waits for a compaction. */
+  /** Called when a caller begins to wait for a compaction. */
   readonly onAwaited: () => void;
 }
 
 /** Executes, in the background, the deletions of compactions that the log has scheduled. */
 export class CompactionQueue {
   readonly #parts: CompactionQueueParts;
-  /** The callbacks that wait for each. */
+  /** The running compactions, each with the callbacks that wait for it. */
   readonly #running = new Map<CompactionJob, (() => void)[]>();
 
   constructor(parts: CompactionQueueParts) {

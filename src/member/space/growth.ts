@@ -9,7 +9,10 @@ import { decodeTxnRequest, RaftOperation, type RequestOp } from "../../transport
 /** Kubernetes' compactor writes this key in a transaction, and compacts only if that succeeds. */
 const COMPACTOR_KEY = utf8("compact_rev_key");
 
-/** What a proposal adds. "way_back": only the compactor's key, or the definition of a namespace that limits a tenant. */
+/**
+ * The kind of data that a proposal adds. "way_back" is a write that helps to regain space: it puts only the compactor's
+ * key, or the definition of a namespace that limits a tenant.
+ */
 export type Growth = "none" | "lease" | "way_back" | "values";
 
 export function growthOf(operation: number, body: Uint8Array): Growth {

@@ -19,13 +19,13 @@ export interface CompactionPoint extends Readonly<Sizes> {
 
 /** One pass over the history, which finds what a compaction at each revision would free. */
 export class HistorySurvey implements Job {
-  /** The rows that are not the current value of a key. */
+  /** The size of the rows that are not the current value of a key. */
   readonly history: Sizes = { stored: 0, memory: 0 };
-  /** By how much the live keys have fallen from their peak in that history. */
+  /** How far the size of the live keys has fallen from its peak in the retained history. */
   readonly decline: Sizes = { stored: 0, memory: 0 };
-  /** The tombstones of deleted keys that no new key has replaced. A delete adds them to what the peak takes. */
+  /** The size of deleted keys' tombstones, less one for each key created later. It is added to the peak size. */
   readonly tombstones: Sizes = { stored: 0, memory: 0 };
-  /** Ascending. */
+  /** The candidate compactions, by ascending revision. */
   readonly marks: CompactionPoint[] = [];
   /** The store's revision at the end of the pass. */
   revision = 0;
@@ -43,7 +43,7 @@ export class HistorySurvey implements Job {
     this.#row = store.rowAtOrAfter(Math.max(store.compactRevision, 1)) - 1;
   }
 
-  /** False after another compaction, or a snapshot. */
+  /** Whether the survey is still valid. A compaction or an installed snapshot invalidates it. */
   describes(store: Store): boolean {
     return store === this.#store && store.compactRevision === this.#compactRevision;
   }
@@ -82,7 +82,9 @@ export class HistorySurvey implements Job {
     }
   }
 
-  /** Otherwise keys that come and go, such as locks, would raise the peak without limit. */
+  /**
+   * Offsets one tombstone against a new key. Otherwise short-lived keys, such as locks, would raise the peak forever.
+   */
   #discountTombstone(): void {
     if (this.#tombstoneCount === 0) return;
     const keptShare = 1 - 1 / this.#tombstoneCount--;

@@ -21,7 +21,7 @@ export interface CompactionPacing {
 export function pacedCompaction(job: CompactionJob, pacing: CompactionPacing): Job {
   const { clock, batchLimit, sleepMs, wake, onStep } = pacing;
   let resumeMs = 0;
-  // When to look again at the responses that it waits for.
+  // When to check again for idle responses whose pins block the compaction.
   let nextLookMs = 0;
   const step = (): JobState => {
     const startMs = clock.monotonicMs();

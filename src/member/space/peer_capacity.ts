@@ -1,17 +1,20 @@
-/** Which members have space. One that is short tells the others, who respond with their own state; healthy ones send nothing. */
+/**
+ * Tracks which members have space. A full member reports to its peers, which respond with their own state. Members with
+ * space send no reports of their own.
+ */
 
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import { parseObject } from "../../base/text/json_text.ts";
 import { idFromText, idText, quorumOf } from "../../cluster/membership/mod.ts";
 import type { Core } from "../core/mod.ts";
 
-/** A report is repeated at this interval while the member is short, and is forgotten after four. */
+/** A full member repeats its report at this interval. A report expires after four intervals. */
 const REPORT_INTERVAL_MS = 1000;
 
 export interface CapacityReport {
-  /** Its disk or memory is full. */
+  /** The member's disk or memory is full. */
   readonly isShort: boolean;
-  /** It needs compactions for its disk or memory. */
+  /** The member needs compactions to stay within its disk or memory. */
   readonly isTight: boolean;
 }
 
@@ -27,14 +30,14 @@ export class PeerCapacity {
   readonly #reports = new Map<bigint, CapacityReport & { readonly endMs: number }>();
   #last = { isShort: false, atMs: -Infinity, done: Promise.resolve() };
   #isAsking = false;
-  /** The end of a shortage is repeated too: its report can be lost, or arrive before the last one of the shortage. */
+  /** Reports continue until this time after a shortage, since the report of its end may be lost or reordered. */
   #reportsUntilMs = -Infinity;
 
   constructor(parts: PeerCapacityParts) {
     this.#parts = parts;
   }
 
-  /** This member has just become short, and no peer has responded yet. */
+  /** Whether this member has just become full, and no peer has responded yet. */
   get isAsking(): boolean {
     return this.#isAsking && this.#reports.size === 0;
   }
@@ -61,13 +64,16 @@ export class PeerCapacity {
     return this.#encode();
   }
 
-  /** Undefined: not known. */
+  /** Whether a member has space, or undefined if it has not reported. */
   hasSpace(id: bigint): boolean | undefined {
     const report = id === this.#parts.memberId ? this.#parts.own() : this.#reports.get(id);
     return report && !report.isShort;
   }
 
-  /** A peer that has not reported counts as short if this member is. Without any shortage, a lost quorum is Raft's affair. */
+  /**
+   * Whether a quorum has space. A peer without a report counts as full if this member is full. If no voter is full, the
+   * result is true even without a reachable quorum, which is left to Raft.
+   */
   get hasQuorumSpace(): boolean {
     const { raft, own, isActive } = this.#parts, { isShort } = own();
     if (!isShort && this.#reports.size === 0) return true;

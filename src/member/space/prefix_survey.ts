@@ -6,15 +6,15 @@ import type { Job, JobState } from "../../base/steps.ts";
 /** Key prefixes counted at once to find the largest; when full, the smaller half is forgotten. */
 export const SURVEY_PREFIXES_MAX = 1024;
 
-/** Keys that begin alike, and what their records need together. */
+/** A key prefix and the total size of its records. */
 export interface PrefixSize {
-  /** Up to a "/", that included; empty for keys without one. */
+  /** The prefix, which ends with "/". It is empty for keys without a slash. */
   readonly prefix: string;
   /** Bytes, as the quota counts them: live keys and history. */
   readonly size: number;
 }
 
-/** "/registry/events/": where keys are paths, this many slashes tell what they are about. */
+/** A prefix has at most this many slashes, which is enough to classify paths such as "/registry/events/". */
 const SLASHES_MAX = 3;
 /** Only so many bytes of a prefix are looked at. */
 const PREFIX_SIZE_MAX = 64;
@@ -26,8 +26,8 @@ interface Counter {
 }
 
 /**
- * Finds out which prefixes hold the most bytes: one pass over the history, in steps. Where there are more prefixes than
- * can be counted the small ones are forgotten now and then, so that the sizes given are at least that.
+ * Finds out which prefixes hold the most bytes: one pass over the history, in steps. With too many prefixes the small
+ * ones are periodically forgotten, so the sizes are lower bounds.
  */
 export class PrefixSurvey implements Job {
   readonly #store: Store;

@@ -2,7 +2,7 @@ import { formatSize } from "../../base/text/size.ts";
 import type { Logger } from "../../io/log.ts";
 import { QUOTA_SIZE_DEFAULT, QUOTA_SIZE_SUGGESTED_MAX } from "../../state/keyspace/mod.ts";
 
-/** Says at the start which quota is in force, in etcd's words. `setting` as `--quota-backend-bytes`. */
+/** Logs the quota at startup, in etcd's words. `setting` is the value of `--quota-backend-bytes`. */
 export function logQuota(log: Logger, setting: number): void {
   const name = { "quota-name": "v3-applier" };
   if (setting < 0) return log.info("disabled backend quota", { ...name, "quota-size-bytes": setting });

@@ -7,7 +7,7 @@ import { compact } from "./auto_compaction.ts";
 import { type CompactionPoint, HistorySurvey } from "./history_survey.ts";
 import type { PeerCapacity } from "./peer_capacity.ts";
 
-/** History that a minority never takes for its own disk or memory. */
+/** History younger than this is never compacted for the disk or memory of only a minority of members. */
 const PROTECTED_HISTORY_MS = 300_000;
 /** A follower leaves a compaction to the leader for this long, and an attempt that freed nothing is not repeated sooner. */
 const RECLAIM_PAUSE_MS = 500;
@@ -19,17 +19,17 @@ const UNITS = { quota: "stored", disk: "stored", memory: "memory" } as const;
 
 export interface Need extends Use {
   readonly resource: Resource;
-  /** A write waits for it, or the alarm is raised. */
+  /** Whether a write waits for this resource, or the NOSPACE alarm is raised. */
   readonly isAwaited: boolean;
 }
 
 export interface ReclaimerParts extends Pick<Core, "tasks" | "log" | "keyspace" | "isLeader" | "propose" | "runJob"> {
   readonly peers: PeerCapacity;
-  /** As they are now. A resource is missing while a running compaction hides its use. */
+  /** Returns the current usage of each resource. One is omitted while a running compaction distorts its usage. */
   readonly needs: () => readonly Need[];
   /** The newest revision that is known to be at least this old; 0: none. */
   readonly revisionBefore: (ageMs: number) => number;
-  /** No compaction can make space in the quota now. */
+  /** Called when no compaction can make space in the quota now. */
   readonly onFutile: () => void;
 }
 
@@ -39,14 +39,16 @@ export class Reclaimer {
   #notBeforeMs = 0;
   #dueSinceMs = Infinity;
   #survey: HistorySurvey | undefined;
-  /** The peak of the live keys at that survey, with the tombstones of their deletion. Only a compaction lowers it. */
+  /**
+   * The peak of the live keys at the last survey, with the tombstones of their deletion. Only a compaction lowers it.
+   */
   #peakSizes: Partial<Record<Resource, number>> = {};
 
   constructor(parts: ReclaimerParts) {
     this.#parts = parts;
   }
 
-  /** `isHurried`: a write waits for space in the quota. */
+  /** Starts a compaction if one is due. `isHurried` skips the pauses, because a write waits for space in the quota. */
   consider(nowMs: number, isHurried: boolean): void {
     const { tasks, keyspace: { store }, needs, isLeader } = this.#parts;
     if (this.#isRunning) return;
@@ -87,7 +89,7 @@ export class Reclaimer {
     const peakSize = this.#peakSizes[need.resource] = liveSize + decline[unit] + tombstones[unit];
     const size = sizeToReclaim(need, liveSize, peakSize, need.isAwaited);
     if (size === 0) return undefined;
-    // One member's quota raises the alarm that stops all.
+    // The quota is exempt from the minority rule, since one member's NOSPACE alarm stops the whole cluster.
     const isMinority = need.resource !== "quota" && peers.isQuorumAtEase;
     const revisionMax = isMinority ? revisionBefore(PROTECTED_HISTORY_MS) : Infinity;
     const allowed = marks.filter(({ revision }) => revision <= revisionMax);

@@ -14,7 +14,7 @@ export type SpaceAlarmParts = Pick<Core, "log" | "keyspace" | "memberId" | "memb
 /** This member's NOSPACE alarm, raised and cleared through the log like any other change. */
 export class SpaceAlarm {
   readonly #parts: SpaceAlarmParts;
-  /** Called once the proposal that is on its way has been settled; empty where there is none. */
+  /** The callbacks that wait for the alarm proposal in flight; empty if there is none. */
   #waiting: (() => void)[] = [];
 
   constructor(parts: SpaceAlarmParts) {
@@ -48,11 +48,11 @@ export class SpaceAlarm {
     });
   }
 
-  /** An entry was executed although the quota had no space for it. `done`: its client may hear of it. */
+  /** Raises the alarm after an entry has exceeded the quota. Calls `done` once the entry's client may be told. */
   onExceeded(done: () => void): void {
     const { keyspace, log } = this.#parts;
     const { alarms, quota } = keyspace;
-    // The alarm refused it before the quota was asked.
+    // If an alarm is already raised, that alarm refused the entry, and the quota was not checked.
     if (alarms.isRaised(AlarmType.NOSPACE)) return done();
     if (this.#waiting.length === 0) {
       log.warn("message exceeded backend quota; raising alarm", {
@@ -71,7 +71,7 @@ export class SpaceAlarm {
   #propose(action: AlarmAction, memberId: bigint, done: () => void): void {
     const { propose } = this.#parts;
     const request = create(AlarmRequestSchema, { action, memberID: memberId, alarm: AlarmTypeProto.NOSPACE });
-    // One that fails leaves the alarm as it was: the next request that finds no space tries again.
+    // A failed proposal leaves the alarm unchanged. The next request that finds no space tries again.
     propose(RaftOperation.ALARM, toBinary(AlarmRequestSchema, request), done);
   }
 }

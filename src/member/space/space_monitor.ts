@@ -5,7 +5,7 @@ import { type Core, MARGIN } from "../core/mod.ts";
 import { type PrefixSize, PrefixSurvey } from "./prefix_survey.ts";
 import type { SpaceAlarm } from "./space_alarm.ts";
 
-/** The largest of them that are named, in the log and as metrics. */
+/** How many of the largest key prefixes are named in the server log and in metrics. */
 const SURVEY_NAMED_MAX = 5;
 
 export interface SpaceMonitorParts
@@ -20,7 +20,7 @@ const CHECK_INTERVAL_MS = 1000;
 /** Parts of the quota at which the log warns, once per crossing: again only after the use has fallen by MARGIN. */
 const WARNING_RATIOS = [QUOTA_WARNING_RATIO, 0.9];
 
-/** The alarm is cleared when less than this part of the quota has been used for so long. */
+/** The alarm is cleared once the quota's usage has stayed below CLEAR_RATIO for CLEAR_AFTER_MS. */
 const CLEAR_RATIO = 0.9;
 const CLEAR_AFTER_MS = 10_000;
 
@@ -45,7 +45,7 @@ export class SpaceMonitor {
     this.#parts.tasks.every(CHECK_INTERVAL_MS, () => this.#measure() && this.#check());
   }
 
-  /** The part of the quota that was last warned of and is still used: 0, 0.8 or 0.9. */
+  /** The highest warning threshold that is currently in effect: 0, 0.8 or 0.9. */
   get warningRatio(): number {
     return this.#warnings === 0 ? 0 : WARNING_RATIOS[this.#warnings - 1];
   }
@@ -81,7 +81,7 @@ export class SpaceMonitor {
     if (this.#parts.quotaAlarmAutoDisarm) this.#clearAlarm(usedRatio);
   }
 
-  /** The names of the largest prefixes are worth the moment that it takes to find them. */
+  /** Finds the largest prefixes, and then logs the warning. Naming them is worth the short delay. */
   #warn(): void {
     // The warning that is being prepared will tell of this crossing too.
     if (this.#isSurveying) return;

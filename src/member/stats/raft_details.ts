@@ -14,7 +14,7 @@ export const PROGRESS_NAMES: Readonly<Record<ProgressState, string>> = {
   [ProgressState.SNAPSHOT]: "StateSnapshot",
 };
 
-/** Raft's state as etcd shows it to people; only a leader knows how far the others are. */
+/** Returns Raft's status in etcd's format. Only a leader reports the progress of other members. */
 export function raftDetails(raft: Raft, appliedIndex: number): Readonly<Record<string, unknown>> {
   const members = raft.role === "leader" ? raft.progress.members : [];
   const progress = members.map(({ id, match, next, state }) => [

@@ -3,7 +3,7 @@ import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { DatabaseSizes, ProcessStatistics, Statistics } from "../core/mod.ts";
 import type { StateUsage } from "../facade/mod.ts";
 
-/** All that is read at one moment. */
+/** The inputs of one sample. */
 export interface Sources {
   readonly usage: StateUsage;
   readonly statistics: Statistics;
@@ -20,7 +20,7 @@ type Reading =
 
 const value = (read: (sources: Sources) => number): Reading => ({ kind: "value", read });
 const rate = (read: (sources: Sources) => number): Reading => ({ kind: "rate", read });
-/** Of seconds, in milliseconds. */
+/** The 99th percentile of a histogram of seconds, reported in milliseconds. */
 const p99 = (read: (sources: Sources) => Histogram | undefined): Reading => ({ kind: "p99", read });
 
 /** Every line of `Inspect.Series`. A missing sample is NaN. */
@@ -62,12 +62,12 @@ const READINGS: Readonly<Record<string, Reading>> = {
 
 export const READING_NAMES: readonly string[] = Object.keys(READINGS);
 
-/** Reads all statistics, and remembers what it needs for the next time. */
+/** Samples all metrics, and keeps the previous counts in order to compute rates and percentiles. */
 export class Readings {
   readonly #before = new Map<string, number | readonly number[]>();
   #beforeMs = 0;
 
-  /** One value for each name. A rate is known from the second time on; until then it is NaN. */
+  /** Returns one value for each of READING_NAMES. Rates are NaN at the first call. */
   read(nowMs: number, sources: Sources): number[] {
     const seconds = (nowMs - this.#beforeMs) / 1000;
     this.#beforeMs = nowMs;
@@ -77,12 +77,12 @@ export class Readings {
       if (reading.kind === "value") return value;
       const before = this.#before.get(name) as number | undefined;
       this.#before.set(name, value);
-      // A snapshot from the leader may have replaced what was counted.
+      // A counter can fall when a snapshot from the leader replaces the state.
       return before === undefined ? NaN : Math.max(0, value - before) / seconds;
     });
   }
 
-  /** NaN: there was none. */
+  /** Returns the 99th percentile since the last sample, in milliseconds, or NaN if nothing was observed. */
   #slowest(name: string, seconds: Histogram | undefined): number {
     if (seconds === undefined) return NaN;
     const before = this.#before.get(name) as readonly number[] | undefined;

@@ -7,15 +7,12 @@ export interface SeriesView {
   readonly lines: readonly { readonly name: string; readonly values: number[] }[];
 }
 
-/**
- * Some dozen statistics, every 5 seconds for an hour and every minute for a day. They take 9 KB each, from the first moment
- * on, and nothing more ever.
- */
+/** Stores metrics every 5 seconds for an hour, and every minute for a day. Each metric takes a fixed 9 KB. */
 export class Series {
   readonly #hour: Ring;
   readonly #day: Ring;
   readonly #names: readonly string[];
-  /** The minute that is under way. */
+  /** The samples of the current minute. */
   #minute: (readonly number[])[] = [];
 
   constructor(names: readonly string[]) {
@@ -43,7 +40,7 @@ export class Series {
   }
 }
 
-/** Of the values that there are. */
+/** Returns the mean, ignoring NaN. */
 function meanOf(values: readonly number[]): number {
   const known = values.filter((value) => !Number.isNaN(value));
   return known.reduce((sum, value) => sum + value, 0) / known.length;
@@ -66,7 +63,7 @@ class Ring {
     return this.#lastMs - Math.max(0, Math.min(this.#count, this.#capacity) - 1) * this.stepMs;
   }
 
-  /** Steps that were left out, as by a machine that slept, stay empty. A clock that was set back does no harm. */
+  /** Adds a sample. Missed steps, as after a suspend, become NaN. A clock that was set back does no harm. */
   add(wallMs: number, values: readonly number[]): void {
     const missed = this.#count === 0 ? 0 : Math.round((wallMs - this.#lastMs) / this.stepMs) - 1;
     for (let i = 0; i < Math.min(missed, this.#capacity); i++) this.#push(values.map(() => NaN));
@@ -74,7 +71,7 @@ class Ring {
     this.#lastMs = wallMs;
   }
 
-  /** The oldest value first. */
+  /** Returns the values of one metric, oldest first. */
   line(line: number): number[] {
     const values = this.#lines[line];
     const count = Math.min(this.#count, this.#capacity);

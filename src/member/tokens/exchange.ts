@@ -26,9 +26,9 @@ interface Peer {
   /** When the last finished fetch began, and the last successful one. */
   askedMs: number;
   heardMs: number;
-  /** The end of its log at that time; Infinity if it runs etcd or an earlier release. */
+  /** The peer's last log index at `heardMs`; Infinity if it runs etcd or an earlier release. */
   lastIndex: number;
-  /** The last logout that it has applied. */
+  /** The index of the last logout that the peer has applied. */
   logoutIndex: number;
 }
 
@@ -111,7 +111,7 @@ export class TokenExchange {
     return this.#peers.values().every((peer) => peer.logoutIndex >= logoutIndex);
   }
 
-  /** No entry after this index was committed at `sinceMs`. Undefined unless a quorum has responded since then. */
+  /** Returns an upper bound on the commit index at `sinceMs`, or undefined unless a quorum has responded since. */
   quorumLastIndex(sinceMs: number): number | undefined {
     const { membership, memberId, raft } = this.#parts, voters = votersOf(membership.list());
     const indexes = voters.flatMap(({ id }) => {

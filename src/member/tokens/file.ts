@@ -20,7 +20,7 @@ export interface TokenFileParts extends Pick<Core, "options" | "clock" | "log" |
   readonly history: () => Incarnation;
 }
 
-/** Only `remove` rejects. */
+/** Saves and loads the token table. Disk errors are only logged, except in `remove`, which rejects. */
 export class TokenFile {
   readonly #parts: TokenFileParts;
   readonly #path: string;
@@ -49,7 +49,7 @@ export class TokenFile {
     });
   }
 
-  /** Durable once it resolves. Rejects with DiskError. */
+  /** Removes the file durably. Rejects with DiskError. */
   async remove(): Promise<void> {
     const { disk, dataDirectory } = this.#parts.options;
     while (this.#writing !== undefined) await this.#writing;
@@ -79,7 +79,7 @@ export class TokenFile {
     await this.#writing;
   }
 
-  /** Changes with every entry that may end a token. */
+  /** A value that changes with every entry that may end a token. */
   get #revocations(): string {
     const { revision, logoutIndex } = this.#parts.keyspace.auth;
     return `${revision} ${logoutIndex}`;

@@ -10,13 +10,16 @@ import { type Core, type MemberError, TRUSTED_TOKENS_MS } from "../core/mod.ts";
 import type { TokenExchange } from "./exchange.ts";
 import { isHashedKey } from "./names.ts";
 
-/** The margin allows for clocks that run at different rates. */
+/** The longest wait for peers to confirm a logout. The margin allows for clocks that run at different rates. */
 const CONFIRMATION_MS_MAX = 1.25 * TRUSTED_TOKENS_MS;
 const CONFIRMATION_INTERVAL_MS = 50;
 
 export interface LogoutsParts
   extends Pick<Core, "clock" | "tasks" | "keyspace" | "membership" | "memberId" | "propose"> {
-  /** Whether the peer applied logouts when it was last connected. Undefined if it has not been connected since this start. */
+  /**
+   * Whether the peer supported logouts when it was last connected. Undefined if it has not been connected since this
+   * start.
+   */
   readonly knowsLogouts: (id: bigint) => boolean | undefined;
 }
 
@@ -52,7 +55,10 @@ export class Logouts {
     return await this.#awaitPeers(keyspace.auth.logoutIndex) ?? this.#obstacleTo(key) ?? result;
   }
 
-  /** A peer of unknown release is no obstacle for a hashed login, because an older program never accepts its token. */
+  /**
+   * Finds a peer that would ignore the logout. A peer of unknown release does not count if the login was hashed,
+   * because an older program never accepts such a token.
+   */
   #obstacleTo(key: string): LogoutObstacle | undefined {
     const id = this.#findPeer((knows) => knows === false || (knows === undefined && !isHashedKey(key)));
     return id === undefined ? undefined : { olderMemberId: id };

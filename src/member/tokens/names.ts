@@ -18,12 +18,15 @@ export function digestOf(crypto: Crypto, text: string): string {
   return base64(crypto.sha256(utf8(text)).subarray(0, DIGEST_SIZE));
 }
 
-/** It is shorter, so that a row with its index stays about as long. Its 96 bits still exceed those of the secret (frozen). */
+/**
+ * Digests a secret (frozen). The result is cut to 96 bits, still more than the secret has, so that a key with an index
+ * is about as long as one without.
+ */
 export function secretDigestOf(crypto: Crypto, secret: string): string {
   return digestOf(crypto, secret).slice(0, 16);
 }
 
-/** The first form of a well-formed token's key. */
+/** Returns the key `digest(SECRET).INDEX` of a well-formed token. */
 export function hashedKeyOf(crypto: Crypto, token: string): string {
   const dot = token.indexOf(".");
   return secretDigestOf(crypto, token.slice(0, dot)) + token.slice(dot);

@@ -1,18 +1,18 @@
 import { loginIndexOf } from "./names.ts";
 
-/** Closed calls are dropped when there are this many, and then at twice what is left. */
+/** Closed calls are pruned when this many calls are tracked, and later at twice the count that the last prune left. */
 const PRUNED_AT_MIN = 64;
 
-/** "possible": the logout may be in entries that this member has skipped. */
+/** Whether a logout was applied here, or may only be among the entries that this member has skipped. */
 export type LogoutCertainty = "applied" | "possible";
 
 export interface TokenUse {
   readonly token: string;
-  /** Ends the call after a logout. A call without it may finish. */
+  /** Ends the call after a logout. If it is absent, the call is allowed to finish. */
   readonly end?: (certainty: LogoutCertainty) => void;
 }
 
-/** A call does not report its end. */
+/** A call whose end is detected by polling `isClosed`, since calls send no notification. */
 export interface Closable {
   readonly isClosed: boolean;
 }
@@ -23,7 +23,7 @@ export class OpenCalls {
   #count = 0;
   #pruneAt = PRUNED_AT_MIN;
 
-  /** Ignores any other kind of token. */
+  /** Tracks a call, unless its token is not a simple token. */
   add(call: Closable, use: TokenUse): void {
     const index = loginIndexOf(use.token);
     if (index === undefined) return;

@@ -14,7 +14,7 @@ import type { Rows, SharedRow } from "./table.ts";
 const CHECKSUM_SIZE = 8;
 export const LINE_FEED = 0x0a;
 
-/** The file and the peer port each add numbers of their own. */
+/** Rows plus the numeric fields `Extra`, which differ between the file and the peer port. */
 export type Page<Extra extends string> = Readonly<Record<Extra, number>> & Rows;
 
 export function encodePage<Extra extends string>(history: Incarnation, page: Page<Extra>): Uint8Array {
@@ -22,7 +22,10 @@ export function encodePage<Extra extends string>(history: Incarnation, page: Pag
   return concatBytes([utf8(checksumOf(json)), json, Uint8Array.of(LINE_FEED)]);
 }
 
-/** Undefined if the line is damaged, or is from another incarnation of the cluster, whose auth revisions mean nothing here. */
+/**
+ * Returns undefined if the line is damaged, or is from another incarnation of the cluster, whose auth revisions mean
+ * nothing here.
+ */
 export function decodePage<Extra extends string>(
   own: Incarnation,
   line: Uint8Array,

@@ -9,13 +9,16 @@ import { digestOf, hashedKeyOf, isHashedKey } from "./names.ts";
 
 /** etcd's default. */
 const TOKEN_TTL_MS = 300_000;
-/** Above this, the least recently used tokens are dropped, and their clients log in again. */
+/** Above this count, the least recently used tokens are dropped, and their clients log in again. */
 const TOKENS_MAX = 1_000_000;
 /** How often in one TTL a token in constant use is published. The traffic between peers is proportional to it. */
 const PUBLICATIONS_PER_TTL = 10;
-/** With a TTL of years, peers must still learn which tokens are in use, or they would drop those at the limit. */
+/**
+ * The longest interval between publications. Even with a TTL of years, peers must learn which tokens are in use, or
+ * they would drop those at TOKENS_MAX.
+ */
 const PUBLISH_INTERVAL_MS_MAX = 30_000;
-/** Logouts that are remembered. Rows that were read before an earlier one are not taken. */
+/** The number of logouts remembered. New rows that were read before a forgotten logout are rejected. */
 const LOGOUTS_MAX = 16_384;
 /** Encoding or merging this many rows takes about a millisecond. */
 const ROWS_PER_READ = 2048;
@@ -23,11 +26,11 @@ const ROWS_PER_READ = 2048;
 /** A row as it is sent and saved. */
 export type SharedRow = readonly [key: string, username: string, remainingMs: number, authRevision: number];
 
-/** Rows, and what was true of their table when they were read. */
+/** Rows, with the TTL and logout index of the table that they were read from. */
 export interface Rows {
   readonly rows: readonly SharedRow[];
   readonly ttlMs: number;
-  /** No logout up to this index has ended one of them. Missing for releases that know no logouts. */
+  /** No logout up to this index has ended any of these tokens. Missing for releases that know no logouts. */
   readonly logoutIndex?: number;
 }
 
@@ -41,9 +44,9 @@ interface Row {
   /** See names.ts. */
   readonly key: string;
   readonly username: string;
-  /** Known once a client has presented it to this process. */
+  /** The token itself, known only once a client has presented it to this process. */
   token: string | undefined;
-  /** On the monotonic clock. */
+  /** The expiry time, on the monotonic clock. */
   expiresMs: number;
   /** No change of users up to this auth revision has revoked the token. */
   authRevision: number;
@@ -51,14 +54,17 @@ interface Row {
   logoutIndex: number;
   /** `expiresMs` at the last publication. */
   publishedMs: number;
-  /** Its login has no stamp, so the token may have expired long before this member applied it. It is neither sent nor saved. */
+  /** Set if the login has no timestamp. The token may have expired long ago, so the row is neither sent nor saved. */
   isLocal: boolean;
-  /** Of its latest occurrence in the list of publications. */
+  /** The position of the row's latest occurrence in the list of publications. */
   position: number;
   isRenewed: boolean;
 }
 
-/** The simple tokens that this member knows. Peers and the file follow its changes, each from its own position. */
+/**
+ * The simple tokens that this member knows. A changed row is published: it is appended to a list, which peers and the
+ * file each read from their own position.
+ */
 export class TokenTable implements TokenListener {
   readonly ttlMs: number;
   /** A renewal is published once the previous one is this old. */
@@ -71,7 +77,7 @@ export class TokenTable implements TokenListener {
   readonly #crypto: Crypto;
   readonly #keyspace: Keyspace;
   readonly #byKey = new Map<string, Row>();
-  /** Spares each request a SHA-256. */
+  /** Rows by their plain token, which spares each request a SHA-256. */
   readonly #byToken = new Map<string, Row>();
   /** A row is appended whenever it is published, so the rows that expire first are near the start. */
   #publications: Row[] = [];
@@ -127,7 +133,7 @@ export class TokenTable implements TokenListener {
     this.onLogout(key, loginIndex);
   }
 
-  /** The time since a reading of a wall clock. One in the future shows that a clock is wrong, and counts as equally old. */
+  /** Returns the age of a wall-clock time. A future time shows that a clock is wrong, and counts as equally old. */
   ageOf(wallMs: number): number {
     return Math.abs(this.#clock.wallMs() - wallMs);
   }
@@ -136,7 +142,7 @@ export class TokenTable implements TokenListener {
   recognize(token: string): boolean {
     if (this.#byToken.has(token)) return true;
     const row = this.#byKey.get(hashedKeyOf(this.#crypto, token)) ?? this.#byKey.get(digestOf(this.#crypto, token));
-    // The token may be a slice of a much longer header block.
+    // Copy the token, since a slice would keep its much longer header block in memory.
     if (row !== undefined) this.#byToken.set(row.token = copyOfText(token), row);
     return row !== undefined;
   }
@@ -163,7 +169,7 @@ export class TokenTable implements TokenListener {
     const knowsLaterLogouts =
       logoutIndex >= Math.max(this.#forgottenLogoutIndex, this.#keyspace.auth.skippedLogoutIndex);
     for (const [key, username, remainingMs, authRevision] of rows) {
-      // An older release passes such a row on, but has ignored any logout of its token.
+      // Skip a hashed login that comes from an older release, which would have ignored a logout of its token.
       if (stated === undefined && isHashedKey(key)) continue;
       const row = this.#byKey.get(key), expiresMs = baseMs + Math.min(remainingMs, ttlMs);
       if (row === undefined) {
@@ -177,12 +183,12 @@ export class TokenTable implements TokenListener {
       // Members date one login or use slightly differently, which is not worth a publication.
       row.expiresMs = Math.max(row.expiresMs, expiresMs);
       if (expiresMs > row.publishedMs + this.publishIntervalMs / 10) this.#markRenewed(row);
-      // Readers have skipped it while it was invalid.
+      // Publish a row that has become valid, since readers skipped it while it was invalid.
       if (!wasValid && this.#isValid(row, nowMs)) this.#publish(row);
     }
   }
 
-  /** Some of the valid rows that were published at `position` or later. Position 0 begins the whole table. */
+  /** Returns the next batch of valid rows published at `position` or later. Position 0 begins the whole table. */
   read(position: number): Changes {
     const nowMs = this.#clock.monotonicMs(), rows: SharedRow[] = [];
     let next = Math.max(position, this.#firstPosition);
@@ -211,12 +217,12 @@ export class TokenTable implements TokenListener {
     });
   }
 
-  /** Ends the tokens whose logins have no stamp. */
+  /** Ends the tokens whose logins have no timestamp. */
   expireLocal(): void {
     for (const row of this.#byKey.values()) if (row.isLocal) row.expiresMs = -Infinity;
   }
 
-  /** Drops the tokens that expire by `endMs`, as far as they are the least recently published, and those above the limit. */
+  /** Drops the least recently published tokens while they expire by `endMs`, or the table exceeds TOKENS_MAX. */
   dropExpired(endMs: number): void {
     let count = 0;
     for (const row of this.#publications) {
@@ -232,7 +238,7 @@ export class TokenTable implements TokenListener {
     this.#firstPosition += count;
   }
 
-  /** Also raises the row's auth revision to the current one, so that the next check is one comparison. */
+  /** Whether a token is valid. It also advances the row's auth revision, so that the next check is one comparison. */
   #isValid(row: Row, nowMs: number): boolean {
     const { auth } = this.#keyspace;
     if (nowMs >= row.expiresMs || row.logoutIndex < auth.skippedLogoutIndex) return false;

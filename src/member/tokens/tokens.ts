@@ -14,13 +14,13 @@ import { hashedKeyOf, hasKey, loginIndexOf, secretDigestOf } from "./names.ts";
 import { OpenCalls } from "./open_calls.ts";
 import type { TokenTable } from "./table.ts";
 
-/** Between two fetches from each peer, and two appends to the file. A very short TTL shortens it. */
+/** The interval between fetches from each peer, and between appends to the file. A very short TTL shortens it. */
 const INTERVAL_MS = 1000;
 /** The table is out of date after this long without the peers' changes. A start or a snapshot waits no longer for them. */
 const CURRENT_MS = 3 * INTERVAL_MS;
-/** Between two fetches while calls wait for one. A client with a short deadline must still learn that it has to log in. */
+/** The fetch interval while calls wait. It is short, so that a client with a short deadline learns to log in again. */
 const AWAITED_INTERVAL_MS = 100;
-/** Calls that wait for the peers' next changes. Further ones wait for a linearizable read instead. */
+/** Maximum calls that wait for the peers' next changes. Further ones wait for a linearizable read instead. */
 const WAITERS_MAX = 16_384;
 
 export interface SimpleTokensParts
@@ -40,22 +40,22 @@ interface Waiter {
 
 /** Checks the simple tokens of calls, and keeps the table up to date. */
 export class SimpleTokens {
-  /** Their tokens count as in use. */
+  /** The open calls, whose tokens count as in use. */
   readonly openCalls = new OpenCalls();
   readonly #parts: SimpleTokensParts;
   readonly #table: TokenTable;
   readonly #file: TokenFile;
   readonly #exchange: TokenExchange;
   readonly #logouts: Logouts;
-  /** By `hashedKeyOf` their token. */
+  /** The waiting calls, keyed by `hashedKeyOf(token)`. */
   readonly #waiters = new Map<string, Waiter[]>();
   #waiterCount = 0;
   #isFetchingForWaiters = false;
   /** When this member last applied a login that seemed too old. Its token may be in use elsewhere, or a clock may be wrong. */
   #lateLoginMs = -Infinity;
-  /** The skipped logouts up to this index concern no open stream. */
+  /** Open streams have been checked against the skipped logouts up to this index. */
   #checkedLogoutIndex: number;
-  /** See `currentMs`. It rises to the time of the barrier once that index is applied. */
+  /** See `currentMs`. It rises to `#barrier.ms` once `#barrier.index` is applied. */
   #currentMs = -Infinity;
   #barrier = { ms: -Infinity, index: 0 };
   #phase: "new" | "loaded" | "started" = "new";
@@ -94,7 +94,7 @@ export class SimpleTokens {
     this.#currentMs = Math.max(this.#currentMs, ms);
   }
 
-  /** Our fields of a login's entry. They lack a `secretDigest` while a peer needs the secret itself. */
+  /** Returns Keelson's extra fields for a login entry. `secretDigest` is omitted while a peer needs the secret. */
   loginFields(user: string, secret: string): LoginFields {
     const { clock, options } = this.#parts, stamp = { wallMs: clock.wallMs(), ttlMs: this.#table.ttlMs };
     return this.#logouts.hasOlderPeer
@@ -123,7 +123,7 @@ export class SimpleTokens {
     tasks.every(table.publishIntervalMs, () => this.#renewOpenCalls());
     tasks.every(Math.min(INTERVAL_MS, table.publishIntervalMs), () => this.#tick());
     await this.fetchAll();
-    // The log may hold logins of any age from before an upgrade. Beside etcd, some of their tokens may be in use.
+    // Expire logins from before an upgrade, which may be of any age. With an etcd peer, some may still be in use.
     if (!this.#exchange.hasOtherProgram) table.expireLocal();
   }
 
@@ -137,8 +137,9 @@ export class SimpleTokens {
   }
 
   /**
-   * Undefined if `userOf` can be believed now. Otherwise the token may be valid at other members, and the promise resolves
-   * once this one knows, or with the reason why it cannot find out. A client discards a token that is reported as invalid.
+   * Returns undefined if the result of `userOf` is reliable now. Otherwise the token may be valid at other members, and
+   * the promise resolves once this one knows, or with the reason why it cannot find out. A client discards a token that
+   * is reported as invalid.
    */
   whenDecided(token: string, call: Patience): Promise<MemberError | undefined> | undefined {
     if (this.userOf(token) !== undefined) return undefined;
@@ -154,7 +155,7 @@ export class SimpleTokens {
     return this.#exchange.respond(request);
   }
 
-  /** A snapshot does not say whose tokens its changes have revoked, so peers must confirm the rows. Never rejects. */
+  /** Fetches the peers' whole tables, since a snapshot does not say which tokens were revoked. Never rejects. */
   async fetchAll(): Promise<void> {
     const { clock, keyspace } = this.#parts;
     if (this.#phase === "started" && keyspace.auth.isEnabled) {
@@ -162,7 +163,7 @@ export class SimpleTokens {
     }
   }
 
-  /** A snapshot has replaced the state. If it had logouts, each token that is not valid now may be among them. */
+  /** Handles an installed snapshot. If it contained logouts, calls whose tokens are no longer valid are ended. */
   onInstalled(): void {
     const { auth } = this.#parts.keyspace, hasLogouts = auth.skippedLogoutIndex > this.#checkedLogoutIndex;
     this.#checkedLogoutIndex = auth.skippedLogoutIndex;
@@ -177,7 +178,7 @@ export class SimpleTokens {
     if (this.#phase !== "new") await this.#file.saveAll();
   }
 
-  /** Call it once no more entries are applied. */
+  /** Saves the table a last time. Call it once no more entries are applied. */
   stop(): Promise<void> {
     this.#table.publishRenewals(0);
     return this.save();
@@ -214,7 +215,7 @@ export class SimpleTokens {
       table.dropExpired(clock.monotonicMs());
       this.#file.saveChanges();
     }
-    // The fetches would add a sixth to the CPU time of an idle cluster whose clients all have certificates.
+    // Without tokens nothing is fetched. That would add a sixth to the CPU time of an idle cluster that uses only mTLS.
     if (table.count > 0) tasks.run(() => this.#exchange.fetchChanges());
   }
 
