@@ -4,17 +4,17 @@ import { clientAddress } from "./client_account.ts";
 import { Scheduler } from "./scheduler.ts";
 import type { TimeAccount } from "./time_account.ts";
 
-/** Connections that are served and have not had a turn of the scheduler yet. */
+/** The limit on beginning connections: those that have left the queue but that the scheduler has not run yet. */
 export const BEGINNING_CONNECTIONS_MAX = 64;
-/** Connections that begin in one step. */
+/** How many connections leave the queue in one step. */
 const STEP_COUNT_MAX = 8;
 
 /**
- * New connections that wait to be served. A burst begins only as fast as its connections get their turns. If thousands began at
- * once, each would hold memory for a half-served request, and a connected client would wait for a round through all of them.
+ * A queue of new connections, which are started only as fast as the scheduler can run them. If thousands started at
+ * once, each would hold memory for a half-served request, and established clients would wait behind all of them.
  *
- * Addresses take turns, but each step begins with the newest, so a health probe need not wait for a crowd that came before it.
- * No connection waits for the client of another, only for the server.
+ * Addresses are served round robin, but each step begins with the newest, so a health probe need not wait behind an
+ * earlier burst. A connection waits only for the server, never for the client of another connection.
  */
 export class ArrivalQueue implements Job {
   readonly #clock: Clock;
@@ -29,7 +29,7 @@ export class ArrivalQueue implements Job {
     this.#scheduler = Scheduler.of(clock);
   }
 
-  /** False: a new connection has to wait, with `add`. */
+  /** Whether a new connection may be served immediately. If not, it must be queued with `add`. */
   get isOpen(): boolean {
     return this.#waiting.size === 0 && this.#beginningCount < BEGINNING_CONNECTIONS_MAX;
   }
@@ -50,7 +50,10 @@ export class ArrivalQueue implements Job {
     this.#clock.defer(this.#onTurn);
   }
 
-  /** A connection with this account has begun to be served. On a front thread, it also counts until its turn on the core thread. */
+  /**
+   * Counts a connection as beginning until the scheduler has run its account, on the core thread too if this is a front
+   * thread.
+   */
   noteBegun(account: TimeAccount, afterCoreTurn: (onDone: () => void) => void = (onDone) => onDone()): void {
     this.#beginningCount++;
     this.#scheduler.later(account, () => afterCoreTurn(this.#onTurn));

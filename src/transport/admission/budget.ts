@@ -38,11 +38,14 @@ import type { WaitQueue } from "./wait_queue.ts";
 
 /** Reservations up to this size do not wait behind large ones. */
 const SMALL_SIZE_MAX = 64 * 1024;
-/** Responses also wait for a reservation once a client's calls and queues hold this part of the memory open to them. */
+/**
+ * Once a client's calls and queues hold this fraction of the memory available to them, its responses need a
+ * reservation.
+ */
 const QUEUED_FRACTION = 1 / 4;
-/** Requests that have not moved for so long are taken to be blocked behind those that wait. */
+/** Requests that have made no progress for this long are assumed to be blocked behind requests that wait for memory. */
 const BLOCKED_MS = STALL_MS / 2;
-/** Responses on their way to a front thread are not counted yet. */
+/** A margin for responses on their way to a front thread, which are not counted yet. */
 const UNSEEN_SIZE = 2 * 1024 * 1024;
 /** The retry delay for a client that has exceeded a limit on memory, connections or calls. */
 export const CLIENT_WAIT_MS = 1000;
@@ -51,26 +54,31 @@ const CLIENT_WAIT_MS_MIN = 20;
 
 /** Bytes held for one client, against a limit. */
 export interface MemoryBudget {
-  /** False, and nothing is taken, where `size` more bytes would exceed the limit. */
+  /** Reserves `size` bytes. Returns false, and reserves nothing, if that would exceed the limit. */
   tryReserve(size: number): boolean;
   release(size: number): void;
-  /** The calls of all clients hold so much that a range needs a reservation, or a crowd's copies would displace watchers. */
+  /**
+   * True while the calls of all clients together hold much memory. Range responses then need a reservation, so that
+   * many concurrent copies cannot take the memory that watchers need.
+   */
   readonly isCrowded?: boolean;
-  /** The client holds so much that responses have to wait for a reservation before they are made. */
+  /** True while this client holds so much memory that each response must wait for a reservation before it is built. */
   readonly isTight?: boolean;
-  /** What keeps the client from `size` more bytes of lasting memory; undefined: nothing. */
+  /** Returns the limit that `size` more bytes of lasting memory (as for watchers) would exceed, if any. */
   lastingLimit?(size: number): LastingLimit | undefined;
-  /** The same for a guest, which has to pass both checks. Counts the refusal. */
+  /**
+   * Returns the guest limit that `size` more bytes would exceed, and counts the refusal. `lastingLimit` applies too.
+   */
   admitGuestMemory?(size: number, nowMs: number): GuestLimit | undefined;
-  /** As `SparePool.hold`, for this client. */
+  /** Starts counting output that this client has not read. See `SparePool.hold`. */
   holdUnsent?(onStall: () => void): Holding;
-  /** Counts and logs that the client did not get memory, or lost it. */
+  /** Counts and logs that the client was refused memory, or was evicted from it. */
   noteRefusal?(): void;
-  /** The scheduler's account for the same client. Undefined: work for it is background work. */
+  /** The client's account in the scheduler. Without one, its work runs as background work. */
   readonly time?: TimeAccount;
 }
 
-/** Why a client has to wait with a call, and for how long. */
+/** The limit at which a call was refused, and how long the client should wait before it retries. */
 export interface Wait {
   readonly limit: Exclude<ClientLimit, "bytes">;
   readonly waitMs: number;
@@ -91,15 +99,15 @@ export class Budget extends Pools {
   }
 }
 
-/** What one connection takes of a budget. */
+/** One connection's share of a `Budget`: it counts the connection's memory and calls, and checks their limits. */
 export class BudgetShare implements MemoryBudget {
   /** The last credential on this connection. Its user is looked up again only when it changes. */
   credential: unknown = undefined;
   /** Called for each change that `setUser` makes. */
   onUser: ((name: string | undefined) => void) | undefined = undefined;
-  /** The same for `setTenant`. */
+  /** Called for each change that `setTenant` makes. */
   onTenant: ((id: string | undefined) => void) | undefined = undefined;
-  /** Responses for this connection whose memory in transit the core thread holds. */
+  /** On a front thread, the number of this connection's responses for which the core thread holds memory in transit. */
   remoteBodyCount = 0;
   readonly time: TimeAccount;
   readonly #budget: Pools;
@@ -108,11 +116,11 @@ export class BudgetShare implements MemoryBudget {
   #client: ClientAccount;
   #tenant: ClientAccount | undefined = undefined;
   #vote: TenantVote | undefined = undefined;
-  /** Whether it is counted in `usedConnectionCount` of `#client`. */
+  /** Whether the connection is counted in `usedConnectionCount` of `#client`. */
   #isUsed = false;
   /** Bytes for open calls and their queues. The first `allowanceSize` of them are in the allowance pool. */
   #used = 0;
-  /** Includes `#borrowed`, which counts in the same pool. */
+  /** Bytes of lasting memory, as for watchers. It includes `#borrowed`, which counts in the same pool. */
   #lasting = 0;
   #borrowed = 0;
   /** The part of `#lasting` that does not count against the client's share: see `#isWithinAllowance`. */
@@ -120,7 +128,7 @@ export class BudgetShare implements MemoryBudget {
   #transit = 0;
   #overdraft = 0;
   #callCount = 0;
-  /** A call that is not a guest's may be open. */
+  /** True if the connection may have an open call from a caller other than a guest. */
   #servesUsers = false;
   #isClosed = false;
 
@@ -135,12 +143,15 @@ export class BudgetShare implements MemoryBudget {
     return this.#used + this.#lasting + this.#transit + this.#overdraft;
   }
 
-  /** What its calls have reserved. That covers the input of admitted requests, so this much of it need not count as unread. */
+  /**
+   * The bytes that the connection's calls have reserved. They cover the input of admitted requests, so this much input
+   * need not be counted as unread.
+   */
   get reservedSize(): number {
     return this.#transit + this.#borrowed + this.#overdraft;
   }
 
-  /** Whether it holds memory that other calls may be waiting for. */
+  /** Whether the connection holds memory that other calls may be waiting for. */
   get isInTransit(): boolean {
     return this.reservedSize + this.remoteBodyCount > 0;
   }
@@ -151,12 +162,14 @@ export class BudgetShare implements MemoryBudget {
   }
 
   /**
-   * None of the requests that this connection is sending has moved for `stalledMs`. A proxy may hold them behind requests
-   * that wait for memory (see `mayBorrow`), so those are refused. No handler has seen them.
+   * Refuses the waiting requests that may be blocking this connection, whose uploads have made no progress for
+   * `stalledMs`. A proxy may hold uploads behind requests that wait for memory (see `mayBorrow`). No handler has seen
+   * the refused requests.
    *
-   * They are on this connection, or else have a connection each, if its address has a burst in progress. A connection with
-   * several calls is no part of that burst, and only waits. So do all others once the stall has lasted for STALL_MS: refusing
-   * them has not helped, and their wait will end the stalled request.
+   * Normally only this connection's waiting requests are refused. If it has none, and its address has a burst in
+   * progress, the proxy may be using one connection per request, so the address's single-call connections are refused
+   * instead. That stops once the stall has lasted for STALL_MS: refusing has not helped, and if the requests keep
+   * waiting, the transport ends the stalled upload.
    */
   refuseBlockingRequests(stalledMs: number): void {
     if (stalledMs < BLOCKED_MS) return;
@@ -177,7 +190,7 @@ export class BudgetShare implements MemoryBudget {
   get isTight(): boolean {
     const { sharedPool, unreservedSizeMax, limits } = this.#budget;
     if (sharedPool.used < unreservedSizeMax) return false;
-    // By the client, not the connection: with front threads, the queues are counted on another thread.
+    // Use the client's total, not the connection's: with front threads, the queues are counted on another thread.
     const queued = this.#ofClient(callsOf);
     const available = Math.min(sharedPool.limit - sharedPool.used + queued, limits.clientBytesMax);
     return queued + UNSEEN_SIZE > QUEUED_FRACTION * available || !this.#clientHasRoom(0, Fraction.LARGE);
@@ -187,12 +200,15 @@ export class BudgetShare implements MemoryBudget {
     return this.#vote?.tenant;
   }
 
-  /** It serves only guests, and takes a connection that is kept for users. Its transport closes it once it has no call. */
+  /**
+   * True if the connection serves only guests but occupies a slot reserved for users. Its transport closes it once
+   * idle.
+   */
   get isSurplus(): boolean {
     return this.#address.isOfGuests && this.#budget.guests.areConnectionsFull;
   }
 
-  /** Whether the work that calls make has to be counted with `countRequests`. */
+  /** Whether a rate limit applies, so that the extra work of calls must be reported with `countRequests`. */
   get countsRequests(): boolean {
     return this.#budget.limitsRequests;
   }
@@ -217,12 +233,13 @@ export class BudgetShare implements MemoryBudget {
       return false;
     }
     if (more <= 0) return true;
-    // What we have admitted on this connection does not shrink its part, or a burst would displace its own waiting requests.
+    // Exclude this connection's admitted requests from the pool's use, or a burst would displace its own waiting
+    // requests.
     const pool = { limit: sharedPool.limit, used: sharedPool.used - this.#transit - this.#borrowed };
     return hasRoom(pool, used - allowance, this.#ofClient(callsOf), more) && this.#clientHasRoom(more, Fraction.CALLS);
   }
 
-  /** Whether the server has space, whatever this client's share: for a response that cannot be made again. */
+  /** Whether the server has space, ignoring this client's share. It is used for responses that cannot be rebuilt. */
   canOverrun(size: number): boolean {
     return this.#budget.pooledSize + size <= this.#budget.limit;
   }
@@ -262,9 +279,9 @@ export class BudgetShare implements MemoryBudget {
     return this.#isWithinClientLimit(size, Fraction.LASTING) ? "share" : "client";
   }
 
-  /** `total`: what the reservation will hold with `size` more. */
+  /** Whether a reservation may take `size` more bytes of memory in transit, after which it would hold `total`. */
   hasTransitRoom(size: number, total: number): boolean {
-    // The usual allowances of a crowd would add up to the whole budget.
+    // Guests get a smaller allowance, because the usual allowances of thousands of them would fill the whole budget.
     const hasAllowance = !this.#address.isOfGuests || this.#transit + size <= GUEST_ALLOWANCE_SIZE;
     if (hasAllowance && this.#isWithinAllowance(this.#transit, size)) return true;
     const { transitSpace, limits } = this.#budget;
@@ -329,7 +346,7 @@ export class BudgetShare implements MemoryBudget {
 
   // --- Calls and clients.
 
-  /** Counts what is held already and cannot be refused, such as an output buffer that the socket did not take. */
+  /** Counts memory that is already allocated and cannot be refused, such as output that the socket did not accept. */
   reserve(size: number): void {
     this.#change(this.#used + size);
   }
@@ -350,7 +367,7 @@ export class BudgetShare implements MemoryBudget {
     if (cost > 0 || this.#isClosed) this.release(cost);
   }
 
-  /** From now on all that the connection holds counts for this user; undefined: only for its address. */
+  /** Charges the connection, and all that it holds, to this user. With undefined, only its address is charged. */
   setUser(name: string | undefined): void {
     const client = name === undefined ? this.#address : this.#budget.user(name);
     const previous = this.#client;
@@ -364,13 +381,13 @@ export class BudgetShare implements MemoryBudget {
     this.#countFor(client, 1);
   }
 
-  /** Notes that a permitted request was for this tenant; undefined: for none. */
+  /** Records the tenant of a permitted request, if it has one. The connection follows the tenant of most requests. */
   noteTenant(tenant: NamedTenant | undefined): void {
     if (this.#address.isOfGuests) return;
     if ((this.#vote ??= new TenantVote()).add(tenant)) this.setTenant(tenant?.id);
   }
 
-  /** From now on the connection's memory and time count for this tenant; undefined: for none. */
+  /** Charges the connection's memory and CPU time to this tenant, or to no tenant if `id` is undefined. */
   setTenant(id: string | undefined): void {
     const previous = this.#tenant;
     if (id === previous?.name || this.#isClosed) return;
@@ -400,21 +417,21 @@ export class BudgetShare implements MemoryBudget {
     return isFull ? this.#wait("calls", CLIENT_WAIT_MS) : undefined;
   }
 
-  /** The same, and also applies the rate limit, against which an admitted request is counted. */
+  /** Like `#admitCall`, but also applies the rate limit, and counts an admitted request against it. */
   admitRequest(clock: { monotonicMs(): number }): Wait | undefined {
     const budget = this.#budget, wait = this.#admitCall();
     if (wait !== undefined || !budget.limitsRequests) return wait;
     const client = this.#client, { clientRequestsMax, requestsMax } = budget.limits, nowMs = clock.monotonicMs();
     budget.pruneAccounts(nowMs);
     const own = client.requests.level(nowMs);
-    // As in `hasRoom`: at most two thirds of what the others leave.
+    // As in `hasRoom`, a client gets at most two thirds of the rate that other clients leave unused.
     const fairMax = Math.min(clientRequestsMax, 2 * (requestsMax - budget.requests.level(nowMs) + own) / 3);
     if (own <= fairMax) return void this.countRequests(1, nowMs);
     const waitMs = fairMax > 0 ? Math.ceil(msUntil(own, fairMax)) : CLIENT_WAIT_MS;
     return this.#wait("requests", Math.max(CLIENT_WAIT_MS_MIN, waitMs));
   }
 
-  /** Counts work for this client beyond the call itself. */
+  /** Counts the extra work of a call as `count` additional requests against the rate limits. */
   countRequests(count: number, nowMs: number): void {
     this.#client.requests.add(count, nowMs);
     this.#budget.requests.add(count, nowMs);
@@ -422,7 +439,7 @@ export class BudgetShare implements MemoryBudget {
 
   // --- Guests.
 
-  /** A call has begun that is not a guest's. To be called before `setUser`. */
+  /** Records that a caller other than a guest has begun a call. It must be called before `setUser`. */
   noteUserCall(): void {
     if (this.#servesUsers) return;
     this.#servesUsers = true;
@@ -439,7 +456,7 @@ export class BudgetShare implements MemoryBudget {
   }
 
   admitGuestMemory(size: number, nowMs: number): GuestLimit | undefined {
-    // A user may call on this connection at any time, and needs space beside what the guests hold of it.
+    // A user may call on this connection at any time, so the guests' calls must leave space in its share.
     const leavesRoom = this.#used <= this.#budget.allowanceSize || this.hasRoomFor(this.#used);
     if (!this.#isWithinClientLimit(size, GUEST_FRACTION * Fraction.LASTING)) {
       return this.#refuseGuest("bytes", "--max-client-buffered-bytes", nowMs);
@@ -457,8 +474,8 @@ export class BudgetShare implements MemoryBudget {
     }
     const memoryLimit = this.admitGuestMemory(0, nowMs);
     if (memoryLimit !== undefined) return memoryLimit;
-    // Checked last, since guests that another limit keeps out stay connected.
-    // Refusing one of several calls would free no connection.
+    // This limit is checked last, since guests that another limit refuses stay connected. It applies only to a
+    // connection's sole call, because refusing one of several calls would free no connection.
     if (this.#callCount <= 1 && this.isSurplus) return this.#refuseGuest("connections", "--max-connections", nowMs);
     return this.#admitCall();
   }
@@ -476,7 +493,7 @@ export class BudgetShare implements MemoryBudget {
     return own <= clientRequestsMax ? void this.countGuestRequests(1, nowMs) : this.#wait("requests", CLIENT_WAIT_MS);
   }
 
-  /** As `countRequests`, but never for a user of this connection. */
+  /** Like `countRequests`, but charges the guests' meters, even if a user also calls on this connection. */
   countGuestRequests(count: number, nowMs: number): void {
     this.#budget.accountAt(this.#address, "guests").requests.add(count, nowMs);
     this.#budget.guests.requests.add(count, nowMs);
@@ -501,7 +518,7 @@ export class BudgetShare implements MemoryBudget {
     return this.#budget.queues[0];
   }
 
-  /** Judges this thread's part alone, since other threads may take memory between a check and its grant. */
+  /** Checks only this thread's memory, since other threads may take memory between a check and its grant. */
   #assertGrantFits(): void {
     const { allowancePool, sharedPool, limit } = this.#budget;
     const leavesSpace = sharedPool.own < sharedPool.limit;
@@ -511,7 +528,9 @@ export class BudgetShare implements MemoryBudget {
     );
   }
 
-  /** What the connection's client holds of a pool. */
+  /**
+   * Returns the use of a pool by the connection's tenant or, without one, the larger of its address's and its user's.
+   */
   #ofClient(sizeOf: (account: ClientAccount) => number): number {
     if (this.#tenant !== undefined) return sizeOf(this.#tenant);
     return Math.max(sizeOf(this.#address), sizeOf(this.#client));
@@ -541,7 +560,7 @@ export class BudgetShare implements MemoryBudget {
     addTo(account, sign * allowance, sign * shared, sign * this.#lasting, sign * this.#transit);
   }
 
-  /** Moves the connection, with all that it holds, to the other account of its address. It has no user afterwards. */
+  /** Moves the connection between its address's guest account and regular account. It has no user afterwards. */
   #moveToAddress(kind: "address" | "guests"): void {
     this.setUser(undefined);
     this.#leave();
@@ -575,7 +594,7 @@ export class BudgetShare implements MemoryBudget {
     return { limit, waitMs };
   }
 
-  /** Takes what the connection holds off the account of the client that has called on it so far. */
+  /** Removes the connection and all that it holds from the account of its current client. */
   #leave(): void {
     const client = this.#client;
     if (this.#isUsed) client.usedConnectionCount--;

@@ -9,21 +9,21 @@ const ACCOUNTS_PRUNED_AT_MIN = 1024;
 
 type AccountKind = "address" | "guests" | "user" | "tenant";
 
-/** A client, known by its address or as a user, or a tenant; and what all of its connections hold together. */
+/** The resources held by all connections of one client address, user or tenant. */
 export class ClientAccount {
   readonly name: string;
-  /** It counts the guests at the address `name`. */
+  /** True if this account counts the guests at the address `name`. */
   readonly isOfGuests: boolean;
   readonly isOfUser: boolean;
-  /** Connections that have not been closed, and shares of them in the budget. */
+  /** The number of open connections, and the number of open `BudgetShare`s. */
   readonly connections: Amount;
   shareCount = 0;
   /** Connections on which this client has called. */
   usedConnectionCount = 0;
   callCount = 0;
-  /** Of an address: what its requests have borrowed on this thread. See `BudgetShare.mayBorrow`. */
+  /** The bytes that an address's requests have borrowed on this thread. See `BudgetShare.mayBorrow`. */
   borrowedSize = 0;
-  /** Its bytes in the allowance pool and in the shared pool. */
+  /** The account's bytes in the allowance pool and in the shared pool. */
   readonly allowance: Amount;
   readonly shared: Amount;
   /** The parts of `shared` that are lasting, and in transit. */
@@ -31,16 +31,16 @@ export class ClientAccount {
   readonly transit: Amount;
   /** The part of `lasting` that is within `allowanceSize` on each connection: see `chargedOf`. */
   readonly exemptLasting: Amount;
-  /** Its bytes in each `SparePool`. */
+  /** The account's bytes in each `SparePool`. */
   readonly unsent: Amount;
   readonly unread: Amount;
   readonly requests = new RateMeter();
   readonly time = new TimeAccount();
-  /** Of an address: its connections that have no share yet. */
+  /** The TLS handshakes of an address. Their connections have no `BudgetShare` yet. */
   handshakes: HandshakeSource | undefined = undefined;
-  /** The same for its newcomers that may be browsers. */
+  /** The TLS handshakes of an address's `Newcomers` that may be browsers. */
   browserHandshakes: HandshakeSource | undefined = undefined;
-  /** A tenant's time by client: see `timeWithin`. */
+  /** A tenant's CPU time accounts, one for each client. See `timeWithin`. */
   clientTimes: WeakMap<ClientAccount, TimeAccount> | undefined = undefined;
 
   constructor(kind: AccountKind, name: string, tally: Tally | undefined) {
@@ -90,14 +90,14 @@ export class ClientAccounts {
     return account;
   }
 
-  /** A client that connects again for each request must not be a new one each time: see `prune`. */
+  /** An account with counted requests is kept until `prune`, or a client could evade its rate limit by reconnecting. */
   forgetIfUnused(account: ClientAccount): void {
     if (!account.isUnused || account.requests.isUsed) return;
-    // A late release of a closed connection may come when the name has a new account.
+    // A closed connection may release memory late, when a new account already exists under this name.
     if (this.#accounts.get(account.name) === account) this.#accounts.delete(account.name);
   }
 
-  /** To be called now and then where requests are counted. */
+  /** Removes idle accounts once there are many. Code that counts requests must call it regularly. */
   prune(nowMs: number): void {
     if (this.#accounts.size < this.#prunedAt) return;
     for (const account of this.#accounts.values()) {
@@ -108,13 +108,13 @@ export class ClientAccounts {
 }
 
 /**
- * Who counts as one client: an IPv4 address, the first 64 bits of an IPv6 address (a single machine owns as many addresses
- * below them as it likes), or all clients of Unix sockets.
+ * Returns the key that identifies a client: its IPv4 address, or the first 64 bits of its IPv6 address, since one
+ * machine can use any address in a /64. All clients of Unix sockets have the same key.
  */
 export function clientAddress(remoteAddress: string): string {
   if (!remoteAddress.startsWith("[")) return remoteAddress.split(":", 1)[0];
   const address = remoteAddress.slice(1, remoteAddress.indexOf("]"));
-  // "::ffff:192.0.2.1" is an IPv4 client of a socket that takes both kinds.
+  // "::ffff:192.0.2.1" is an IPv4 client of a dual-stack socket.
   if (address.includes(".")) return address.slice(address.lastIndexOf(":") + 1);
   const [head, tail] = address.split("::", 2);
   const groups = head === "" ? [] : head.split(":");
@@ -127,7 +127,9 @@ export function clientAddress(remoteAddress: string): string {
 }
 
 export const allowanceOf = (account: ClientAccount): number => account.allowance.used;
-/** What counts against a client's share. Without the exemption, a proxy's many watches would use all of it. */
+/**
+ * The bytes that count against a client's share. Without `exemptLasting`, a proxy's many watches would fill the share.
+ */
 export const chargedOf = (account: ClientAccount): number => account.shared.used - account.exemptLasting.used;
 export const lastingOf = (account: ClientAccount): number => account.lasting.used;
 export const callsOf = (account: ClientAccount): number =>

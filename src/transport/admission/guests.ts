@@ -1,5 +1,5 @@
 /**
- * The limits of guests: here, all callers who are no user, whether they read public keys or show a token that is not valid.
+ * The limits for guests. Here that means all unauthenticated callers, including those with an invalid token.
  *
  * A guest is admitted only while half of each limit is free, whichever client uses the rest. A limit on what guests hold would
  * not be enough: a transport takes memory before it knows the caller, and a proxy sends guests and users on one connection.
@@ -13,15 +13,21 @@ import { CONNECTIONS_LEFT_MAX } from "./limits.ts";
 import type { Newcomers } from "./newcomers.ts";
 import { RateMeter } from "./rate_meter.ts";
 
-/** The ID of that tenant. */
+/** The ID of the tenant that all guest connections form. */
 export const GUEST_TENANT = "\0guests";
 /** The part of a limit up to which guests are admitted. */
 export const GUEST_FRACTION = 1 / 2;
-/** Memory in transit for which a guests' connection does not wait. Its next request may be a user's login or lease renewal. */
+/**
+ * The memory in transit that a guest connection gets without waiting. Its next request may be a user's login or
+ * renewal.
+ */
 export const GUEST_ALLOWANCE_SIZE = 1024;
-/** What a newcomer leaves of the users' connections: when it is accepted, and once its TLS hello looks like a browser's. */
+/**
+ * The fraction of the users' reserved connections that a newcomer must leave free: when it is accepted (`unknown`), and
+ * once its TLS ClientHello looks like a browser's (`browser`).
+ */
 const RESERVE_LEFT_FRACTIONS = { unknown: 1 / 4, browser: 3 / 4 };
-/** For so long after a refusal, the member reports it. */
+/** The member reports the refusal of a guest for this long. */
 const REPORTED_MS = 60_000;
 
 /** The flag whose limit keeps a guest out. */
@@ -43,7 +49,10 @@ type Levels = Readonly<Record<"allowancePool" | "sharedPool" | "transitPool" | "
 };
 
 export class Guests {
-  /** Separate from the server's meter: the events of admitted watches count too, and would use up the users' rate. */
+  /**
+   * The guests' request rate. It has its own meter because their watch events count too, and would use up the users'
+   * rate.
+   */
   readonly requests = new RateMeter();
   readonly #levels: Levels;
   #refusal: { readonly limit: GuestLimit; readonly atMs: number } | undefined = undefined;
@@ -52,7 +61,7 @@ export class Guests {
     this.#levels = levels;
   }
 
-  /** Newcomers do not count, or a crowd that waits for its handshakes would keep all of its pages out. */
+  /** Newcomers are not counted, or a burst of connections that await their handshakes would get every guest refused. */
   get areConnectionsFull(): boolean {
     const { connections: { used, limit }, newcomers } = this.#levels;
     return used - newcomers.count.used > limit - this.#reservedCount;
@@ -64,7 +73,10 @@ export class Guests {
     return limit - used - moreCount >= Math.floor(RESERVE_LEFT_FRACTIONS[kind] * this.#reservedCount);
   }
 
-  /** Guests leave twice as many connections as one address must, so a user behind their proxy can still connect. */
+  /**
+   * The connections reserved for users: twice what one address must leave free, so that a user behind the guests' proxy
+   * can still connect.
+   */
   get #reservedCount(): number {
     return Math.min((1 - GUEST_FRACTION) * this.#levels.connections.limit, 2 * CONNECTIONS_LEFT_MAX);
   }

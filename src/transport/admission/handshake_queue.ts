@@ -9,13 +9,17 @@ import { TimeAccount } from "./time_account.ts";
  * starve until their timeout. The fifth is left for the connections that this thread dials.
  */
 export const HANDSHAKES_PER_ITERATION = 4;
-/** Handshakes of one lane that have had their turn, and wait in the scheduler for CPU time. They might all begin at once. */
+/**
+ * The limit on a lane's handshakes that have left the queue and wait for CPU time, since they might all begin at once.
+ */
 export const HANDSHAKES_SCHEDULED_MAX = 64;
 /** A handshake is overdue this long after it began. gRPC's clients dial a second member after 250 ms. */
 export const HANDSHAKE_OVERDUE_MS = 100;
-/** With so many of a source overdue, no further one of it begins. */
+/** A source with this many overdue handshakes may not begin another. */
 export const HANDSHAKES_OVERDUE_MAX = 8;
-/** After this long it no longer counts: silent clients must not shut out the others behind the same proxy. */
+/**
+ * After this long a handshake no longer counts as overdue, so silent clients cannot block others behind the same proxy.
+ */
 export const HANDSHAKE_IGNORED_MS = 500;
 
 /** "guests" are `Newcomers` that may be browsers. "others" have no client account: peers, metrics and refused connections. */
@@ -37,7 +41,7 @@ export class HandshakeSource {
   readonly time: TimeAccount;
   readonly waiting: RingBuffer<Handshake> = new RingBuffer();
   overdueCount = 0;
-  /** It has a place in the queue, or in the scheduler. */
+  /** True while the source waits in the queue or in the scheduler. */
   isQueued = false;
 
   constructor(lane: LaneName, parent?: TimeAccount) {
@@ -56,8 +60,9 @@ const queues = new WeakMap<Clock, HandshakeQueue>();
  * - Lanes take turns, so peers do not wait for clients, nor services for guests.
  * - Each iteration begins with the newest source, so a health probe need not wait for a crowd that came before it.
  *
- * A source also waits while its own side is slow to finish handshakes. More would all end late, and each client would meanwhile
- * make a second one with another member. With 2,000 clients on two cores, that rule shortened a failover from 5.4 s to 4.7 s.
+ * A source also waits while its clients are slow to finish their handshakes. If more began, all would finish late, and
+ * each client would meanwhile dial another member. With 2,000 clients on two cores, that rule shortened a failover from
+ * 5.4 s to 4.7 s.
  */
 export class HandshakeQueue {
   readonly #clock: Clock;
@@ -110,8 +115,8 @@ export class HandshakeQueue {
     const newest = this.#newest;
     this.#newest = undefined;
     this.#isIterationDeferred = false;
-    // A runtime that has used its whole allowance may have a backlog, as when many clients respond at once. It must catch up
-    // first. One turn remains, or clients that trickle their handshakes could stop the queue.
+    // If the runtime has continued its maximum number of handshakes, it may have a backlog, and must catch up first.
+    // One handshake may still begin, or clients that trickle their handshakes could stop the queue.
     this.#turnsLeft = this.#readCount > HANDSHAKES_PER_ITERATION ? 1 : HANDSHAKES_PER_ITERATION;
     this.#readCount = 0;
     if (newest !== undefined) {
@@ -155,7 +160,7 @@ export class HandshakeQueue {
     });
   }
 
-  /** False: the handshake has ended at once, usually because its client had left, so the runtime has nothing to continue. */
+  /** Begins the source's next handshake. Returns false if it ended at once, usually because its client had left. */
   #beginNext(source: HandshakeSource): boolean {
     let isOverdue = false, isPending = true;
     const forget = (): void => {

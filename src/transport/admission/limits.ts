@@ -2,9 +2,9 @@
 
 /** Bytes that a thread may hold for one client before the other threads learn of it. */
 export const TALLY_UNIT_SIZE = 16 * 1024;
-/** An address leaves half as many connections as it has for the others, but no more than these: it may be a proxy. */
+/** An address must leave half as many connections free as it holds, but at most this many, since it may be a proxy. */
 export const CONNECTIONS_LEFT_MAX = 2048;
-/** A transfer has stalled if its client has read or sent fewer bytes than this for so long. */
+/** A transfer has stalled if its client has read or sent fewer than this many bytes in STALL_MS. */
 export const STALL_PROGRESS_MIN = 16 * 1024;
 export const STALL_MS = 10_000;
 /**

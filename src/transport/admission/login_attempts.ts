@@ -1,21 +1,21 @@
 import type { Clock } from "../../io/clock.ts";
 
-/** Failed logins to the console from one address, or as one user, that cost no time... */
+/** The number of failed console logins, from one address or for one user, at which the backoff begins. */
 export const LOGIN_FREE_FAILURES = 5;
-/** ... and the longest time that later ones cost. After as long without a failure they are forgotten. */
+/** The longest backoff. Failures are forgotten this long after their backoff has ended. */
 const LOGIN_WAIT_MS_MAX = 60_000;
-/** Addresses and users whose failures are known; of more, the oldest are forgotten. */
+/** How many addresses and users are tracked. Beyond that, the oldest are forgotten. */
 const LOGIN_ATTEMPTS_KNOWN_MAX = 10_000;
 
 interface Failures {
   count: number;
-  /** Until then no further attempt is looked at. */
+  /** Further attempts are refused until this time. */
   untilMs: number;
 }
 
 /**
- * Slows down who guesses passwords: after a few failures from an address, or for a user, each further one doubles the time
- * until the next attempt. A login that succeeds forgets them.
+ * Slows down password guessing. After a few failures from an address, or for a user, each further failure doubles the
+ * wait before the next attempt. A successful login resets the count.
  */
 export class LoginAttempts {
   readonly #clock: Clock;
@@ -25,7 +25,7 @@ export class LoginAttempts {
     this.#clock = clock;
   }
 
-  /** Milliseconds until an attempt is looked at; 0: now. */
+  /** Returns the milliseconds until the next attempt is allowed, or 0 if it is allowed now. */
   waitMs(keys: readonly string[]): number {
     const nowMs = this.#clock.monotonicMs();
     return Math.max(0, ...keys.map((key) => (this.#failures.get(key)?.untilMs ?? 0) - nowMs));
@@ -42,12 +42,12 @@ export class LoginAttempts {
         : Math.min(1000 * 2 ** (count - LOGIN_FREE_FAILURES), LOGIN_WAIT_MS_MAX);
       this.#failures.delete(key);
       this.#failures.set(key, { count, untilMs: nowMs + waitMs });
-      // The one whose last failure is the longest ago.
+      // Evict the entry whose last failure is the oldest.
       if (this.#failures.size > LOGIN_ATTEMPTS_KNOWN_MAX) this.#failures.delete(this.#failures.keys().next().value!);
     }
   }
 
-  /** The last attempt was refused before its password was looked at. Earlier failures still count. */
+  /** Undoes `failed` for an attempt that was refused before its password was checked. Earlier failures still count. */
   withdraw(keys: readonly string[]): void {
     for (const key of keys) {
       const failures = this.#failures.get(key);

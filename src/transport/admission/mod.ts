@@ -5,15 +5,17 @@
  *
  * Invariants about memory
  * 1. A client that makes progress is not refused memory in transit (requests, results, conversions): it waits its turn.
- *    The exceptions are a burst of requests that can only complete together and exceeds the client's share, and so many
- *    waiting requests that the input already read of them exceeds its `SparePool`.
- * 2. Waiting cannot deadlock: each stage of a call has one overdraft, and no call waits for an earlier stage.
- * 3. Memory in transit and watchers leave space for their client's small calls, and every client leaves space for others.
- * 4. While calls wait and nothing moves, transports end the transfers of clients that neither read nor send.
- *    A request does not count as stalled while others of its connection wait their turn, since it may be behind them.
- * 5. What is held stays within the budget and one overdraft per stage and thread. Memory is released once.
- * 6. What waits for the client of a stream over HTTP is in no pool that calls or watchers need. Nothing waits for it.
- * 7. A guest is refused while users still have space, also on a connection that they share.
+ *    There are two exceptions. A burst of requests that can only complete together is refused if it exceeds the
+ *    client's share. Waiting requests are evicted if the input already read for them exceeds its `SparePool`.
+ * 2. Waiting cannot deadlock: at each stage of a call, one reservation may exceed the budget (the overdraft), and no
+ *    call waits for an earlier stage.
+ * 3. A client's watchers and memory in transit leave space for its small calls, and every client leaves space for
+ *    others.
+ * 4. While calls wait and none makes progress, transports end the transfers of clients that neither read nor send. A
+ *    request does not count as stalled while others on its connection wait for memory, since they may block it.
+ * 5. Memory use stays within the budget plus one overdraft per stage and thread. Memory is released once.
+ * 6. Output that the client of an HTTP stream has not read counts in a separate pool, and delays no call or watcher.
+ * 7. Guests are refused while there is still space for users, even on a connection that they share.
  *
  * Known limits, with the default budget
  * - One client's watchers get half of it (about 250,000), and so do its open calls; those of one connection get 30%. Beyond about
@@ -31,9 +33,9 @@
  * Requests that a reverse proxy forwards are not independent: while one waits, the proxy may be unable to send the
  * others. So a burst is admitted together (`BudgetShare.mayBorrow`), which leads to the first exception in invariant 1.
  *
- * In a crowd, each page's stream is admitted before its state is read. Each page makes its own read, with its own
- * permission check, and only the encoding of equal results is shared. The connections of guests form one tenant, and
- * their events are sent after those of users.
+ * When many browser pages connect at once, each page's stream is admitted before its state is read. Each page makes its
+ * own read, with its own permission check, and only the encoding of equal results is shared. The connections of guests
+ * form one tenant, and their events are sent after those of users.
  *
  * Client work runs inline while its `TimeAccount` has credit. The rest is queued and gets one time slice per event-loop iteration,
  * by deficit round robin over a tree of accounts. The slice grows with the rest of the iteration, or watchers would fall behind
@@ -41,7 +43,7 @@
  * Watch fan-out and hashes are charged to no client.
  *
  * Read: client_account (rate_meter), tenancy, guests, newcomers, wait_queue, spare_pool, unread_input, pools, budget,
- * reservation, login_attempts, scheduler (time_account), handshake_queue, arrival_queue.
+ * reservation, login_attempts, scheduler (time_account), handshake_queue, arrival_queue, limits.
  */
 
 export { ArrivalQueue } from "./arrival_queue.ts";

@@ -1,8 +1,9 @@
 /**
- * New connections of a member that has guests, from addresses at which no user has called. Until its first request, such a
- * connection may be a page's, and a crowd of them would take the connections and the CPU time that guests must leave to users.
+ * Tracks newcomers: on a member that serves guests, new connections from addresses at which no user has called. Until
+ * its first request, such a connection may belong to a guest's browser, and a burst of them would take the connections
+ * and the CPU time that are reserved for users.
  *
- * Of the connections kept free (half, at most 4,096), a new one may use:
+ * Half of the connections, at most 4,096, are reserved. The part of this reserve that a new connection may use is:
  * - all, if it comes from one of the last 4,096 addresses at which users connected to this member;
  * - otherwise a quarter, if its TLS hello is a browser's: it asks for the public certificate or, if the port has only one
  *   certificate, offers HTTP/1.1. These handshakes share the CPU time of one client;
@@ -17,14 +18,14 @@
 import { Amount, type Tally } from "../../base/tally.ts";
 import { TimeAccount } from "./time_account.ts";
 
-/** So many addresses of users are remembered: those that connected last. */
+/** This many of the most recent user addresses are remembered. */
 export const USER_ADDRESSES_MAX = 4096;
-/** A fixed cell of a tally, behind that of the lasting memory. */
+/** The index of the newcomer count among the fixed cells of a `Tally`. It follows LASTING_CELL. */
 const NEWCOMERS_CELL = 11;
 
 export class Newcomers {
   readonly count: Amount;
-  /** For the TLS handshakes of all that may be browsers. */
+  /** The CPU time account for the TLS handshakes of all newcomers that may be browsers. */
   readonly time = new TimeAccount();
   readonly #tally: Tally | undefined;
   readonly #remoteAddresses = new Set<string>();
@@ -62,7 +63,10 @@ export class Newcomers {
     this.#markOf(oldest).add(-1);
   }
 
-  /** Shows a user's address to the front threads, which accept connections but do not know callers. */
+  /**
+   * A shared counter that marks an address as a user's for the front threads, which accept connections but see no
+   * callers.
+   */
   #markOf(address: string): Amount {
     return new Amount(this.#tally, `users at ${address}`, 1);
   }

@@ -34,14 +34,14 @@ const ALLOWANCE_SIZE_FRACTION = 1 / 64;
 const ALLOWANCE_POOL_FRACTION = 1 / 4;
 /** The part of the shared pool, and of a client's own limit, that may be in transit. */
 export const TRANSIT_FRACTION = 1 / 2;
-/** The server is crowded while calls hold more than this part of what watchers leave of the shared pool. */
+/** The server is crowded while calls hold more than this fraction of the shared pool's space not used by watchers. */
 const CROWDED_FRACTION = 1 / 8;
 /**
- * All clients together get lasting memory only up to this part of the shared pool. However many watches are admitted, the rest
- * is left for the events and calls of those that run.
+ * Lasting memory is granted only up to this fraction of the shared pool. The rest stays available for events and calls,
+ * however many watches are admitted.
  */
 const LASTING_POOL_FRACTION = 15 / 16;
-/** For each byte of lasting memory that it holds, a client leaves so much for the watches of others. */
+/** A client must leave free this fraction of the lasting memory that it holds, for the watches of other clients. */
 export const LASTING_LEFT_FRACTION = 1 / 32;
 /** The operator is warned while less than this part of the shared pool is left for watches. */
 const LASTING_MARGIN_FRACTION = 1 / 32;
@@ -54,9 +54,9 @@ export interface ClientLimits {
   readonly connectionsMax?: number;
   /** Calls that are open at the same time. */
   readonly callsMax?: number;
-  /** Per second. A request that moves many bytes counts for several. */
+  /** Requests per second. A request that transfers many bytes counts as several. */
   readonly requestsMax?: number;
-  /** The same for one client, and the bytes of its connections beyond their allowances. */
+  /** The same three limits for each client, and the limit on its bytes beyond its connections' allowances. */
   readonly clientConnectionsMax?: number;
   readonly clientCallsMax?: number;
   readonly clientRequestsMax?: number;
@@ -71,13 +71,16 @@ export interface ClientLimits {
 const CLIENT_LIMITS = ["connections", "calls", "requests", "bytes"] as const;
 export type ClientLimit = typeof CLIENT_LIMITS[number];
 
-/** All clients together, the client's share of them, or the operator's limit for each client. */
+/**
+ * The limit that refuses lasting memory: the server's total, the client's fair share, or the configured per-client
+ * limit.
+ */
 export type LastingLimit = "server" | "share" | "client";
 
-/** The counters of a budget: the refusals for each limit, then this one, then those of the queues. */
+/** The index of the peak use in a budget's counters. The refusal counts precede it, and the queues' counters follow. */
 const PEAK_COUNTER = CLIENT_LIMITS.length;
 const STAGE_COUNT = 4;
-/** A fixed cell of a tally, behind that of the unsent bytes. */
+/** The index of the lasting memory among the fixed cells of a `Tally`. It follows the cell of the unsent bytes. */
 const LASTING_CELL = 10;
 
 /** An amount with a limit. `hasRoom` decides how much of it one client may take. */
@@ -115,7 +118,7 @@ export class Pools {
   readonly overdrafts: Amount;
   readonly unsent: SparePool;
   readonly unread: SparePool;
-  /** By the stage of a call: see `Use`. */
+  /** The queues of calls that wait for memory, one for each stage of a call. See `Use`. */
   readonly queues: readonly WaitQueue[];
   /** While `sharedPool` holds less, responses need no reservation: see `MemoryBudget.isTight`. */
   readonly unreservedSizeMax: number;
@@ -178,7 +181,10 @@ export class Pools {
     return this.pooledSize - lastingSize > CROWDED_FRACTION * (this.sharedPool.limit - lastingSize);
   }
 
-  /** `transitPool`, with a limit that shrinks as watchers are added. A burst of reads would otherwise take all that they leave. */
+  /**
+   * `transitPool`, with a limit that shrinks as watchers are added. Otherwise a burst of reads could take all memory
+   * that the watchers leave free.
+   */
   get transitSpace(): Pick<Pool, "limit" | "used"> {
     const { limit, used } = this.transitPool;
     return { limit: limit - TRANSIT_FRACTION * this.lasting.used, used };
@@ -220,34 +226,33 @@ export class Pools {
     this.unread.trim(nowMs);
   }
 
-  /** For BudgetShare, after memory was released. */
+  /** Lets waiting calls try again after memory was released. */
   reviewQueues(): void {
     const { queues } = this;
     for (let stage = STAGE_COUNT - 1; stage >= 0; stage--) queues[stage].review();
   }
 
-  /** The most that was ever used at once. */
+  /** The peak memory use in bytes. */
   get peak(): number {
     return Math.max(this.#peak, Number(this.#counters[PEAK_COUNTER]));
   }
 
-  /** How often clients were refused something. */
+  /** The number of refusals at each limit. */
   get refusals(): Record<ClientLimit, number> {
     const [connections, calls, requests, bytes] = Array.from(this.#counters, Number);
     return { connections, calls, requests, bytes };
   }
 
-  /** For BudgetShare. */
   noteRefusal(limit: ClientLimit): void {
     Atomics.add(this.#counters, CLIENT_LIMITS.indexOf(limit), 1n);
   }
 
-  /** Addresses, users and tenants that are known. */
+  /** The number of address, user and tenant accounts. */
   get accountCount(): number {
     return this.#addresses.size + this.#guestAddresses.size + this.#users.size + this.#tenants.size;
   }
 
-  /** For BudgetShare, after each change. */
+  /** Updates the peak. It must be called after each increase in memory use. */
   notePeak(): void {
     if (this.used <= this.#peak) return;
     this.#peak = this.used;
@@ -266,11 +271,11 @@ export class Pools {
   }
 
   /**
-   * Counts a new connection from `remoteAddress` (as `ByteStream.remoteAddress`) until `disconnect`. False: it is one too
-   * many, is not counted, and must be closed.
+   * Counts a new connection from `remoteAddress` (as `ByteStream.remoteAddress`) until `disconnect`. Returns false if
+   * the connection exceeds a limit. It is then not counted, and must be closed.
    */
   tryConnect(remoteAddress: string): boolean {
-    // Before the address gets an account: a crowd is refused thousands of times a second.
+    // This check precedes the creation of an account, because a burst may be refused thousands of times a second.
     if (this.limits.hasGuests && !this.newcomers.hasUserAt(clientAddress(remoteAddress))) {
       if (!this.guests.hasRoomForNewcomer("unknown", 1)) {
         this.noteRefusal("connections");
@@ -297,7 +302,9 @@ export class Pools {
     this.#addresses.forgetIfUnused(address);
   }
 
-  /** The source of the TLS handshake of a connection that `tryConnect` has counted. Undefined: it must be refused. */
+  /**
+   * Returns the handshake source for a connection that `tryConnect` has counted, or undefined if it must be refused.
+   */
   handshakesOf(remoteAddress: string, mayBeBrowser?: () => boolean): HandshakeSource | undefined {
     const address = this.address(remoteAddress);
     if (!this.newcomers.has(remoteAddress) || !mayBeBrowser?.()) {
@@ -311,33 +318,29 @@ export class Pools {
     return this.#addresses.get(clientAddress(remoteAddress));
   }
 
-  /** For BudgetShare. An address has one account for its guests, and one for its other clients. */
+  /** An address has one account for its guests, and one for its other clients. */
   accountAt({ name }: ClientAccount, kind: "address" | "guests"): ClientAccount {
     return (kind === "guests" ? this.#guestAddresses : this.#addresses).get(name);
   }
 
-  /** For BudgetShare. */
   user(name: string): ClientAccount {
     return this.#users.get(name);
   }
 
-  /** For BudgetShare. */
   tenant(id: string): ClientAccount {
     return this.#tenants.get(id);
   }
 
-  /** For BudgetShare. */
   forgetTenantIfUnused(tenant: ClientAccount): void {
     this.#tenants.forgetIfUnused(tenant);
   }
 
-  /** For BudgetShare, after it has closed or released memory. */
+  /** Drops a connection's accounts if they are unused after it has closed or released memory. */
   forgetIfUnused(address: ClientAccount, client: ClientAccount): void {
     (address.isOfGuests ? this.#guestAddresses : this.#addresses).forgetIfUnused(address);
     if (client !== address) this.#users.forgetIfUnused(client);
   }
 
-  /** For BudgetShare. */
   pruneAccounts(nowMs: number): void {
     this.#addresses.prune(nowMs);
     this.#guestAddresses.prune(nowMs);
@@ -345,16 +348,19 @@ export class Pools {
   }
 }
 
-/** Whether an address that has `heldCount` connections gets one of the `leftCount`. As in `hasRoom`, that allows it two thirds. */
+/**
+ * Whether an address that holds `heldCount` connections may take one of the `leftCount` free ones. As in `hasRoom`, it
+ * can get two thirds, or more once CONNECTIONS_LEFT_MAX applies.
+ */
 function mayConnect(heldCount: number, leftCount: number): boolean {
   return Math.min(Math.floor(heldCount / 2), CONNECTIONS_LEFT_MAX) < leftCount;
 }
 
 /**
- * Whether a connection may hold `held` of a pool, `more` of that new, while its client holds `clientHeld` so far: what it
- * holds, and half of what its client holds, must not exceed what is left for the others. One connection thus gets two
- * fifths of a pool, and all connections of one client get two thirds. A fixed share would be smaller, as it has to be
- * divided by the greatest number of clients, and most of the time there are few.
+ * Whether a connection may take `more` of a pool. It would then hold `held`, and its client holds `clientHeld` so far.
+ * The connection's amount plus half of its client's must not exceed the space that stays free. One connection thus gets
+ * two fifths of a pool, and all connections of one client get two thirds. A fixed share would be smaller, since it
+ * would have to allow for the largest number of clients, and usually there are few.
  */
 export function hasRoom(pool: Pick<Pool, "limit" | "used">, held: number, clientHeld: number, more: number): boolean {
   return held + (clientHeld + more) / 2 <= pool.limit - pool.used - more;

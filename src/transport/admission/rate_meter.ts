@@ -1,12 +1,12 @@
 /**
- * How much has happened in about the last second: the sum of all that was added, of which a part is forgotten all the time.
- * Adding `n` a second, evenly, gives a level of `n`. Sums of meters are right, too: they forget alike.
+ * Measures a rate as an exponentially decaying sum with a time constant of one second. Adding `n` per second, evenly,
+ * gives a level of `n`. All meters decay at the same rate, so their levels can be added.
  */
 export class RateMeter {
   #level = 0;
   #atMs = 0;
 
-  /** Something was added once. */
+  /** Whether the level was above zero when it was last updated. */
   get isUsed(): boolean {
     return this.#level > 0;
   }
@@ -24,7 +24,7 @@ export class RateMeter {
   }
 }
 
-/** Milliseconds until a level that nothing is added to has fallen to `target`. */
+/** Returns the milliseconds in which `level` decays to `target` if nothing is added. */
 export function msUntil(level: number, target: number): number {
   return level <= target ? 0 : SECOND_MS * Math.log(level / target);
 }

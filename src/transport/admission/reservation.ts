@@ -4,7 +4,7 @@ import { assert } from "../../base/assert.ts";
 import { BudgetShare, type MemoryBudget } from "./budget.ts";
 import type { Waiter, WaitQueue } from "./wait_queue.ts";
 
-/** Something that is closed once, by its only owner; closing it again changes nothing. */
+/** A resource with a single owner. `close` is idempotent. */
 export interface Closable {
   close(): void;
 }
@@ -18,11 +18,11 @@ export const Use = {
   REQUEST: 0,
   /** A result that the proxy may have to request from the cluster again, until it is sent. */
   REPEAT: 1,
-  /** What a read or a write has found, until it is sent. */
+  /** The result of a read or a write, until it is sent. */
   RESULT: 2,
   /** The copies made while a response is converted for HTTP. */
   CONVERSION: 3,
-  /** Held for as long as the client likes, as by watchers. */
+  /** Memory that is held until the client releases it, such as that of watchers. */
   LASTING: 4,
   /** The bookkeeping of an open call. */
   CALL: 5,
@@ -30,18 +30,18 @@ export const Use = {
 export type Use = typeof Use[keyof typeof Use];
 
 /**
- * The one owner of all that is held for a call. Its creator ends it, whatever becomes of the call, or hands it on with the
- * response, whose last reader ends it. Work that continues after the end (an entry has to be applied even if its client
- * has left) finds `isOver` and holds nothing more.
+ * Owns the memory and resources held for a call. Its creator must end it however the call ends, or pass it on with the
+ * response, whose last reader ends it. Work that continues after the end, such as applying an entry whose client has
+ * left, sees `isOver` and can hold nothing more.
  */
 export class Reservation implements Waiter {
   /** The work cannot wait or be repeated, so it may exceed its client's share while the server has space. */
   isOwed = false;
-  /** The total that `tryHold` or `tryExpect` last found no space for. */
+  /** The total size that the last failed `tryHold` or `tryExpect` would have needed. */
   neededSize = 0;
   readonly #budget: MemoryBudget;
   readonly #use: Use;
-  /** Undefined: `#budget` counts everything alike. */
+  /** Undefined if the memory is counted by plain `#budget.tryReserve`, and not in the pool for its `Use`. */
   readonly #share: BudgetShare | undefined;
   #held = 0;
   /** The part of `#held` that is outside the pools. */
@@ -65,7 +65,7 @@ export class Reservation implements Waiter {
     return this.#isOver;
   }
 
-  /** False, and nothing is held, if there is no space for so much more. A negative size gives back. */
+  /** Takes `size` more bytes, or returns false if there is no space. A negative size releases bytes. */
   tryHold(size: number): boolean {
     if (!this.tryExpect(size)) return false;
     if (size < 0) this.give(-size);
@@ -73,7 +73,9 @@ export class Reservation implements Waiter {
     return true;
   }
 
-  /** Makes sure that `tryHold` will succeed for so many bytes. False: there is no space at present. */
+  /**
+   * Reserves memory in advance, so that `tryHold(size)` will succeed. Returns false if there is no space at present.
+   */
   tryExpect(size: number): boolean {
     if (this.#isOver) return false;
     if (size <= this.#spare || this.#tryTake(size - this.#spare)) return true;
@@ -82,8 +84,8 @@ export class Reservation implements Waiter {
   }
 
   /**
-   * As `tryExpect`, but waits its turn if necessary, and then returns a promise. That also resolves if the reservation ends.
-   * It ends at once if the size can never be granted. One wait at a time.
+   * Like `tryExpect`, but returns a promise if it has to wait for space. The promise also resolves if the reservation
+   * ends. If the size can never be granted, the reservation ends at once. Only one wait may be pending.
    */
   expect(size: number): Promise<void> | undefined {
     const share = this.#share;
@@ -104,7 +106,7 @@ export class Reservation implements Waiter {
     return new Promise((resolve) => this.#onGranted = resolve);
   }
 
-  /** The size of a request or a conversion follows from a message that exists. That of a result has no such limit. */
+  /** The most that this reservation may hold. Only results need a limit: an existing message bounds the other uses. */
   get sizeMax(): number {
     const isResult = this.#use === Use.RESULT || this.#use === Use.REPEAT;
     return isResult ? this.#share?.resultSizeMax ?? Infinity : Infinity;
@@ -116,7 +118,7 @@ export class Reservation implements Waiter {
     if (this.#held === 0) this.#endOverdraft();
   }
 
-  /** Closes `resource` at the end, or at once if that has passed. */
+  /** Closes `resource` when the reservation ends, or immediately if it has already ended. */
   keep(resource: Closable): void {
     if (this.#isOver) resource.close();
     else (this.#kept ??= []).push(resource);
@@ -134,19 +136,17 @@ export class Reservation implements Waiter {
     this.#kept = undefined;
   }
 
-  /** For the queue. */
+  /** This getter and the next two methods implement `Waiter`, and only `WaitQueue` uses them. */
   get isPartlyGranted(): boolean {
     return this.#held > 0;
   }
 
-  /** For the queue. */
   tryGrant(): boolean {
     if (!this.#tryTake(this.neededSize - this.#held)) return false;
     this.#stopWaiting();
     return true;
   }
 
-  /** For the queue. */
   grantOverdraft(): void {
     this.#overdraw();
     this.#stopWaiting();

@@ -15,14 +15,14 @@ import type { Job } from "../../base/steps.ts";
 import type { Clock } from "../../io/clock.ts";
 import { CREDIT_MS_MAX, QUANTUM_MS, TimeAccount } from "./time_account.ts";
 
-/** Client time in one iteration after which nothing more runs inline, however many accounts have credit. */
+/** Once clients have used this much time in one iteration, nothing more runs inline, even for accounts with credit. */
 export const INLINE_MS_MAX = 10;
 /**
  * A backlog's time slice is at least as long as the time since its last one, up to this limit. Applying more writes
  * makes iterations longer and queues more events, so with a fixed slice watchers would fall further and further behind.
  */
 export const SLICE_MS_MAX = 3;
-/** Steps in one iteration. */
+/** The maximum number of queued steps in one event-loop iteration. */
 export const STEPS_MAX = 128;
 /** Estimated apply time that a contended account may have in flight. Every other client's write waits behind it. */
 export const PENDING_MS_MAX = 2;
@@ -32,7 +32,7 @@ export const HOLD_MS_MAX = 50;
 const TASKS_AT_ONCE_MAX = 16;
 
 export interface ClientJob extends Job {
-  /** It reads requests, so it waits while its account has too many writes in flight. */
+  /** The job reads requests, so it waits while its account has too many writes in flight. */
   readonly isInput?: true;
 }
 
@@ -52,7 +52,7 @@ export class Scheduler {
   #isHoldTimerSet = false;
   #isApplyBehind = false;
 
-  /** The account that entered last, whether it is being charged, since when, and when it has to yield. */
+  /** The account that ran last, whether it is being charged, when charging began, and when it must yield. */
   #current: TimeAccount | undefined = undefined;
   #isCharging = false;
   #enteredMs = 0;
@@ -82,7 +82,7 @@ export class Scheduler {
     this.#clock = clock;
   }
 
-  /** True: the account may work inline until `isTimeUp`, and is charged from now on. False: submit a job instead. */
+  /** Returns true if the account may work inline until `isTimeUp`, and starts charging it. Otherwise, submit a job. */
   tryRun(account: TimeAccount): boolean {
     const nowMs = this.#clock.monotonicMs();
     const isReentry = account === this.#current;
@@ -90,7 +90,8 @@ export class Scheduler {
     if (isReentry && this.#isCharging) return false;
     const creditMs = this.#activate(account, nowMs);
     if (creditMs <= 0 || this.#chargedMs >= INLINE_MS_MAX) return false;
-    // Charging needs a callback that ends the iteration. An account that is alone is spared it until its time is up.
+    // Charging needs a deferred callback to end the iteration. An uncontended account avoids that cost until its time
+    // is up.
     if (this.#callbackCount === 0 && (this.#isContended || isReentry)) this.#defer(1);
     this.#enter(account, nowMs, creditMs);
     return true;
@@ -101,7 +102,7 @@ export class Scheduler {
     return this.tryRun(account) && !this.#hasTooManyWrites(account, this.#enteredMs);
   }
 
-  /** Whether the work at hand has to yield. */
+  /** Whether the running work has to yield. */
   isTimeUp(nowMs: number = this.#clock.monotonicMs()): boolean {
     return nowMs >= this.#deadlineMs;
   }
@@ -135,7 +136,7 @@ export class Scheduler {
     return { wait: () => this.wait(account), pace: () => this.pace(account) };
   }
 
-  /** Runs `task` for each item in order: at once if there are few. */
+  /** Runs `task` for each item in order: synchronously if there are few items, and otherwise one per step. */
   forEach<Item>(account: TimeAccount, items: readonly Item[], task: (item: Item) => void): void {
     if (items.length <= TASKS_AT_ONCE_MAX) return items.forEach(task);
     let next = 0;
@@ -212,7 +213,7 @@ export class Scheduler {
     this.#held.push({ account, job });
   }
 
-  /** Held input is reviewed at the end of each iteration. This makes sure that there is one. */
+  /** Makes sure that an end-of-iteration callback is scheduled, because held input is reviewed there. */
   #reviewHeld(): void {
     if (this.#held.length > 0 && this.#callbackCount === 0) this.#defer(1);
   }
@@ -269,7 +270,7 @@ export class Scheduler {
     account.retireIfIdle();
   }
 
-  /** How many steps fit into the next slice is unknown, so the number of callbacks follows the last one's. */
+  /** The number of steps that fit into the next slice is unknown, so this schedules about twice as many as last ran. */
   #endIteration(nowMs: number): void {
     const callbackCount = Math.min(2 * this.#stepCount + 2, STEPS_MAX) + 1;
     this.#iteration++;

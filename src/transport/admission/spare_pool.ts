@@ -14,20 +14,22 @@ import { Amount, type Tally } from "../../base/tally.ts";
 import { chargedOf, type ClientAccount } from "./client_account.ts";
 import { STALL_MS, TALLY_UNIT_SIZE } from "./limits.ts";
 
-/** The part of a limit that is open to a pool however much else is held, and the most that it gets of the budget. */
+/** A pool always gets LEAST_FRACTION of a limit, however much else is held, and at most MOST_FRACTION of the budget. */
 const LEAST_FRACTION = 1 / 16, MOST_FRACTION = 1 / 2;
-/** The part of an exceeded space that is freed, so that the holders are not sorted for each write. */
+/** Eviction frees this fraction of the pool's space, so that the holders need not be sorted again for each write. */
 const FREED_FRACTION = 1 / 16;
-/** A thread can end only its own holders. With less than this part of the space, it leaves that to the other threads. */
+/**
+ * A thread can evict only its own holders. If they hold less than this fraction of the space, other threads must evict.
+ */
 const THREAD_FRACTION = 1 / 8;
-/** The fixed cells of a tally. */
+/** The indexes of the two pools among the fixed cells of a `Tally`. */
 const CELLS = { unsent: 9, unread: 12 };
 
-/** What one stream or connection keeps for its client. */
+/** The memory that one stream or connection holds in a `SparePool`. */
 export interface Holding {
   /** Counts memory until `end`. All holders of one `owner`, such as the buffer of a shared encoding, count it once. */
   keep(owner: object, size: number): void;
-  /** The client has read some of it. */
+  /** Records that the client has read some of the held bytes. */
   noteProgress(): void;
   end(): undefined;
 }
@@ -42,7 +44,7 @@ interface Pools {
 interface Item {
   readonly owner: object;
   readonly size: number;
-  /** That of its first holder. */
+  /** The account that is charged for the item, which is that of its first holder. */
   readonly client: ClientAccount;
   holderCount: number;
 }
@@ -51,7 +53,7 @@ interface Holder {
   readonly client: ClientAccount;
   readonly items: Item[];
   readonly onEvict: () => void;
-  /** The pool's step at which it began, or last made progress. */
+  /** The pool's logical clock when the holder was created or last made progress. */
   step: number;
   /** The pool's time at that step. */
   movedMs: number;
@@ -89,7 +91,10 @@ export class SparePool {
     };
   }
 
-  /** Ends holders if the space is exceeded. To be called about once a second, since the pools and other threads also take space. */
+  /**
+   * Evicts holders if the pool is over its limit. Call it about once a second, since other pools and threads also take
+   * space.
+   */
   trim(nowMs: number = this.#nowMs): void {
     this.#nowMs = nowMs;
     this.#isTrimDue = false;
@@ -111,13 +116,16 @@ export class SparePool {
     }
   }
 
-  /** Higher ranks are evicted first. Input may be anonymous, so a user's comes last, unless that user holds most of it. */
+  /**
+   * Higher ranks are evicted first. A user's input is evicted after anonymous input, unless the user holds most of the
+   * pool.
+   */
   #rankOf(client: ClientAccount): number {
     if (this.#kind === "unsent") return Number(client.isOfGuests);
     return client.unread.used > this.size.used / 2 ? 2 : Number(!client.isOfUser);
   }
 
-  /** Whether all clients, or this one, hold more than `fraction` of their space and `overdraft`. */
+  /** Whether all clients together, or `client` alone, hold more than `fraction` of their space plus `overdraft`. */
   #isExceeded(client: ClientAccount, fraction: number, overdraft: number): boolean {
     const { limit, pooledSize, limits, unsent } = this.#pools;
     // Input yields to output, so that uploads cannot end the streams of paused watchers.
@@ -166,7 +174,7 @@ function exceeds(amount: Amount, space: number): boolean {
   return amount.used > space && amount.own > THREAD_FRACTION * space;
 }
 
-/** Its part of what it holds with others. */
+/** Returns a holder's bytes, with each shared item divided equally among its holders. */
 function partOf({ items }: Holder): number {
   return items.reduce((sum, { size, holderCount }) => sum + size / Math.max(1, holderCount), 0);
 }

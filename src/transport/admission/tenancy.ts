@@ -2,7 +2,7 @@
 import type { ClientAccount } from "./client_account.ts";
 import { TimeAccount } from "./time_account.ts";
 
-/** Requests for other tenants after which a connection leaves its own, at the latest. */
+/** A connection leaves its tenant after at most this many consecutive requests for other tenants. */
 const LOYALTY_MAX = 256;
 
 /** Compared by identity, which is cheaper than comparing IDs. */
@@ -17,7 +17,7 @@ export interface NamedTenant {
 export class TenantVote {
   tenant: NamedTenant | undefined = undefined;
   #lead = 0;
-  /** The lead of a new tenant. It doubles with every move. */
+  /** The lead in votes with which a new tenant starts. It doubles with every move, so that moves become rare. */
   #firstLead = 1;
 
   /** Counts a request, and returns whether the connection has to move to `tenant`. */
@@ -34,7 +34,7 @@ export class TenantVote {
   }
 }
 
-/** A tenant's time is divided among its clients, as the thread's is among tenants and the clients without one. */
+/** Returns the CPU time account of `client` within `tenant`, so that a tenant's time is divided among its clients. */
 export function timeWithin(tenant: ClientAccount, client: ClientAccount): TimeAccount {
   const times = tenant.clientTimes ??= new WeakMap();
   let time = times.get(client);

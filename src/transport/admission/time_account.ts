@@ -17,33 +17,33 @@ export const CONTENTION_MS = 100;
  * Only the scheduler calls the methods, except for `moveTo`.
  */
 export class TimeAccount {
-  /** Undefined: a top-level account. */
+  /** Undefined for a top-level account. */
   parent: TimeAccount | undefined;
-  /** Negative: debt. */
+  /** The CPU time that the account may still use. A negative value is debt. */
   creditMs = QUANTUM_MS;
   /** Estimated time for applying the writes that this account has in flight. */
   pendingMs = 0;
-  /** Since when its input has been held back for those writes. */
+  /** The time since which the account's input has been held back because of its writes in flight. */
   heldSinceMs: number | undefined = undefined;
   /** The parent's round up to which credit was added. */
   #creditedRound = Infinity;
 
-  // As a leaf.
+  // The next fields are used by leaf accounts.
   readonly jobs = new RingBuffer<Job>();
   /** New input overtakes the jobs, so that a small request does not wait for every long one on its connection. */
   #input: Job | undefined = undefined;
   #tookInput = false;
 
-  // As a backlogged child: its place in a circular list.
+  // The next fields link a backlogged account into its parent's circular list.
   #owner: TimeAccount | undefined = undefined;
   #next: TimeAccount = this;
   #previous: TimeAccount = this;
 
-  // As a parent.
+  // The next fields are used by accounts that have children.
   #head: TimeAccount | undefined = undefined;
   #isHeadCredited = false;
   #backlogCount = 0;
-  /** Advances by 1 while each backlogged child is visited once, or per iteration if there is none. */
+  /** Advances by 1 for each full pass over the backlogged children, or for each iteration if no child is backlogged. */
   #round = 0;
   #iteration = -1;
   #lastActive: TimeAccount | undefined = undefined;

@@ -1,6 +1,9 @@
 import type { Holding } from "./spare_pool.ts";
 
-/** Up to this size, input is part of the fixed cost of its connection or stream, so a small request is never evicted. */
+/**
+ * Input up to this size is part of the fixed cost of its connection or stream, and is neither counted nor evicted. An
+ * HTTP/1.1 request that awaits its body reports UNFINISHED_REQUEST_COST, so it can be evicted however small it is.
+ */
 const UNCOUNTED_SIZE_MAX = 1024;
 
 /** Counts the bytes that one connection or stream has received and cannot process yet. */

@@ -1,18 +1,20 @@
 import { assert } from "../../base/assert.ts";
 import { Amount, type Tally } from "../../base/tally.ts";
 
-/** Connections in a row that have no space, after which a pass over the queue ends. The next pass begins behind them. */
+/**
+ * A pass over the queue ends after this many consecutive connections without space. The next pass starts after them.
+ */
 const MISSES_MAX = 32;
-/** Fixed cells and counters of a tally before those of the queues. */
+/** The indexes at which the queues' fixed cells and counters begin in a `Tally`. */
 const FIRST_CELL = 5, FIRST_COUNTER = 5;
 
 /** A reservation that waits for memory. */
 export interface Waiter {
-  /** It holds a part of what it needs, as a request body of unknown length does. */
+  /** True if the waiter already holds some memory, as a request body of unknown length does. */
   readonly isPartlyGranted: boolean;
   /** Takes the memory if its client has space for it. */
   tryGrant(): boolean;
-  /** Takes it regardless, as the overdraft of the queue. */
+  /** Takes the memory regardless of limits, as the queue's overdraft. */
   grantOverdraft(): void;
   /** Gives up the wait. */
   end(): void;
@@ -22,12 +24,13 @@ export interface Waiter {
  * The reservations of one thread that wait at one stage of their calls. Each connection's are served in order, and
  * connections take turns.
  *
- * Waiting calls may each hold a part of the budget, and one call may need more than its client's whole share. So one
- * reservation at a time has the overdraft: it gets whatever it asks for, outside the pools. It depends only on its client
- * and on later stages, which have overdrafts of their own, so it ends, and the next one has its turn.
+ * Waiting calls may each hold a part of the budget, and one call may need more than its client's whole share. To avoid
+ * deadlock, one reservation at a time has the overdraft: it gets whatever it asks for, outside the pools. Its call
+ * depends only on its client and on later stages, which have their own overdrafts. So the call finishes, and the
+ * overdraft passes to the next waiter.
  */
 export class WaitQueue {
-  /** Waiters of all threads. */
+  /** The number of waiters on all threads. */
   readonly count: Amount;
   /** The connection whose reservation has the overdraft. */
   #holder: object | undefined = undefined;
@@ -48,7 +51,7 @@ export class WaitQueue {
     return this.#holder;
   }
 
-  /** Those that have waiters. */
+  /** The connections that have waiters. */
   get connections(): object[] {
     return [...this.#waiters.keys()];
   }
@@ -57,7 +60,7 @@ export class WaitQueue {
     return this.#waiters.size > 0 && this.#waiters.has(connection);
   }
 
-  /** Takes the overdraft until `endOverdraft`, unless it is in use or due to a waiter. */
+  /** Takes the overdraft until `endOverdraft`, unless it is in use or another reservation is waiting. */
   tryOverdraw(connection: object): boolean {
     if (this.#holder !== undefined || this.#waiters.size > 0) return false;
     this.#overdraw(connection);
@@ -86,7 +89,9 @@ export class WaitQueue {
     this.count.add(-1);
   }
 
-  /** Spares every second waiter that is partly granted: it continues with the memory that the others release. */
+  /**
+   * Ends a connection's waiters, except every second partly granted one, which can continue with the released memory.
+   */
   endWaitersOf(connection: object): void {
     let partlyGrantedCount = 0;
     for (const waiter of this.#waiters.get(connection) ?? []) {
@@ -94,7 +99,7 @@ export class WaitQueue {
     }
   }
 
-  /** Memory was released. */
+  /** Schedules a pass over the waiters, after memory was released. */
   review(): void {
     if (this.#isPassDue || this.#waiters.size === 0) return;
     this.#isPassDue = true;
@@ -116,7 +121,9 @@ export class WaitQueue {
     Atomics.add(this.#counters, this.#counter, 1n);
   }
 
-  /** A connection goes to the end when it has had its turn, and the loop meets it there again. */
+  /**
+   * Grants memory round robin. Each visited connection moves to the end of the map, where the loop reaches it again.
+   */
   readonly #pass = (): void => {
     this.#isPassDue = false;
     let missCount = 0;
@@ -130,7 +137,8 @@ export class WaitQueue {
       else {
         this.#overdraw(connection);
         first.grantOverdraft();
-        // Its other requests may borrow now, and the pass may end before it meets this connection again.
+        // The connection's other requests may now borrow. Try them here, since the pass may end before it returns to
+        // them.
         for (const waiter of waiters) if (!waiter.tryGrant()) break;
       }
     }

@@ -1,14 +1,14 @@
-/** The end of a body, and its chunks (RFC 9112, sections 6 and 7). */
+/** Finds the end of a body, and decodes chunked transfer coding (RFC 9112, sections 6 and 7). */
 
 import { type Framing, parseTrailers } from "./head.ts";
 import { CR, HeadReader, LF, MalformedError } from "./head_reader.ts";
 
-/** Extensions of one chunk's size; more end the connection. */
+/** The size limit for the extensions of one chunk. Exceeding it ends the connection. */
 const HTTP1_EXTENSION_SIZE_MAX = 256;
 
 const SEMICOLON = 59;
 
-/** As Go reads a chunk's size: leading zeros count. */
+/** The limit on hex digits in a chunk size. As in Go, leading zeros count. */
 const SIZE_DIGITS_MAX = 16;
 
 type State = "data" | "size" | "extension" | "size end" | "chunk" | "chunk cr" | "chunk lf" | "trailers" | "done";

@@ -28,7 +28,7 @@ export interface ExchangeConnection {
 const SWITCHING_PROTOCOLS = 101;
 const LINE_END = utf8("\r\n"), LAST_CHUNK = utf8("0\r\n\r\n");
 
-/** The watchers of one event follow each other, and their chunks have one size. */
+/** The last chunk header is cached, because one event is sent to many watchers in a row, in chunks of the same size. */
 let lastChunk = { size: 0, head: LINE_END };
 
 export class Http1Exchange implements HttpExchange {
@@ -111,7 +111,7 @@ export class Http1Exchange implements HttpExchange {
     return this.#isClosed ? 0 : this.#connection.output.pendingSize;
   }
 
-  /** False, and `onDrain` follows, if the client has to read before the socket takes more. */
+  /** Returns false if the socket is blocked until the client reads. The `onDrain` listener is then called later. */
   continueOrAwaitDrain(): boolean {
     const { output } = this.#connection;
     if (output.isBlocked) output.awaitDrain(0);
@@ -147,7 +147,10 @@ export class Http1Exchange implements HttpExchange {
     if (!this.#isClosed) this.#connection.retire();
   }
 
-  /** For a response that may last for days: drops the request's head, and counts what waits for the client as unsent. */
+  /**
+   * Prepares for a response that may last for days: frees the request's head, and counts blocked output in the unsent
+   * pool.
+   */
   beginStream(): void {
     this.authority = this.path = "";
     this.headers = [];
@@ -185,7 +188,7 @@ export class Http1Exchange implements HttpExchange {
     return output.continueOrAwaitDrain();
   }
 
-  /** The next `size` bytes that `share` is given are one chunk. Otherwise each call is one. */
+  /** Makes the next `size` bytes passed to `share` one chunk. By default, each call of `share` is its own chunk. */
   beginChunk(size: number): void {
     if (this.#isClosed || this.#framing !== "chunked") return;
     if (lastChunk.size !== size) lastChunk = { size, head: utf8(`${size.toString(16)}\r\n`) };
@@ -193,7 +196,7 @@ export class Http1Exchange implements HttpExchange {
     this.#left = size;
   }
 
-  /** As `write`, for bytes that never change: see `Output.share`. False as soon as the client does not read. */
+  /** Like `write`, for immutable bytes (see `Output.share`). Returns false as soon as the socket blocks. */
   share(bytes: Uint8Array): boolean {
     if (!this.#takes(bytes)) return true;
     const { output } = this.#connection;
@@ -205,7 +208,7 @@ export class Http1Exchange implements HttpExchange {
     return this.#left > 0 ? isFlowing : output.share(LINE_END);
   }
 
-  /** Whether these bytes of the body are sent. Counts them against its length. */
+  /** Returns whether these body bytes should be sent, and counts them against the Content-Length. */
   #takes({ length }: Uint8Array): boolean {
     if (this.#isClosed || length === 0) return false;
     assert(this.#isResponded, "a body follows its head");

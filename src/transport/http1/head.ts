@@ -27,9 +27,9 @@ export interface RequestHead extends Head {
   readonly method: string;
   /** Path and query as sent, or "*". */
   readonly path: string;
-  /** The Host field, or the target's own. */
+  /** The host of an absolute request target, or else the Host field. */
   readonly authority: string;
-  /** HTTP/1.0: its response may not be chunked. */
+  /** True for an HTTP/1.0 request, whose response must not be chunked. */
   readonly isVersion10: boolean;
   readonly isContinueExpected: boolean;
 }
@@ -39,7 +39,7 @@ export interface ResponseHead extends Head {
 }
 
 const TOKEN = /[!#$%&'*+\-.^_`|~0-9A-Za-z]/;
-/** A leading blank would continue the line before (obs-fold). One before the colon means different things to different programs. */
+/** Rejects leading whitespace (obs-fold), and whitespace before the colon, which programs interpret differently. */
 const FIELD_LINE = new RegExp(`^(${TOKEN.source}+):[ \\t]*(?![ \\t])(.*[^ \\t])?`);
 const REQUEST_LINE = new RegExp(`^(${TOKEN.source}+) ([^ \\t]+) HTTP/1\\.([01])$`);
 const STATUS_LINE = /^HTTP\/1\.([01]) ([1-9]\d\d)(?: .*)?$/;
@@ -60,7 +60,7 @@ export function parseRequestHead(block: Uint8Array): RequestHead {
   return { method, path, authority, headers, isVersion10, isKeptAlive, isContinueExpected, framing, size };
 }
 
-/** For a block of which only the first line has to be complete. Throws MalformedError. */
+/** Validates the first line of a header block that may be incomplete. Throws MalformedError. */
 export function checkRequestLine(block: Uint8Array): void {
   new Lines(block).next(requestLines);
 }
@@ -100,7 +100,7 @@ function parseField(line: string): HttpField {
   return [name.toLowerCase(), value];
 }
 
-/** Interning a new name is slow, so only the first fields of a block get it. */
+/** Interning a new name is slow, so only this many field names of a block are interned. */
 const INTERNED_FIELDS_MAX = 64;
 const laterFieldLines = new LineCache(parseField);
 const fieldLines = new LineCache((line): HttpField => {

@@ -5,7 +5,7 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 /** A larger block is rejected with 431, or fails the call. */
 export const HTTP1_HEAD_SIZE_MAX = 64 * 1024;
 
-/** The input is not HTTP/1.1, or not of the kind that we accept. `status` is the response. */
+/** The input is not HTTP/1.1, or not of the kind that we accept. `status` is the status to respond with. */
 export class MalformedError extends Error {
   readonly status: number;
 
@@ -48,7 +48,7 @@ export class HeadReader {
     return this.#held.length;
   }
 
-  /** What has arrived of an incomplete block. */
+  /** The bytes of an incomplete block that have arrived so far. */
   get held(): Uint8Array {
     return this.#held.subarray(0, this.#heldSize);
   }

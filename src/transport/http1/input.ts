@@ -1,16 +1,16 @@
 import { concatBytes } from "../../base/bytes.ts";
 import type { ByteStream } from "../../io/net.ts";
 
-/** Pausing is a system call, and hides a client that leaves, so this much input may wait without it. */
+/** This much input is buffered without pausing the socket. Pausing costs a system call, and hides a disconnect. */
 const UNPAUSED_SIZE_MAX = 1024;
 
 /** The reader of a connection's input. */
 export interface InputReader {
-  /** Whether it takes input now. */
+  /** Whether the reader accepts input now. */
   readonly isReading: boolean;
-  /** Takes input from `at` on, and returns the position reached: before the end if it stopped reading. */
+  /** Consumes input from `at`, and returns the position reached. That is before the end if the reader has stopped. */
   take(bytes: Uint8Array, at: number): number;
-  /** It has been given what was held, and has taken as much as it wanted. */
+  /** Called after `resume`, once the reader has consumed as much of the buffered input as it wants. */
   onResumed?(): void;
 }
 
@@ -42,7 +42,7 @@ export class Input {
     this.#rest = undefined;
   }
 
-  /** From `ByteStreamListener.onData`. */
+  /** Takes the bytes that `ByteStreamListener.onData` has received. */
   receive(bytes: Uint8Array): void {
     if (this.#rest !== undefined) this.#rest = concatBytes([this.#rest, bytes]);
     else {
@@ -55,13 +55,13 @@ export class Input {
     if (this.#rest.length > UNPAUSED_SIZE_MAX) this.pause();
   }
 
-  /** The reader takes no more for now. */
+  /** Pauses the stream until `resume`. */
   pause(): void {
     this.#isPaused = true;
     this.#stream.pause();
   }
 
-  /** Lets the reader take input again. It gets what was held, but not from inside this call. */
+  /** Lets the reader take input again. Buffered input is delivered in a microtask, never from within this call. */
   resume(): void {
     if (this.#isScheduled || this.#rest === undefined && !this.#isPaused) return;
     this.#isScheduled = true;

@@ -4,7 +4,7 @@ const SLOT_COUNT = 256;
 /** A longer line is parsed every time. */
 const LINE_SIZE_MAX = 512;
 
-/** What recent lines of header blocks meant. Clients repeat most lines, and making their strings costs more than comparing them. */
+/** Caches parsed header lines. Clients repeat most lines, and comparing bytes is cheaper than creating strings. */
 export class LineCache<Meaning> {
   readonly #parse: (line: string) => Meaning;
   readonly #slots: ({ readonly line: string; readonly meaning: Meaning } | undefined)[] = new Array(SLOT_COUNT);
@@ -26,7 +26,7 @@ export class LineCache<Meaning> {
   }
 }
 
-/** Takes the same time wherever they differ, since the known line may hold another client's token. */
+/** Compares in constant time, since the cached line may hold another client's token. */
 function isSame(line: string, bytes: Uint8Array, start: number): boolean {
   let difference = 0;
   for (let i = 0; i < line.length; i++) difference |= line.charCodeAt(i) ^ bytes[start + i];

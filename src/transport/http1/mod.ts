@@ -7,14 +7,16 @@
  *    client hides one request inside another.
  * 2. A server responds to a connection's requests in order, and reads the next when the socket has taken the last response.
  * 3. What a connection writes in one turn of the event loop leaves in one write, up to the size of a buffer.
- * 4. A response is whole, or visibly broken. One that only the end of its connection delimits is broken off with a reset.
- * 5. A listener hears nothing from inside a call to what it listens to, and nothing after its last call.
- * 6. A connection with a share of the budget is read in its client's time, and is dropped if it stalls while others wait for
- *    its memory.
+ * 4. A response is complete or visibly truncated. If only closing the connection delimits it, an abort sends a TCP
+ *    reset.
+ * 5. An object never calls its listener from within one of the listener's own calls to it, or after the final event.
+ * 6. If a connection has a share of the budget, reading it is charged to its client's CPU time, and it is dropped if it
+ *    stalls while other calls wait for its memory.
  *
  * The ports differ only in their `Http1Rules`.
  *
- * Read: head_reader, head, body, watchdog, output, input; rules, exchange, stalls, server_connection, server.
+ * Read: head_reader, head (line_cache), body, watchdog, output, input; rules, exchange (status_text), stalls,
+ * server_connection, server.
  */
 
 export { BodyReader } from "./body.ts";

@@ -1,6 +1,6 @@
 /**
- * What a connection sends. System calls dominate the cost of a response, so small writes are gathered in a buffer, which leaves
- * at the end of the turn. What `chunk` is given in one turn is one chunk:
+ * The output of a connection. System calls dominate the cost of a response, so small writes are gathered in a buffer,
+ * which is flushed in a microtask. All bytes passed to `chunk` until then form one HTTP chunk:
  *
  *     0000a3f1 CRLF   eight digits, filled in when the chunk is complete
  *     ...             whatever was written meanwhile, each piece copied here and nowhere else
@@ -17,16 +17,16 @@ import type { Holding } from "../admission/mod.ts";
 import { CR, LF, SPACE } from "./head_reader.ts";
 import { Watchdog } from "./watchdog.ts";
 
-/** Pending bytes above which a writer is asked to hold back, and those at which it may continue. */
+/** A writer must pause when more than HTTP1_HIGH_WATER bytes are pending, and may continue at LOW_WATER. */
 export const HTTP1_HIGH_WATER = 256 * 1024;
 const LOW_WATER = 64 * 1024;
 /** Bytes gathered for one write; a larger piece gets a buffer of its own. */
 const HTTP1_BUFFER_SIZE = 64 * 1024;
 /** `share` copies no more than this. */
 const COPIED_SIZE_MAX = 48 * 1024;
-/** Shared bytes that are given to the stream at once, so that the progress of a slow client through them can be seen. */
+/** Shared bytes are written in segments of at most this size, so that the progress of a slow client is visible. */
 const SHARED_SEGMENT_SIZE_MAX = 256 * 1024;
-/** Outputs of a group that gather at once. That covers the streams of a leader to its peers. */
+/** How many outputs of a group may buffer at the same time. That is enough for a leader's streams to its peers. */
 const GATHERING_COUNT_MAX = 16;
 
 const COLON = 58, QUESTION_MARK = 63;
@@ -35,9 +35,9 @@ const CHUNK_HEAD_SIZE = 10;
 const CHUNK_TAIL_SIZE = 2;
 const HEX_DIGITS = new TextEncoder().encode("0123456789abcdef");
 
-/** Never called from inside a call to the output. */
+/** The events of an `Output`. They are never delivered from within a writer's call to that output. */
 export interface OutputListener {
-  /** At most as many bytes as `awaitDrain` named are pending. */
+  /** The pending bytes have fallen to the size that was passed to `awaitDrain`. */
   onDrained(): void;
   /** Everything was sent, including the end of the stream. */
   onEnded(): void;
@@ -54,8 +54,8 @@ interface Segment {
 const buffers = new BufferPool();
 
 /**
- * The outputs of one server or client, which are flushed together at the end of the turn. An event may go to thousands of
- * connections, one after the other. The earlier ones then write at once, so that they all share a few buffers.
+ * The outputs of one server or client, which are flushed together in a microtask. When an event goes to thousands of
+ * connections in a row, the earlier outputs are written early, so that a few buffers serve them all.
  */
 export class OutputGroup {
   readonly clock: Clock;
@@ -65,7 +65,7 @@ export class OutputGroup {
     this.clock = clock;
   }
 
-  /** For an output that has begun to gather, or has to tell its listener. */
+  /** Schedules a flush for an output that has buffered bytes, or that must notify its listener. */
   add(output: Output): void {
     const count = this.#due.push(output);
     if (count === 1) queueMicrotask(this.#flush);
@@ -82,7 +82,7 @@ export class OutputGroup {
 export class Output {
   /** Bytes that the stream has taken. */
   sentSize = 0;
-  /** Counts what `share` leaves waiting for a client that may pause. */
+  /** If set, output that waits for a blocked client is counted in the `Holding` that this function returns. */
   holdUnsent: (() => Holding) | undefined = undefined;
   readonly #stream: ByteStream;
   readonly #group: OutputGroup;
@@ -93,7 +93,7 @@ export class Output {
 
   #buffer: Uint8Array | undefined = undefined;
   #size = 0;
-  /** Where the open chunk begins; below zero there is none. */
+  /** The offset of the open chunk in the buffer, or -1 if no chunk is open. */
   #chunkStart = -1;
   /** Complete segments in order. The stream may hold the first. */
   readonly #segments: Segment[] = [];
@@ -110,7 +110,7 @@ export class Output {
     this.#listener = listener;
   }
 
-  /** For `onStalled`. Default: Infinity. */
+  /** How long the stream may stay blocked before `onStalled` is called. Default: Infinity. */
   set stallMs(ms: number) {
     if (ms === this.#stallMs) return;
     this.#stallMs = ms;
@@ -134,7 +134,7 @@ export class Output {
     this.#size = putText(buffer, this.#size, text);
   }
 
-  /** Sends field lines. What would end a line early becomes a space. */
+  /** Sends header field lines. CR, LF and NUL in a value are replaced by spaces. */
   fields(fields: readonly HttpField[]): void {
     this.#closeChunk();
     let size = 0;
@@ -204,7 +204,7 @@ export class Output {
     return false;
   }
 
-  /** `onDrained` follows once no more than so many bytes are pending. */
+  /** Requests a call of `onDrained` once at most `size` bytes are pending. */
   awaitDrain(size: number): void {
     this.#drainSize = size;
     this.#flushLater();
@@ -224,7 +224,7 @@ export class Output {
     this.#flushLater();
   }
 
-  /** The stream has taken the write that it held on to. */
+  /** Must be called when the stream has finished the write that blocked it. */
   drained(): void {
     if (!this.#isBlocked) return;
     this.#isBlocked = false;
@@ -245,7 +245,7 @@ export class Output {
     this.#buffer = undefined;
   }
 
-  /** Gives the stream as much as it takes, without waiting for the end of the turn. The listener hears nothing. */
+  /** Writes as much as the stream accepts, without waiting for the group's flush. It does not call the listener. */
   writeNow(): void {
     if (this.#isBlocked) return;
     this.#closeSegment();
@@ -255,7 +255,7 @@ export class Output {
     this.#unsent = this.#unsent?.end();
   }
 
-  /** For the group. */
+  /** Writes pending bytes and notifies the listener. `OutputGroup` calls it. */
   flush(): void {
     if (this.#state === "closed") return;
     this.writeNow();
@@ -277,7 +277,7 @@ export class Output {
     this.#isBlocked = true;
     this.#watchStall();
     if (segment.buffer?.length !== HTTP1_BUFFER_SIZE) return;
-    // Thousands of paused clients would otherwise keep a whole buffer each.
+    // Let the stream copy the unsent bytes, or thousands of paused clients would each keep a whole buffer.
     const copySize = this.#stream.keepCopy?.();
     this.#count(segment, copySize ?? HTTP1_BUFFER_SIZE);
     if (copySize === undefined) return;
@@ -294,7 +294,7 @@ export class Output {
     if (this.holdUnsent !== undefined) (this.#unsent ??= this.holdUnsent()).keep(owner, size);
   }
 
-  /** Makes space in the buffer at hand, or in a new one. */
+  /** Makes space in the current buffer, or in a new one. */
   #reserve(size: number): Uint8Array {
     assert(this.#state === "open", "nothing is sent after the end");
     if (this.#buffer !== undefined && this.#size + size <= this.#buffer.length) return this.#buffer;
@@ -336,7 +336,7 @@ export class Output {
   }
 }
 
-/** Returns the position behind the text. */
+/** Returns the position after the text. */
 function putText(buffer: Uint8Array, at: number, text: string): number {
   for (let i = 0; i < text.length; i++) {
     const code = text.charCodeAt(i);

@@ -1,30 +1,34 @@
 import { HTTP_HEADER_TIMEOUT_MS } from "../../base/limits.ts";
 
-/** What a server accepts, and how long it waits. Times are milliseconds; after each, the connection is dropped. */
+/** A server's parsing rules, limits and timeouts. When a timeout expires, the connection is dropped. */
 export interface Http1Rules {
   /**
-   * Accepts what scripts send and Go's server accepts: lines of a head that end without a carriage return, and empty lines
-   * before a request. The framing of a body is always strict. Such lines are always accepted in the first head of a
-   * connection, since health checks send them to every port.
+   * Whether to accept, as Go's server does, header lines without a carriage return and empty lines before a request.
+   * Scripts send both. The framing of a body is always strict. In the first head of a connection the carriage return is
+   * always optional, since health checks omit it on every port.
    */
   readonly isLenient: boolean;
-  /** One more connection is dropped as it comes. */
+  /** Connections beyond this number are closed on arrival. */
   readonly connectionsMax: number;
-  /** Without a request. */
+  /** How long a connection may stay open without a request. */
   readonly idleMs: number;
-  /** For a request's head from its first byte on, and for the rest of a body that got its response early. */
+  /**
+   * The timeout for a request's head, from its first byte, and for the rest of a body whose response was sent early.
+   */
   readonly headMs: number;
-  /** Between two reads of a body. */
+  /** The longest pause between two reads of a request body. */
   readonly bodyMs: number;
-  /** In which the client takes nothing of a response that has a length, or is complete. */
+  /** How long a client may read nothing of a response that has a Content-Length or is complete. */
   readonly stallMs: number;
-  /** The same for any other response. */
+  /** How long a client may read nothing of any other response. */
   readonly streamStallMs: number;
-  /** For a response to begin after the client has closed its half of the connection. 0: such a client counts as gone. */
+  /** How soon a response must begin after the client has half-closed. With 0, a half-close counts as a disconnect. */
   readonly halfCloseMs: number;
-  /** Bytes that are read and dropped of a body that got its response early. Beyond them, the connection ends. */
+  /** How much of a request body is read and discarded after an early response. A longer body ends the connection. */
   readonly discardSizeMax: number;
-  /** For a client that is still sending when its connection ends. Many read the last response only after their whole upload. */
+  /**
+   * How long a closing connection keeps discarding input. Many clients read the response only after their whole upload.
+   */
   readonly lingerMs: number;
 }
 

@@ -7,14 +7,14 @@ import type { Http1Rules } from "./rules.ts";
 import { type ConnectionServer, type Http1Handler, ServerConnection } from "./server_connection.ts";
 
 const SWEEP_MS = 1000;
-/** Only one in so many sweeps visits the connections that rest, unless calls wait for memory. */
+/** Idle connections are visited only once in this many sweeps, unless calls are waiting for memory. */
 const FULL_SWEEP_COUNT = 15;
 
 export interface Http1ServerOptions {
   readonly clock: Clock;
   readonly rules: Http1Rules;
   readonly handler: Http1Handler;
-  /** Each connection gets a share of it. Default: memory and time are not counted, as for peers. */
+  /** The budget of which each connection gets a share. Default: memory and time are not counted, as for peers. */
   readonly budget?: Budget;
 }
 
@@ -27,7 +27,7 @@ export class Http1Server implements ConnectionServer {
   readonly scheduler: Scheduler;
   readonly #budget: Budget | undefined;
   readonly #connections = new Set<ServerConnection>();
-  /** Those that need the next sweep. Visiting 15,000 silent ones each second would take a hundredth of a core. */
+  /** The connections that need the next sweep. Visiting 15,000 idle ones every second would take 1% of a core. */
   readonly #active = new Set<ServerConnection>();
   #sweeper: Timer | undefined;
   #sweepCount = 0;

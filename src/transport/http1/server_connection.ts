@@ -1,4 +1,4 @@
-/** One connection of a server: its requests one after the other, each completed before the next is looked at. */
+/** One server connection. It serves requests in order, and completes each before it parses the next. */
 
 import { assert } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
@@ -14,9 +14,12 @@ import type { Http1Rules } from "./rules.ts";
 import { Stalls } from "./stalls.ts";
 import { statusText } from "./status_text.ts";
 
-/** `Http1Rules.lingerMs` after malformed input, and for a connection that is retired. */
+/** Replaces `Http1Rules.lingerMs` after malformed input, and when a connection is retired. */
 const SHORT_LINGER_MS = 1000;
-/** Bytes of a body that its handler gets in one step. Those of an upgraded connection may hold a message in every few bytes. */
+/**
+ * The most body bytes that a handler gets in one step. An upgraded connection gets fewer, since its messages may be
+ * tiny.
+ */
 const BODY_PIECE_SIZE_MAX = 64 * 1024, UPGRADED_PIECE_SIZE_MAX = 1024;
 /** A request that awaits its body counts at least this much as unread input, which covers the state of its suspended handler. */
 const UNFINISHED_REQUEST_COST = 16 * 1024;
@@ -60,9 +63,9 @@ export class ServerConnection
   #headReader = new HeadReader(true);
   #state: State = "head";
   #body: BodyReader | undefined = undefined;
-  /** The exchange at hand, until its response is complete. */
+  /** The current exchange, until its response is complete. */
   #exchange: Http1Exchange | undefined = undefined;
-  /** Its response, once that has begun. A cut "unary until close" would look complete, until all of it has been sent. */
+  /** The kind of the current response, once it has begun. A truncated "unary until close" would look complete. */
   #response: "unary" | "unary until close" | "stream" | undefined = undefined;
   #isPaused = false;
   /** The size of the piece at which the handler has paused the body. The handler keeps that piece meanwhile. */
@@ -75,13 +78,13 @@ export class ServerConnection
   #readSize = 0;
   /** The client has closed its half. */
   #hasEnded = false;
-  /** Whether input waits for the client's turn in the scheduler, or has just been given that. */
+  /** Whether input is waiting for the scheduler, or has just been allowed to run. */
   #turn: "none" | "awaited" | "granted" = "none";
-  /** When the client must have sent what is awaited. Sweeps check it. */
+  /** The deadline for the input that the connection is waiting for. Sweeps enforce it. */
   #deadlineMs: number;
   /** Drops the connection after a half-close, or after lingering. */
   #timer: Timer | undefined = undefined;
-  /** Undefined while the connection rests. */
+  /** Undefined while the connection is idle. See `tryRest`. */
   #stalls: Stalls | undefined;
 
   constructor(server: ConnectionServer, stream: ByteStream, share: BudgetShare | undefined) {
@@ -103,13 +106,13 @@ export class ServerConnection
     this.#lingerMs = SHORT_LINGER_MS;
   }
 
-  /** Ends the connection, at once or after the response at hand. */
+  /** Ends the connection, at once or after the current response. */
   retire(): void {
     this.endReuse();
     if (this.#exchange === undefined) this.#finish();
   }
 
-  /** Drops the connection: its exchange, if any, is aborted. The last message of a stream may say why, so that is sent. */
+  /** Drops the connection and aborts its exchange. A stream is flushed first, since its last message may say why. */
   drop(): void {
     if (this.#state === "closed") return;
     if (this.#response === "stream") this.output.writeNow();
@@ -120,7 +123,7 @@ export class ServerConnection
 
   // --- For the server.
 
-  /** `isStuck`: see `Budget.pollStuck`. */
+  /** Drops the connection if it has timed out, or stalls other calls. `isStuck` comes from `Budget.pollStuck`. */
   sweep(nowMs: number, isStuck: boolean): void {
     const { share, output } = this;
     if (nowMs >= this.#deadlineMs) return this.drop();
@@ -134,7 +137,7 @@ export class ServerConnection
     if (this.#activate(nowMs).isInTheWay(share, transfer, nowMs, isStuck)) this.drop();
   }
 
-  /** After a sweep. True: until it has input, the connection needs only the sweeps that visit all. */
+  /** Returns true if the connection is idle, so that only full sweeps need to visit it until it gets input. */
   tryRest(): boolean {
     const isQuiet = this.#exchange === undefined || this.#response === "stream";
     if (!isQuiet || this.#deadlineMs !== Infinity || this.output.isBlocked && this.share?.isInTransit) return false;
@@ -148,14 +151,14 @@ export class ServerConnection
     return this.#stalls ??= new Stalls(nowMs);
   }
 
-  /** The further requests of a stream are not awaited: its client may be silent, also while the stream waits for memory. */
+  /** Whether the request needs more input. A stream's client may be silent, even while the stream waits for memory. */
   get #awaitsInput(): boolean {
     if (this.#state !== "body" || this.#isPaused || !this.#input.isEmpty || this.#exchange === undefined) return false;
     // An upgraded connection may be idle while it holds nothing that others wait for.
     return this.#response !== "stream" || this.#exchange.awaitsClient && this.share?.isInTransit === true;
   }
 
-  /** The client has `ms` from now on to send what is awaited. */
+  /** Gives the client `ms` milliseconds from now to send the expected input. */
   #expectInput(ms: number): void {
     if (ms === Infinity) return void (this.#deadlineMs = Infinity);
     const nowMs = this.#server.clock.monotonicMs();
@@ -184,14 +187,14 @@ export class ServerConnection
     this.#close();
   }
 
-  /** Acts on a half-close, once the input before it has been taken. A client that has left looks the same. */
+  /** Handles a half-close once all earlier input is consumed. A disconnect looks the same as a half-close. */
   #reviewEnd(): void {
     if (!this.#hasEnded || this.#state === "closed") return;
     const isAtInput = this.#state === "head" || this.#state === "body" && !this.#isPaused;
     if (isAtInput && !this.#input.isEmpty) return;
     if (this.#exchange === undefined) {
       if (isAtInput) this.#finish();
-      // With a timer, it only lingers.
+      // If the timer is set, all output has been sent and the connection is only lingering.
       else if (this.#timer !== undefined) this.stream.destroy();
       return;
     }
@@ -284,7 +287,7 @@ export class ServerConnection
     return hasTurn;
   }
 
-  /** For the scheduler. */
+  /** The scheduler calls this when the connection may read again. */
   step(): "done" {
     assert(this.#turn === "awaited", "a connection is granted only a turn that it awaits");
     this.#turn = "granted";
@@ -424,7 +427,7 @@ export class ServerConnection
     this.output.stallMs = this.#server.rules.stallMs;
     if (this.#body!.isDone) return this.#next();
     if (!this.#isReusable) return this.#finish();
-    // The next request stands behind the rest of this body, which has to be read first.
+    // The rest of this body must be read and discarded before the next request can be parsed.
     this.#discardedSize = 0;
     this.resumeBody();
     this.#expectInput(this.#server.rules.headMs);

@@ -20,7 +20,7 @@ export class Stalls {
     this.#movedMs = nowMs;
   }
 
-  /** `isStuck`: see `Budget.pollStuck`. True: the connection has to be dropped, and that was counted as a refusal. */
+  /** Returns true, and counts a refusal, if the connection must be dropped. `isStuck` comes from `Budget.pollStuck`. */
   isInTheWay(share: BudgetShare, transfer: Transfer, nowMs: number, isStuck: boolean): boolean {
     const { isUnread, awaitsInput, readSize, sentSize } = transfer;
     const movedSize = sentSize + (isUnread ? 0 : readSize);

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from "../../io/clock.ts";
 
-/** The watchdog looks four times within the limit, so it reports a silence at most a quarter late. */
+/** The watchdog checks four times per timeout, so it fires at most a quarter of the timeout late. */
 const PARTS = 4;
 
 /** Reports when nothing has happened for too long. `progress` is one assignment, cheap enough for hot paths. */
@@ -17,7 +17,7 @@ export class Watchdog {
   }
 
   /**
-   * Starts the time again. `onSilence` is called once if no `progress` comes for `ms` milliseconds, unless `stop` is
+   * Restarts the timeout. `onSilence` is called once if no `progress` comes for `ms` milliseconds, unless `stop` is
    * called.
    */
   start(ms: number): void {

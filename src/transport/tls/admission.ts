@@ -6,15 +6,15 @@ import { type Certificate, readCertificate } from "./certificate.ts";
 import { isForHost } from "./host_names.ts";
 
 export interface AdmissionRules {
-  /** Common names of which the certificate must have one; empty: any will do. */
+  /** The certificate must have one of these common names. An empty list allows any. */
   readonly commonNames: readonly string[];
-  /** Names and addresses of which the certificate must hold one; empty: any will do. */
+  /** The certificate must be valid for one of these names or addresses. An empty list allows any. */
   readonly hostNames: readonly string[];
-  /** Serial numbers. */
+  /** The serial numbers of revoked certificates. */
   readonly revoked: ReadonlySet<string>;
 }
 
-/** `chain` is what the other side has shown, in DER, its own first. Throws where it is not to be let in. */
+/** Checks the other side's chain (DER, leaf first) and returns its leaf. Throws if the rules refuse it. */
 export function checkChain(chain: readonly Uint8Array[], rules: AdmissionRules): Certificate | undefined {
   if (chain.length === 0) return undefined;
   const [own, ...others] = chain.map(readCertificate);
@@ -32,8 +32,8 @@ export function checkChain(chain: readonly Uint8Array[], rules: AdmissionRules):
 }
 
 /**
- * A member's certificate that holds addresses or names must hold those of the connection's other end, so that a certificate
- * taken from one machine is of no use on another. `host` is an address.
+ * Checks that a peer's certificate, if it has IP or DNS SANs, is valid for `host`, the IP address from which the peer
+ * connects. A certificate stolen from one machine is then useless on another.
  */
 export async function checkAddress(certificate: Certificate, host: string): Promise<void> {
   const { addresses, dnsNames } = certificate;
@@ -49,7 +49,7 @@ export async function checkAddress(certificate: Certificate, host: string): Prom
   throw new Error(`tls: ${JSON.stringify(host)} does not match any of DNSNames ${quoted(dnsNames)}${problem}`);
 }
 
-/** The address's own name is asked for first, then the addresses of the names. Undefined: one of them fits. */
+/** Returns undefined if `host` matches a name by reverse or else forward DNS lookup, and otherwise an error suffix. */
 async function whyNotIn(dnsNames: readonly string[], host: string): Promise<string | undefined> {
   let problem = "";
   const names = dnsNames.filter((name) => !name.startsWith("*."));
@@ -72,7 +72,7 @@ async function whyNotIn(dnsNames: readonly string[], host: string): Promise<stri
   return problem;
 }
 
-/** As Go prints a list of texts. */
+/** Formats a list of strings as Go's %q does. */
 export function quoted(texts: readonly string[]): string {
   return `[${texts.map((text) => JSON.stringify(text)).join(" ")}]`;
 }

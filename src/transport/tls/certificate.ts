@@ -1,6 +1,6 @@
 /**
- * What a certificate says of its holder (RFC 5280). The names are read here, byte for byte,
- * since a runtime's text of them cannot be taken apart safely: a name may hold the very separator.
+ * Parses a certificate's names and validity (RFC 5280). The names are read from the DER bytes, because the runtime's
+ * text form cannot be split safely: a name may contain the separator.
  */
 
 import { hex } from "../../base/bytes.ts";
@@ -15,27 +15,27 @@ export interface Certificate {
   readonly dnsNames: readonly string[];
   readonly uris: readonly string[];
   readonly emails: readonly string[];
-  /** "10.0.0.1", "2001:db8::1". */
+  /** The IP SANs, such as "10.0.0.1" or "2001:db8::1". */
   readonly addresses: readonly string[];
   /** Milliseconds since 1970. */
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
 }
 
-/** Values of an object identifier's bytes, in hexadecimal. */
+/** Object identifiers, as the hexadecimal form of their bytes. */
 const COMMON_NAME = "550403";
 const SUBJECT_ALTERNATIVE_NAME = "551d11";
 
 /** Tags of a GeneralName. */
 export const NameTag = { EMAIL: 0x81, DNS_NAME: 0x82, URI: 0x86, IP_ADDRESS: 0x87 } as const;
 
-/** Where the optional parts of a certificate's body begin. */
+/** The DER tags of the optional fields in a certificate's body. */
 const VERSION = 0xa0;
 const EXTENSIONS = 0xa3;
 
 export interface Extension {
   readonly isCritical: boolean;
-  /** DER. */
+  /** The extension's value in DER. */
   readonly value: Uint8Array;
 }
 
@@ -67,7 +67,7 @@ export function readCertificateBody(der: Uint8Array): CertificateBody {
   const notBeforeMs = readTime(validity.next());
   const notAfterMs = readTime(validity.next());
   const subject = body.take(Tag.SEQUENCE);
-  body.take(Tag.SEQUENCE); // the key
+  body.take(Tag.SEQUENCE); // subjectPublicKeyInfo
   while (!body.isAtEnd && body.nextTag !== EXTENSIONS) body.next();
   const extensions = body.isAtEnd ? new Map() : readExtensions(body.enter(EXTENSIONS).enter(Tag.SEQUENCE));
   if (extensions.size > 0 && !isVersion3) throw new DerError("extensions in a certificate older than version 3");
@@ -93,7 +93,7 @@ function readExtensions(list: DerReader): Map<string, Extension> {
   return extensions;
 }
 
-/** As Go does, the last one counts. */
+/** If the subject has several common names, the last one is used, as in Go. */
 function readCommonName(subject: DerReader): string {
   let commonName = "";
   while (!subject.isAtEnd) {
@@ -102,7 +102,7 @@ function readCommonName(subject: DerReader): string {
       const attribute = attributes.enter(Tag.SEQUENCE);
       if (hex(attribute.take(Tag.OBJECT_ID)) !== COMMON_NAME) continue;
       const { tag, content } = attribute.next();
-      // A byte order mark is part of the name: without it, another's certificate would say "root" as well.
+      // Keep a byte order mark. If it were stripped, a certificate for a different name could pass as "root".
       commonName = new TextDecoder(tag === Tag.BMP_STRING ? "utf-16be" : "utf-8", { ignoreBOM: true }).decode(content);
     }
   }
@@ -125,7 +125,9 @@ function readAlternativeNames(extension: Extension | undefined): AlternativeName
   return names;
 }
 
-/** One character per byte: what is no ASCII stays visible and equals no name that an operator configures. */
+/**
+ * Decodes one character per byte, so that non-ASCII bytes stay visible and match no name that an operator configures.
+ */
 export function asciiOf(content: Uint8Array): string {
   return new TextDecoder("latin1").decode(content);
 }
@@ -138,7 +140,7 @@ export function addressText(content: Uint8Array): string {
   return normalAddress(groups.join(":"));
 }
 
-/** The one form of an address in which two can be compared. */
+/** Returns the canonical form of an IP address, for comparisons. */
 export function normalAddress(text: string): string {
   if (!text.includes(":")) return text;
   const bare = text.split("%")[0];
@@ -149,7 +151,7 @@ export function normalAddress(text: string): string {
   return [high >> 8, high & 255, low >> 8, low & 255].join(".");
 }
 
-/** Whether it has a common name or a URI, such as a SPIFFE ID. The certificates of proxies and gateways have neither. */
+/** Whether a certificate has a common name or a URI, such as a SPIFFE ID. The certificates of proxies and gateways have neither. */
 export function namesUser(certificate: Uint8Array): boolean {
   const { commonName, uris } = readCertificate(certificate);
   return commonName !== "" || uris.length > 0;

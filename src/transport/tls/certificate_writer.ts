@@ -12,7 +12,7 @@ const SIGNATURES = { sha256: "2a8648ce3d040302", sha512: "2a8648ce3d040304" } as
 const ATTRIBUTES = { CN: "550403", O: "55040a" } as const;
 const PURPOSES = { server: "2b06010505070301", client: "2b06010505070302" } as const;
 const KEY_USAGES = { digitalSignature: 0x80, keyEncipherment: 0x20, keyCertSign: 0x04, crlSign: 0x02 } as const;
-/** Tags that have their meaning from their place. */
+/** Context-specific DER tags. */
 const Field = { VERSION: 0xa0, EXTENSIONS: 0xa3, KEY_ID: 0x80, DNS_NAME: 0x82, IP_ADDRESS: 0x87 } as const;
 const TRUE = Uint8Array.of(Tag.BOOLEAN, 1, 0xff);
 const YEAR_MAX = 9999;
@@ -26,11 +26,11 @@ export interface CertificateFields {
   readonly extensions: readonly Uint8Array[];
 }
 
-/** PEM, with a random serial number. `key` is an ECDSA key. */
+/** Returns a signed certificate in PEM, with a random serial number. `key` is an ECDSA key. */
 export function signCertificate(fields: CertificateFields, key: KeyObject, hash: keyof typeof SIGNATURES): string {
   const algorithm = sequence(objectId(SIGNATURES[hash]));
   const serialNumber = randomBytes(16);
-  // Positive, and without a leading zero.
+  // The serial number must be positive, and DER forbids a needless leading zero byte.
   serialNumber[0] = serialNumber[0] & 0x7f | 0x40;
   const signed = sequence(
     value(Field.VERSION, value(Tag.INTEGER, Uint8Array.of(2))),
@@ -85,20 +85,20 @@ export function alternativeNames(hosts: readonly string[]): Uint8Array[] {
 
 function addressBytes(address: string): Uint8Array {
   if (isIP(address) === 4) return Uint8Array.from(address.split("."), Number);
-  // A URL has only hexadecimal groups, also for ::ffff:1.2.3.4.
+  // The URL parser rewrites an IPv6 address to hexadecimal groups only, even ::ffff:1.2.3.4.
   const [head, tail = ""] = new URL(`http://[${address.split("%")[0]}]`).hostname.slice(1, -1).split("::")
     .map((groups) => groups.split(":").map((group) => group.padStart(4, "0")).join(""));
   return Buffer.from(head + tail.padStart(32 - head.length, "0"), "hex");
 }
 
-/** Section 4.2.1.2, method 1. It only helps to find a CA, and proves nothing. */
+/** Computes a key identifier (section 4.2.1.2, method 1). It only helps to find a CA, so SHA-1 is sufficient. */
 function keyId(publicKey: KeyObject): Uint8Array {
   const info = new DerReader(publicKey.export({ type: "spki", format: "der" })).enter(Tag.SEQUENCE);
   info.take(Tag.SEQUENCE);
   return createHash("sha1").update(info.take(Tag.BIT_STRING).subarray(1)).digest();
 }
 
-/** Section 4.1.2.5. */
+/** Encodes a validity date as UTCTime or GeneralizedTime (section 4.1.2.5). */
 function time(date: Date): Uint8Array {
   const year = date.getUTCFullYear();
   if (!(year <= YEAR_MAX)) throw new Error(`a certificate cannot be valid beyond the year ${YEAR_MAX}`);

@@ -65,7 +65,10 @@ export class ChainCertificate {
   readonly issuerKeyId: string;
   /** Whether basicConstraints says CA:TRUE. */
   readonly isCa: boolean;
-  /** Whether basicConstraints and keyUsage allow it to sign certificates. Version 1 has neither, and may. */
+  /**
+   * Whether basicConstraints and keyUsage allow signing certificates. A version 1 certificate has neither, and may
+   * sign.
+   */
   readonly maySign: boolean;
   /** The maximum number of intermediate CAs below it. */
   readonly pathLengthMax: number;

@@ -24,10 +24,10 @@ const OPENSSL_NAMES: Readonly<Record<string, string>> = {
   TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256: "ECDHE-RSA-AES128-SHA256",
 };
 
-/** Those of TLS 1.3 cannot be chosen: they are all on, in Go too. */
+/** The TLS 1.3 suites are not configurable. As in Go, all are enabled. */
 const OF_VERSION_1_3 = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"];
 
-/** Known to Go, which calls them insecure, and to no runtime of ours. */
+/** Suites that Go lists as insecure, and that none of our runtimes supports. */
 const GONE = [
   "TLS_RSA_WITH_RC4_128_SHA",
   "TLS_RSA_WITH_AES_128_CBC_SHA256",
@@ -37,8 +37,8 @@ const GONE = [
 ];
 
 /**
- * The suites for TLS 1.2 as OpenSSL lists them; empty where `names` leaves none, so that only TLS 1.3 is left. Unsupported
- * suites are skipped. Throws an Error if no other is named, and etcd's text for an unknown name.
+ * Returns the TLS 1.2 suites among `names` as an OpenSSL cipher list. If it is empty, only TLS 1.3 remains. Unsupported
+ * suites are skipped. Throws if all names are unsupported, or with etcd's text if one is unknown.
  */
 export function openSslCiphers(names: readonly string[]): string {
   const unknown = names.find((name) => ![...Object.keys(OPENSSL_NAMES), ...OF_VERSION_1_3, ...GONE].includes(name));

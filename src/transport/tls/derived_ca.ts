@@ -8,7 +8,9 @@ import * as x509 from "./certificate_writer.ts";
 import { Tag } from "../../base/tls/der.ts";
 import { generateKeys, type MadeCertificate } from "./self_signed.ts";
 
-/** The port that a CA is for. Their keys are independent, so a client's certificate never opens the peer port. */
+/**
+ * The port that a CA is for. The two CAs have independent keys, so the peer port never accepts a client's certificate.
+ */
 export type Realm = "client" | "peer";
 
 export interface CertificateRequest {
@@ -25,12 +27,12 @@ const P256_ORDER = 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc6
 /** A certificate is valid from this long before it is made, for machines whose clocks are behind. */
 export const CLOCK_SKEW_MS_MAX = 3_600_000;
 
-/** The CA ends with its secret, not on a date (RFC 5280, section 4.1.2.5). */
+/** The CA never expires (RFC 5280, section 4.1.2.5). It is retired by removing its secret. */
 const CA_NOT_BEFORE = new Date("2000-01-01T00:00:00Z");
 const CA_NOT_AFTER = new Date("9999-12-31T23:59:59Z");
 
 export class DerivedCa {
-  /** Holds a fingerprint of the key, so that an operator can tell two secrets apart. */
+  /** The CA's common name. It includes a fingerprint of the key, so that an operator can tell two secrets apart. */
   readonly name: string;
   readonly #publicKey: KeyObject;
   readonly #privateKey: KeyObject;
@@ -61,7 +63,9 @@ export class DerivedCa {
     return new DerivedCa(`Keelson ${realm} CA ${fingerprint}`, { publicKey, privateKey });
   }
 
-  /** PEM. Two calls differ in serial number and signature, and verify the same certificates. */
+  /**
+   * Returns the CA certificate in PEM. Each result has a new serial number and signature, but all are interchangeable.
+   */
   certificate(): string {
     return this.#sign({
       subject: this.#issuer,

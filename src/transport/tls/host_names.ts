@@ -1,4 +1,4 @@
-/** Whether a certificate is for a host, by the rules of Go, whose users' certificates are made for them. */
+/** Matches certificates to hosts by Go's rules, since the certificates of etcd's users were made for those rules. */
 
 import { isIP } from "node:net";
 import { type Certificate, normalAddress } from "./certificate.ts";
@@ -33,7 +33,7 @@ export function matchesName(pattern: string, host: string): boolean {
   return patternLabels.every((label, i) => (i === 0 && label === "*") || label === hostLabels[i]);
 }
 
-/** Lower case; undefined where a label is missing. */
+/** Splits a name into lowercase labels. Returns undefined if a label is empty. */
 function labelsOf(name: string): string[] | undefined {
   const labels = name.toLowerCase().split(".");
   return labels.includes("") ? undefined : labels;

@@ -1,16 +1,16 @@
 /**
- * TLS as etcd's operators know it: certificates, CAs and CRLs from files that may change at any moment,
- * and the rules by which the other side of a connection is let in. It knows nothing of sockets (`io/system` makes the
- * handshakes), flags, or users.
+ * TLS configuration as in etcd: certificates, CAs and CRLs from files that may change at any time, and the rules for
+ * accepting the other side's certificate. It knows nothing of sockets (`io/system` does the handshakes), flags or
+ * users.
  *
  * 1. A file that cannot be used never replaces one that could: the old contents stay in force, and the log says so once.
- * 2. What was accepted was verified: names are compared only after a CA has vouched for the certificate.
+ * 2. A certificate's names are trusted only after its chain has been verified.
  * 3. No key or secret is ever part of a message.
  * 4. What is derived from a secret stays in memory, and the CA for clients never vouches for a peer.
  *
- * Reading order: `security.ts`; `verification.ts` with `name_constraints.ts` (chains, by Go's rules); `admission.ts`; then
- * `pem_files.ts` and `watched_files.ts`. `certificate.ts` and `chain_certificate.ts` read bytes.
- * Certificates from a cluster secret: `secret.ts`, `derived_ca.ts`, `secret_credentials.ts`, `public_certificate.ts`.
+ * Read: security; verification (name_constraints, host_names), which checks chains by Go's rules; admission; pem_files,
+ * watched_files, system_cas, cipher_suites. The parsers are certificate, chain_certificate and revocation_list. For
+ * generated certificates: certificate_writer, self_signed, secret, derived_ca, secret_credentials, public_certificate.
  *
  * Differences from etcd:
  * - A revoked certificate is refused with a TLS alert; etcd only closes the connection.

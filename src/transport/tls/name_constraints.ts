@@ -7,7 +7,7 @@ import { DerError, type DerReader, Tag } from "../../base/tls/der.ts";
 export interface NameConstraints {
   readonly permitted: readonly Subtree[];
   readonly excluded: readonly Subtree[];
-  /** It also constrains a form of name that Go does not evaluate, such as directory names. */
+  /** The CA also constrains a form of name that Go does not evaluate, such as directory names. */
   readonly hasOtherForms: boolean;
 }
 

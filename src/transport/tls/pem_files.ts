@@ -13,7 +13,7 @@ export interface KeyPair {
   readonly own: Certificate;
 }
 
-/** Texts say what the operator can fix, in the words of Go where it has some. */
+/** An unusable PEM file. The message tells the operator what to fix, in Go's wording if Go has the same error. */
 export class PemError extends Error {
   constructor(message: string) {
     super(message);
@@ -43,7 +43,7 @@ export function watchKeyPair(certificatePath: string, keyPath: string, onBroken:
 }
 
 export interface CaBundle {
-  /** PEM. */
+  /** The CA certificates in PEM. */
   readonly bundle: string;
   readonly certificates: readonly Certificate[];
 }
@@ -58,7 +58,10 @@ export function watchCaBundle(path: string, onBroken: OnBroken): WatchedFiles<Ca
   }, onBroken);
 }
 
-/** The runtime is stricter than we are, above all with what stands behind the first certificate. It would tell each client's handshake. */
+/**
+ * Checks that the runtime accepts the file. It is stricter than our parser, especially about content after the first
+ * certificate, and would otherwise fail each client's handshake.
+ */
 function checkUsable(options: SecureContextOptions, path: string): void {
   try {
     createSecureContext(options);

@@ -6,9 +6,9 @@ import type { Certificate } from "./certificate.ts";
 import { isForHost, matchesName } from "./host_names.ts";
 
 /**
- * The name that the client calls decides, unless both certificates have it. That is common: a wildcard covers the members'
- * names, or pages and services share a load balancer. ALPN then decides. Every browser offers HTTP/1.1. gRPC clients do not,
- * and must keep the derived certificate, since they trust its CA and may log in with a certificate of their own.
+ * The server name (SNI) selects the certificate, unless both cover it. That is common: a wildcard covers the members'
+ * names, or browsers and services share a load balancer. ALPN then decides. Every browser offers HTTP/1.1. gRPC clients
+ * do not, and must get the derived certificate, since they trust its CA and may log in with their own certificate.
  *
  * ALPN cannot tell a browser from other HTTP clients, so `publicNames`, unless it is empty, restricts the public certificate.
  */
@@ -22,7 +22,10 @@ export function getsPublicCertificate(
   return protocols.includes("http/1.1") || !isForHost(derivedCertificate, serverName);
 }
 
-/** Warns of names at which clients get a certificate that they may not trust. `derivedNames` are those of the other one. */
+/**
+ * Warns of names at which clients may get a certificate that they do not trust. `derivedNames` are the derived one's
+ * SANs.
+ */
 export function publicNameConditions(
   certificate: Certificate,
   publicNames: readonly string[],

@@ -1,16 +1,16 @@
 import { DerReader, readSerialNumber, Tag } from "../../base/tls/der.ts";
 
 /**
- * The serial numbers of a revocation list in DER or PEM, as `readSerialNumber` writes them. Signature, dates and issuer are
- * not looked at, as in etcd: the file is the operator's own. Throws a DerError.
+ * Returns the serial numbers in a CRL (DER or PEM), as `readSerialNumber` formats them. As in etcd, the signature,
+ * dates and issuer are not checked, since the operator supplies the file. Throws a DerError.
  */
 export function readRevocationList(file: Uint8Array): ReadonlySet<string> {
   const body = new DerReader(derOf(file)).enter(Tag.SEQUENCE).enter(Tag.SEQUENCE);
   body.takeIf(Tag.INTEGER); // version
-  body.take(Tag.SEQUENCE); // how it is signed
-  body.take(Tag.SEQUENCE); // by whom
-  body.next(); // when
-  if (body.nextTag === Tag.UTC_TIME || body.nextTag === Tag.GENERALIZED_TIME) body.next(); // until when
+  body.take(Tag.SEQUENCE); // signature algorithm
+  body.take(Tag.SEQUENCE); // issuer
+  body.next(); // thisUpdate
+  if (body.nextTag === Tag.UTC_TIME || body.nextTag === Tag.GENERALIZED_TIME) body.next(); // nextUpdate
   const revoked = new Set<string>();
   if (body.nextTag !== Tag.SEQUENCE) return revoked;
   const entries = body.enter(Tag.SEQUENCE);

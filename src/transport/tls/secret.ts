@@ -15,10 +15,10 @@ const PREFIX = "keelson1-";
 const SECRET_SIZE = 32;
 const FORMAT = /^keelson1-([0-9a-f]{64})-([0-9a-f]{8})$/;
 
-/** Each adds a CA to every handshake. A rotation needs two. */
+/** The number of secrets is limited because each adds a CA to every handshake. A rotation needs two. */
 const SECRETS_MAX = 8;
 
-/** Never empty. The first signs; all are trusted. */
+/** At least one secret. The first one's CA signs certificates, and the CAs of all are trusted. */
 export type Secrets = readonly Uint8Array[];
 
 export function newSecret(): string {
@@ -69,7 +69,9 @@ export function watchSecrets(path: string, onBroken: OnBroken): WatchedFiles<Sec
   }
 }
 
-/** A warning if every user of this machine can read the file. Its group may: Kubernetes grants access that way. */
+/**
+ * Returns a warning if the file is world-readable. Group access is allowed, since Kubernetes grants access that way.
+ */
 export function exposureOf(path: string): string | undefined {
   try {
     const stats = statSync(path);

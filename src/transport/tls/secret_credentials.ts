@@ -17,7 +17,7 @@ const RENEWAL_AGE_MS = LIFETIME_MS / 3;
 /** How often the file and the clock are checked. */
 const CHECK_INTERVAL_MS = 500;
 
-/** Whom the certificate is for. Plain data: it is sent to the front threads. */
+/** The subject of the certificate. It must be plain data, because it is sent to the front threads. */
 export interface SecretIdentity {
   readonly file: string;
   readonly commonName: string;
@@ -35,7 +35,7 @@ export interface Credentials {
   readonly pair: KeyPair;
   /** The CAs of all secrets, in PEM. */
   readonly bundle: string;
-  /** Their names; the first has signed `pair`. */
+  /** The names of those CAs. The first has signed `pair`. */
   readonly caNames: readonly string[];
 }
 
@@ -79,7 +79,7 @@ export class SecretCredentials {
     return credentials;
   }
 
-  /** The same object until something has changed. */
+  /** Returns the same object until the credentials are renewed. */
   get current(): Credentials {
     return this.#issued;
   }
@@ -135,7 +135,7 @@ function isSpecialFile(path: string): boolean {
   }
 }
 
-/** In the form that certificates take: no zone, no final dot, ASCII. */
+/** Returns the hosts in the form that SANs require: ASCII, without an IPv6 zone or a trailing dot. */
 function subjectNames(hosts: readonly string[]): string[] {
   const names = hosts.filter(Boolean).flatMap((host) => isWildcardHost(host) ? machineNames() : [host])
     .map((host) => isIP(host) === 0 ? domainToASCII(host.replace(/\.$/, "")) : normalAddress(host));

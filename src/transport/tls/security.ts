@@ -24,54 +24,57 @@ import { systemCas } from "./system_cas.ts";
 import { TrustAnchors } from "./verification.ts";
 import { WatchedFiles } from "./watched_files.ts";
 
-/** Paths are empty where there is no such file. */
+/** An empty path means that the file is not configured. */
 export interface SecurityOptions {
   /**
    * Provides this side's certificate, and adds its CAs to those of `caFile`. A peer must then present a certificate;
    * a client may. `certificateFile` is then only for the clients that `getsPublicCertificate` selects. Needs `Security.open`.
    */
   readonly secret?: SecretIdentity;
-  /** Beside a secret, only these DNS names get `certificateFile`. Empty or undefined: all that it covers. */
+  /** With a secret, only these DNS names get `certificateFile`. If empty or undefined, all names that it covers do. */
   readonly publicNames?: readonly string[];
-  /** What this side shows as a server; as a client too, unless there are files for that. */
+  /** This side's server certificate. It is also its client certificate, unless `clientCertificateFile` is set. */
   readonly certificateFile: string;
   readonly keyFile: string;
   readonly clientCertificateFile: string;
   readonly clientKeyFile: string;
   /**
-   * CAs that may have signed the other side's certificate. Naming them already demands one of every client. Without
-   * them, those of this machine count.
+   * The CA bundle that verifies the other side's certificate. Setting it also requires a certificate from every client.
+   * Default: the system's CAs.
    */
   readonly caFile: string;
   readonly requiresCertificate: boolean;
   readonly revocationFile: string;
-  /** Of either list, the other side's certificate must have one. At most one of them is not empty. */
+  /** The other side's certificate must have one of these common names or host names. At most one list may be set. */
   readonly commonNames: readonly string[];
   readonly hostNames: readonly string[];
   /** A client's certificate must be for the address that it calls from. */
   readonly checksAddresses: boolean;
-  /** The certificate was made by this member itself: no CA can vouch for the others' either. */
+  /**
+   * This member generated its own certificate. No CA can verify those of other members either, so they are not
+   * verified.
+   */
   readonly isSelfSigned: boolean;
   readonly versionMin: TlsVersion;
   readonly versionMax: TlsVersion;
-  /** OpenSSL's list; undefined: the runtime's choice. */
+  /** An OpenSSL cipher list, or undefined for the runtime's default. */
   readonly ciphers: string | undefined;
 }
 
-/** Until when something in a file can be used. */
+/** When the certificates in a file expire. */
 export interface Expiry {
   readonly file: string;
-  /** Of the certificate in the file that ends first; milliseconds since 1970. */
+  /** The earliest expiry in the file, in milliseconds since 1970. */
   readonly notAfterMs: number;
-  /** Only of a CA bundle: that of the one that ends last. */
+  /** The latest expiry in the file. It is set only for a CA bundle. */
   readonly lastNotAfterMs?: number;
 }
 
-/** A connection that came to nothing because of what the other side showed or wanted. */
+/** A handshake that failed because of the other side's certificate or TLS parameters. */
 export interface RefusedHandshake {
   readonly endpoint: "client" | "peer";
   readonly remoteAddress: string;
-  /** Of the certificate that was shown; empty without one. */
+  /** The common name of the other side's certificate, or empty if it presented none. */
   readonly commonName: string;
   readonly error: string;
 }
@@ -81,13 +84,13 @@ interface MadeSettings {
   readonly settings: TlsSettings;
 }
 
-/** All that one port, "client" or "peer", and the calls that belong to it, need for TLS. */
+/** The TLS configuration of the client port or the peer port, and of outgoing connections to such ports. */
 export class Security {
   readonly options: SecurityOptions;
   readonly #log: Logger;
   readonly #endpoint: "client" | "peer";
   readonly #onRefused: (refused: RefusedHandshake) => void;
-  /** What is shown, as a server and as a client; undefined: nothing. */
+  /** The certificates that this side presents as a server and as a client, if any. */
   readonly #server: WatchedFiles<KeyPair> | undefined;
   readonly #client: WatchedFiles<KeyPair> | undefined;
   readonly #caBundle: WatchedFiles<CaBundle> | undefined;
@@ -99,10 +102,10 @@ export class Security {
   #seen = "";
   /** As `TlsClient.serverName`. */
   #serverName: string | undefined;
-  /** The server's settings for each of its certificates. The network sees by the object whether something has changed. */
+  /** Cached server settings by certificate. The network layer detects changes by comparing object identity. */
   readonly #made = new WeakMap<KeyPair, MadeSettings>();
 
-  /** As the constructor, also for options with a secret. */
+  /** Like the constructor, but it also supports options with a secret. */
   static async open(
     options: SecurityOptions,
     log: Logger,
@@ -113,7 +116,7 @@ export class Security {
     return new Security(options, log, endpoint, onRefused, derived);
   }
 
-  /** Reads every file. Throws, in Go's words where it has some, if one cannot be used. */
+  /** Reads every file, and throws if one is unusable. The message has Go's wording if Go has the same error. */
   constructor(
     options: SecurityOptions,
     log: Logger,
@@ -159,12 +162,12 @@ export class Security {
           "beside --secret-file, a client gets it only by calling such a name",
       );
     }
-    // A missing CA must stop the start, and not the first handshake.
+    // Build the settings here, so that a missing CA fails at startup and not at the first handshake.
     const pair = this.#serverPair;
     if (pair !== undefined) this.#serverSettings(pair);
   }
 
-  /** For a listening socket. There must be a certificate. */
+  /** Returns the TLS configuration for a listening socket. A certificate must be configured. */
   server({ protocols, allowsCleartext }: Pick<TlsServer, "protocols" | "allowsCleartext">): TlsServer {
     assert(this.#serverPair !== undefined, "a server shows a certificate");
     const { checksAddresses, publicNames = [] } = this.options;
@@ -197,7 +200,7 @@ export class Security {
     this.#serverName = name;
   }
 
-  /** For calls to other servers of the same kind. */
+  /** Returns the TLS configuration for outgoing connections to the same kind of port on other servers. */
   client(): TlsClient {
     const serverName = () => this.#serverName;
     return {
@@ -211,7 +214,7 @@ export class Security {
     };
   }
 
-  /** The name that this side's certificate gives itself as a client; empty: none, or there is no certificate. */
+  /** The common name of this side's client certificate. It is empty if there is no name or no certificate. */
   get commonName(): string {
     return this.#client?.current.own.commonName ?? "";
   }
@@ -233,7 +236,7 @@ export class Security {
     return this.#seen !== before;
   }
 
-  /** A line per file of certificates. */
+  /** Returns the expiry of each certificate file. */
   expiries(): Expiry[] {
     const found: Expiry[] = [];
     for (const pair of new Set([this.#server, this.#client])) {
@@ -248,7 +251,7 @@ export class Security {
     }];
   }
 
-  /** Of the current public certificate, if there is one. */
+  /** Returns warnings about the names of the current public certificate, if there is one. */
   publicNameConditions(): Condition[] {
     if (this.#derived === undefined || this.#server === undefined) return [];
     return publicNameConditions(
@@ -263,7 +266,7 @@ export class Security {
    * `hosts` are those of its advertised TLS URLs. Nothing here stops the start: the others may trust different CAs.
    */
   checkOwnCertificates(hosts: readonly string[]): void {
-    // A certificate from a secret is made for these hosts, and a public one beside it need not be.
+    // A certificate derived from a secret always covers these hosts, and a public certificate beside it need not.
     if (this.#server === undefined || this.options.isSelfSigned || this.#derived !== undefined) return;
     const warn = ({ paths }: WatchedFiles<KeyPair>, error: string): void =>
       this.#log.warn(`${this.#endpoint}s may refuse this member's certificate`, {
@@ -288,7 +291,7 @@ export class Security {
     };
     const asServer = problemOf(this.#server, "server");
     if (asServer !== undefined) warn(this.#server, asServer);
-    // A member calls its peers with a certificate, but not its clients.
+    // Only the peer certificate is also used as a client certificate, since a member never dials its clients.
     const asClient = this.#endpoint === "peer" ? problemOf(this.#client!, "client") : undefined;
     if (asClient !== undefined && (asClient !== asServer || this.#client !== this.#server)) {
       warn(this.#client!, asClient);
@@ -326,11 +329,12 @@ export class Security {
     return settings;
   }
 
-  /** Throws where the other side is to be verified and there is no CA to verify it with. */
+  /** Throws if `verifies` is true and no CA is available. */
   #settingsOf(pair: KeyPair | undefined, verifies: boolean): TlsSettings {
     const { versionMin, versionMax, ciphers } = this.options;
     const caBundle = this.#bundle ?? (verifies ? this.#ofSystem() : undefined);
-    // Only a holder of the secret has a peer certificate, and could sign one for any name. Members are dialled at addresses that change.
+    // Checking the host would add nothing: only a holder of the secret has a peer certificate, and it could sign one
+    // for any name. Skipping the check lets members change their addresses.
     const ignoresHost = this.#endpoint === "peer" && this.#derived !== undefined && this.#caBundle === undefined;
     const verify = caBundle === undefined
       ? undefined
@@ -344,7 +348,7 @@ export class Security {
     return this.#trust.anchors;
   }
 
-  /** Read once, as by etcd. */
+  /** Returns the system's CAs. As in etcd, they are read only once. */
   #ofSystem(): string {
     this.#systemCas ??= systemCas().join("\n");
     if (this.#systemCas !== "") return this.#systemCas;
@@ -357,7 +361,7 @@ export class Security {
   };
 
   #tellRefusal(remoteAddress: string, serverName: string, reason: TlsError): void {
-    // Port scanners and health checks of load balancers open connections and say nothing.
+    // Port scanners and health checks of load balancers open connections and send nothing.
     const isSilent = reason.code === "ECONNRESET";
     const shown = certificateOf(reason);
     const error = refusalText(reason);
@@ -378,7 +382,7 @@ const OTHER_SECRET = "the other side has a different secret, or a certificate th
 
 const NOTHING_REVOKED: ReadonlySet<string> = new Set();
 
-/** What was shown, if it was a certificate. */
+/** Returns the certificate that the other side presented, if it can be parsed. */
 function certificateOf({ certificate }: TlsError): Certificate | undefined {
   try {
     return certificate && readCertificate(certificate);

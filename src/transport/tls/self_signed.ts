@@ -5,7 +5,7 @@ import * as x509 from "./certificate_writer.ts";
 import { Tag } from "../../base/tls/der.ts";
 
 export interface MadeCertificate {
-  /** PEM. */
+  /** The certificate and its private key are both in PEM. */
   readonly certificate: string;
   readonly key: string;
 }
@@ -21,7 +21,7 @@ export async function generateKeys(
   return { publicKey, privateKey, key: privateKey.export({ type: "pkcs8", format: "pem" }) as string };
 }
 
-/** A self-signed certificate, as etcd makes it: for these names and addresses, from now on. */
+/** Generates a self-signed certificate as etcd does. It is valid for `hosts`, starting at `nowMs`. */
 export async function makeCertificate(
   hosts: readonly string[],
   years: number,

@@ -1,11 +1,11 @@
 import { getCACertificates } from "node:tls";
 
 /**
- * The CAs that this machine trusts, each as PEM, where Go finds them too: SSL_CERT_FILE and SSL_CERT_DIR, or the system's own
- * places. Empty: it trusts none.
+ * Returns the CAs that this machine trusts, each in PEM; the list may be empty. As in Go, they come from SSL_CERT_FILE
+ * and SSL_CERT_DIR, or from the system's default locations.
  *
- * A runtime that is given no CAs trusts those that it was built with, whatever the operator has removed from the
- * machine or added to it.
+ * They must be passed to the runtime explicitly. Otherwise it trusts its built-in CAs, and ignores those that the
+ * operator has added to or removed from the machine.
  */
 export function systemCas(): readonly string[] {
   return getCACertificates("system");

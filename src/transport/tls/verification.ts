@@ -19,13 +19,15 @@ import { forbiddenName } from "./name_constraints.ts";
 import { certificatesIn } from "./pem_files.ts";
 
 /**
- * Candidate issuers tried for one chain, as in Go. Few of them may be intermediates: the other side chooses those, with
- * keys that are slow to verify, and we have no thread that blocks nothing else.
+ * The limit on candidate issuers for one chain, as in Go. The limit on intermediates is lower: the other side chooses
+ * them, can give them keys that are slow to verify, and verification blocks the thread.
  */
 const CANDIDATES_MAX = 100;
 const INTERMEDIATES_MAX = 32;
 
-/** Shown certificates that are kept, so that their signatures are not verified again, and the bytes of each. */
+/**
+ * How many presented certificates are cached, to avoid verifying their signatures again, and the largest cached size.
+ */
 const RECENT_MAX = 256;
 const RECENT_SIZE_MAX = 4096;
 
@@ -40,7 +42,7 @@ interface Problem {
 /** The trust anchors of one CA bundle. Every certificate in the bundle is an anchor, whether or not it is a root. */
 export class TrustAnchors {
   readonly #bySubject: ReadonlyMap<string, readonly ChainCertificate[]>;
-  /** By their bytes, the last used at the end. The instances of a service usually share a certificate, and all share intermediates. */
+  /** An LRU cache by DER bytes. The instances of a service usually share a certificate, and all share intermediates. */
   readonly #recent = new Map<string, ChainCertificate>();
 
   /** `bundle` is PEM. Certificates that cannot be parsed are skipped, as system bundles may hold some. */
@@ -155,8 +157,8 @@ class PathSearch {
 }
 
 /**
- * Go's order: the key identifiers match, only one side has one, they differ. A bundle may hold hundreds of CAs with one
- * subject, since kubeadm names them all etcd-ca.
+ * Sorts candidate issuers as Go does: first those whose key ID matches, then those where one ID is missing, then the
+ * rest. A bundle may hold hundreds of CAs with one subject, since kubeadm names them all etcd-ca.
  */
 function likeliestFirst(parents: readonly ChainCertificate[], { issuerKeyId }: ChainCertificate): ChainCertificate[] {
   const rankOf = ({ keyId }: ChainCertificate): number => keyId === issuerKeyId ? 0 : keyId && issuerKeyId ? 2 : 1;
@@ -175,7 +177,7 @@ function problemOfOwn(certificate: ChainCertificate, nowMs: number): Problem | u
   };
 }
 
-/** `parent` has signed the last certificate of `path`. */
+/** Checks whether `parent`, which has signed the last certificate of `path`, is a valid issuer. */
 function problemOfIssuer(
   parent: ChainCertificate,
   path: readonly ChainCertificate[],

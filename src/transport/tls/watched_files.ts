@@ -1,11 +1,11 @@
 import { readFileSync, statSync } from "node:fs";
 
-/** Hears that files which had been good cannot be read any more; told once for each change of them. */
+/** Called when files that had loaded can no longer be loaded. It is called once for each change to the files. */
 export type OnBroken = (paths: readonly string[], reason: Error) => void;
 
 /**
- * What some files say together, such as a certificate and its key, and says again when they change. What is broken is never
- * put in force: if a certificate is replaced before its key, the old pair stays in use until both match.
+ * A value that is parsed from several files, such as a certificate and its key, and reloaded when they change. Invalid
+ * contents never take effect: if a certificate is replaced before its key, the old pair stays in use until both match.
  */
 export class WatchedFiles<T> {
   readonly paths: readonly string[];
@@ -13,7 +13,7 @@ export class WatchedFiles<T> {
   readonly #onBroken: OnBroken;
   #stamp: string;
   #current: T;
-  /** The last thing that `onBroken` heard, and of which state of the files. */
+  /** The stamp and error that were last reported to `onBroken`, so that they are not reported twice. */
   #told = "";
 
   /** Throws what `read` throws, and a system error with its path where a file cannot be read. */
@@ -25,7 +25,7 @@ export class WatchedFiles<T> {
     this.#current = this.#readNow();
   }
 
-  /** The newest that was good: the same object as before if nothing has changed. Does not throw. */
+  /** The latest valid value. It is the same object until the files change. This getter does not throw. */
   get current(): T {
     const stamp = this.#stampNow();
     if (stamp === this.#stamp) return this.#current;
@@ -33,8 +33,8 @@ export class WatchedFiles<T> {
       this.#current = this.#readNow();
       this.#stamp = stamp;
     } catch (error) {
-      // Files that were read and make no sense are not read again until they change. Files that the system did not let us
-      // read are: a process that was out of descriptors for a moment would otherwise show its old certificate until it ends.
+      // Files with invalid contents are not read again until they change. After a system error the read is retried, or
+      // a process that briefly ran out of file descriptors would keep its old certificate until it exits.
       if (!isSystemError(error)) this.#stamp = stamp;
       this.#tell(stamp, error as Error);
     }
@@ -46,7 +46,7 @@ export class WatchedFiles<T> {
     return this.#current;
   }
 
-  /** Stands for the state of the files that was read last, good or not. Reads them if they have changed. */
+  /** A fingerprint of the files as they were last read, valid or not. This getter reloads them if they have changed. */
   get stamp(): string {
     void this.current;
     return this.#stamp;
@@ -63,7 +63,9 @@ export class WatchedFiles<T> {
     return this.#read(this.paths.map((path) => readFileSync(path)));
   }
 
-  /** Changes with the files: who exchanges a link changes the inode behind it. */
+  /**
+   * Returns a fingerprint of the files' metadata. It includes the inode, which changes when a symlink is redirected.
+   */
   #stampNow(): string {
     return this.paths.map((path) => {
       try {

@@ -3,7 +3,9 @@ import { readObject } from "./key_set.ts";
 
 const URL_SIZE_MAX = 2048;
 
-/** The text of the key set that an issuer names (OpenID Connect Discovery 1.0, section 4). Rejects with a reason for the log. */
+/**
+ * Fetches an issuer's JWKS as text (OpenID Connect Discovery 1.0, section 4). Rejects with a reason for the server log.
+ */
 export async function discoverKeys(issuer: string, caBundle: string): Promise<string> {
   const address = `${issuer.replace(/\/$/, "")}/.well-known/openid-configuration`;
   const { issuer: named, jwks_uri: keys } = readObject(await getDocument(address, caBundle));

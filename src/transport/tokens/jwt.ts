@@ -5,10 +5,10 @@ import type { JwtKeys } from "./keys.ts";
 import { KnownTokens } from "./known_tokens.ts";
 import { verifyToken } from "./verify.ts";
 
-/** Milliseconds after which changed files of keys for them count. */
+/** The interval at which the JWT key files are checked for changes. */
 export const JWT_KEYS_LOOK_MS = 1000;
 
-/** The tokens that members sign themselves, as etcd's do. */
+/** The JWTs that members sign themselves, in etcd's format. */
 export class JwtTokens implements SignedTokens {
   readonly #readKeys: () => JwtKeys;
   readonly #ttlMs: number;
@@ -17,7 +17,7 @@ export class JwtTokens implements SignedTokens {
   #keys: JwtKeys;
   #lookedMs: number;
 
-  /** `readKeys` gives the keys that are in force now: the same object while they are the same. */
+  /** `readKeys` returns the current keys. It must return the same object until they change. */
   constructor(readKeys: () => JwtKeys, ttlMs: number, clock: Clock) {
     this.#readKeys = readKeys;
     this.#ttlMs = ttlMs;
@@ -55,7 +55,9 @@ export class JwtTokens implements SignedTokens {
     return claims;
   }
 
-  /** Every call asks for them, and to look at files costs a tenth of a small request. */
+  /**
+   * The key files are checked only at intervals: every call needs the keys, and a check costs 10% of a small request.
+   */
   #currentKeys(): JwtKeys {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#lookedMs >= JWT_KEYS_LOOK_MS) {

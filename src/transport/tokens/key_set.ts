@@ -4,8 +4,8 @@ import { PROVIDER_KEYS_MAX } from "./limits.ts";
 import { JwtKeyError, methodsOf, type VerificationKey } from "./keys.ts";
 
 /**
- * The keys of a JSON Web Key Set (RFC 7517) that tokens may be verified with. Secrets, keys for encryption and those of
- * unknown kinds are passed over, as the standard asks for. Throws a JwtKeyError where none is left.
+ * Returns the verification keys of a JSON Web Key Set (RFC 7517). Symmetric keys, encryption keys and, as the standard
+ * requires, keys of unknown types are skipped. Throws a JwtKeyError if no key remains.
  */
 export function readKeySet(text: string): readonly VerificationKey[] {
   const document = readObject(text);

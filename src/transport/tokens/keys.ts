@@ -1,19 +1,19 @@
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 
-/** A key that others may have signed tokens with. */
+/** A key that verifies the signatures of tokens. */
 export interface VerificationKey {
-  /** The name by which tokens ask for it; undefined: every token may be signed with it. */
+  /** The key ID (`kid`) by which tokens select this key. A key without an ID is tried for every token. */
   readonly id?: string;
-  /** Of SIGN_METHODS: with any other the key is not used, whatever a token asks for. */
+  /** The algorithms, from SIGN_METHODS, with which this key may be used, whatever a token's header says. */
   readonly methods: readonly string[];
   readonly key: KeyObject | Uint8Array;
 }
 
-/** What signs and verifies: `sign` is missing where there are only public keys. */
+/** A member's signing and verification keys. `sign` is undefined if it has only public keys. */
 export interface JwtKeys {
   readonly method: string;
   readonly sign: KeyObject | Uint8Array | undefined;
-  /** A token counts if any of them verifies it. */
+  /** A token is valid if any of these keys verifies it. */
   readonly verify: readonly VerificationKey[];
 }
 
@@ -26,7 +26,7 @@ export class JwtKeyError extends Error {
 }
 
 interface KeyKind {
-  /** As node:crypto names it; undefined: a shared secret. */
+  /** The key type as node:crypto names it, or undefined for a shared secret. */
   readonly type: "rsa" | "ec" | "ed25519" | undefined;
   readonly curve?: string;
 }
@@ -47,19 +47,19 @@ const KINDS: Readonly<Record<string, KeyKind>> = {
   HS384: SECRET,
   HS512: SECRET,
   EdDSA: { type: "ed25519" },
-  // Its new name (RFC 9864).
+  // RFC 9864 gives EdDSA with this curve the name Ed25519.
   Ed25519: { type: "ed25519" },
 };
 
-/** All that etcd has, except "none", and one more. */
+/** The supported algorithms: all of etcd's except "none", and also "Ed25519". */
 export const SIGN_METHODS: readonly string[] = Object.keys(KINDS);
 
 /** Shorter RSA keys are refused by the library that signs and verifies (RFC 7518, section 3.3). */
 const RSA_BITS_MIN = 2048;
 
 /**
- * The keys for a method of SIGN_METHODS out of the contents of etcd's two files: PEM, or for HS256, HS384 and HS512 the bytes of
- * `privateKey` as they are. Unlike etcd's, the file of public keys may hold several. Throws JwtKeyError.
+ * Parses etcd's two key files for an algorithm of SIGN_METHODS. They hold PEM, except that for HS256, HS384 and HS512
+ * `privateKey` is the raw secret. Unlike in etcd, the public key file may hold several keys. Throws JwtKeyError.
  */
 export function readKeys(
   method: string,
@@ -88,7 +88,10 @@ export function readKeys(
   return { method, sign, verify: keys.map((key) => ({ methods, key })) };
 }
 
-/** The methods by which a public key may verify: never one of a shared secret, which would make the key itself that secret. */
+/**
+ * Returns the algorithms that a public key may verify. HMAC is excluded, since it would use the public key as its
+ * secret.
+ */
 export function methodsOf(key: KeyObject): string[] {
   return SIGN_METHODS.filter((method) => misfitOf(method, key) === undefined);
 }
@@ -107,7 +110,7 @@ function parse(option: string, read: () => KeyObject): KeyObject {
   }
 }
 
-/** Why a key cannot be used by a method; undefined: it can. */
+/** Returns why a key does not fit an algorithm, or undefined if it fits. */
 function misfitOf(method: string, { asymmetricKeyType: type, asymmetricKeyDetails: details }: KeyObject) {
   const wanted = KINDS[method];
   const curve = details?.namedCurve;

@@ -1,13 +1,13 @@
-/** Signed tokens that were verified and are remembered, and their length; of more, and of longer ones, each use is verified again. */
+/** How many verified tokens are cached, and the longest that is cached. Other tokens are verified at each use. */
 const JWT_KNOWN_MAX = 10_000;
 const JWT_KNOWN_SIZE_MAX = 4096;
 
 /**
- * What verified tokens say, since most calls come with one that was seen before. `keys` are those that verify tokens now, the
- * same object while they are the same: with others every token has to be verified again.
+ * Caches the claims of verified tokens, since most calls reuse a token. The `keys` argument is the current set of
+ * verification keys, compared by identity. When it changes, the cache is cleared.
  */
 export class KnownTokens<Claims extends { readonly untilMs: number }> {
-  /** The oldest first. */
+  /** The claims by token, oldest first. */
   readonly #claims = new Map<string, Claims>();
   #keys: unknown;
 

@@ -1,15 +1,16 @@
 /**
- * JSON Web Tokens: those that members sign themselves, as etcd's `--auth-token=jwt,...` has them (which user, as of which auth
- * revision, until when), and those of an identity provider (the caller's identity there).
+ * Signs and verifies JWTs. Members sign their own as etcd does with `--auth-token=jwt,...`, with a user, an auth
+ * revision and an expiry. Tokens from an identity provider (OIDC) carry the caller's identity at that provider.
  *
- * It knows nothing of users and their rights, calls, flags, or where keys of members are kept.
+ * It knows nothing of users and their permissions, of calls or flags, or of where a member's keys are stored.
  *
  * Invariants
- * 1. What a token's header asks for is never followed: it only chooses among keys, each of which has its own methods.
- * 2. A key of a member that does not fit the method is refused at the start, not at the first token.
- * 3. A provider that is down, slow or hostile withdraws no cached key, and costs a limited amount of time and memory.
+ * 1. A token's header is never trusted: it only selects among the configured keys and the algorithms allowed for each.
+ * 2. A member's key that does not fit the algorithm is refused at startup, not at the first token.
+ * 3. Cached keys stay valid while a provider is down or slow. Even a hostile provider costs only limited time and
+ *    memory.
  *
- * Read: keys, verify, jwt; then provider, provider_keys, key_set, discovery, document.
+ * Read: keys, verify, known_tokens, jwt; then provider, provider_keys, key_set, discovery, document, limits.
  */
 export { discoverKeys } from "./discovery.ts";
 export { getDocument } from "./document.ts";

@@ -13,16 +13,16 @@ export const PROVIDER_TOKEN_SIZE_MAX = 16 * 1024;
 /** Milliseconds by which the clocks of the provider and of this machine may differ. */
 export const PROVIDER_LEEWAY_MS = 30_000;
 
-/** Whose tokens count, and which users their claims stand for. */
+/** Which of a provider's tokens are accepted, and how their claims map to users. */
 export interface ProviderRules {
   readonly issuer: string;
-  /** A token must be for one of them. */
+  /** A token's `aud` claim must include one of these. */
   readonly audiences: readonly string[];
   readonly usernameClaim: string;
   readonly usernamePrefix: string;
-  /** Empty: groups do not count. */
+  /** The claim that lists a user's groups. If it is empty, groups are ignored. */
   readonly groupsClaim: string;
-  /** Not empty, so that a user who may choose a name at the provider cannot become a group. */
+  /** It must not be empty, or a user who can choose a name at the provider could pose as a group. */
   readonly groupsPrefix: string;
 }
 
@@ -54,7 +54,7 @@ export class IssuedTokens implements ProviderTokens {
     try {
       if (token.length > PROVIDER_TOKEN_SIZE_MAX) throw new Error(`the token exceeds ${PROVIDER_TOKEN_SIZE_MAX} bytes`);
       const { iss } = decodeJwt(token);
-      // A member has signed it, some time ago. That needs no log line, and the provider need not be asked for new keys.
+      // A token without an issuer is taken for one that a member signed. It needs no log line and no key refresh.
       if (iss === undefined) return undefined;
       if (iss !== this.#rules.issuer) {
         throw new Error(`unexpected issuer ${JSON.stringify(iss).slice(0, ISSUER_SHOWN_MAX)}`);
@@ -94,7 +94,9 @@ export class IssuedTokens implements ProviderTokens {
 /** Characters of a wrong issuer's name that the log shows. */
 const ISSUER_SHOWN_MAX = 200;
 
-/** The users that a token may stand for, those of groups in the order of their names. Throws if it names none. */
+/**
+ * Returns the token's user name, followed by the user names of its groups in sorted order. Throws if it names no user.
+ */
 function usernamesOf(claims: JWTPayload, rules: ProviderRules): string[] {
   const { usernameClaim, usernamePrefix, groupsClaim, groupsPrefix } = rules;
   const name = claimAt(claims, usernameClaim);

@@ -3,7 +3,7 @@ import type { Logger } from "../../io/log.ts";
 import { readKeySet } from "./key_set.ts";
 import type { VerificationKey } from "./keys.ts";
 
-/** Milliseconds after which the provider's keys are read again, and the least between two attempts. */
+/** The age at which the provider's keys are reloaded, and the minimum interval between two attempts. */
 export const PROVIDER_KEYS_AGE_MS = 300_000;
 export const PROVIDER_PAUSE_MS = 5000;
 
@@ -15,8 +15,8 @@ export interface ProviderKeysParts {
 }
 
 /**
- * The keys of a provider, which are read again in the background while tokens are used. While the provider is away, the keys
- * that it had before stay in force.
+ * An identity provider's keys, which are reloaded in the background while tokens are in use. While the provider is
+ * unreachable, its previous keys stay valid.
  */
 export class ProviderKeys {
   readonly #parts: ProviderKeysParts;
@@ -37,7 +37,7 @@ export class ProviderKeys {
     return this.#hasFailed;
   }
 
-  /** The same object while the keys are the same. */
+  /** The current keys. It returns the same array until they change. */
   get current(): readonly VerificationKey[] {
     const ageMs = this.#parts.clock.monotonicMs() - this.#endedMs;
     if (ageMs >= (this.#hasFailed ? PROVIDER_PAUSE_MS : PROVIDER_KEYS_AGE_MS)) void this.refresh();
@@ -45,8 +45,8 @@ export class ProviderKeys {
   }
 
   /**
-   * The keys, read again. Where that was tried a moment ago it gives those that are known, since any client can make up tokens that
-   * seem to need new keys.
+   * Reloads the keys. Within PROVIDER_PAUSE_MS of the last attempt it returns the cached keys instead, since any client
+   * can forge tokens that seem to need new keys.
    */
   refresh(): Promise<readonly VerificationKey[]> {
     if (this.#loading !== undefined) return this.#loading;

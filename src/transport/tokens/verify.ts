@@ -1,14 +1,14 @@
 import { decodeProtectedHeader, errors, type JWTPayload, jwtVerify, type JWTVerifyOptions } from "jose";
 import type { VerificationKey } from "./keys.ts";
 
-/** A token's header is parsed before its signature is checked. */
+/** A token's header needs a size limit, because it is parsed before the signature is checked. */
 const HEADER_SIZE_MAX = 16 * 1024;
 
 /**
- * What a token says that one of the keys has signed; undefined: none of them has. Rejects where it is no token, and where
- * `options` refuse one that is signed.
+ * Returns a token's claims, or undefined if none of `keys` has signed it. Rejects if the token is malformed, or if its
+ * claims do not satisfy `options`.
  *
- * The token's header only chooses among keys, and among the methods that each of them is for: "none" is no key's method.
+ * The token's header only selects among the keys and their allowed algorithms. No key allows "none".
  */
 export async function verifyToken(
   token: string,

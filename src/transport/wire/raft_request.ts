@@ -18,20 +18,20 @@ import {
 
 true satisfies Handles<typeof RequestHeaderField, "ID" | "username" | "authRevision">;
 
-/** Bytes of the blocks that small entries of the log are cut out of; one above a sixteenth gets an array of its own. */
+/** Small entries are allocated from shared blocks of this size. An entry above 1/16 of it gets its own array. */
 const ENTRY_BLOCK_SIZE = 256 * 1024;
-/** Users whose name in an entry of the log is decoded once, and the largest such name with what stands beside it, in bytes. */
+/** The number of slots in the cache of decoded requesters, and the largest encoded requester that is cached. */
 const REQUESTERS_KNOWN_MAX = 1024;
 const REQUESTER_KNOWN_SIZE_MAX = 64;
 
 /** Field numbers of the operations in InternalRaftRequest. */
 export const RaftOperation = {
-  /** A request of the API before this one: see `v2_request.ts`. The field is gone since etcd 3.6. */
+  /** A request of etcd's v2 API (see `v2_request.ts`). etcd 3.6 removed this field. */
   V2: 2,
   ...DefinedOperation,
 } as const;
 
-/** Every other field with content is an operation. */
+/** The field number of the header. Every other length-delimited field is an operation. */
 export const HEADER_FIELD: number = InternalRaftRequestField.header;
 const TWO_48 = 2 ** 48;
 
@@ -42,15 +42,15 @@ const TWO_48 = 2 ** 48;
 export interface RequestId {
   /** The low 16 bits of the member id. */
   readonly member: number;
-  /** 48 bits. */
+  /** The 48 bits of time and counter. */
   readonly sequence: number;
 }
 
-/** Who asks for an operation. */
+/** The user who requested an operation. */
 interface Requester {
   /** Empty unless access control was enabled. */
   readonly username: string;
-  /** The auth revision at which the user's permissions were looked at before it was proposed. */
+  /** The auth revision at which the user's permissions were checked before the request was proposed. */
   readonly authRevision: number;
 }
 
@@ -88,7 +88,7 @@ export function encodeRaftRequest(
   return bytes;
 }
 
-/** Who asks for an operation, as its entry names them; empty without authentication. */
+/** Encodes the user fields of an entry's header. The result is empty without authentication. */
 export function encodeRequester(requester: Requester): Uint8Array {
   const { username, authRevision } = requester;
   if (username === "" && authRevision === 0) return EMPTY_BYTES;
@@ -102,12 +102,12 @@ export function encodeRequester(requester: Requester): Uint8Array {
   return bytes;
 }
 
-/** The same user usually asks many times. */
+/** Encodings are cached, because one user usually makes many requests. */
 const encodedRequesters = new WeakMap<Requester, Uint8Array>();
 
 /**
- * The block that small entries are cut out of. Arrays of their own took a fifth of the time of a put; the log drops entries in
- * the order in which they came, so that a block does not outlive most of its entries for long.
+ * The block from which small entries are allocated. Separate arrays would take a fifth of the time of a put. The Raft
+ * log drops entries in order, so a block does not long outlive most of its entries.
  */
 let block = EMPTY_BYTES;
 let blockUsed = 0;
@@ -122,7 +122,7 @@ function takeBytes(size: number): Uint8Array {
   return block.subarray(blockUsed - size, blockUsed);
 }
 
-/** Decodes one entry. Throws WireError when it is not an InternalRaftRequest, nor what was one before there were any. */
+/** Decodes one entry. Throws WireError if it is neither an InternalRaftRequest nor a bare v2 request. */
 export function decodeRaftRequest(bytes: Uint8Array): RaftRequest {
   const reader = new WireReader(bytes);
   const request: RaftRequest = { operation: 0, body: bytes, member: 0, sequence: 0, username: "", authRevision: 0 };
@@ -144,7 +144,7 @@ function readHeader(outer: WireReader, request: RaftRequest): void {
   const bytes = outer.bytes;
   let position = outer.position;
   outer.position = end;
-  // The common form, exactly as written above, without building a bigint.
+  // Fast path for the form that `encodeRaftRequest` writes: it reads the ID without building a bigint.
   if (position < end && bytes[position] === RequestHeaderTag.ID) {
     position++;
     let low = 0;
@@ -172,7 +172,7 @@ interface DecodedRequester extends Requester {
   readonly bytes: Uint8Array;
 }
 
-/** The same user usually asks again, and to decode a name takes a good part of a microsecond. */
+/** A cache by hash, because one user usually makes many requests, and decoding a name takes nearly a microsecond. */
 const decodedRequesters: (DecodedRequester | undefined)[] = [];
 
 function readRequester(bytes: Uint8Array, start: number, end: number, request: RaftRequest): void {
@@ -203,8 +203,8 @@ function isAt(sought: Uint8Array, bytes: Uint8Array, start: number, end: number)
 }
 
 /**
- * Until 3.5 etcd puts a v2 request into an entry of its own, without anything around it. Its method (2) is always followed
- * by its path (3), and no entry has two operations.
+ * Up to 3.5, etcd writes a v2 request into an entry without an InternalRaftRequest around it. Its method (field 2) is
+ * always followed by its path (field 3), which is unambiguous because no entry has two operations.
  */
 function isBareV2Request(operation: number, field: number): boolean {
   return operation === RaftOperation.V2 && field === RaftOperation.RANGE;

@@ -24,7 +24,7 @@ export function responseRevision(response: Uint8Array = EMPTY_BYTES): number {
   let tag = reader.nextTag();
   for (; tag !== 0 && tag !== ResponseHeaderTag.revision; tag = reader.nextTag()) reader.skip(tag);
   const revision = tag === 0 ? 0 : reader.int64();
-  // It would keep a large response in memory.
+  // Reset the shared reader, which would otherwise keep a large response in memory.
   reader.reset(EMPTY_BYTES);
   return revision;
 }
@@ -55,7 +55,7 @@ export class Parts implements PartSource {
     this.size = size;
   }
 
-  /** The beginning, where it is bytes: the response's header. */
+  /** The first part, which has the response's header, if that part is plain bytes. */
   get head(): Uint8Array | undefined {
     const first = this.#parts[0];
     return first instanceof Uint8Array ? first : undefined;
@@ -96,7 +96,7 @@ export class Parts implements PartSource {
   }
 }
 
-/** The members' and cluster's ids as they stand in every response header, encoded once: bigints are slow to write. */
+/** The cluster ID and member ID of every response header. They are encoded once, because bigints are slow to write. */
 export class HeaderIdentity {
   readonly bytes: Uint8Array;
 

@@ -23,11 +23,11 @@ import {
 } from "../../gen/fields/etcdserverpb.ts";
 
 /**
- * Levels of nested transactions that are decoded, well within the stack of every runtime. Deeper ones are rejected with "too
- * many operations", which `--max-txn-ops` says far earlier.
+ * The deepest nesting of transactions that is decoded, well within the stack of every runtime. Deeper ones get the
+ * error "too many operations", which `--max-txn-ops` normally causes at a far smaller depth.
  */
 export const TXN_DEPTH_MAX = 1000;
-/** Deeper still it is malformed input: Go's parser counts two messages a level and stops at 10,000. */
+/** Deeper nesting counts as malformed input: Go's parser counts two messages per level, and stops at 10,000. */
 export const TXN_DEPTH_VALID_MAX = 4999;
 
 export type RequestOp =
@@ -43,7 +43,7 @@ export interface TxnRequest {
   failure: RequestOp[];
 }
 
-/** Transactions nested deeper than they are decoded. */
+/** Thrown when transactions are nested deeper than TXN_DEPTH_MAX. */
 export class DepthError extends WireError {
   constructor() {
     super("transactions nested too deeply");
@@ -51,12 +51,12 @@ export class DepthError extends WireError {
   }
 }
 
-/** Whether a `range_end` is present and empty. etcd 3.5 and 3.6 take that in an entry for "all keys from here on". */
+/** Whether `range_end` is present but empty. In a WAL entry, etcd 3.5 and 3.6 read that as "all keys from `key` on". */
 export function hasEmptyEnd({ rangeEnd }: { readonly rangeEnd: Uint8Array }): boolean {
   return rangeEnd.length === 0 && rangeEnd !== EMPTY_BYTES;
 }
 
-/** The same for any comparison or operation of a transaction. */
+/** Whether `hasEmptyEnd` is true for any comparison or operation of a transaction. */
 export function txnHasEmptyEnd({ compare, success, failure }: TxnRequest): boolean {
   return compare.some(hasEmptyEnd) || success.some(operationHasEmptyEnd) || failure.some(operationHasEmptyEnd);
 }
@@ -74,7 +74,7 @@ export function txnDepth(bytes: Uint8Array): number {
   for (let step = steps.next();; step = steps.next()) if (step.done === true) return step.value;
 }
 
-/** The same, pausing after each so many fields. */
+/** Like `txnDepth`, but yields after every JOB_STEP_BUDGET fields. */
 export function* countDepth(bytes: Uint8Array): Generator<undefined, number, undefined> {
   let depthMax = 0;
   const open = [new WireReader(bytes)];
@@ -82,7 +82,7 @@ export function* countDepth(bytes: Uint8Array): Generator<undefined, number, und
     if (count % JOB_STEP_BUDGET === 0) yield;
     const reader = open[open.length - 1];
     const tag = reader.nextTag();
-    // Transactions and their operations alternate: at even positions a transaction is open.
+    // Transactions and operations alternate on the stack, with transactions at the even indexes.
     const isTxn = open.length % 2 === 1;
     if (tag === 0) open.pop();
     else if (isTxn ? tag === TxnRequestTag.success || tag === TxnRequestTag.failure : tag === RequestOpTag.requestTxn) {
@@ -109,9 +109,9 @@ interface UnreadTxn {
   readonly depth: number;
 }
 
-/** Reads a transaction, so many comparisons and operations at a time. Nested ones come after those that they are part of. */
+/** Decodes a transaction in steps. Nested transactions are decoded after their parents (breadth first). */
 export class TxnDecoder {
-  /** Complete after the last step. */
+  /** The result, which is complete once `step` has returned true. */
   readonly request = newTxnRequest();
   readonly #unread: UnreadTxn[];
   #position = 0;
@@ -120,7 +120,7 @@ export class TxnDecoder {
     this.#unread = [{ reader: new WireReader(bytes), request: this.request, depth: 0 }];
   }
 
-  /** True: all is read. Throws a WireError for a malformed request. */
+  /** Decodes up to `countMax` fields, and returns true when it is done. Throws a WireError for a malformed request. */
   step(countMax: number): boolean {
     for (let count = 0; this.#position < this.#unread.length; this.#position++) {
       const { reader, request, depth } = this.#unread[this.#position];

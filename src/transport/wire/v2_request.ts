@@ -1,7 +1,9 @@
 import { utf8Text } from "../../base/bytes.ts";
 import { WireReader } from "../../base/varint.ts";
 
-/** What is looked at of etcdserverpb.Request, the request of etcd's v2 API (frozen: on disk in logs of etcd up to 3.5). */
+/**
+ * The fields that Keelson reads of etcdserverpb.Request, from etcd's v2 API (frozen: in the WALs of etcd up to 3.5).
+ */
 export interface V2Request {
   readonly method: string;
   readonly path: string;

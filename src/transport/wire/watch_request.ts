@@ -21,7 +21,7 @@ true satisfies Handles<typeof WatchRequestTag, "createRequest" | "cancelRequest"
 true satisfies Handles<WatchProgressRequest, never>;
 true satisfies Handles<typeof BrowserRequestTag, "creates" | "streamId" | "frequentHeartbeats">;
 
-/** "none": nothing was asked that is known here. */
+/** A decoded request of etcd's Watch. Its kind is "none" if the message has no known request field. */
 export type WatchRequest =
   | { readonly kind: "create"; readonly create: WatchCreateRequest }
   | { readonly kind: "cancel" } & WatchCancelRequest
@@ -35,7 +35,7 @@ export function decodeWatchRequest(bytes: Uint8Array): WatchRequest {
   const reader = new WireReader(bytes);
   let request = NOTHING;
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-    // Of several requests the last one counts, but parts of the same one merge.
+    // As in any protobuf oneof, the last field wins, and repeats of the same field are merged.
     if (tag === WatchRequestTag.createRequest) {
       const create = request.kind === "create" ? request.create : newWatchCreateRequest();
       request = { kind: "create", create: readWatchCreateRequest(reader.message(), create) };
@@ -51,8 +51,8 @@ export function decodeWatchRequest(bytes: Uint8Array): WatchRequest {
 }
 
 /**
- * The create requests that keelson.v1.WatchRequest holds, each as the request of etcd's Watch that it is: both have them under one
- * tag. None is read before its turn, as a million empty ones fit into a request.
+ * Yields the create requests of a keelson.v1.WatchRequest. Each is also a valid WatchRequest of etcd, since both use
+ * the same tag. They are read lazily, because a million empty ones fit into one request.
  */
 export function* watchCreatesIn(request: Uint8Array): Generator<Uint8Array, void> {
   const reader = new WireReader(request);
@@ -63,7 +63,7 @@ export function* watchCreatesIn(request: Uint8Array): Generator<Uint8Array, void
 }
 
 export interface WatchStreamOptions {
-  /** A view of the request. */
+  /** A view into the request's bytes. */
   streamId: Uint8Array;
   frequentHeartbeats: boolean;
   createCount: number;

@@ -1,9 +1,9 @@
 /**
- * The seam between services and the transports they are called through (native gRPC, Connect, gRPC-Web, the JSON gateway).
- * Interfaces only: `rpc` implements the calls, `api` implements the methods, and neither imports the other.
+ * The interface between services and their transports (native gRPC, Connect, gRPC-Web, the JSON gateway). The
+ * transports implement the calls, and `api` implements the methods.
  *
- * Messages cross this seam as protobuf bytes, so that one implementation of a service serves every transport and the hot
- * methods can read and write wire form without building message objects.
+ * Messages cross this interface as protobuf bytes, so that one implementation of a service serves every transport, and
+ * the hot methods can read and write the wire format without building message objects.
  */
 
 import type { MemoryBudget } from "../../admission/mod.ts";
@@ -49,7 +49,10 @@ export class RpcError extends Error {
 export const CANCELED: RpcError = new RpcError(Code.CANCELED, "context canceled");
 export const OUT_OF_TIME: RpcError = new RpcError(Code.DEADLINE_EXCEEDED, "context deadline exceeded");
 
-/** The gRPC proxy sends this with its clients' calls. A member then takes no user from its certificate, which all its clients share. */
+/**
+ * The gRPC proxy sets this metadata on forwarded calls. A member then derives no user from the proxy's certificate,
+ * which all clients of the proxy would share.
+ */
 export const PROXY_METADATA = "keelson-proxy";
 
 /** Request metadata: names are lower case; of a repeated name `get` gives the first value. Binary (`-bin`) values are base64 text. */
@@ -59,8 +62,8 @@ export interface Metadata {
 }
 
 /**
- * The place of a call in a request of several calls, as over plain HTTP. It is not metadata, because a client that could set
- * it would evade its limits.
+ * The role of a call within a request that makes several calls, as plain HTTP requests can. It is not metadata, because
+ * a client that could set it would evade its limits.
  */
 export interface RequestPart {
   /** The client's limits have admitted an earlier call of the request. */
@@ -73,23 +76,28 @@ export interface RequestPart {
 
 /** A call as a handler sees it, whichever transport it came through. */
 export interface Call {
-  /** "/etcdserverpb.KV/Put" */
+  /** The RPC path, such as "/etcdserverpb.KV/Put". */
   readonly path: string;
   readonly metadata: Metadata;
   /** The remote end: "127.0.0.1:41234", or "@" on a Unix socket. */
   readonly peer: string;
-  /** What the client has proved to be by TLS, in DER: only where its own connection brings the call, not through the gateway. */
+  /** The client's verified TLS certificate in DER, if any. It is undefined for calls through the JSON gateway. */
   readonly certificate: Uint8Array | undefined;
   /** Milliseconds on the monotonic clock (`performance.now()`), Infinity without a deadline. */
   readonly deadlineMs: number;
-  /** When its handler was called, on the same clock, if the transport has read it anyway: a reading is 2 % of a get. */
+  /**
+   * The monotonic time at which the handler was called, if the transport has it. Reading the clock costs 2% of a get.
+   */
   readonly startMs?: number;
   readonly part?: RequestPart;
-  /** The client's call for which this process makes this one. It may close first, and does not cancel this call. */
+  /**
+   * For an internal call, the client's call that caused it. The origin may close first, which does not cancel this
+   * call.
+   */
   readonly origin?: Pick<Call, "isClosed">;
   /** Memory held for the call counts here: the share of the client's connection. */
   readonly budget: MemoryBudget;
-  /** True once the call got its response, cancelled, timed out or its connection went away. Replies to it are then dropped. */
+  /** True once the call has completed, was canceled, timed out or lost its connection. Later responses are dropped. */
   readonly isClosed: boolean;
   /**
    * `listener` runs once, synchronously, if the call ends before the handler has responded to it: CANCELED "context canceled"
@@ -107,13 +115,13 @@ export interface MessageBody {
   /** Writes the next bytes at the start of `target` and returns how many: at least 1 until `size` have been produced. */
   read(target: Uint8Array): number;
   /**
-   * Only a body whose bytes may come from another thread or the disk has this, and its `read` may return 0. Resolves when the next `read`
-   * has something to return, or to throw.
+   * Resolves when the next `read` can return bytes or throw. It exists only if the bytes may come from another thread
+   * or from disk. `read` of such a body may return 0.
    */
   whenReadable?(): Promise<void>;
   /**
-   * Starts again at the first byte, after all were read. Only a body that is no more than a position in the history has
-   * this. It holds no memory in transit, so its client may pause in it.
+   * Restarts at the first byte, after all were read. It exists only if the body is just a position in the MVCC history.
+   * Such a body holds no memory in transit, so its client may pause while reading it.
    */
   rewind?(): void;
   /** Called exactly once, when everything was read or the call ended early: releases pins and budgets. */
@@ -141,7 +149,9 @@ export interface StreamCall extends Call {
   send(message: Uint8Array): boolean;
   /** As `send`, for a large message; further sends queue behind it. */
   sendBody(body: MessageBody): boolean;
-  /** Asked before a message is made. True: it would only wait in a queue, so hold back until `onDrain`. */
+  /**
+   * Call this before building a message. If it returns true, the message would only be queued, so wait for `onDrain`.
+   */
   deferIfCrowded?(): boolean;
   /** The queue has fallen below the low-water mark after a send returned false. */
   onDrain(listener: () => void): void;
@@ -151,11 +161,11 @@ export interface StreamCall extends Call {
   sendHeaders(): void;
   /** Ends the call with status OK after what is queued. */
   end(): void;
-  /** Ends the call with an error after what is queued, from outside of its handler: `onCancel` hears of it. */
+  /** Like `fail`, for code outside the handler: it also calls the `onCancel` listeners. */
   abort(cause: RpcError): void;
   /** Ends the call with an error after what is queued. */
   fail(code: Code, message: string, details?: Uint8Array): void;
-  /** One of the client's requests was refused, and the call continues: for those who write down what is refused. */
+  /** Reports, for the audit log, that one request of the stream was refused while the call continues. */
   refused?(request: Uint8Array, reason: RpcError): void;
 }
 
@@ -167,9 +177,9 @@ export type Method = MethodName & MethodHandler;
 
 interface MethodName {
   readonly path: string;
-  /** Counters of its calls, for whichever transport serves them. Default: none. */
+  /** The method's call counters, which all transports share. Default: none. */
   readonly metrics?: CallMetrics;
-  /** A call may wait for other clients without a time limit. Its handler counts what it keeps of the request. */
+  /** A call may wait for other clients without a time limit. Its handler must count the request's memory. */
   readonly mayBlock?: true;
 }
 

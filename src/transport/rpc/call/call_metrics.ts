@@ -1,12 +1,12 @@
-/** What became of the calls of a method, in plain numbers: a call pays for a few additions, and the metrics page reads them. */
+/** The call counters of one method. They are plain numbers, so a call costs only a few additions. */
 
 import { Histogram } from "../../../base/histogram.ts";
 import type { Clock } from "../../../io/clock.ts";
 
-/** From OK to UNAUTHENTICATED. */
+/** The number of gRPC status codes, from OK to UNAUTHENTICATED. */
 const CODE_COUNT = 17;
 
-/** Upper bounds in seconds: those of the library that etcd counts its calls with. */
+/** The histogram's bucket bounds in seconds, as in etcd's gRPC metrics library. */
 const CALL_SECONDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
 export class CallMetrics {
@@ -18,7 +18,7 @@ export class CallMetrics {
   sentSize = 0;
   /** Calls that have ended, by their status code. */
   readonly endedCounts: number[] = new Array<number>(CODE_COUNT).fill(0);
-  /** Durations of these, where they are measured. */
+  /** The latency of completed calls, if it is measured. */
   readonly seconds: Histogram | undefined;
   readonly #clock: Clock | undefined;
 
@@ -28,7 +28,7 @@ export class CallMetrics {
     this.seconds = clock && new Histogram(CALL_SECONDS);
   }
 
-  /** A call has started. Returns what `end` needs to know of it, a number that is not negative. */
+  /** Counts a started call. Returns a non-negative value that must be passed to `end`. */
   begin(): number {
     this.startedCount++;
     return this.#clock === undefined ? 0 : this.#clock.monotonicMs();

@@ -1,7 +1,6 @@
 /**
- * Keelson's own errors, with their reason and their retry delay among the details of the status. A handler makes the details,
- * and each transport says the rest: gRPC's own libraries obey only the trailer `grpc-retry-pushback-ms`, and HTTP has the
- * header Retry-After.
+ * Keelson's own errors, which carry a reason and a retry delay in their status details. Each transport also sends the
+ * delay in its own form: gRPC libraries obey only the trailer `grpc-retry-pushback-ms`, and HTTP has Retry-After.
  */
 
 import { utf8 } from "../../../base/bytes.ts";
@@ -28,9 +27,9 @@ const TYPE_URL_PREFIX = "type.googleapis.com/";
 export interface OwnErrorOptions {
   /** Takes the place of `#` in the text. */
   readonly detail?: string | number;
-  /** `applied: "no"` narrows the "maybe" of the reason. */
+  /** Additional `ErrorInfo` metadata. For example, `applied: "no"` overrides a reason's default of "maybe". */
   readonly metadata?: Readonly<Record<string, string>>;
-  /** When the request may be repeated. Default: waiting does not help. */
+  /** The delay after which the client may retry. Omit it if waiting does not help. */
   readonly waitMs?: number;
 }
 
@@ -48,13 +47,13 @@ export function withHint(error: RpcError, hint: string): RpcError {
   return errorWithDetails(error.code, `${error.message}, ${hint}`, details);
 }
 
-/** For etcd's clients, some of which compare the whole text. */
+/** Returns the message without the hint of `withHint`, because some etcd clients compare the whole text. */
 export function messageWithoutHint({ message, details }: RpcError): string {
   const hint = errorInfoOf(detailsOf(details))?.metadata.hint;
   return hint === undefined ? message : message.slice(0, -`, ${hint}`.length);
 }
 
-/** The client has too much of something, or the server too much to do. */
+/** Returns an error with a retry delay, for a client that exceeds a limit or a server that is overloaded. */
 export function tryLater(reason: OwnReason, options: OwnErrorOptions = {}): RpcError {
   return ownError(reason, { waitMs: CLIENT_WAIT_MS, ...options });
 }
@@ -108,7 +107,7 @@ function retryInfo(waitMs: number): Uint8Array {
   return info.view();
 }
 
-/** A map entry, or an `Any`: their field numbers are the same. */
+/** Encodes a map entry or an `Any`, which have the same field numbers. */
 function pair(name: string, value: Uint8Array): Uint8Array {
   const writer = new WireWriter(64 + value.length);
   writer.bytesField(AnyField.typeUrl, utf8(name));

@@ -1,4 +1,4 @@
-/** What becomes of an exception that ends a call, on every protocol. */
+/** Converts and reports exceptions that end a call, for every protocol. */
 
 import { AssertionError } from "../../../base/assert.ts";
 import { ExpectedError } from "../../../base/expected_error.ts";
@@ -12,23 +12,26 @@ export function logFaultsTo(log: Logger): void {
   faultLog = log;
 }
 
-/** The gRPC status for an exception, for code that looks at it and passes it on. */
+/** Returns the gRPC status for an exception without reporting it, for code that rethrows the exception. */
 export function statusOf(reason: unknown): RpcError {
   if (reason instanceof RpcError) return reason;
   return new RpcError(Code.UNKNOWN, reason instanceof Error ? reason.message : String(reason));
 }
 
-/** The same, for code that turns the exception into a response. It is reported first. */
+/** Reports an exception and returns its gRPC status, for code that turns the exception into a response. */
 export function statusOfFault(reason: unknown): RpcError {
   reportFault(reason);
   return statusOf(reason);
 }
 
-/** For an exception that goes no further. A failed assertion ends the process, and any other bug is logged with its stack. */
+/**
+ * Reports an exception that is not rethrown. A failed assertion ends the process, and any other bug is logged with its
+ * stack.
+ */
 export function reportFault(reason: unknown): void {
   if (reason instanceof RpcError || reason instanceof ExpectedError) return;
   if (reason instanceof AssertionError) {
-    // Connect's router, among others, catches whatever is thrown through it.
+    // Throw from a microtask too, because callers such as Connect's router catch every exception.
     queueMicrotask(() => {
       throw reason;
     });

@@ -1,6 +1,6 @@
 /**
- * Calls that pass everything on to another one. Code that inspects calls on their way to a handler, or at its responses, derives
- * from them and says what is different.
+ * Calls that delegate everything to another call. Code that inspects requests or responses extends these classes and
+ * overrides the methods that it needs.
  */
 
 import type { MemoryBudget } from "../../admission/mod.ts";

@@ -1,7 +1,6 @@
 /**
- * Calling a `Method` from code instead of from a connection: the way in for the JSON gateway, Connect, gRPC-Web and the
- * services that are built on other services. Pure: no timers and no I/O; a deadline is told to the handler and enforced by
- * the caller, by `cancel`.
+ * Calls a `Method` from code, for the JSON gateway, Connect, gRPC-Web and services built on other services. It uses no
+ * timers and no I/O: the handler is told the deadline, and the caller enforces it with `cancel`.
  *
  * 1. A message handed to a handler is valid until the handler returns; one that the caller has `receive`d is its own.
  * 2. A large message crosses as the `MessageBody` the handler gave. Its receiver closes it; one that is never taken is
@@ -26,11 +25,11 @@ import {
 import { type CallMetrics, UNCOUNTED } from "./call_metrics.ts";
 import { statusOfFault } from "./faults.ts";
 
-/** Bytes a handler may queue on a streaming call from code; above it `send` returns false until the caller has taken enough. */
+/** When a handler has queued more bytes than this, `send` returns false until the caller has read enough. */
 export const LOCAL_STREAM_HIGH_WATER = 128 * 1024;
 /** The handler is told to continue below this. */
 const LOCAL_STREAM_LOW_WATER = 32 * 1024;
-/** What each message in between counts beside its bytes. */
+/** The bytes counted for each queued message in addition to its size. */
 const LOCAL_MESSAGE_COST = 128;
 
 /** A message on its way to the caller: whole, or to be read piece by piece. */
@@ -41,7 +40,7 @@ export type StreamMethod = Exclude<Method, UnaryMethod>;
 
 /** Takes the responses of a stream as its handler sends them. */
 export interface StreamReceiver {
-  /** Bytes are valid until this returns, and a body is the receiver's. False: no more until the next `deliverTo`. */
+  /** Bytes are valid until this returns; the receiver must close a body. Return false to pause until `deliverTo`. */
   take(message: LocalMessage): boolean;
   /** The call is over, and all its messages were taken or dropped. */
   end(error: RpcError | undefined): void;
@@ -51,7 +50,7 @@ export interface LocalCallOptions {
   readonly metadata?: Metadata;
   /** The peer address that the handler sees. Default: "local". */
   readonly peer?: string;
-  /** Default: the client has shown none. */
+  /** The client's TLS certificate. Default: none. */
   readonly certificate?: Uint8Array;
   /** On the monotonic clock. Default: Infinity. */
   readonly deadlineMs?: number;
@@ -83,7 +82,7 @@ export function wholeMessage(message: LocalMessage): Uint8Array {
   }
 }
 
-/** The same for any message. */
+/** Reads a whole message, waiting for its bytes if necessary, and closes it. */
 export async function gatherMessage(message: LocalMessage): Promise<Uint8Array> {
   if (message instanceof Uint8Array) return message;
   try {
@@ -99,7 +98,7 @@ export async function gatherMessage(message: LocalMessage): Promise<Uint8Array> 
   }
 }
 
-/** Metadata from pairs; names are lowered, the first of a repeated name is the one `get` finds. */
+/** Builds metadata from pairs. Names are lowercased, and `get` returns the first value of a repeated name. */
 export function metadataFromPairs(pairs: Iterable<readonly [string, string]>): Metadata {
   const list: (readonly [string, string])[] = [];
   const first = new Map<string, string>();
@@ -148,10 +147,7 @@ abstract class LocalCall implements Call {
     else if (!this.#isClosed) this.#cancelListeners.push(listener);
   }
 
-  /**
-   * The caller gives up, runs out of time or leaves. A call that already has its response only loses the part that was not
-   * taken yet.
-   */
+  /** Cancels the call for its caller. If the handler has already finished, only its unread responses are dropped. */
   cancel(cause: RpcError): void {
     if (this.#isClosed) {
       this.drop(cause);
@@ -290,7 +286,7 @@ export class LocalStreamCall extends LocalCall implements StreamCall {
     return this.#enqueue(body, body.size);
   }
 
-  /** A handler that can make its messages later makes each when the caller asks for it. */
+  /** Returns true while no receiver is waiting, so that the handler builds each message only on demand. */
   deferIfCrowded(): boolean {
     if (this.#receiver === undefined) this.#isAwaited = true;
     return this.#receiver === undefined;
@@ -317,7 +313,7 @@ export class LocalStreamCall extends LocalCall implements StreamCall {
 
   // --- the caller's side ---
 
-  /** Sends a message, copied. False: the handler is not taking any now; wait for `writable` before the next. */
+  /** Sends a copy of a message. Returns false if the handler is not reading; then await `writable` before the next. */
   write(message: Uint8Array): boolean {
     if (this.isClosed || this.#isHalfClosed) return true;
     this.#requests.push(message.slice());
@@ -366,7 +362,7 @@ export class LocalStreamCall extends LocalCall implements StreamCall {
   #drain(): void {
     this.#mustDrain = this.#isAwaited = false;
     const listener = this.#drainListener;
-    // In a later turn, so that a handler which sends again does not recurse through its caller.
+    // A microtask keeps a handler that sends again from recursing through its caller.
     if (listener !== undefined) queueMicrotask(() => this.isClosed || listener());
   }
 
@@ -467,8 +463,8 @@ function costOf(message: LocalMessage): number {
 }
 
 /**
- * Starts a streaming call; `request` is for a server-streaming method, the others take theirs by `write`. The caller cancels
- * it in the end, whatever became of it: messages that it has not taken count in the budget until then.
+ * Starts a streaming call. Only a server-streaming method takes `request`; the others get theirs from `write`. The
+ * caller must always cancel the call in the end, because unread messages count in the budget until then.
  */
 export function startStream(
   method: StreamMethod,

@@ -1,24 +1,24 @@
-/** Calls that find no space in the budget. */
+/** Errors and retries for calls that exceed the memory budget. */
 
 import type { Job } from "../../../base/steps.ts";
 import { BudgetShare, type MemoryBudget, Reservation, type TimeAccount, Use } from "../../admission/mod.ts";
 import type { Call, RpcError } from "./call.ts";
 import { ownError, tryLater } from "./errors.ts";
 
-/** For what cannot wait: new calls, and messages of a client that does not read. */
+/** The error for work that cannot wait for memory: new calls, and messages to a client that does not read. */
 export const NO_BUFFER_SPACE: RpcError = tryLater("BUFFER_LIMIT_EXCEEDED", { metadata: { applied: "no" } });
-/** The same for a call whose handler has run. */
+/** Like NO_BUFFER_SPACE, for a call whose handler has run, so that its request may have been applied. */
 export const CALL_EVICTED: RpcError = tryLater("BUFFER_LIMIT_EXCEEDED");
 export const RESULT_TOO_LARGE: RpcError = ownError("RESPONSE_TOO_LARGE", { metadata: { applied: "no" } });
 /** The last resort, when unread responses fill the whole budget. The client must not repeat the request. */
 export const RESPONSE_DROPPED: RpcError = ownError("RESPONSE_DROPPED");
 
-/** The cost of its request covers a unary response up to this size. */
+/** A unary response up to this size is not counted, because the cost counted for its request covers it. */
 const UNCOUNTED_REPLY_SIZE_MAX = 4 * 1024;
 
 /**
- * Counts a response that is passed on by a promise. Thousands of reads may end in one turn, before any caller can count its
- * response, and each has to see the copies of the earlier ones (`MemoryBudget.isCrowded`).
+ * Counts a response until the promise that carries it is delivered. Thousands of reads may complete before any caller
+ * can count its response, and `MemoryBudget.isCrowded` must reflect the copies made so far.
  */
 export function countUntilReceived(budget: MemoryBudget, size: number): void {
   if (size <= UNCOUNTED_REPLY_SIZE_MAX || !(budget instanceof BudgetShare)) return;
@@ -33,8 +33,9 @@ interface Runner {
 }
 
 /**
- * Ends `refused`, which found no space, and calls `start` in the client's time with a reservation that has space for more. The
- * call holds no result meanwhile. `start` is never called if the call ends first. Returns false if no call may hold that much.
+ * Ends `refused`, a reservation that ran out of space, and waits for a larger one. It then calls `start` as a job of
+ * the client, unless the call has ended. The call holds no result meanwhile. Returns false if the needed size can never
+ * be granted.
  */
 export function retryWithRoom(
   call: WaitingCall,

@@ -1,6 +1,6 @@
 /**
- * What both sides of HTTP/2 have to know: the numbers of its frames and the two tables of HPACK. Nothing but constants, so
- * that a client need not load the engine.
+ * The HTTP/2 definitions that client and server share: frame constants, integer helpers and the two HPACK tables. They
+ * are separate so that a client need not load the server's engine.
  */
 
 export { HUFFMAN_CODE_LENGTHS } from "./huffman_code.ts";

@@ -14,7 +14,7 @@ export const FrameType = {
 } as const;
 
 export const Flag = {
-  /** SETTINGS and PING. */
+  /** Applies only to SETTINGS and PING frames. */
   ACK: 0x1,
   END_STREAM: 0x1,
   END_HEADERS: 0x4,
@@ -64,7 +64,7 @@ export function readUint32(bytes: Uint8Array, position: number): number {
   return (bytes[position] << 24 | bytes[position + 1] << 16 | bytes[position + 2] << 8 | bytes[position + 3]) >>> 0;
 }
 
-/** Returns the position behind the number. */
+/** Returns the position after the number. */
 export function writeUint32(bytes: Uint8Array, position: number, value: number): number {
   bytes[position] = value >>> 24;
   bytes[position + 1] = value >>> 16;

@@ -25,9 +25,11 @@ import type { GrpcRequest, RequestMetadata } from "./request.ts";
 import type { Shared } from "./shared.ts";
 import { OK_TRAILERS, statusFields } from "./status.ts";
 
-/** Size up to which a message is compressed in one go; larger ones are sent as they are, which gRPC allows for each message. */
+/**
+ * Larger messages are sent uncompressed, since compression is synchronous. gRPC allows that choice for each message.
+ */
 const GRPC_COMPRESSED_MESSAGE_MAX = 1024 * 1024;
-/** Messages of one stream that are taken in one turn; the rest follows in later turns. */
+/** How many messages of one stream are delivered before it yields to other work. */
 export const GRPC_MESSAGES_PER_TURN = 256;
 
 /** The prefix of a message: one byte of flags, four of size. */
@@ -67,12 +69,12 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
   #partialSize = 0;
   /** Space for the message that is being received or handled, unless the cost of the stream covers it. */
   #room: Reservation | undefined = undefined;
-  /** The stream is paused for that space, and by the handler. */
+  /** Whether the stream is paused to wait for memory, and whether the handler has paused it. */
   #isWaiting = false;
   #isPaused = false;
-  /** Counted for as long as the call is open. */
+  /** The bytes that `keep` has reserved until the call ends. */
   #keptSize = 0;
-  /** What its statistics know the call by; negative: it has not started, and is not counted. */
+  /** The result of `CallMetrics.begin`, or -1 if the call has not started and is not counted. */
   #begun = -1;
 
   #cancelListener: ((cause: RpcError) => void) | undefined = undefined;
@@ -112,7 +114,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
     else (this.#moreCancelListeners ??= []).push(listener);
   }
 
-  /** The call counts from now on. */
+  /** Counts the call as started in its method's metrics. */
   protected begin(): void {
     this.#begun = this.request.metrics.begin();
   }
@@ -146,7 +148,8 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
   }
 
   onEnd(): void {
-    // As Go reads it: an end inside the prefix is an end, one inside the message is unexpected.
+    // As in grpc-go, ending within a prefix is a normal end of stream, but ending within a message is an unexpected
+    // EOF.
     if (!this.isClosed) this.takeEnd(this.#partialSize >= PREFIX_SIZE);
   }
 
@@ -157,7 +160,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
     if (cause === "stopping") this.cancel(new RpcError(Code.UNAVAILABLE, this.shared.stopMessage), true);
     else if (cause !== "exhausted") this.cancel(CANCELED, false);
     else {
-      // No handler has seen the call, and clients repeat such a call by themselves.
+      // No handler has seen the call, so send REFUSED_STREAM, after which clients retry automatically.
       if (this.#begun < 0 && this.stream.isPaused) this.stream.reset(ErrorCode.REFUSED_STREAM);
       this.cancel(this.#begun < 0 ? NO_BUFFER_SPACE : CALL_EVICTED, true);
     }
@@ -182,8 +185,8 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
   }
 
   /**
-   * Takes space for the next message. False: the stream is paused until there is space. The size of a compressed message is
-   * known only once it has arrived; it then waits as `packed`.
+   * Reserves memory for the next message. Returns false if the stream was paused to wait for it. The size of a
+   * compressed message is known only after it has arrived, so its compressed bytes (`packed`) are kept during the wait.
    */
   #admit(size: number, packed?: Uint8Array): boolean {
     const room = this.#room ??= new Reservation(this.budget, Use.REQUEST);
@@ -202,7 +205,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
     return false;
   }
 
-  /** As in StreamCall. */
+  /** Implements `StreamCall.pause`. */
   pause(): void {
     this.#isPaused = true;
     this.stream.pause();
@@ -252,7 +255,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
     this.#partialSize = 0;
   }
 
-  /** The handler has taken the message, and keeps nothing of it that it does not count itself. */
+  /** Releases the memory of a delivered message. The handler must itself count any part that it keeps. */
   protected releaseMessage(): void {
     this.#room?.end();
     this.#room = undefined;
@@ -363,7 +366,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
     this.fault(statusOfFault(error));
   }
 
-  /** Ends the call with what a handler threw. */
+  /** Ends the call with the status to which a handler's exception was converted. */
   protected fault({ code, message, details }: RpcError): void {
     this.fail(code, message, details);
   }

@@ -3,7 +3,7 @@ import type { Clock, Timer } from "../../../io/clock.ts";
 const SLOT_MS = 16;
 const SLOT_COUNT = 512;
 
-/** Something that expires. The links belong to the wheel. */
+/** An entry of the timer wheel. Only `Deadlines` may change its links. */
 export interface DeadlineEntry {
   /** On the monotonic clock. */
   readonly deadlineMs: number;

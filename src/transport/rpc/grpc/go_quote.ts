@@ -13,7 +13,7 @@ const ESCAPES = new Map([
   ["\\", "\\\\"],
 ]);
 
-/** An error quotes only so much of a header value. Clients refuse large trailers, and escaping is slow. */
+/** An error quotes at most this many bytes of a header value. Clients refuse large trailers, and escaping is slow. */
 export const QUOTED_SIZE_MAX = 2048;
 
 /** Text as Go's %q prints it. `value` has one unit per byte, as header values have. */

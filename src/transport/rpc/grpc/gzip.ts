@@ -1,7 +1,7 @@
 import { gunzipSync, gzipSync } from "node:zlib";
 import { Code, RpcError } from "../call/mod.ts";
 
-/** Decompresses a message; throws RpcError with grpc-go's codes and texts. A bomb stops at `sizeMax`. */
+/** Decompresses a message; throws RpcError with grpc-go's codes and texts. Output is limited to `sizeMax`. */
 export function gunzip(message: Uint8Array, sizeMax: number): Uint8Array {
   if (message.length < 10 || message[0] !== 0x1f || message[1] !== 0x8b || message[2] !== 8) {
     const text = message.length === 0 ? "EOF" : message.length < 10 ? "unexpected EOF" : "gzip: invalid header";
@@ -22,7 +22,7 @@ export function gunzip(message: Uint8Array, sizeMax: number): Uint8Array {
   }
 }
 
-/** Fast rather than small: a reply is compressed on the thread that serves all clients. */
+/** Uses the fastest level, because a response is compressed on the thread that serves all clients. */
 export function gzip(message: Uint8Array): Uint8Array {
   return gzipSync(message, { level: 1 });
 }

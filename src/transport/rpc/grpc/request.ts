@@ -4,7 +4,7 @@ import { goQuote, headerText, QUOTED_SIZE_MAX } from "./go_quote.ts";
 import { corruptBase64At } from "./status.ts";
 import { parseTimeout } from "./timeout.ts";
 
-/** Content subtypes ("application/grpc+proto") that are echoed in responses; calls with further ones get a response without. */
+/** How many distinct content subtypes ("application/grpc+proto") are echoed in responses. Further ones are omitted. */
 const GRPC_CONTENT_SUBTYPES_MAX = 16;
 
 const TIMEOUT = fieldKind("grpc-timeout");
@@ -12,7 +12,7 @@ const ENCODING = fieldKind("grpc-encoding");
 const ACCEPT_ENCODING = fieldKind("grpc-accept-encoding");
 const HOST = fieldKind("host");
 
-/** Fields that are gRPC's own and no metadata. */
+/** Header fields that gRPC reserves, and that are not metadata. */
 const RESERVED = new Set([
   ":method",
   ":scheme",
@@ -60,7 +60,7 @@ export class RequestMetadata implements Metadata {
   }
 }
 
-/** A request that is served without a handler. */
+/** The response to a request that is refused before it reaches a handler. */
 export interface Rejection {
   readonly httpStatus: number;
   readonly code: Code;
@@ -73,7 +73,7 @@ const headersBySubtype = new Map<string, { readonly plain: HeaderTemplate; reado
 function headersFor(subtype: string): { readonly plain: HeaderTemplate; readonly gzip: HeaderTemplate } {
   const known = headersBySubtype.get(subtype);
   if (known !== undefined) return known;
-  // Templates are kept for good, so clients cannot have new ones made without end.
+  // Templates are never freed, so the number that clients can create is limited.
   if (headersBySubtype.size >= GRPC_CONTENT_SUBTYPES_MAX) return headersFor("");
   const made = { plain: responseHeaders(subtype, false), gzip: responseHeaders(subtype, true) };
   headersBySubtype.set(subtype, made);
@@ -88,10 +88,10 @@ function responseHeaders(subtype: string, isGzip: boolean): HeaderTemplate {
   ]);
 }
 
-// Made first, because others fall back to it.
+// Create the default template first, because other subtypes fall back to it once the map is full.
 headersFor("");
 
-/** Where the value of a "-bin" field is no base64, -1 if it is. Each field is looked at once, however often it is sent. */
+/** Returns the offset of invalid base64 in a "-bin" field, or -1 if it is valid. The result is cached on the field. */
 function corruptAt(field: HeaderField): number {
   return (field.attachment ??= corruptBase64At(field.value)) as number;
 }
@@ -111,7 +111,7 @@ export class GrpcRequest {
   readonly timeoutMs: number;
   /** Messages with the compressed flag are gzip. */
   readonly isGzip: boolean;
-  /** Compressed requests are served in kind, as grpc-go does, unless the client says that it cannot read that. */
+  /** As in grpc-go, a gzip request gets gzip responses, unless the client says that it does not accept them. */
   readonly compressesReplies: boolean;
   readonly responseHeaders: HeaderTemplate;
 
@@ -147,12 +147,12 @@ export class GrpcRequest {
   }
 }
 
-/** Findings in the fields of a header block for which a request can be refused. */
+/** The properties of a header block for which a request can be refused. */
 interface FoundFields {
   readonly hostCount: number;
-  /** Milliseconds, or a text that is no timeout. */
+  /** The timeout in milliseconds, or an error text if it is malformed. */
   readonly timeout: number | string;
-  /** A "-bin" field whose value is no base64. */
+  /** A "-bin" field whose value is not valid base64. */
   readonly corruptField: HeaderField | undefined;
 }
 

@@ -17,9 +17,14 @@ import { GrpcStreamCall } from "./stream_call.ts";
 import { GrpcUnaryCall } from "./unary_call.ts";
 
 export interface GrpcRouterOptions extends GrpcOptions {
-  /** Takes requests that are not gRPC. Without it they are rejected with 415, as grpc-go does, and so are those that only resemble gRPC. */
+  /**
+   * Handles requests that are not gRPC. Without it they get status 415, as in grpc-go. Requests whose content type only
+   * resembles gRPC always get 415.
+   */
   readonly onRequest?: OnExchange;
-  /** While it is false, every call is refused in the way that lets clients repeat it elsewhere, writes too. Default: always true. */
+  /**
+   * While it returns false, calls get REFUSED_STREAM, so clients can retry even writes elsewhere. Default: always true.
+   */
   readonly isServing?: () => boolean;
 }
 
@@ -45,12 +50,13 @@ export class GrpcRouter implements Application {
 
   accept(stream: Http2Stream): void {
     const headers = stream.headers;
-    // An equal block was already examined.
+    // Identical header blocks share a `HeaderList`, so the parsed request may be cached on it.
     let request = headers.attachment as GrpcRequest | undefined;
     if (request === undefined) {
       if (contentSubtype(headers.contentType) === undefined) return this.#acceptOther(stream);
       request = new GrpcRequest(headers, this.#methods, this.#services);
-      // A rejection may quote a table entry to which the client sent only a reference, so it is not kept.
+      // A rejection is not cached: it may quote a large HPACK table entry that cost the client only a few bytes to
+      // refer to.
       if (request.rejection === undefined) headers.attachment = request;
     }
     if (!this.#isServing()) {

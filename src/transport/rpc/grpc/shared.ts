@@ -7,7 +7,7 @@ export interface GrpcOptions {
   readonly clock: Clock;
   /** Largest message received, after decompression too. Default: grpc-go's 4 MiB. */
   readonly receiveMessageSizeMax?: number;
-  /** Text of the UNAVAILABLE with which calls end that outlive a drain. Default: grpc-go's. */
+  /** The message of the UNAVAILABLE status that ends calls during a shutdown. Default: grpc-go's text. */
   readonly stopMessage?: string;
 }
 

@@ -3,7 +3,7 @@ import type { HttpField } from "../../../io/net.ts";
 import { Code, retryAfterMs } from "../call/mod.ts";
 import { HeaderTemplate } from "../http2/mod.ts";
 
-/** The end of every call that went well. */
+/** The trailers of a successful call. */
 export const OK_TRAILERS = new HeaderTemplate([["grpc-status", String(Code.OK)]]);
 
 /** The trailers that carry a status; `details` is a serialized google.rpc.Status. */
@@ -35,13 +35,15 @@ function encodeBinary(bytes: Uint8Array): string {
   return btoa(text).replace(/==?$/, "");
 }
 
-/** By character code: 1 where it is a digit of base64. */
+/** A lookup table by character code, with 1 for each base64 digit. */
 const isBase64Digit = new Uint8Array(256);
 for (const digit of "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/") {
   isBase64Digit[digit.charCodeAt(0)] = 1;
 }
 
-/** The position of the first byte that is not base64 with or without padding, -1 if all are: what Go's decoder reports. */
+/**
+ * Returns the offset of the first invalid byte, as Go's base64 decoder reports it, or -1 if none. Padding is optional.
+ */
 export function corruptBase64At(text: string): number {
   let end = text.length;
   if (end % 4 === 0 && text.endsWith("=")) end -= text.endsWith("==") ? 2 : 1;

@@ -1,7 +1,7 @@
 import { Code, type MessageBody, type Method, NO_BUFFER_SPACE, type RpcError, type StreamCall } from "../call/mod.ts";
 import { GrpcCall } from "./call.ts";
 
-/** What a streaming call counts beside its stream: its handler keeps a state of its own. */
+/** The bytes counted for the state of a streaming call's handler, in addition to the cost of its HTTP/2 stream. */
 export const GRPC_STREAM_COST = 1024;
 
 type StreamingMethod = Exclude<Method, { kind: "unary" }>;
@@ -13,7 +13,7 @@ export class GrpcStreamCall extends GrpcCall implements StreamCall {
   #halfCloseListener: (() => void) | undefined = undefined;
   #drainListener: (() => void) | undefined = undefined;
 
-  /** Runs the handler of a method that takes a stream; that of a server-streaming one runs when its request is here. */
+  /** Starts the call. A server-streaming handler runs later, when its request has arrived; other handlers run now. */
   start(): void {
     if (!this.keep(GRPC_STREAM_COST)) return;
     this.begin();
@@ -57,7 +57,8 @@ export class GrpcStreamCall extends GrpcCall implements StreamCall {
     return this.sendMessageBody(body);
   }
 
-  // Called by the handler with a listener, by the stream without: one name in both of their interfaces.
+  // This method serves two interfaces: the handler calls it with a listener, and the stream without one to signal a
+  // drain.
   override onDrain(listener?: () => void): void {
     if (listener !== undefined) {
       this.#drainListener = listener;

@@ -39,15 +39,15 @@ export class GrpcUnaryCall extends GrpcCall implements UnaryCall {
   }
 
   /**
-   * A function of its own: a function that contains a closure allocates its variables even if it does not create the
-   * closure.
+   * This is a separate function because an inline closure would make `takeMessage` allocate its variables on every
+   * call.
    */
   #watch(pending: Promise<void>): void {
     pending.catch((error) => this.threw(error));
   }
 
   protected takeEnd(isPartial: boolean): void {
-    // grpc-go lets the reader's errors through as they are, hence the code.
+    // grpc-go passes read errors through without a status, so their code is UNKNOWN.
     if (!this.ignoresMessages) this.fail(Code.UNKNOWN, isPartial ? "unexpected EOF" : "EOF");
   }
 }

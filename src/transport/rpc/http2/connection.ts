@@ -14,27 +14,31 @@ import { SendTurns } from "./send_turns.ts";
 import type { Shared } from "./shared.ts";
 import { type Http2Stream, StreamTable } from "./stream.ts";
 
-/** Output waiting for the socket above which a connection is no longer read: a client that does not read may not ask either. */
+/**
+ * With more unsent output than this, the connection stops reading, so a client that does not read cannot add requests.
+ */
 export const HTTP2_OUTPUT_BACKLOG_MAX = 256 * 1024;
-/** A connection without preface and SETTINGS after so long is dropped. */
+/** A connection that has not sent its preface and SETTINGS within this time is dropped. */
 export const HTTP2_PREFACE_TIMEOUT_MS = 20_000;
-/** From the first GOAWAY of a drain to the second, if the client does not respond to the ping between them. */
+/** During a drain, the longest wait for the client to acknowledge the ping between the first and the second GOAWAY. */
 const HTTP2_DRAIN_PING_TIMEOUT_MS = 1000;
 /**
  * How long a connection that we ended stays open for the client to read our last frames, unless the client ends it
  * first.
  */
 const HTTP2_LINGER_MS = 1000;
-/** A connection whose socket takes no output for so long is dropped, unless it has a stream that may stall. */
+/** A connection whose socket takes no output for this long is dropped, unless it has a stream that may stall. */
 export const HTTP2_WRITE_STALL_MS = 60_000;
-/** A queue that the client's window has not let move for so long is dropped with its stream (CANCEL), unless both sides of that stay open. */
+/**
+ * A stream whose queued output makes no progress for this long is reset with CANCEL, unless it is marked `mayStall`.
+ */
 export const HTTP2_REPLY_STALL_MS = 5 * 60_000;
 
-/** The stages of a connection's end. */
+/** The states of a connection, in order. */
 const OPEN = 0;
 /** First GOAWAY sent: the client has been told to go elsewhere, and what it has already sent is served. */
 const DRAINING = 1;
-/** Last GOAWAY sent: the streams of now are served, later ones ignored. */
+/** Last GOAWAY sent: streams that are already open are served, and later ones are ignored. */
 const FINISHING = 2;
 /** Nothing is read any more; the last output is on its way. */
 const ENDED = 3;
@@ -45,7 +49,7 @@ export interface ConnectionOwner {
   onClosed(connection: Http2Connection): void;
 }
 
-/** The life of one connection, from its first byte to its last: when it is read, flushed, pinged, drained and dropped. */
+/** The lifecycle of one connection: it decides when the connection is read, flushed, pinged, drained and dropped. */
 export class Http2Connection implements ByteStreamListener {
   readonly #shared: Shared;
   readonly #socket: ByteStream;
@@ -61,13 +65,13 @@ export class Http2Connection implements ByteStreamListener {
   #stateSinceMs: number;
   /** False once the socket has gone. */
   #isConnected = true;
-  /** The client has sent its last byte, behind input that waits for a later turn. */
+  /** True if the client has half-closed while earlier input still waits to be processed. */
   #isEndDeferred = false;
   /** Whether reading from the client has stopped because the client does not read. */
   #isBacklogged = false;
   #isSendQueued = false;
   #isActive = false;
-  /** What the streams had sent at the last search for stalls. */
+  /** The bytes that the streams had sent at the last check for stalls. */
   #sweptSize = 0;
 
   constructor(shared: Shared, socket: ByteStream, share: BudgetShare, owner: ConnectionOwner) {
@@ -149,7 +153,7 @@ export class Http2Connection implements ByteStreamListener {
     this.#owner.onClosed(this);
   }
 
-  /** Reads `bytes`, or the rest of the last turn if there are none. */
+  /** Processes `bytes` or, if it is undefined, the input that was deferred. */
   #read(bytes: Uint8Array | undefined): void {
     this.#writer.isFlushCertain = true;
     try {
@@ -174,7 +178,7 @@ export class Http2Connection implements ByteStreamListener {
     step: () => {
       if (this.#state === ENDED) return "done";
       if (this.#socket.isHeldUntil?.(() => this.#readLater())) return "waiting";
-      // The response to a keepalive ping may be behind the input that waits.
+      // Count this as activity, since the acknowledgment of a keepalive ping may be queued behind the deferred input.
       this.#pings.hasRead = true;
       this.#activate();
       this.#read(undefined);
@@ -188,8 +192,9 @@ export class Http2Connection implements ByteStreamListener {
   /** Sends what is ready, as far as windows, the socket and the client's credit allow. */
   #flush(): void {
     if (!this.#isConnected) return;
-    // Queued data must not overtake the response to a probe, or the client takes it for bandwidth and widens its windows.
-    // Large responses would then put megabytes into the socket, and every watch event would wait behind them.
+    // Acknowledge a bandwidth probe before sending queued data, or the client counts that data as bandwidth and widens
+    // its windows. Large responses would then put megabytes into the socket, and every watch event would wait behind
+    // them.
     if (this.#turns.isWaiting) this.#pings.serveProbe();
     if (this.#turns.isWaiting && !this.#isSendQueued) this.#takeTurns();
     if (this.#writer.waitingSize > 0) {
@@ -225,16 +230,19 @@ export class Http2Connection implements ByteStreamListener {
     },
   };
 
-  /** Also before a drain or a stop: a stream that ends with a queue is reset, and its client learns no reason. */
+  /**
+   * Sends queued data. It also runs before a drain or stop, since a stream that still has a queue is reset without a
+   * status.
+   */
   #sendQueued(): void {
     if (!this.#isSendQueued) return;
     this.#turns.take();
     this.#flush();
   }
 
-  // --- Life and death.
+  // --- Timeouts and shutdown.
 
-  /** After a tick. True: unless it becomes active, the connection needs no other one before `untilMs`. */
+  /** Returns true if the connection is idle, and needs no further tick before `untilMs` unless it becomes active. */
   tryRest(untilMs: number): boolean {
     const isQuiet = this.#state === OPEN && this.#handler.hasSettings && !this.#writer.isBlocked &&
       !this.#streams.isNarrow && this.#pings.isQuietUntil(untilMs);
@@ -249,7 +257,10 @@ export class Http2Connection implements ByteStreamListener {
     this.#owner.onActive(this);
   }
 
-  /** Once a second, unless it rests. `isStuck`: see `Budget.pollStuck`. */
+  /**
+   * Checks timeouts. The server calls it once a second unless the connection is idle. `isStuck` is from
+   * `Budget.pollStuck`.
+   */
   tick(nowMs: number, sweepsStalls: boolean, isStuck: boolean): void {
     const inStateMs = nowMs - this.#stateSinceMs;
     if (this.#state === ENDED) {
@@ -272,8 +283,8 @@ export class Http2Connection implements ByteStreamListener {
   #sweepStalls(nowMs: number, isStuck: boolean): void {
     const isSending = this.#turns.sentSize > this.#sweptSize;
     this.#sweptSize = this.#turns.sentSize;
-    // A proxy may be unable to send the rest of a request until we read another one, which we have made wait.
-    // Nor can any client while a front thread does not read its socket.
+    // A client is not at fault for a stall if it cannot send. A proxy may be unable to send the rest of a request while
+    // we make another one wait, and no client can send while a front thread has stopped reading its socket.
     const canSend = !this.#budget.awaitsOverdraft && !this.#socket.isHeld;
     let requestMovedMs = -Infinity;
     for (const stream of this.#streams.values()) {
@@ -320,17 +331,20 @@ export class Http2Connection implements ByteStreamListener {
     if (isChosen(this.#budget)) this.#streams.retire();
   }
 
-  /** The client has learned that it should go elsewhere, or had enough time to. */
+  /** Sends the final GOAWAY, once the client has seen the first one or has had enough time to. */
   #finishDrain(): void {
     if (this.#state !== DRAINING) return;
     this.#enter(FINISHING);
     this.#writer.goaway(this.#streams.lastId, ErrorCode.NO_ERROR, "");
-    // Also streams that came before the client knew.
+    // This also ends streams that the client opened before it saw the first GOAWAY.
     this.#endOpenEnded();
     this.#writer.scheduleFlush();
   }
 
-  /** An open watch would make every drain last until its deadline. */
+  /**
+   * Ends streams that never finish by themselves, such as watches, which would make every drain last until its
+   * deadline.
+   */
   #endOpenEnded(): void {
     for (const stream of this.#streams.values()) {
       if (stream.endsAtDrain) stream.handler!.onAbort("stopping");
@@ -338,7 +352,7 @@ export class Http2Connection implements ByteStreamListener {
     }
   }
 
-  /** Ends at once: calls are told that the server stops, and the socket is closed behind these responses. */
+  /** Ends at once: calls are told that the server stops, and the socket is closed after their errors. */
   stop(): void {
     this.#sendQueued();
     if (this.#state === ENDED) return;
@@ -367,7 +381,7 @@ export class Http2Connection implements ByteStreamListener {
     this.#pings.close();
   }
 
-  /** A connection error. */
+  /** Ends the connection with a connection error (GOAWAY). */
   #fail(code: ErrorCode, text: string): void {
     if (this.#state === ENDED) return;
     this.#writer.goaway(this.#streams.lastId, code, text);
@@ -375,7 +389,9 @@ export class Http2Connection implements ByteStreamListener {
     this.#endOutput();
   }
 
-  /** Sends what is left and half-closes: closing at once could make the client's system discard our last words. */
+  /**
+   * Sends the remaining output and half-closes. A full close could make the client's kernel discard the last frames.
+   */
   #endOutput(): void {
     this.#enter(ENDED);
     this.#writer.write();
@@ -398,7 +414,10 @@ export class Http2Connection implements ByteStreamListener {
     this.#turns.clear();
   }
 
-  /** Ending thousands of calls at once would stop all other clients for a third of a second. Each counts until it ends. */
+  /**
+   * Closes all streams, and notifies their handlers in steps. Ending thousands of calls at once would block all other
+   * clients for a third of a second. Each stream's cost stays reserved until its handler has been notified.
+   */
   #loseStreams(): void {
     const streams = this.#streams.values();
     for (const stream of streams) {

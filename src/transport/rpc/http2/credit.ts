@@ -2,7 +2,7 @@ import type { Clock } from "../../../io/clock.ts";
 import { ConnectionError } from "./connection_error.ts";
 import { ErrorCode } from "../common/mod.ts";
 
-/** A token bucket. The clock is asked only when the credit runs out, so spending it costs a subtraction. */
+/** A token bucket. The clock is read only when the credit runs out, so spending it costs a subtraction. */
 export class CreditBucket {
   readonly #max: number;
   readonly #perSecond: number;
@@ -11,7 +11,7 @@ export class CreditBucket {
   #credit: number;
   #refilledMs: number;
 
-  /** `complaint`: what the client is told when it has spent everything. */
+  /** `complaint` is the GOAWAY text that the client gets when it runs out of credit. */
   constructor(max: number, perSecond: number, clock: Clock, complaint: string) {
     this.#max = this.#credit = max;
     this.#perSecond = perSecond;
@@ -20,7 +20,7 @@ export class CreditBucket {
     this.#refilledMs = clock.monotonicMs();
   }
 
-  /** Ends the connection where there is not enough left. */
+  /** Throws a ConnectionError, which ends the connection, if too little credit is left. */
   spend(cost: number): void {
     if (this.#credit < cost) {
       const nowMs = this.#clock.monotonicMs();

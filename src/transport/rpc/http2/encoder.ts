@@ -1,7 +1,7 @@
 /**
- * The encoding side of HPACK. A server says few different things, so the fields of templates are put into the client's
- * header table once and each later block of a template is a constant of two or three bytes, which also saves the client
- * the decoding. Nothing is ever evicted: fields that no longer fit are sent as literals, and so are all others.
+ * The HPACK encoder. A server sends few distinct header blocks, so the fields of each `HeaderTemplate` are inserted
+ * into the client's dynamic table once. Later blocks of that template are a constant of two or three bytes, which is
+ * also cheap to decode. Nothing is evicted: fields that do not fit, and fields of no template, are sent as literals.
  */
 import { utf8 } from "../../../base/bytes.ts";
 import type { HttpField } from "../../../io/net.ts";
@@ -20,13 +20,13 @@ export class HeaderTemplate {
   }
 }
 
-/** The first entry of each name. Its other entries follow it. */
+/** The first static table index of each name. Further entries with the same name follow it directly. */
 const staticNames = new Map<string, number>();
 for (let index = STATIC_TABLE.length - 1; index > 0; index--) staticNames.set(STATIC_TABLE[index].name, index);
 
-/** A field takes at most so many bytes beside its text, and a unit of text at most three. */
+/** The most bytes that an encoded field takes besides its text. Each UTF-16 unit of the text takes at most three. */
 const FIELD_OVERHEAD_MAX = 16;
-/** Where all but large blocks are put together. */
+/** The shared buffer in which blocks are encoded, unless they are too large for it. */
 const usualBuffer = new Uint8Array(4096);
 
 export class HpackEncoder {
@@ -34,12 +34,12 @@ export class HpackEncoder {
   #tableSize = 0;
   /** Ordinal of insertion of each field in the client's table. */
   readonly #inserted = new Map<string, number>();
-  /** Blocks by template id, as long as nothing is inserted. */
+  /** Cached blocks by template ID. An insertion shifts the table's indexes, and so clears this cache. */
   #blocks: (Uint8Array | undefined)[] = [];
   /** The next block must begin with table size updates. */
   #hasNewSize = false;
 
-  /** SETTINGS_HEADER_TABLE_SIZE of the client. */
+  /** Applies the client's SETTINGS_HEADER_TABLE_SIZE. */
   limitTable(size: number): void {
     const sizeMax = Math.min(size, DEFAULT_HEADER_TABLE_SIZE);
     if (sizeMax === this.#tableSizeMax) return;
@@ -50,7 +50,9 @@ export class HpackEncoder {
     this.#blocks = [];
   }
 
-  /** The block of a template. Every block must be sent, in the order asked for. The bytes stay unchanged. */
+  /**
+   * Encodes a template. The caller must send every block, in the order of encoding. The returned bytes never change.
+   */
   encodeTemplate(template: HeaderTemplate): Uint8Array {
     const known = this.#blocks[template.id];
     if (known !== undefined) return known;
@@ -61,7 +63,7 @@ export class HpackEncoder {
     return block.bytes;
   }
 
-  /** A block that leaves the client's table alone. */
+  /** Encodes fields without inserting any into the client's dynamic table. */
   encode(fields: readonly HttpField[]): Uint8Array {
     return this.#encode(fields, false).bytes;
   }
@@ -110,7 +112,9 @@ class Block {
     this.bytes = bytes;
   }
 
-  /** Values are one unit per byte where they come from the wire. Text with larger units is sent as UTF-8. */
+  /**
+   * Writes a string literal as Latin-1, in which received headers are decoded, or as UTF-8 if it has other characters.
+   */
   string(text: string): void {
     const { bytes, size: start } = this;
     this.integer(0x00, 7, text.length);
@@ -125,7 +129,7 @@ class Block {
     this.size += coded.length;
   }
 
-  /** RFC 7541, section 5.1. */
+  /** Writes an integer with a prefix (RFC 7541, section 5.1). */
   integer(pattern: number, prefixBits: number, value: number): void {
     const { bytes } = this, mask = (1 << prefixBits) - 1;
     bytes[this.size++] = pattern | Math.min(value, mask);

@@ -7,12 +7,12 @@ import { HTTP2_STREAM_WINDOW_SIZE } from "./limits.ts";
 import { ErrorCode } from "../common/mod.ts";
 import type { AbortCause, Application, Http2Stream, StreamHandler } from "./stream.ts";
 
-/** Header block of an HTTP request that is no gRPC (etcd: 1 MiB); a larger one is rejected with 431. */
+/** The header size limit for requests other than gRPC (etcd allows 1 MiB). A larger request gets status 431. */
 export const HTTP_HEADER_SIZE_MAX = 64 * 1024;
 
 const NO_HEADERS = new HeaderList();
 
-/** Takes a request that is not gRPC. What is held for it is counted in `budget`, the share of its connection. */
+/** Handles a request that is not gRPC. Its memory is counted in `budget`, the share of its connection. */
 export type OnExchange = (exchange: Http2Exchange, budget: MemoryBudget) => void;
 
 /** Hands requests that are not gRPC to `onRequest`, as exchanges. */
@@ -41,7 +41,7 @@ export function exchangeApplication(onRequest: OnExchange): Application {
 /** The status of a request that is refused before any handler sees it; 0 for all others. */
 function refusalOf(headers: HeaderList): number {
   if (headers.method === "CONNECT") return 501;
-  // As on HTTP/1.1. Here a few bytes may refer to a large table entry many times.
+  // The limit is that of HTTP/1.1. It applies to the decoded size, since a few bytes can repeat a large table entry.
   return headers.size > HTTP_HEADER_SIZE_MAX ? 431 : 0;
 }
 
@@ -89,17 +89,20 @@ export class Http2Exchange implements HttpExchange {
     return this.isEnded || this.#stream.isClosed;
   }
 
-  /** As `Http2Stream.isAlone`. */
+  /** Whether this is the only open stream of its connection. */
   get isAlone(): boolean {
     return this.#stream.isAlone;
   }
 
-  /** As `Http2Stream.drainConnection`. */
+  /** Ends the connection gracefully. See `StreamTable.retire`. */
   retireConnection(): void {
     this.#stream.drainConnection();
   }
 
-  /** The application takes this much only once it has space for the announced length. Without one, it may pause at any byte. */
+  /**
+   * Delivers a chunk of the request body. An application that accepts more than one window has reserved memory for the
+   * whole Content-Length, so the window is then widened. Without a Content-Length, it may still pause at any byte.
+   */
   take(chunk: Uint8Array): void {
     const wasSmall = this.#takenSize <= HTTP2_STREAM_WINDOW_SIZE;
     this.#takenSize += chunk.length;
@@ -109,8 +112,8 @@ export class Http2Exchange implements HttpExchange {
   }
 
   /**
-   * For a response that may last for days: the stream no longer counts among the memory that is kept for short calls. Returns
-   * what the caller has to count for the request's fields, which are dropped if the request is complete.
+   * Prepares for a response that may last for days, by releasing the stream's cost from the memory for short calls. If
+   * the request is complete, its headers are dropped. Otherwise this returns their cost, which the caller must count.
    */
   beginStream(): number {
     const stream = this.#stream, { cost } = stream;
@@ -151,7 +154,7 @@ export class Http2Exchange implements HttpExchange {
   respond(status: number, headers: readonly HttpField[]): void {
     if (this.isClosed) return;
     this.#stream.isReceiving = false;
-    // A response of unknown length may be a watch. The others among them have time limits of their own.
+    // A response of unknown length may be a watch, so it may stall. Other such responses have their own timeouts.
     this.#stream.mayStall = !headers.some(([name]) => name === "content-length");
     this.#stream.sendHeaders([[":status", String(status)], ...headers]);
   }
@@ -171,7 +174,7 @@ export class Http2Exchange implements HttpExchange {
     return !this.isClosed && this.#stream.tryWriteNow(chunk);
   }
 
-  /** As `write`, without a copy. Not after `end`. */
+  /** Like `write`, but without a copy. It must not be called after `end`. */
   writeBody(body: MessageBody): void {
     this.#stream.writeBody(EMPTY_BYTES, body);
   }
@@ -184,7 +187,7 @@ export class Http2Exchange implements HttpExchange {
     if (this.isClosed) return;
     this.isEnded = true;
     this.#stream.mayStall = false;
-    // The response may wait for its client for long. Nothing that made it has to wait too.
+    // The response may wait a long time for its client. Replacing the handler lets its objects be garbage collected.
     this.#stream.handler = RESPONDED;
     this.#stream.end(trailers);
   }

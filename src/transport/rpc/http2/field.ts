@@ -1,11 +1,11 @@
 /**
- * One decoded header field. Everything that can be said of a field alone is found out once, when it is decoded; a field
- * in a header table is then used by every block that refers to it.
+ * Decoded header fields. A field is validated and classified once, when it is decoded. A field in a header table is
+ * then reused by every block that refers to it.
  */
 
 import { parseNatural } from "../../../base/text/scalars.ts";
 
-/** The number of a field name that a reader has registered; 0 for all other names. */
+/** The number that `fieldKind` has assigned to a field name, or 0 for a name that is not registered. */
 export type FieldKind = number;
 
 export const OTHER_FIELD: FieldKind = 0;
@@ -44,7 +44,7 @@ for (const byte of new TextEncoder().encode("!#$%&'*+-.^_`|~0123456789abcdefghij
 for (let byte = 0x21; byte < 0x100; byte++) if (byte !== 0x7f) valueBytes[byte] = OK;
 valueBytes[0x09] = valueBytes[0x20] = INNER_ONLY;
 
-/** RFC 9113, section 8.2.1. A pseudo header field's colon is not looked at: those names are known. */
+/** Validates a name (RFC 9113, section 8.2.1). A leading colon is skipped, since pseudo-headers are checked by name. */
 export function isValidName(bytes: Uint8Array, start: number, end: number): boolean {
   if (start === end) return false;
   for (let i = bytes[start] === 0x3a ? start + 1 : start; i < end; i++) if (nameBytes[bytes[i]] === 0) return false;
@@ -72,8 +72,8 @@ export class HeaderField {
   /** Why a request with this field is malformed; empty if it is not. */
   readonly flaw: string;
   /**
-   * A reader's result for this field. A few bytes can refer to one large table entry again and again, so a reader of
-   * whole values must store its result here.
+   * A cache for code that interprets this field. A few bytes can refer to one large table entry many times, so code
+   * that scans whole values must store its result here.
    */
   attachment: unknown = undefined;
 
@@ -99,16 +99,18 @@ export class HeaderField {
 export function fieldNamed(name: string, isValid: boolean): HeaderField {
   const isPseudo = name.charCodeAt(0) === 0x3a;
   const kind = kinds.get(name) ?? OTHER_FIELD;
-  // The name's own flaw is looked at again for each value; an invalid name is marked by an impossible kind.
+  // `withValue` checks the name again for each value, so an invalid name is remembered as the kind INVALID_NAME.
   return new HeaderField(name, "", isValid ? kind : INVALID_NAME, isPseudo, "");
 }
 
-/** Fields that are no secret and that thousands of browsers have in common, and the limits of their table. */
+/** The names of fields that are not secret and that many browsers have in common, and the limits of their cache. */
 const COMMON_NAME = /^(?:sec-|accept|(?:user-agent|origin|priority|connect-protocol-version)$)/;
 const COMMON_FIELDS_MAX = 512, COMMON_FIELD_SIZE_MAX = 256;
 const commonFields = new Map<string, HeaderField>();
 
-/** An equal field for a connection's table. Each browser would otherwise keep 2 KB of the same texts. */
+/**
+ * Interns a common field for a connection's table. Each browser connection would otherwise keep 2 KB of equal strings.
+ */
 export function sharedField(field: HeaderField): HeaderField {
   const { kind, name, value, size } = field;
   const isCommon = kind === OTHER_FIELD ? COMMON_NAME.test(name) : kind === AUTHORITY || kind === CONTENT_TYPE;
@@ -131,8 +133,8 @@ function nameFlaw(name: string, kind: FieldKind, isPseudo: boolean): string {
 }
 
 /**
- * The fields of one header block in order, with what the block as a whole says. Blocks that repeat share one list, so it
- * is never changed once decoded.
+ * The fields of one header block in order, and the request properties extracted from them. Identical blocks share one
+ * list, so its fields must not change after decoding.
  */
 export class HeaderList {
   readonly fields: HeaderField[] = [];
@@ -140,18 +142,20 @@ export class HeaderList {
   scheme: string | undefined = undefined;
   authority: string | undefined = undefined;
   path: string | undefined = undefined;
-  /** -1 where the client did not say. */
+  /** -1 if the request has no content-length field. */
   contentLength = -1;
   contentType: string | undefined = undefined;
-  /** Sum of the fields' sizes, those included that were dropped. */
+  /** The total size of the fields, including those that were dropped for exceeding the limit. */
   size = 0;
   isTooLarge = false;
-  /** Fields that were made for this block; the others are those of a header table. 0 once an equal block has got this list. */
+  /**
+   * The number of fields allocated for this block alone, and not for a header table. It is 0 once the list is reused.
+   */
   ownFieldCount = 0;
   hasPseudo = false;
   /** Why the block is malformed; empty if it is not. */
   flaw = "";
-  /** A reader's result for this block, used again when the block repeats. */
+  /** A cache for code that interprets this block. It is reused when the client repeats the block. */
   attachment: unknown = undefined;
 
   add(field: HeaderField, sizeMax: number): void {

@@ -1,6 +1,6 @@
 /**
- * Connections with output of the present event. They are flushed in a microtask, after all that the event settles, so that
- * each has one write however many responses there are.
+ * The connections that have produced output during the current event. They are flushed in a microtask, so that each
+ * needs only one write however many responses the event has produced.
  */
 export class FlushQueue {
   #waiting: (() => void)[] = [];

@@ -22,15 +22,21 @@ import {
 import type { Shared } from "./shared.ts";
 import { Http2Stream, type StreamTable } from "./stream.ts";
 
-/** What an open stream counts in that budget beside its buffers (its header list's size, if that is more): limits streams too. */
+/** The minimum memory counted for an open stream, besides its buffers. This also limits the number of streams. */
 export const HTTP2_STREAM_COST = 1024;
-/** What each header field counts that was made for this stream alone, and is in no header table: five short ones take 1 KB. */
+/** The memory counted for each header field that was allocated for one stream alone. Five short fields take 1 KB. */
 export const HTTP2_FIELD_COST = 224;
-/** DATA for a stream that we have ended costs credit up to this size; a larger frame costs its sender more than us. */
+/**
+ * A DATA frame for a closed stream costs credit only below this size. A larger one costs its sender more than it costs
+ * us.
+ */
 const HTTP2_LATE_DATA_FREE_MIN = 1024;
-/** What a SETTINGS frame or an error costs of it; the others cost 1. */
+/** The control credit that a SETTINGS frame or a stream error costs. Other control frames cost 1. */
 const HTTP2_CONTROL_COST_HIGH = 10;
-/** Streams that the client reset before any response: credit and regain a second; without credit the connection ends (ENHANCE_YOUR_CALM). */
+/**
+ * The size and refill rate of the token bucket for streams that the client resets before any response. When it is
+ * empty, the connection ends with ENHANCE_YOUR_CALM.
+ */
 export const HTTP2_RESET_CREDIT_MAX = 10_000;
 const HTTP2_RESET_CREDIT_PER_SECOND = 1000;
 
@@ -54,7 +60,9 @@ export class FrameHandler {
   /** SETTINGS_INITIAL_WINDOW_SIZE of the client. */
   #streamWindow = DEFAULT_WINDOW_SIZE;
 
-  /** `credit` is spent by frames that serve no call. `onDrainResponse`: the client has seen that it is to go elsewhere. */
+  /**
+   * Frames that serve no call spend `credit`. `onDrainResponse` runs when the client acknowledges the ping of a drain.
+   */
   constructor(shared: Shared, streams: StreamTable, pings: Pings, credit: CreditBucket, onDrainResponse: () => void) {
     this.#shared = shared;
     this.#receiveWindow = shared.connectionWindow;
@@ -77,7 +85,7 @@ export class FrameHandler {
     this.#block.clear();
   }
 
-  /** One frame, whose content is `bytes[start, start + length)`. */
+  /** Handles one frame, whose payload is `bytes[start, start + length)`. */
   take(bytes: Uint8Array, start: number, length: number, type: number, flags: number, id: number): void {
     if (!this.hasSettings) {
       if (type !== FrameType.SETTINGS || (flags & Flag.ACK) !== 0) {
@@ -129,8 +137,8 @@ export class FrameHandler {
     }
     this.#receiveWindow -= length;
     if (this.#receiveWindow < 0) throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, "connection window exceeded");
-    // The connection's window is given back at once, as grpc-go does, so that a stream that stands still does not hold
-    // up the others: what it may send is bounded by its own window, and what is buffered by the budget.
+    // As in grpc-go, the connection's window is returned on receipt, so that a paused stream does not block the others.
+    // The stream's own window limits what it may send, and the budget limits what is buffered.
     this.#consumedSize += length;
     if (this.#consumedSize >= this.#shared.connectionWindow / 4) {
       this.#streams.writer.windowUpdate(0, this.#consumedSize);
@@ -141,7 +149,7 @@ export class FrameHandler {
     const stream = this.#streams.get(id);
     if (stream === undefined) {
       this.#takeForClosed(id, "DATA");
-      // A client with hundreds of large requests on their way is no flood if all of them are refused at their first bytes.
+      // Refund the credit. If hundreds of large requests are refused early, their data in flight is not a flood.
       if (length >= HTTP2_LATE_DATA_FREE_MIN) this.#credit.regain(1);
       return;
     }
@@ -244,7 +252,10 @@ export class FrameHandler {
     stream.handler!.onAbort("reset");
   }
 
-  /** A frame for a stream that is not open: late if we ended the stream, invalid if the client itself had, or never opened it. */
+  /**
+   * Handles a frame for a stream that is not open. If we ended the stream, the frame is just late. If the client ended
+   * it, or never opened it, the frame is a connection error.
+   */
   #takeForClosed(id: number, frame: string): void {
     if (id > this.#streams.lastId) {
       // Streams that a drain ignores are never opened here.
@@ -259,14 +270,14 @@ export class FrameHandler {
     this.#credit.spend(1);
   }
 
-  /** A stream error on a stream that has a handler. */
+  /** Resets an open stream with a stream error, and notifies its handler. */
   #failStream(stream: Http2Stream, code: ErrorCode): void {
     stream.reset(code);
     stream.handler!.onAbort("reset");
     this.#credit.spend(HTTP2_CONTROL_COST_HIGH);
   }
 
-  /** A stream error on a stream that has none. */
+  /** Resets a new stream before it has a handler. */
   #refuse(id: number, isEnd: boolean, code: ErrorCode): void {
     this.#streams.writer.reset(id, code);
     this.#streams.rememberClosed(id, !isEnd);
@@ -310,7 +321,7 @@ export class FrameHandler {
     }
     if (length % 6 !== 0) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "SETTINGS of wrong size");
     this.#credit.spend(HTTP2_CONTROL_COST_HIGH + this.#streams.size / 100);
-    // A frame may name a window thousands of times. Only the last value counts, so the streams are gone through once.
+    // A frame may repeat the window setting thousands of times. Only the last value is applied to the streams.
     let streamWindow = this.#streamWindow;
     for (let position = start; position < start + length; position += 6) {
       const setting = bytes[position] << 8 | bytes[position + 1];
@@ -340,7 +351,7 @@ export class FrameHandler {
     }
   }
 
-  /** Section 6.9.2: open streams move by the difference, below zero if need be. */
+  /** Adjusts the windows of open streams by the difference, which may make them negative (section 6.9.2). */
   #resizeStreamWindows(size: number): void {
     const difference = size - this.#streamWindow;
     this.#streamWindow = size;

@@ -7,7 +7,7 @@ import { CLIENT_PREFACE, DEFAULT_FRAME_SIZE, ErrorCode, FRAME_HEADER_SIZE, Frame
 /** Less input than this waits without pausing the socket, which would cost two system calls. */
 const HTTP2_READ_AHEAD_SIZE = 16 * 1024;
 
-/** Cuts the input of a connection into frames, however its bytes arrive, and stops when its time is up. */
+/** Splits the input of a connection into frames, and yields when the client's time slice ends. */
 export class FrameReader {
   /** Input is left over for `readRest`. */
   isDeferred = false;
@@ -15,10 +15,10 @@ export class FrameReader {
   readonly #budget: BudgetShare;
   readonly #scheduler: Scheduler;
   #prefaceSize = 0;
-  /** Input not yet processed: a part of a frame, or what a turn left over. */
+  /** Input that is not processed yet: a partial frame, or frames that were deferred. */
   #rest: Uint8Array = EMPTY_BYTES;
   #restSize = 0;
-  /** Bytes of the buffer of which the rest is a part. */
+  /** The size of the whole buffer of which `#rest` is a view. */
   #heldSize = 0;
   readonly #unread: UnreadInput;
   #isStopped = false;
@@ -39,11 +39,11 @@ export class FrameReader {
       position = this.#readFrames(bytes, position, bytes.length);
       if (position < bytes.length && !this.#isStopped) this.keep(bytes, position);
     }
-    // The buffer of a frame is given up again: the connection may now be idle for long.
+    // Free the reassembly buffer, since the connection may now be idle for a long time.
     if (this.#restSize === 0 && this.#rest.length > 0) this.#setRest(EMPTY_BYTES);
   }
 
-  /** Continues with what the last turn left over. */
+  /** Processes the deferred input. */
   readRest(): void {
     this.isDeferred = false;
     const rest = this.#rest.subarray(0, this.#restSize);
@@ -54,7 +54,7 @@ export class FrameReader {
     const position = this.#readFrames(rest, start, rest.length);
     if (position === rest.length || this.#isStopped) return;
     if (!this.isDeferred) return this.keep(rest, position);
-    // The rest stays where it is. A copy in each turn would make a hundred megabytes of garbage out of one read.
+    // Keep a view. Copying the rest in each time slice could turn one read into a hundred megabytes of garbage.
     this.#setRest(rest.subarray(position), heldSize);
     this.#restSize = rest.length - position;
   }
@@ -72,7 +72,7 @@ export class FrameReader {
     this.#restSize += size;
   }
 
-  /** Nothing more is read, not even what is here already. */
+  /** Stops reading, and discards the buffered input. */
   stop(): void {
     this.#isStopped = true;
     this.#setRest(EMPTY_BYTES);
@@ -122,7 +122,7 @@ export class FrameReader {
     this.#rest = rest;
   }
 
-  /** Processes whole frames; returns the position behind the last. */
+  /** Processes whole frames; returns the position after the last. */
   #readFrames(bytes: Uint8Array, position: number, end: number): number {
     while (end - position >= FRAME_HEADER_SIZE && !this.#isStopped) {
       const length = frameLength(bytes, position);

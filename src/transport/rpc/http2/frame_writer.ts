@@ -8,20 +8,22 @@ import { HeaderTemplate, HpackEncoder } from "./encoder.ts";
 import type { FlushQueue } from "./flush_queue.ts";
 import { DEFAULT_FRAME_SIZE, type ErrorCode, Flag, FRAME_HEADER_SIZE, FrameType, writeUint32 } from "../common/mod.ts";
 
-/** One event may go to a thousand connections in a turn. With the usual size, their buffers would not fit into the pool. */
+/**
+ * The first buffer is small, because one event may go to a thousand connections, whose buffers must fit into the pool.
+ */
 const FIRST_BUFFER_SIZE = 2 * 1024;
 
 /**
- * The output of a connection. Frames are written into one buffer, which leaves with one write when the connection is
- * flushed. While the socket has not taken that, the next buffer grows.
+ * The output of a connection. Frames are gathered in one buffer, which is sent with one write when the connection is
+ * flushed. Until the socket has accepted that write, further frames accumulate in the next buffer.
  */
 export class FrameWriter {
   readonly encoder: HpackEncoder = new HpackEncoder();
   /** SETTINGS_MAX_FRAME_SIZE of the client. */
   frameSizeMax = DEFAULT_FRAME_SIZE;
-  /** Set by frames that serve a call: pings that follow them are forgiven (see pings.ts). */
+  /** Set when HEADERS or DATA are sent. The client's next ping then does not count as excessive (see pings.ts). */
   hasServed = false;
-  /** A flush follows whatever is written now, so that none has to be scheduled. */
+  /** True while the caller is certain to flush afterwards, so that writes need not schedule a flush. */
   isFlushCertain = false;
   /** The connection carries streams whose client may stop reading it for as long as it likes. See `Http2Stream.tryWriteNow`. */
   mayPause = false;
@@ -40,9 +42,9 @@ export class FrameWriter {
   /** The buffer that the socket has not taken in full yet. */
   #inFlight: Uint8Array | undefined = undefined;
   #inFlightSinceMs = 0;
-  /** What the budget holds for #inFlight, and for #out where it has to wait behind that. */
+  /** The bytes reserved in the budget for `#inFlight`, and for `#out` while the socket is blocked. */
   #cost = 0;
-  /** Counts what the socket keeps instead, if the client may pause. */
+  /** With `mayPause`, a blocked write is counted here, in the unsent pool, instead of in `#cost`. */
   #unsent: Holding | undefined = undefined;
 
   /** `flush` is called at the end of an event that has written something. */
@@ -75,7 +77,7 @@ export class FrameWriter {
     return this.#inFlight !== undefined;
   }
 
-  /** For how long it has not. */
+  /** Returns how long the socket has been blocked, or 0 if it is not. */
   blockedMs(nowMs: number): number {
     return this.#inFlight === undefined ? 0 : nowMs - this.#inFlightSinceMs;
   }
@@ -103,7 +105,7 @@ export class FrameWriter {
     }
   }
 
-  /** DATA frames of `head` and `body`. */
+  /** Writes `head` followed by `body` as DATA frames. */
   data(id: number, head: Uint8Array, body: Uint8Array): void {
     this.hasServed = true;
     const size = head.length + body.length;
@@ -129,7 +131,9 @@ export class FrameWriter {
     }
   }
 
-  /** A DATA frame whose content `fill` writes at `target[offset, offset + sizeMax)`; it returns the size. So does this. */
+  /**
+   * Writes one DATA frame, whose payload of at most `sizeMax` bytes comes from `source.fill`. Returns the payload size.
+   */
   filledData(
     id: number,
     sizeMax: number,
@@ -230,21 +234,21 @@ export class FrameWriter {
     return out;
   }
 
-  /** No flush would take an empty buffer, so an idle connection would keep it. */
+  /** Returns an empty buffer to the pool. A flush would skip it, so an idle connection would keep it indefinitely. */
   #giveBackIfEmpty(out: Uint8Array): void {
     if (this.#outSize > 0) return;
     this.#out = undefined;
     this.#buffers.give(out);
   }
 
-  /** Sees to it that the connection is flushed at the end of the present event. */
+  /** Schedules a flush for the end of the current event. */
   scheduleFlush(): void {
     if (this.isFlushCertain || this.#isFlushScheduled || this.#isClosed) return;
     this.#isFlushScheduled = true;
     this.#flushes.add(this.#flush);
   }
 
-  /** Hands what waits to the socket, unless that is still busy with the last write. */
+  /** Writes the buffered frames to the socket, unless the previous write is still in flight. */
   write(): void {
     if (this.#inFlight !== undefined || this.#out === undefined || this.#outSize === 0) return;
     const out = this.#out;
@@ -263,7 +267,10 @@ export class FrameWriter {
     this.#inFlight = EMPTY_BYTES;
   }
 
-  /** Writes unless another frame of the usual size fits. A client that may pause gets one at a time, since the rest has to be kept. */
+  /**
+   * Writes the buffer if another full frame would not fit. With `mayPause` it writes after each frame's worth of bytes,
+   * since whatever the socket does not accept has to be kept.
+   */
   writeIfFull(): void {
     const fullSize = this.mayPause
       ? DEFAULT_FRAME_SIZE

@@ -4,16 +4,16 @@ import { ConnectionError } from "./connection_error.ts";
 import { ErrorCode, FRAME_HEADER_SIZE } from "../common/mod.ts";
 
 /**
- * Size of a header block as it arrives: coded, and with the headers of its frames, so that empty frames count too. Above it the
- * connection ends (ENHANCE_YOUR_CALM), as its header table is lost.
+ * The size limit for an encoded header block. Frame headers are included, so that empty frames count too. A larger
+ * block ends the connection (ENHANCE_YOUR_CALM), since skipping it would desynchronize the header table.
  */
 const HTTP2_HEADER_BLOCK_SIZE_MAX = 256 * 1024;
 
 /** A header block whose CONTINUATION frames are still to come. No other frame may come between. */
 export class HeaderBlock {
-  /** The stream it belongs to; 0 while there is none. */
+  /** The stream of the incomplete block, or 0 if there is none. */
   streamId = 0;
-  /** Flags of its HEADERS frame, and the stream that this one is to depend on. */
+  /** The flags and the stream dependency of the block's HEADERS frame. */
   flags = 0;
   dependsOn = 0;
   readonly #unread: UnreadInput;
@@ -50,7 +50,7 @@ export class HeaderBlock {
     this.#size = size;
   }
 
-  /** The whole block; it is forgotten here. */
+  /** Returns the complete block, and resets this object. */
   take(): Uint8Array {
     const block = this.#bytes.subarray(0, this.#size);
     this.clear();

@@ -10,12 +10,14 @@ import { STATIC_TABLE } from "./static_table.ts";
 
 /** Largest integer in a header block (RFC 7541, section 5.1): larger ones end the connection (COMPRESSION_ERROR). */
 const HPACK_INTEGER_MAX = 0x0fff_ffff;
-/** Literals in one block: twice the fields of the largest header list. Each costs far more time than its two bytes. */
+/**
+ * The limit on literals in a block: twice the fields of the largest header list. Each is costly to decode for its size.
+ */
 const HPACK_LITERALS_MAX = 16_384;
-/** Header blocks remembered for a connection, and the size up to which one is; when full all are forgotten. */
+/** How many decoded blocks a connection caches, and the largest block that it caches. A full cache is cleared. */
 const HPACK_CACHED_BLOCKS_MAX = 64;
 const HPACK_CACHED_BLOCK_SIZE_MAX = 128;
-/** Fields made for all of these blocks together; when there would be more, all blocks are forgotten. */
+/** The limit on fields allocated for all cached blocks together. Exceeding it also clears the cache. */
 const HPACK_CACHED_FIELDS_MAX = 128;
 
 /** Thrown for a block that cannot be decoded: a connection error COMPRESSION_ERROR, as the table's state is lost. */
@@ -26,7 +28,7 @@ export class HpackError extends Error {
   }
 }
 
-/** One decoder decodes at a time, and nothing of it lives in the scratch space between two strings. */
+/** The buffer for Huffman decoding. All decoders share it, since it holds nothing between two strings. */
 let scratch = new Uint8Array(4096);
 
 /** node:buffer's own conversion is 2 x faster than TextDecoder on the short strings seen here; very short ones are faster by hand. */
@@ -51,7 +53,7 @@ class CachedBlock {
 
 export class HpackDecoder {
   readonly #listSizeMax: number;
-  /** What our SETTINGS allow the peer to make of the table. */
+  /** The largest table size that our SETTINGS allow the client to choose. */
   readonly #tableSizeLimit: number;
   #tableSizeMax: number;
   #tableSize = 0;
@@ -100,7 +102,7 @@ export class HpackDecoder {
     this.#end = end;
     this.#literalCount = 0;
     const leftTableAlone = this.#decodeInto(list);
-    // An idle connection would keep its last read in memory.
+    // Drop the reference, or an idle connection would keep its last read buffer in memory.
     this.#source = scratch;
     if (!leftTableAlone) {
       if (this.#cache.size > 0) this.#clearCache();
@@ -184,7 +186,7 @@ export class HpackDecoder {
     this.#tableSize += field.size;
   }
 
-  /** Drops the oldest entries until `space` more bytes fit, or the table is empty. */
+  /** Drops the oldest entries until `room` more bytes fit, or the table is empty. */
   #evict(room: number): void {
     const mask = this.#entries.length - 1;
     while (this.#count > 0 && this.#tableSize + room > this.#tableSizeMax) {
@@ -204,7 +206,7 @@ export class HpackDecoder {
     this.#head = this.#count - 1;
   }
 
-  /** Section 5.1. `mask` covers the prefix bits of the byte at the position. */
+  /** Reads an integer (section 5.1). `mask` covers the prefix bits of its first byte. */
   #readInteger(mask: number): number {
     const source = this.#source;
     let value = source[this.#position++] & mask;
@@ -220,7 +222,7 @@ export class HpackDecoder {
     }
   }
 
-  /** Section 5.2. Sets #isValid. */
+  /** Reads a string literal (section 5.2), and sets `#isValid`. */
   #readString(isName: boolean): string {
     if (this.#position >= this.#end) throw new HpackError("truncated string");
     const isCoded = this.#source[this.#position] >= 0x80;

@@ -3,13 +3,13 @@ import { ConnectionError } from "./connection_error.ts";
 import type { FrameWriter } from "./frame_writer.ts";
 import { ErrorCode, Flag, FrameType } from "../common/mod.ts";
 
-/** The response to a bandwidth probe that no data takes along is sent after one to two of these. */
+/** If no other output carries the acknowledgment of a bandwidth probe, it is sent after one to two such intervals. */
 export const HTTP2_PROBE_TICK_MS = 10;
 
 /**
- * The ping that grpc-go sends behind the first data of a round trip, to find out how large its windows should be (frozen:
- * grpc-go's). Acknowledged at once it would double the writes of a watch, so the response goes with the next data; until it has
- * come the client sends no other probe. Every other ping is acknowledged at once.
+ * The payload of the ping that grpc-go sends after the first data of a round trip, to size its windows (frozen:
+ * grpc-go's). Acknowledging it at once would double the writes of a watch, so the acknowledgment goes with the next
+ * data. The client sends no further probe until then. Every other ping is acknowledged at once.
  */
 const BANDWIDTH_PROBE = Uint8Array.of(2, 4, 16, 16, 9, 14, 7, 7);
 /** The ping between the two GOAWAYs of a drain; its response tells that the client has seen the first. */
@@ -20,17 +20,20 @@ const KEEPALIVE_PING = new Uint8Array(8);
 const PING_STRIKES_MAX = 2;
 
 export interface PingOptions {
-  /** A connection on which nothing was read for so long is pinged; 0 never. */
+  /** A connection is pinged after this long without input. 0 disables keepalive pings. */
   readonly keepaliveIntervalMs: number;
-  /** ... and dropped if nothing is read for so long after it; 0 never. */
+  /** A connection is dropped if it has no input for this long after a keepalive ping. 0 disables the timeout. */
   readonly keepaliveTimeoutMs: number;
-  /** Pings that come sooner than this are strikes. Unlike in etcd, that also holds for clients without calls. */
+  /**
+   * A ping that follows another sooner than this is a strike. Unlike in etcd, clients without calls get the same
+   * interval.
+   */
   readonly pingIntervalMinMs: number;
 }
 
-/** Pings in both directions: the client's are acknowledged, and judged as grpc-go does; ours find out whether it lives. */
+/** Acknowledges the client's pings and limits their rate, as grpc-go does. It also sends keepalive pings. */
 export class Pings {
-  /** Set by whatever arrives. */
+  /** The connection sets this whenever input arrives. */
   hasRead = false;
   readonly #writer: FrameWriter;
   readonly #clock: Clock;
@@ -40,10 +43,10 @@ export class Pings {
   #keepaliveSentMs = -1;
   #lastPingMs = -Infinity;
   #strikes = 0;
-  /** A bandwidth probe waits for its response, for so many ticks by now. */
+  /** Whether the acknowledgment of a bandwidth probe is being delayed, and for how many ticks so far. */
   #isProbeHeld = false;
   #probeTicks = 0;
-  /** The timer's ticks concern this connection. */
+  /** True while this connection is registered with the `ProbeTimer`. */
   #isTicking = false;
 
   constructor(writer: FrameWriter, clock: Clock, options: PingOptions, probes: ProbeTimer) {
@@ -54,7 +57,7 @@ export class Pings {
     this.#lastReadMs = clock.monotonicMs();
   }
 
-  /** Responds to the client's ping in `bytes[start, start + 8)`. Pings are forgiven where a call got a response since the last one. */
+  /** Acknowledges the ping in `bytes[start, start + 8)`. A response sent since the last ping resets the strikes. */
   respond(bytes: Uint8Array, start: number): void {
     if (this.#isProbeHeld || !isSame(BANDWIDTH_PROBE, bytes, start)) {
       this.#writer.frame(FrameType.PING, Flag.ACK, 0, bytes.subarray(start, start + 8));
@@ -79,17 +82,19 @@ export class Pings {
     }
   }
 
-  /** Responds to the probe that waits, if one does: something else is about to be sent. */
+  /** Acknowledges a delayed bandwidth probe, if any. It is called when other output is about to be sent. */
   serveProbe(): void {
     if (!this.#isProbeHeld) return;
     this.#isProbeHeld = false;
     this.#writer.frame(FrameType.PING, Flag.ACK, 0, BANDWIDTH_PROBE);
   }
 
-  /** For the timer, every tick while it returns true: nothing else may have been sent since the probe came. */
+  /**
+   * Acknowledges a probe that no other output has carried. `ProbeTimer` calls it at each tick until it returns false.
+   */
   tickProbe(): boolean {
     if (this.#isProbeHeld) {
-      // The first tick may come at once.
+      // Skip the first tick, which may come immediately after the probe.
       if (this.#probeTicks++ === 0) return true;
       this.serveProbe();
     }
@@ -105,7 +110,9 @@ export class Pings {
     return isSame(DRAIN_PING, bytes, start);
   }
 
-  /** Once a second. False: the client is silent and has not responded to a ping in time. */
+  /**
+   * Sends a keepalive ping if one is due. Call it once a second. Returns false if the client has not responded in time.
+   */
   keepAlive(nowMs: number): boolean {
     if (this.hasRead) {
       this.hasRead = false;

@@ -5,14 +5,14 @@ import { HTTP2_BLOCK_SIZE } from "./limits.ts";
 import type { MessageBody } from "../call/mod.ts";
 import { Block } from "./block.ts";
 
-/** A response up to this size is never refused: it takes no more than its stream, for which there was space. */
+/** A response up to this size is never refused memory, since it needs no more than its already admitted stream. */
 const UNREFUSED_SIZE_MAX = 1024;
 
 /** A part of a queue: copied bytes, or a body read as it is sent. */
 class QueueItem {
   readonly block: Block | undefined;
   readonly body: MessageBody | undefined;
-  /** What is left of the body. */
+  /** The bytes of the body that remain to be sent. */
   bodySize: number;
   next: QueueItem | undefined = undefined;
 
@@ -23,13 +23,15 @@ class QueueItem {
   }
 }
 
-/** The sending half of a stream: what waits for the client's window, and for the stream's turn (see send_turns.ts). */
+/**
+ * The sending half of a stream: it queues data until there is flow-control window and `SendTurns` selects the stream.
+ */
 export abstract class SendQueue {
   readonly id: number;
   readonly budget: BudgetShare;
-  /** What the client allows the stream to send. */
+  /** The stream's flow-control window for sending. */
   sendWindow: number;
-  /** Streams with something to send, in the order of their turns. */
+  /** The next stream in the round-robin list of `SendTurns`. */
   nextInTurn: SendQueue | undefined = undefined;
   isInTurn = false;
   /** The first item is a body whose next bytes have not come yet. */
@@ -38,7 +40,7 @@ export abstract class SendQueue {
   isClosed = false;
   /** Bytes that have left the queue. */
   sentSize = 0;
-  /** All has been written: the stream ends behind what is queued. */
+  /** The handler has finished, and the stream ends once its queue is sent. */
   protected isEnding = false;
   readonly #buffers: BufferPool;
   #first: QueueItem | undefined = undefined;
@@ -52,7 +54,6 @@ export abstract class SendQueue {
     this.sendWindow = sendWindow;
   }
 
-  /** Bytes that wait. */
   get queuedSize(): number {
     return this.#size;
   }
@@ -61,7 +62,7 @@ export abstract class SendQueue {
     return this.#first === undefined;
   }
 
-  /** Something waits, if only the end. */
+  /** Whether data or the end of the stream is still queued. */
   get hasQueue(): boolean {
     return this.#first !== undefined || this.isEnding;
   }
@@ -74,15 +75,15 @@ export abstract class SendQueue {
   /** A slice of the queue was sent. */
   abstract onSent(): void;
 
-  /** The bytes have come that a body was waiting for. */
+  /** Called when a body that had no bytes available becomes readable. */
   protected abstract onBodyReadable(): void;
 
-  /** A body failed amid its message. */
+  /** Called when reading a body throws in the middle of its message. */
   abstract onBodyFailed(): void;
 
   /**
-   * Queues copies of both. False: the budget has no space for them, and nothing was taken. `isOwed`: they may exceed the
-   * client's share.
+   * Queues copies of `head` and `body`. Returns false, and queues nothing, if the budget has no space. With `isOwed`,
+   * they may exceed the client's share.
    */
   protected enqueue(head: Uint8Array, body: Uint8Array, isOwed: boolean): boolean {
     const size = head.length + body.length;
@@ -165,7 +166,6 @@ export abstract class SendQueue {
     this.#buffers.give(item.block.bytes);
   }
 
-  /** Drops what waits. */
   protected clearQueue(): void {
     while (this.#first !== undefined) this.#shift();
     this.#size = 0;

@@ -7,15 +7,16 @@ import type { SendQueue } from "./send_queue.ts";
 
 /** Bytes written to one connection in one step. */
 export const HTTP2_TURN_WRITE_MAX = 256 * 1024;
-/** One stream's share of a connection before the next stream's turn comes. */
+/** The bytes that one stream may send before the next stream gets its turn. */
 const HTTP2_SLICE_SIZE = 16 * 1024;
 
 /**
- * What a connection may send, and who sends next. A small message on a stream without a queue goes straight to the output;
- * streams with a queue take turns, a slice each, so that a large response does not hold up the others.
+ * Tracks a connection's send window, and chooses the stream that sends next. A small message on a stream without a
+ * queue goes straight to the output. Streams with a queue send one slice each, round robin, so that a large response
+ * does not delay the others.
  */
 export class SendTurns {
-  /** What the client allows all streams together. */
+  /** The connection's flow-control window for sending. */
   window = DEFAULT_WINDOW_SIZE;
   /** Bytes that streams have sent in their turns. */
   sentSize = 0;
@@ -29,7 +30,7 @@ export class SendTurns {
     this.#credit = credit;
   }
 
-  /** A stream could send at once if it were its turn. */
+  /** Whether a stream is waiting for its turn, and the window and the socket allow sending. */
   get isWaiting(): boolean {
     return this.#first !== undefined && this.window > 0 && !this.#writer.isBlocked;
   }
@@ -51,7 +52,7 @@ export class SendTurns {
     this.#writer.data(stream.id, head, body);
   }
 
-  /** Gives a stream with a queue its place among those that wait for a turn. */
+  /** Appends a stream to the round-robin list, if it is able to send. */
   add(stream: SendQueue): void {
     if (stream.isInTurn || stream.isAwaitingBody || stream.sendWindow <= 0) return;
     stream.isInTurn = true;
@@ -93,7 +94,7 @@ export class SendTurns {
       stream.onBodyFailed();
       return 0;
     }
-    // A client that grants a few bytes at a time makes work for nothing, and gets no credit for it.
+    // A client that grants only a few bytes of window at a time causes needless work, so such frames earn it no credit.
     if (size < sizeMax || size >= HTTP2_WINDOW_UPDATE_FREE_MIN) this.#credit.regain(1);
     this.window -= size;
     this.sentSize += size;

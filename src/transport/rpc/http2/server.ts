@@ -6,16 +6,19 @@ import { type ConnectionOwner, Http2Connection } from "./connection.ts";
 import { type Http2ServerOptions, Shared } from "./shared.ts";
 
 const TICK_MS = 1000;
-/** Ticks from one visit of all connections, with a search for stalled streams, to the next, unless calls wait for memory. */
+/**
+ * All connections are checked for stalled streams once in this many ticks, or at every tick while calls wait for
+ * memory.
+ */
 const STALL_SWEEP_TICKS = 15;
 /** After the deadline of a drain, clients have this long to close their connections. Slow ones must not delay the stop. */
 export const DRAIN_CLOSE_MS = 100;
 
-/** Serves HTTP/2 on byte streams that were accepted, and sniffed, elsewhere. */
+/** Serves HTTP/2 on byte streams. Accepting them and detecting their protocol is left to the caller. */
 export class Http2Server implements ConnectionOwner {
   readonly #shared: Shared;
   readonly #connections = new Set<Http2Connection>();
-  /** Those that need the next tick. Visiting 15,000 silent ones each second would take a hundredth of a core. */
+  /** The connections that need the next tick. Visiting 15,000 idle ones every second would take 1% of a core. */
   readonly #active = new Set<Http2Connection>();
   #ticker: Timer | undefined;
   #tickCount = 0;
@@ -72,8 +75,8 @@ export class Http2Server implements ConnectionOwner {
   }
 
   /**
-   * Ends gracefully: tells every client to go elsewhere and resolves once what is in progress is done. After `deadlineMs`
-   * the rest is told that the server stops, and dropped.
+   * Shuts down gracefully: sends GOAWAY to every client, and resolves once the calls in progress have finished. Calls
+   * that remain after `deadlineMs` are ended with an error.
    */
   async drain(deadlineMs: number): Promise<void> {
     const { clock } = this.#shared;
@@ -88,7 +91,7 @@ export class Http2Server implements ConnectionOwner {
     timer.cancel();
   }
 
-  /** Tells every client of now to go elsewhere; what is in progress is done. New connections are served as ever. */
+  /** Sends GOAWAY on all current connections, and lets their calls finish. New connections are still accepted. */
   sendAway(): void {
     for (const connection of [...this.#connections]) connection.drain();
   }

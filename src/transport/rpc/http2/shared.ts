@@ -7,7 +7,7 @@ import { FlushQueue } from "./flush_queue.ts";
 import { type PingOptions, ProbeTimer } from "./pings.ts";
 import type { Application } from "./stream.ts";
 
-/** Streams open at once on a connection unless the operator says otherwise; one more is refused (REFUSED_STREAM). */
+/** The default limit on concurrent streams of a connection. Further streams get REFUSED_STREAM. */
 const HTTP2_CONCURRENT_STREAMS_MAX = 0xffff_ffff;
 /** Size of a request's header list (grpc-go: 16 MiB); above it the stream is reset (FRAME_SIZE_ERROR, as grpc-go does). */
 const HTTP2_HEADER_LIST_SIZE_MAX = 256 * 1024;
@@ -15,7 +15,7 @@ const HTTP2_HEADER_LIST_SIZE_MAX = 256 * 1024;
 export interface Http2ServerOptions extends Partial<PingOptions> {
   readonly application: Application;
   readonly clock: Clock;
-  /** Shared with whatever else buffers for clients. Default: one of its own, of RPC_BUFFERED_BYTES_MAX. */
+  /** The memory budget, which other protocols may share. Default: a new one of RPC_BUFFERED_BYTES_MAX. */
   readonly budget?: Budget;
   /** SETTINGS_MAX_CONCURRENT_STREAMS; advertised where it is below 2^32 - 1, the default. */
   readonly concurrentStreamsMax?: number;
@@ -38,7 +38,7 @@ export class Shared implements PingOptions {
   readonly probes: ProbeTimer;
   readonly scheduler: Scheduler;
 
-  /** Unless an option says otherwise: grpc-go's defaults. */
+  /** Options that are not set default to grpc-go's values, or to the constants above. */
   constructor(options: Http2ServerOptions) {
     this.application = options.application;
     this.clock = options.clock;

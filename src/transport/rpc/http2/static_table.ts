@@ -4,6 +4,6 @@ import { fieldNamed, type HeaderField } from "./field.ts";
 
 export const STATIC_TABLE: readonly HeaderField[] = [
   fieldNamed("", false),
-  // ":status" among them is flawed, as it must be in a request.
+  // The ":status" entries get a `flaw`, which is correct because they are invalid in a request.
   ...STATIC_FIELDS.map(([name, value]) => fieldNamed(name, true).withValue(value, true)),
 ];

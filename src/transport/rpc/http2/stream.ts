@@ -26,9 +26,11 @@ import type { SendTurns } from "./send_turns.ts";
 
 /** A message up to this size goes straight to an idle connection's output; larger ones take their turns. */
 const HTTP2_DIRECT_WRITE_MAX = 64 * 1024;
-/** Closed streams remembered, to tell late frames from invalid ones; frames for older ones count as late. */
+/**
+ * How many closed streams are remembered, to tell late frames from invalid ones. DATA for older ones counts as late.
+ */
 const HTTP2_CLOSED_STREAMS_KEPT = 128;
-/** A stream's queue above which `send` asks the sender to hold back, and the size at which it may continue. */
+/** The queue size at which `write` asks the sender to pause, and the size at which it may continue. */
 export const HTTP2_SEND_HIGH_WATER = 256 * 1024;
 const HTTP2_SEND_LOW_WATER = 64 * 1024;
 /** Bytes that a connection's paused streams hold, above which its streams get narrow windows. */
@@ -41,13 +43,14 @@ const HTTP2_HELD_SIZE_MAX = 256 * 1024;
 export type AbortCause = "reset" | "lost" | "stopping" | "exhausted";
 
 /**
- * What takes a request: one per stream. Calls come one at a time; none comes after `onAbort` or after the handler ended the
- * stream. Only "lost" may come some turns late: until then the stream ignores what the handler does, its end included.
+ * The handler of one stream. Its methods are called one at a time, and never after `onAbort` or after it has ended the
+ * stream. The exception is `onAbort("lost")`, which may come some iterations after the connection was lost. Meanwhile
+ * the stream ignores everything that the handler does, including ending it.
  */
 export interface StreamHandler {
   /**
-   * Body bytes `source[start, end)`, valid until this returns. Returns up to where it took them: short of `end` where it has
-   * paused the stream, or has done enough for one turn. The rest comes again, after `resume` or in a later turn.
+   * Takes the body bytes `source[start, end)`, which are valid until this returns, and returns the position reached.
+   * That is before `end` if the handler has paused the stream or yields. The rest is delivered again later.
    */
   onData(source: Uint8Array, start: number, end: number): number;
   /** The request is complete. */
@@ -58,9 +61,9 @@ export interface StreamHandler {
   onAbort(cause: AbortCause): void;
 }
 
-/** Decides who takes a request. */
+/** Assigns a handler to each new stream. */
 export interface Application {
-  /** Called for each well-formed header block: sets `stream.handler`, before it responds if it does so at once. */
+  /** Called for each well-formed request. It must set `stream.handler` before it responds or returns. */
   accept(stream: Http2Stream): void;
 }
 
@@ -71,7 +74,7 @@ const NOTHING_HELD: Block[] = [];
 export class Http2Stream extends SendQueue {
   headers: HeaderList;
   handler: StreamHandler | undefined = undefined;
-  /** What it takes of the budget by being open. */
+  /** The bytes reserved in the budget while the stream is open. */
   cost: number;
 
   /** The client has sent END_STREAM. */
@@ -85,39 +88,41 @@ export class Http2Stream extends SendQueue {
   isReceiving = false;
   /** `write` returns false while anything is queued: the writer holds the memory for what it has written. */
   isUnbuffered = false;
-  /** For the search for stalls: when the stream last made progress, and the bytes that it had moved by then. */
+  /** When the stream last made progress, and the bytes that it had transferred by then. Stall detection uses both. */
   movedMs = NaN;
   movedSize = 0;
   /**
-   * A stream that continues until its client ends it, such as a watch, may stand still as long as the client likes: all that
-   * it has queued is a bounded number of bytes. A response may not: it may hold much more.
+   * Whether the client may stop reading for as long as it likes. That is allowed for an open-ended stream, such as a
+   * watch, whose queue has a size limit. A finite response may hold much more memory, so it times out.
    */
   mayStall = false;
-  /** Its client keeps it open for as long as it can: a drain tells the handler that the server stops, and does not wait. */
+  /**
+   * True for a stream that its client keeps open indefinitely. A drain aborts it with "stopping" instead of waiting.
+   */
   endsAtDrain = false;
   /**
    * After an early response, the rest of the request is read and dropped. Some clients, such as httpx, send all of it before they
    * look at the response, and do not notice a reset while they wait for window.
    */
   awaitsRequestEnd = false;
-  /** The response is complete, and only that rest is awaited. */
+  /** The response is complete, and the stream only waits for the rest of the request. */
   isResponseSent = false;
 
   readonly #table: StreamTable;
   #needsDrain = false;
   #trailers: HeaderTemplate | readonly HttpField[] | undefined = undefined;
 
-  /** What the client may have sent that the handler has not taken. */
+  /** The receive window that `refillWindow` maintains: how far the client may be ahead of the handler. */
   #windowSize = HTTP2_STREAM_WINDOW_SIZE;
   #isPaused = false;
-  /** What the handler has not taken yet. */
+  /** Received bytes that the handler has not taken yet. */
   #held: Block[] = NOTHING_HELD;
   #heldSize = 0;
   #unread: UnreadInput | undefined = undefined;
   #lastTakenSize = 0;
   #isEndHeld = false;
   #isDelivering = false;
-  /** What is held is delivered in a later turn. */
+  /** True while a job is scheduled to deliver `#held`. */
   #isDeliveryDeferred = false;
 
   constructor(
@@ -136,7 +141,6 @@ export class Http2Stream extends SendQueue {
     this.isRemoteEnded = isRemoteEnded;
   }
 
-  /** As those of the connection's ByteStream. */
   get remoteAddress(): string {
     return this.#table.remoteAddress;
   }
@@ -145,7 +149,7 @@ export class Http2Stream extends SendQueue {
     return this.#table.security;
   }
 
-  /** Its connection has no other open stream. */
+  /** Whether this is the only open stream of its connection. */
   get isAlone(): boolean {
     return this.#table.size === 1;
   }
@@ -186,7 +190,10 @@ export class Http2Stream extends SendQueue {
     return this.enqueue(head, body, !this.endsAtDrain) ? this.#awaitTurn() : undefined;
   }
 
-  /** For a client that may pause, and should hold no copies: sends `bytes` only if they are few and need not wait. */
+  /**
+   * Sends `bytes` only if they fit one frame and need not be queued, so that no copy is held for a client that may
+   * pause.
+   */
   tryWriteNow(bytes: Uint8Array): boolean {
     const { turns, writer } = this.#table, size = bytes.length;
     writer.mayPause = true;
@@ -221,7 +228,7 @@ export class Http2Stream extends SendQueue {
     else this.isEnding = true;
   }
 
-  /** Ends the stream with an error. The handler hears nothing. */
+  /** Resets the stream without notifying its handler. */
   reset(code: ErrorCode): void {
     if (this.isClosed) return;
     this.#table.writer.reset(this.id, code);
@@ -244,7 +251,7 @@ export class Http2Stream extends SendQueue {
     this.#table.close(this, isAhead);
   }
 
-  /** For the turns: completes the stream, or tells the handler that there is space again. */
+  /** `SendTurns` calls this after each slice. It finishes the stream, or tells the handler that it may write again. */
   onSent(): void {
     if (this.isQueueEmpty && this.isEnding) {
       this.#finish();
@@ -258,7 +265,7 @@ export class Http2Stream extends SendQueue {
     this.#table.turns.add(this);
   }
 
-  /** For the turns: nothing is left but to reset the stream, as a part of a message may have been sent. */
+  /** Resets the stream. No error status can be sent, because part of a message may have been sent already. */
   onBodyFailed(): void {
     this.reset(ErrorCode.INTERNAL_ERROR);
     this.handler!.onAbort("reset");
@@ -282,13 +289,15 @@ export class Http2Stream extends SendQueue {
     if (!this.#isDelivering) this.#deliverHeld();
   }
 
-  /** There is space for a large request: the client need not wait for a round trip after every window. */
+  /**
+   * Widens the window of a large request that has its memory, so that the client need not wait a round trip per window.
+   */
   widen(): void {
     this.#windowSize = HTTP2_WIDE_WINDOW_SIZE;
     this.refillWindow();
   }
 
-  /** For the connection: body bytes arrived. */
+  /** Passes body bytes from the connection to the handler, or buffers them. */
   deliver(source: Uint8Array, start: number, end: number): void {
     const taken = this.#isPaused || this.#held.length > 0 ? start : this.#pass(source, start, end);
     if (this.isClosed) return;
@@ -316,7 +325,7 @@ export class Http2Stream extends SendQueue {
     this.reset(ErrorCode.ENHANCE_YOUR_CALM);
   }
 
-  /** For the connection: END_STREAM arrived. */
+  /** Passes END_STREAM to the handler, after any buffered data. */
   deliverEnd(): void {
     if (this.isResponseSent) this.#table.close(this, false);
     else if (this.#isPaused || this.#held.length > 0) this.#isEndHeld = true;
@@ -391,7 +400,7 @@ export class Http2Stream extends SendQueue {
     });
   }
 
-  /** For the table, once: gives back what the stream holds. */
+  /** Releases the stream's buffers. `StreamTable.close` calls it once. */
   release(): void {
     this.#unread?.set(0);
     this.#held = NOTHING_HELD;
@@ -400,7 +409,7 @@ export class Http2Stream extends SendQueue {
   }
 }
 
-/** How a stream that is not open came to its end, as far as it is known. */
+/** Which side ended a closed stream, if that is still remembered. */
 export type StreamEnd = "here" | "by_client" | "forgotten";
 
 /** The streams of a connection, with what they share. */
@@ -420,13 +429,14 @@ export class StreamTable {
   /** Our SETTINGS_INITIAL_WINDOW_SIZE. */
   initialWindow = HTTP2_STREAM_WINDOW_SIZE;
   /**
-   * By how much the client may exceed a stream's window once windows have been narrowed. Its acknowledgement does not end
-   * that: Go's HTTP/2 client takes window before it writes a frame, so DATA that the old window allowed can follow it.
+   * How far the client may exceed a stream's window once windows have been narrowed. The slack remains after the
+   * SETTINGS acknowledgment: Go's HTTP/2 client deducts window before it writes a frame, so DATA that the old window
+   * allowed can arrive later.
    */
   windowSlack = 0;
   #heldSize = 0;
   readonly #open = new IdMap<Http2Stream>();
-  /** Ids of closed streams, negative where the client may not have known yet that it is closed. */
+  /** The IDs of recently closed streams. An ID is negated if the client may still send on that stream. */
   readonly #closedIds: number[] = [];
   #closedNext = 0;
 
@@ -473,7 +483,10 @@ export class StreamTable {
     this.#open.add(stream);
   }
 
-  /** Thousands of requests may wait on one connection. With the usual window, their first bytes alone would fill the budget. */
+  /**
+   * Counts buffered input, and narrows the streams' windows if there is too much. Thousands of requests may wait on one
+   * connection, and with the usual window their first bytes alone would fill the budget.
+   */
   countHeld(size: number): void {
     this.#heldSize += size;
     // One large upload is limited by its own window. Narrowing could make that window negative, which httpx cannot handle.
@@ -482,7 +495,7 @@ export class StreamTable {
     this.#setInitialWindow(HTTP2_NARROW_WINDOW_SIZE);
   }
 
-  /** Once a second. */
+  /** Restores the usual windows once no input is buffered. It is called once a second. */
   restoreWindows(): void {
     if (this.#heldSize > 0 || !this.isNarrow) return;
     this.#setInitialWindow(HTTP2_STREAM_WINDOW_SIZE);
@@ -499,7 +512,7 @@ export class StreamTable {
     }
   }
 
-  /** Forgets a stream. `isAhead`: the client may still send on it, not knowing. */
+  /** Closes a stream. `isAhead` is true if the client does not know that yet, and may still send on it. */
   close(stream: Http2Stream, isAhead: boolean): void {
     if (stream.isClosed) return;
     stream.isClosed = true;

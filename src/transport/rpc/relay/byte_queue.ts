@@ -3,7 +3,9 @@ import { EMPTY_BYTES } from "../../../base/bytes.ts";
 
 const EMPTY_VIEW: DataView = new DataView(EMPTY_BYTES.buffer);
 
-/** Bytes that wait for their turn, `bytes[start, end)`. The buffer counts in the client's share, and an empty queue has none. */
+/**
+ * A FIFO of bytes, `bytes[start, end)`. Its buffer counts in the client's share, and is freed when the queue is empty.
+ */
 export class ByteQueue {
   bytes = EMPTY_BYTES;
   view = EMPTY_VIEW;
@@ -13,7 +15,9 @@ export class ByteQueue {
   readonly #uncountedSizeMin: number;
   #countedSize = 0;
 
-  /** A buffer for `uncountedSizeMin` bytes or more is left for the owner to count. */
+  /**
+   * If the queue grows to `uncountedSizeMin` bytes or more, it stops counting its buffer, and the owner must count it.
+   */
   constructor(share: BudgetShare, uncountedSizeMin: number = Infinity) {
     this.#share = share;
     this.#uncountedSizeMin = uncountedSizeMin;

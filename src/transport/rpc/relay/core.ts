@@ -31,11 +31,11 @@ export interface CoreRelayParts {
   readonly waker: Waker;
   readonly clock: Clock;
   readonly methods: readonly Method[];
-  /** The same for all fronts. */
+  /** The core thread's budget, which the relays of all front threads share. */
   readonly budget: Budget;
 }
 
-/** The piece of a body that is being sent. */
+/** The shared buffer into which the next piece of a large response is read. */
 const piece = new Uint8Array(RELAY_PIECES_SIZE);
 
 export class CoreRelay {
@@ -66,7 +66,10 @@ export class CoreRelay {
     }
   }
 
-  /** A lane has sent all it had. The next one continues in any case: else other clients could keep it waiting for ever. */
+  /**
+   * Resumes waiting lanes after a lane has sent all its records. The first one resumes even if the link is crowded,
+   * since other clients could otherwise starve it.
+   */
   readonly drain = (): void => {
     for (let left = this.waiting.size; left > 0; left--) {
       const lane = this.waiting.shift()!;
@@ -87,7 +90,7 @@ export class CoreRelay {
 /** Whether a lane's records are handled as they come, wait for a later turn, or wait until its responses have left. */
 type Reading = "at once" | "in turn" | "after responses";
 
-/** A lane is a connection to the scheduler of the core thread, with an account of its own. */
+/** The core thread's end of a client connection. It has its own account in that thread's scheduler. */
 class CoreLane extends Lane implements CallLane {
   readonly peer: string;
   readonly calls = new IdMap<CoreCall>();
@@ -138,7 +141,10 @@ class CoreLane extends Lane implements CallLane {
     this.send(ToFront.BODY, callId, body.size, utf8(String(body.rewind === undefined ? id : -id)));
   }
 
-  /** One event for thousands of streams fills any ring. Their copies would use up the budget, and end the streams. */
+  /**
+   * Makes a stream wait while the ring is full. One event for thousands of streams fills any ring, and queuing its
+   * copies would exhaust the budget and end the streams.
+   */
   deferIfCrowded(call: CoreStreamCall): boolean {
     if (this.unsent.size < RELAY_SLICE_SIZE && (this.#hasTurn || !this.link.isCrowded)) return false;
     if (this.#waiting.size === 0 && !this.#hasTurn) this.#relay.waiting.push(this);
@@ -197,7 +203,7 @@ class CoreLane extends Lane implements CallLane {
 
   protected take(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
     const { clock, methods } = this.#relay.parts;
-    // Before the response, which ends the request's reservation: the front would count the request as a backlog.
+    // Report this before the response ends the request's reservation, or the front would count the request as backlog.
     this.#takenSize += RECORD_HEAD_SIZE + bytes.length;
     if (this.#takenSize >= RELAY_BACKLOG_SIZE_MIN) {
       this.send(ToFront.TAKEN, 0, this.#takenSize);
@@ -213,7 +219,7 @@ class CoreLane extends Lane implements CallLane {
 
   #call(method: Method, id: number, deadlineMs: number, request: Uint8Array): void {
     this.#relay.callCount++;
-    // The front counts what the call itself takes.
+    // Only the metadata is counted here. The front thread counts the memory of the call itself.
     const cost = this.#metadataCost;
     if (!this.share.tryBeginCall(cost)) return this.send(ToFront.FAIL, id, ...encodeStatus(NO_BUFFER_SPACE));
     if (method.kind === "unary") new CoreUnaryCall(this, id, method, deadlineMs, cost).start(method, request);
@@ -253,7 +259,7 @@ class CoreLane extends Lane implements CallLane {
     }
   }
 
-  /** `target[0, filled)` has been read already. */
+  /** Fills `target` from a body and sends it to the front thread. Its first `filled` bytes have been read already. */
   #sendPiece(id: number, target: Uint8Array, filled: number): void {
     const entry = this.#bodies.get(id)!;
     const { body } = entry;
@@ -263,7 +269,7 @@ class CoreLane extends Lane implements CallLane {
         filled += read;
         if (read > 0) continue;
         assert(body.whenReadable !== undefined, "a body must produce what is left of it");
-        // Other bodies use the shared buffer meanwhile. The front has counted this much for the client.
+        // Copy the shared buffer, which other bodies use during the wait. The front has already counted these bytes.
         const own = target.buffer === piece.buffer ? target.slice() : target;
         return void body.whenReadable().then(() => {
           if (this.#bodies.get(id) === entry) this.#sendPiece(id, own, filled);

@@ -22,13 +22,13 @@ import {
 import type { Lane } from "./lane.ts";
 import { costOf, encodeStatus, REPORTED_FRACTION, ToCore, ToFront } from "./records.ts";
 
-/** A lane, with what it knows of the caller of its next call. */
+/** A lane, with the peer address, metadata and certificate that apply to its next call. */
 export interface CallLane extends Lane, Pick<Call, "peer" | "metadata" | "certificate"> {
   readonly calls: IdMap<CoreCall>;
   /** The monotonic clock, as it was read before the present record. */
   readonly nowMs: number;
   partOf(callId: number): RequestPart | undefined;
-  /** `isCall`: the body counts as an open call until it is closed. */
+  /** Offers a large response to the front thread. With `isCall`, it counts as an open call until it is closed. */
   sendBody(callId: number, body: MessageBody, isCall: boolean): void;
   /** As `StreamCall.deferIfCrowded`. */
   deferIfCrowded(call: CoreStreamCall): boolean;
@@ -45,7 +45,7 @@ export abstract class CoreCall implements Call {
   isClosed = false;
   protected readonly lane: CallLane;
   protected readonly metrics: CallMetrics;
-  /** What the call holds of its budget. */
+  /** The bytes that the call has reserved in its budget. */
   protected cost: number;
   readonly #begun: number;
   #cancelListeners: ((cause: RpcError) => void)[] | undefined = undefined;
@@ -144,15 +144,15 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
   #halfCloseListener: (() => void) | undefined = undefined;
   #isPaused = false;
   #isDelivering = false;
-  /** What was on its way when the handler paused the call, a window at most. */
+  /** Messages that arrived while the handler had paused the call. They fill at most one window. */
   readonly #held: Uint8Array[] = [];
   #isHalfCloseHeld = false;
-  /** The cost of messages of which the front does not know that the handler has taken them. */
+  /** The cost of messages that the handler has taken, but that are not yet credited to the front thread. */
   #takenCost = 0;
 
   // To the client.
   #drainListener: (() => void) | undefined = undefined;
-  /** The cost of messages that the transport is not known to have taken. */
+  /** The cost of sent messages that the front thread has not credited yet. */
   #sentCost = 0;
   #windowSize = RELAY_RESPONSE_WINDOW_SIZE;
   #needsDrain = false;
@@ -184,7 +184,10 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
     if (!this.#isDelivering) this.#deliverHeld();
   }
 
-  /** The front does not report the last part of a window, so that part counts as taken. */
+  /**
+   * The front returns credit only in batches of REPORTED_FRACTION of a window, so that much is assumed to have been
+   * sent.
+   */
   get queuedSize(): number {
     return Math.max(0, this.#sentCost - this.#windowSize * REPORTED_FRACTION);
   }
@@ -224,7 +227,7 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
     this.lane.send(ToFront.END, this.id);
   }
 
-  /** A record for this call. */
+  /** Handles a record from the front thread for this call. */
   take(kind: number, number: number, bytes: Uint8Array): void {
     switch (kind) {
       case ToCore.MESSAGE:

@@ -51,7 +51,8 @@ export class FrontRelay {
     this.link = new Link({
       end,
       waker,
-      // After all sockets of this turn: each wake-up costs the core thread as much as several requests.
+      // Flush after all sockets of this iteration are read: each wake-up costs the core thread as much as several
+      // requests.
       later: (flush) => clock.defer(flush),
       onFrame: (id, bytes, view, start, end) => this.lanes.get(id)?.receive(bytes, view, start, end),
     });
@@ -72,7 +73,7 @@ export class FrontRelay {
     lane.afterCoreTurn(onDone);
   }
 
-  /** Stand-ins for the methods of the core thread, which `shapes` lists in their order there. */
+  /** Returns proxies for the core thread's methods. `shapes` must list them in the same order as on that thread. */
   methods(shapes: readonly MethodShape[]): Method[] {
     const laneOf = (call: Call) => this.#laneOfShare.get(call.budget)!;
     return shapes.map(({ path, kind, mayBlock }, position): Method => {
@@ -97,12 +98,12 @@ export class FrontLane extends Lane {
   #isKnown = false;
   /** Bytes of the records that the core thread has handled. */
   #takenSize = 0;
-  /** The sum of `FrontCall.reservedSize`, and what the lane counts beyond it: see `#countBacklog`. */
+  /** The sum of `FrontCall.reservedSize`, and the further bytes that `#countBacklog` has reserved. */
   #reservedSize = 0;
   #countedSize = 0;
   #isHeld = false;
   #onPong: (() => void) | undefined = undefined;
-  /** What the core thread knows of the caller. */
+  /** The metadata and certificate that were last sent to the core thread. */
   #metadata = NO_METADATA;
   #metadataText = "";
   #metadataCost = 0;
@@ -134,7 +135,7 @@ export class FrontLane extends Lane {
 
   override send(kind: number, id: number, number?: number, bytes?: Uint8Array): void {
     super.send(kind, id, number, bytes);
-    // `#add` counts a call, together with its reservation.
+    // For a new call, `#add` counts the backlog, once the call's reservation is known.
     if (kind < ToCore.CALL) this.#countBacklog();
   }
 
@@ -176,7 +177,7 @@ export class FrontLane extends Lane {
     return true;
   }
 
-  /** Sends a call and returns its id. Throws an RpcError if that cannot be. */
+  /** Sends a call and returns its id. Throws an RpcError if the lane is closed or out of memory. */
   #begin(method: number, { metadata, certificate, deadlineMs, part }: Call, request: Uint8Array): number {
     if (this.isClosed) throw CANCELED;
     if (metadata !== this.#metadata) this.#tellMetadata(metadata);
@@ -192,7 +193,9 @@ export class FrontLane extends Lane {
     return id;
   }
 
-  /** Handlers read only the first value of a name. With one byte, HPACK repeats a field of four thousand. */
+  /**
+   * Sends only the first value of each name, as handlers read no other. With one byte, HPACK can repeat a 4 KB field.
+   */
   #tellMetadata(metadata: Metadata): void {
     const firsts = new Map<string, string>();
     for (const [name, value] of metadata.entries()) if (!firsts.has(name)) firsts.set(name, value);
@@ -201,7 +204,7 @@ export class FrontLane extends Lane {
     this.#keepMetadata(metadata, text, cost);
   }
 
-  /** It outlives its call, and may be large. */
+  /** Remembers the last metadata, and counts it in the budget, because it outlives its call and may be large. */
   #keepMetadata(metadata: Metadata, text: string, cost: number): void {
     this.share.release(this.#metadataCost - cost);
     this.#metadata = metadata;
@@ -227,9 +230,9 @@ export class FrontLane extends Lane {
   }
 
   /**
-   * Counts the records that the core thread has not taken yet, on whichever thread they wait, less what the transport has
-   * reserved for them. A second charge would fill the pool of open calls, which refuses where a reservation waits. What
-   * remains is mostly the messages of streams, and the requests of calls that were canceled on the way.
+   * Counts the records that the core thread has not handled yet, on either thread, minus the transport's reservations
+   * for them. Counting those twice would fill the pool of open calls, which refuses calls instead of making them wait.
+   * The remainder is mostly stream messages, and requests of calls that were canceled in transit.
    */
   #countBacklog(): void {
     const backlogSize = this.isClosed ? 0 : this.sentSize - this.#takenSize;

@@ -25,7 +25,7 @@ export class FrontBody implements MessageBody {
   #failure: RpcError | undefined = undefined;
   #onReadable: (() => void) | undefined = undefined;
 
-  /** `open`: the bodies of the lane. This one is among them until it is closed. */
+  /** `open` is the lane's map of bodies. This body adds itself, and stays there until it is closed. */
   constructor(id: number, size: number, canRewind: boolean, lane: Lane, open: IdMap<FrontBody>) {
     this.id = id;
     this.size = this.#unfetchedSize = size;
@@ -59,14 +59,14 @@ export class FrontBody implements MessageBody {
     this.fail(CANCELED);
   }
 
-  /** The piece that was asked for has come. */
+  /** Takes a fetched piece. */
   add(piece: Uint8Array): void {
     this.#isFetching = false;
     this.#pieces.push(piece.slice());
     this.#onReadable?.();
   }
 
-  /** Lets go of everything, on both threads. Further reads throw `reason`. */
+  /** Releases the body on both threads. Further reads throw `reason`. */
   fail(reason: RpcError): void {
     if (this.#failure !== undefined) return;
     this.#failure = reason;
@@ -84,7 +84,10 @@ export class FrontBody implements MessageBody {
     this.#lane.send(ToCore.REWIND_BODY, this.id);
   }
 
-  /** A response that has begun is not refused: where the client's share is used up, it continues in the smallest pieces. */
+  /**
+   * Requests the next piece. A response that has begun is never refused: if the client's share is full, the piece is
+   * tiny.
+   */
   #fetch(): void {
     const { share } = this.#lane;
     const fairSize = Math.max(RELAY_PIECE_SIZE_MIN, Math.floor(RELAY_PIECES_SIZE / this.#open.size));

@@ -15,7 +15,7 @@ export interface FrontCall {
   readonly call: UnaryCall | StreamCall;
   /** Bytes of its request that the transport counts until the call ends. */
   readonly reservedSize: number;
-  /** A record for this call. */
+  /** Handles a record from the core thread for this call. */
   take(kind: number, number: number, bytes: Uint8Array): void;
   takeBody(body: FrontBody): void;
 }
@@ -46,12 +46,12 @@ export class FrontStream implements FrontCall {
   readonly call: StreamCall;
   readonly reservedSize = 0;
   readonly #lane: Lane;
-  /** The cost of requests that the handler is not known to have taken. */
+  /** The cost of sent requests that the core thread has not credited yet. */
   #sentCost = 0;
-  /** The cost of responses of which the core thread does not know that the transport has taken them. */
+  /** The cost of responses that the transport has taken, but that are not yet credited to the core thread. */
   #takenCost = 0;
   #isBlocked = false;
-  /** Its transport would rather not queue. */
+  /** True if the transport avoids queuing messages, as HTTP streams do. The stream then gets a narrow window. */
   readonly #isNarrow: boolean;
 
   constructor(id: number, call: StreamCall, lane: Lane) {

@@ -10,7 +10,7 @@ export abstract class Lane implements Sender {
   readonly id: number;
   readonly share: BudgetShare;
   protected readonly link: Link;
-  /** Records that found the ring full, and records that are not whole or not handled yet. */
+  /** Outgoing records that wait for space in the ring, and incoming records that are incomplete or not handled yet. */
   protected readonly unsent: ByteQueue;
   protected readonly unread: ByteQueue;
   /** Bytes of all records that were sent. */
@@ -47,7 +47,7 @@ export abstract class Lane implements Sender {
     return this.#isWaiting = this.sendUnsent(sizeMax);
   }
 
-  /** As `sendFrame`. */
+  /** Writes one frame of unsent records, of at most `sizeMax` bytes. Returns whether more remain. */
   protected sendUnsent(sizeMax: number): boolean {
     const { bytes, start, size } = this.unsent;
     if (size === 0) return false;

@@ -12,7 +12,7 @@ export const RELAY_BACKLOG_SIZE_MIN = RELAY_REQUESTS_SIZE_MAX / 4;
 /** Bytes of a stream's messages that may be on their way to its handler, and to its client. */
 export const RELAY_REQUEST_WINDOW_SIZE = 16 * 1024;
 export const RELAY_RESPONSE_WINDOW_SIZE = 256 * 1024;
-/** The latter for a stream over HTTP, and the pieces of its large messages: thousands of paused browsers may each hold that. */
+/** The response window and piece size for streams over HTTP. They are small, since thousands of browsers may pause. */
 export const RELAY_NARROW_WINDOW_SIZE = 8 * 1024;
 export const RELAY_NARROW_PIECE_SIZE = 16 * 1024;
 /** Bytes of large responses that a front fetches at once for one connection, and the least for one response. */

@@ -12,13 +12,17 @@ import { Ring, ringMemory } from "./ring.ts";
 
 /** Bytes of a ring, a power of two. Each front has one in either direction. */
 const RELAY_RING_SIZE = 1024 * 1024;
-/** Bytes that a thread gathers before it hands them over without waiting for the end of its turn. */
+/** A batch of this size is written to the ring immediately, without waiting for the next flush. */
 const RELAY_BATCH_SIZE = 64 * 1024;
-/** Connections that wait for a full ring, each with a copy of a message, before the watches of others are held back. */
+/**
+ * Once this many lanes wait for a full ring, each with a copy of a message, the watches of other lanes are deferred.
+ */
 const RELAY_WAITING_LANES_MAX = 4;
 
 const FRAME_HEAD_SIZE = 8;
-/** Space below which a ring counts as full. Any address fits into it. */
+/**
+ * A ring with less free space counts as full. The first frame of a lane, its client's address, always fits this size.
+ */
 const FRAME_SIZE_MIN = 128;
 const NO_LANE = -1;
 export const NO_ROOM = -1;
@@ -27,7 +31,7 @@ export const NO_ROOM = -1;
 export interface LinkEnd {
   readonly input: SharedArrayBuffer;
   readonly output: SharedArrayBuffer;
-  /** A thread waits on its own bell. The other one adds 1 to it when there is something to do. */
+  /** Wake-up counters. Each thread waits on its own, which the other thread increments when there is work. */
   readonly ownBell: Int32Array;
   readonly otherBell: Int32Array;
 }
@@ -50,9 +54,9 @@ export interface Sender {
 export interface LinkParts {
   readonly end: LinkEnd;
   readonly waker: Waker;
-  /** Runs `flush` once the thread has produced what it will for now. */
+  /** Schedules `flush` to run after the thread's current batch of work. */
   readonly later: (flush: () => void) => void;
-  /** The bytes are valid until it returns. */
+  /** Handles a received frame. Its bytes are valid until this returns. */
   readonly onFrame: (laneId: number, bytes: Uint8Array, view: DataView, start: number, end: number) => void;
 }
 
@@ -69,9 +73,9 @@ export class Link {
   readonly #receivedView: DataView;
   readonly #waiting = new RingBuffer<Sender>();
   #batchSize = 0;
-  /** The ring had this space when it was last looked at. It has no less now. */
+  /** The last known free space in the outgoing ring. The actual space can only be larger. */
   #room: number;
-  /** The last frame of the batch, which more bytes of its lane make longer. */
+  /** The lane and offset of the batch's last frame. Further bytes of the same lane extend that frame. */
   #frameLaneId = NO_LANE;
   #frameStart = 0;
   #isFlushDue = false;
@@ -89,7 +93,7 @@ export class Link {
     parts.waker.wait(parts.end.ownBell, 0, this.#onWake);
   }
 
-  /** So many lanes wait for space that further ones should not make their messages yet. */
+  /** True if so many lanes wait for space that others should defer building their messages. */
   get isCrowded(): boolean {
     return this.#waiting.size >= RELAY_WAITING_LANES_MAX;
   }
@@ -104,13 +108,13 @@ export class Link {
     return this.#lengthenFrame(size);
   }
 
-  /** Gives a lane its place among those that wait for space. */
+  /** Queues a lane until the ring has space. */
   wait(sender: Sender): void {
     this.#waiting.push(sender);
     this.#flushLater();
   }
 
-  /** For `Sender.sendFrame`. */
+  /** Adds a frame to the batch. Only `Sender.sendFrame` may call it, since it does not check for space. */
   writeFrame(laneId: number, bytes: Uint8Array): void {
     this.#beginFrame(laneId);
     this.batch.set(bytes, this.#lengthenFrame(bytes.length));
@@ -186,7 +190,7 @@ export class Link {
   readonly #onWake = (): void => {
     if (this.#isClosed) return;
     const { end: { ownBell }, waker, onFrame } = this.#parts;
-    // Read before the ring: whatever comes later changes the bell, and then this thread does not fall asleep.
+    // Read the counter before the ring. A later write changes the counter, so the wait below cannot miss it.
     const heard = Atomics.load(ownBell, 0);
     const view = this.#receivedView;
     const size = this.#input.read(this.#received);

@@ -5,7 +5,7 @@
  *
  * Invariants
  * 1. Each connection of a client has a lane. The records of a lane arrive in order; lanes do not wait for each other.
- * 2. A thread always empties its ring. What it has no time for waits in its lane, and counts in that client's budget.
+ * 2. A thread always empties its ring. Records that it has no time for wait in their lane, in that client's budget.
  * 3. No thread ever blocks. Where a ring is full, lanes keep their records and take turns. A lane that keeps too much holds
  *    its own client back: the front stops reading the socket, the core thread stops taking the lane's requests.
  * 4. A large response stays in the store. The front fetches it in pieces while the client reads.
@@ -15,7 +15,7 @@
  *
  * Lanes share nothing, so an event crosses the ring once for each of its watchers. docs/sizing.md states that limit.
  *
- * To read in this order: ring, link, byte_queue, records, lane; on a front: front, front_calls, front_body; on the core
+ * Read: limits, ring, link, byte_queue, records, lane; on a front thread: front, front_calls, front_body; on the core
  * thread: core, core_calls.
  */
 export { CoreRelay } from "./core.ts";

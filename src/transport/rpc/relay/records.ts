@@ -1,19 +1,19 @@
 /**
- * What the two ends of a lane tell each other. Both run the same program, so nothing here is frozen.
+ * The records that the two ends of a lane exchange. Both run the same program, so the format is not frozen.
  *
  *     size of the bytes (4)  kind (4)  id of a call or a body (4)  number (8)  bytes
  */
 import { concatBytes, EMPTY_BYTES, utf8, utf8Text } from "../../../base/bytes.ts";
 import type { Code } from "../call/mod.ts";
 
-/** What a message counts in those windows beside its bytes. */
+/** The overhead that each message counts against its stream's window, in addition to its size. */
 const RELAY_MESSAGE_COST = 64;
-/** Metadata up to this size belongs to what any connection and any call costs. */
+/** Metadata up to this size is not counted, because the fixed costs of a connection and a call cover it. */
 const RELAY_METADATA_FREE_SIZE = 512;
 
 export const RECORD_HEAD_SIZE = 20;
 
-/** From a front. */
+/** The kinds of record that a front thread sends to the core thread. */
 export const ToCore = {
   /** The metadata of the following calls, as JSON, and its cost. Most clients send the same with every call. */
   METADATA: 0,
@@ -21,40 +21,48 @@ export const ToCore = {
   CERTIFICATE: 1,
   MESSAGE: 2,
   HALF_CLOSE: 3,
-  /** With a status. */
+  /** Cancels a call. The record carries a status (see `encodeStatus`). */
   CANCEL: 4,
-  /** The transport has taken messages of this cost. */
+  /** Returns window: the transport has taken messages whose total cost is `number`. */
   CREDIT: 5,
-  /** Asks for so many bytes of a body. */
+  /** Requests the next `number` bytes of a body. */
   FETCH: 6,
   CLOSE_BODY: 7,
   REWIND_BODY: 8,
-  /** The RequestPart of the next call, if that has this id: its `PartFlag`s, and the lease's key. */
+  /**
+   * The `RequestPart` of the next call, which must have this ID. `number` has the `PartFlag`s, and `bytes` the lease
+   * key.
+   */
   PART: 9,
   /** The window of a stream's responses, if it is not the usual one. */
   WINDOW: 10,
   /** Asks for a PONG. */
   PING: 11,
-  /** Plus the position of the method: a call, with its request if it has only one, and the milliseconds that it has. */
+  /**
+   * Starts a call. The kind is CALL plus the method's index, `number` the timeout in ms, and `bytes` the request, if
+   * any.
+   */
   CALL: 12,
 } as const;
 
-/** From the core thread. */
+/** The kinds of record that the core thread sends to a front thread. */
 export const ToFront = {
   /** The response of a unary call, or a message of a stream. */
   MESSAGE: 0,
-  /** The same for a body of this size; the bytes are the body's id, in decimal, and negative if it can be rewound. */
+  /**
+   * A large message of `number` bytes, to be fetched. `bytes` is its body ID in decimal, negated if it can be rewound.
+   */
   BODY: 1,
   HEADERS: 2,
   END: 3,
-  /** With a status. */
+  /** Fails a call. The record carries a status (see `encodeStatus`). */
   FAIL: 4,
-  /** The handler has taken messages of this cost. */
+  /** Returns window: the handler has taken messages whose total cost is `number`. */
   CREDIT: 5,
   /** The response to a FETCH: the bytes, or a status. */
   PIECE: 6,
   PIECE_FAILED: 7,
-  /** So many more bytes of the lane's records have been handled. */
+  /** Another `number` bytes of the lane's records have been handled. */
   TAKEN: 8,
   /** The user for whom the connection counts; empty for none. */
   USER: 9,
@@ -64,7 +72,9 @@ export const ToFront = {
   PONG: 11,
 } as const;
 
-/** A receiver reports what it has taken once that is this part of a window. To report each message would double the wake-ups. */
+/**
+ * A receiver returns credit once it has taken this fraction of a window. Credit per message would double the wake-ups.
+ */
 export const REPORTED_FRACTION = 1 / 4;
 
 /** What a message of `size` bytes takes of its stream's window. */
@@ -72,7 +82,7 @@ export function costOf(size: number): number {
   return RELAY_MESSAGE_COST + size;
 }
 
-/** What metadata counts while it is kept: `size` bytes of JSON, with so many fields. */
+/** The memory counted for retained metadata that has `size` bytes of JSON and `fieldCount` fields. */
 export function metadataCost(size: number, fieldCount: number): number {
   return size <= RELAY_METADATA_FREE_SIZE ? 0 : 2 * size + RELAY_MESSAGE_COST * fieldCount;
 }
@@ -89,7 +99,7 @@ export interface Status {
   readonly details: Uint8Array | undefined;
 }
 
-/** A status as the number and the bytes of a record: the size of the text; then code, text and details. */
+/** Encodes a status for a record: `number` is the size of the text, and `bytes` holds the code, text and details. */
 export function encodeStatus({ code, message, details }: Status): [number, Uint8Array] {
   const text = utf8(message);
   return [text.length, concatBytes([Uint8Array.of(code), text, details ?? EMPTY_BYTES])];

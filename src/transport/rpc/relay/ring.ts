@@ -1,5 +1,5 @@
 /**
- * Bytes from one thread to another.
+ * A single-producer, single-consumer ring buffer of bytes in shared memory.
  *
  *     0         64        128                192
  *     written   read      is space awaited    the bytes, a power of two of them
@@ -59,12 +59,15 @@ export class Ring {
     return size;
   }
 
-  /** The writer asks to be woken after the next read. It must look at `space` afterwards: the last read may just have been. */
+  /**
+   * Asks the reader to wake the writer after its next read. The writer must then check `room` again, to avoid a lost
+   * wake-up.
+   */
   awaitRoom(): void {
     Atomics.store(this.#head, IS_ROOM_AWAITED, 1);
   }
 
-  /** For the reader, after a read: whether it has to wake the writer. */
+  /** Returns whether the writer has asked to be woken, and clears that flag. The reader calls it after each read. */
   takeRoomWish(): boolean {
     return Atomics.exchange(this.#head, IS_ROOM_AWAITED, 0) === 1;
   }
