@@ -50,6 +50,9 @@ export interface Scale {
   readonly pages: number;
   /** The size of the file that etcd leaves for a first start. */
   readonly takeoverMegabytes: number;
+  /** The rows bulk* write this many keys, and pause after each operation so that its background work can end. */
+  readonly bulkKeys: number;
+  readonly bulkPauseMs: number;
 }
 
 export const FULL: Scale = {
@@ -80,6 +83,8 @@ export const FULL: Scale = {
   browsers: 15_000,
   pages: 10_000,
   takeoverMegabytes: 2000,
+  bulkKeys: 100_000,
+  bulkPauseMs: 300,
 };
 
 /** Ratios in about a minute, for continuous integration: too short to be quoted. */
@@ -111,6 +116,8 @@ export const SMOKE: Scale = {
   browsers: 300,
   pages: 300,
   takeoverMegabytes: 100,
+  bulkKeys: 2000,
+  bulkPauseMs: 0,
 };
 
 /** A figure is compared as subject / etcd ("ratio"), or held to a bound of its own ("value"). */

@@ -12,6 +12,7 @@
  *   --leases N             size of the row fleet-leases
  *   --browsers N           connections of the rows browsers-* and pages-*
  *   --takeover-megabytes N size of the aged file of the rows takeover*
+ *   --bulk-keys N          size of the rows bulk*
  *   --alone                measures only Keelson, so there are no ratios
  *   --reference "command"  takes the place of etcd, or of the last release: for example the previous commit's executable
  *
@@ -54,6 +55,7 @@ const flags = readOptions({
   leases: { type: "string" },
   browsers: { type: "string" },
   "takeover-megabytes": { type: "string" },
+  "bulk-keys": { type: "string" },
   reference: { type: "string" },
 });
 const scale: Scale = {
@@ -63,6 +65,7 @@ const scale: Scale = {
   ...(flags["tenant-seconds"] && { tenantSeconds: positive("tenant-seconds") }),
   ...(flags.browsers && { browsers: positive("browsers"), pages: positive("browsers") }),
   ...(flags["takeover-megabytes"] && { takeoverMegabytes: positive("takeover-megabytes") }),
+  ...(flags["bulk-keys"] && { bulkKeys: positive("bulk-keys") }),
   ...(flags.services && { services: positive("services") }),
   ...(flags.leases && { leases: positive("leases") }),
 };

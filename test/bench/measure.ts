@@ -94,7 +94,7 @@ export interface Target {
   readonly endpoint: string;
 }
 
-const LOAD_TIMEOUT_MS = 20 * 60_000;
+export const LOAD_TIMEOUT_MS: number = 20 * 60_000;
 
 /** etcd's own benchmark tool: requests per second, and latencies in milliseconds. */
 export async function benchmark(target: Target, args: string[]): Promise<Figures> {

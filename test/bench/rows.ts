@@ -1,5 +1,6 @@
 /** Every row of the table and every group, in the order in which they are measured. */
 import { BROWSER_GROUPS, BROWSER_ROWS } from "./browser_rows.ts";
+import { BULK_GROUPS, BULK_ROWS } from "./bulk_rows.ts";
 import { CLIENT_GROUPS, CLIENT_ROWS } from "./client_rows.ts";
 import { CLUSTER_GROUPS, CLUSTER_ROWS } from "./cluster_rows.ts";
 import type { ClusterGroup, Group, Row } from "./definitions.ts";
@@ -34,6 +35,7 @@ export const ROWS: Row[] = [
   ...PAGE_ROWS,
   ...MEMORY_ROWS,
   ...SMALL_VALUE_ROWS,
+  ...BULK_ROWS,
   ...TLS_ROWS,
   ...FRONT_ROWS,
   ...NAMESPACE_ROWS,
@@ -57,6 +59,7 @@ export const GROUPS: (Group | ClusterGroup)[] = [
   ...PAGE_GROUPS,
   ...MEMORY_GROUPS,
   ...SMALL_VALUE_GROUPS,
+  ...BULK_GROUPS,
   ...TLS_GROUPS,
   ...FRONT_GROUPS,
   ...NAMESPACE_GROUPS,
