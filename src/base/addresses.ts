@@ -1,4 +1,4 @@
-/** What kind of address a host is. A host is a name or an IP address, IPv6 with or without brackets. */
+/** Classifies hosts as loopback or wildcard. A host is a name or an IP address, IPv6 with or without brackets. */
 
 /** Whether only this machine can reach `host`: "localhost", 127.0.0.0/8 (also IPv4-mapped), or ::1. */
 export function isLoopbackHost(host: string): boolean {
@@ -16,7 +16,7 @@ export function isLoopbackEndpoint(endpoint: string): boolean {
   return isLoopbackHost(/^(?:[a-z]+:\/\/)?(\[[^\]]*\]|[^:/]*)/.exec(endpoint)![1]);
 }
 
-/** Lower case, and IPv6 in its shortest form within brackets. */
+/** Returns the host in lower case, and an IPv6 address in its shortest form within brackets. */
 function canonical(host: string): string {
   if (!host.includes(":")) return host.toLowerCase();
   return URL.parse(`http://[${host.replace(/^\[|\]$/g, "")}]`)?.hostname ?? host;

@@ -6,7 +6,7 @@ export class AssertionError extends Error {
   }
 }
 
-/** Always on: a clean crash is recoverable, a wrong apply is not. */
+/** Assertions stay enabled in production, because a crash is recoverable and a wrongly applied entry is not. */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionError(message);
 }

@@ -1,4 +1,7 @@
-/** The index of the first item that is not `isBefore`, or the length. All items that are must come first. */
+/**
+ * Returns the index of the first item for which `isBefore` is false, or the length. The items for which it is true must
+ * come first.
+ */
 export function partitionPoint<Item>(items: readonly Item[], isBefore: (item: Item) => boolean): number {
   let low = 0;
   for (let high = items.length; low < high;) {

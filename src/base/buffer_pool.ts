@@ -10,7 +10,7 @@ const POOLED_SIZE_MAX = 1024 * 1024;
 const POOL_SIZE_MAX = 4 * 1024 * 1024;
 
 export class BufferPool {
-  /** By the binary logarithm of their size. */
+  /** The unused buffers, indexed by the binary logarithm of their size. */
   readonly #free: Uint8Array[][] = Array.from({ length: classOf(POOLED_SIZE_MAX) + 1 }, () => []);
   #freeSize = 0;
 
@@ -19,7 +19,7 @@ export class BufferPool {
     return isPooled(size) ? 1 << classOf(size) : size;
   }
 
-  /** At least `size` bytes, which may hold the data of an earlier owner. */
+  /** Returns a buffer of at least `size` bytes, which may hold the data of an earlier owner. */
   take(size: number): Uint8Array {
     const buffer = isPooled(size) ? this.#free[classOf(size)].pop() : undefined;
     if (buffer === undefined) return new Uint8Array(BufferPool.capacityFor(size));
@@ -27,7 +27,7 @@ export class BufferPool {
     return buffer;
   }
 
-  /** The caller keeps no view of it. Returns false if the pool does not keep it. */
+  /** Offers a buffer for reuse, and returns whether the pool kept it. The caller must not use it or its views again. */
   give(buffer: Uint8Array): boolean {
     const size = buffer.length;
     if (!isPooled(size) || size !== 1 << classOf(size) || this.#freeSize + size > POOL_SIZE_MAX) return false;

@@ -22,7 +22,7 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return compareRanges(a, 0, a.length, b, 0, b.length);
 }
 
-/** The same order of a[aStart, +aSize) and b[bStart, +bSize), whose first `skip` bytes are known to be equal. */
+/** Like `compareBytes`, for two ranges given by start and size. Their first `skip` bytes are known to be equal. */
 export function compareRanges(
   a: Uint8Array,
   aStart: number,
@@ -56,7 +56,7 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffe
   return joined;
 }
 
-/** One UTF-16 unit per byte: a Map key that keeps byte order and loses nothing. */
+/** Converts each byte to one UTF-16 unit. The result is lossless and sorts like the bytes, so it suits Map keys. */
 export function latin1(bytes: Uint8Array): string {
   if (bytes.length <= ARGUMENTS_MAX) return textOf(bytes);
   let text = "";
@@ -69,7 +69,7 @@ function textOf(bytes: Uint8Array): string {
   return String.fromCharCode.apply(null, bytes as unknown as number[]);
 }
 
-/** An engine takes only so many arguments of a call. */
+/** JavaScript engines limit the number of arguments in a call. */
 const ARGUMENTS_MAX = 4096;
 
 export function bytesFromLatin1(text: string): Uint8Array {
@@ -101,7 +101,7 @@ export function successor(key: Uint8Array): Uint8Array {
   return next;
 }
 
-/** The end of the range of all keys that begin with `prefix`: one zero byte where there is none. */
+/** Returns the `range_end` for all keys with `prefix`. It is a single zero byte if the range is open-ended. */
 export function prefixEnd(prefix: Uint8Array): Uint8Array {
   let length = prefix.length;
   while (length > 0 && prefix[length - 1] === 0xff) length--;
@@ -123,7 +123,7 @@ export function freeBuffer(array: ArrayBufferView): void {
   (array.buffer as ArrayBuffer).transfer(0);
 }
 
-/** Eight bytes, big-endian. */
+/** Encodes a number as eight big-endian bytes. */
 export function uint64Bytes(value: bigint | number): Uint8Array {
   const bytes = new Uint8Array(8);
   new DataView(bytes.buffer).setBigUint64(0, BigInt(value));
@@ -135,7 +135,7 @@ export function bytesFromBase64(text: string): Uint8Array {
   return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
 }
 
-/** Bun and Deno have the method, and the compiler's library does not yet. */
+/** Bun and Deno have `toBase64`, but TypeScript's library does not declare it yet. */
 export function base64(bytes: Uint8Array): string {
   return (bytes as Uint8Array & { toBase64(): string }).toBase64();
 }

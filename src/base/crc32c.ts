@@ -1,5 +1,5 @@
 /**
- * CRC-32C (Castagnoli, reflected polynomial 0x82F63B78), as Go's hash/crc32 computes it: the log's records and HashKV.
+ * CRC-32C (Castagnoli, reflected polynomial 0x82F63B78), as Go's hash/crc32 computes it, for WAL records and HashKV.
  *
  * Slicing by 16: sixteen bytes per round through sixteen tables of 256 entries, kept in one typed array (16 KiB, it
  * stays in the first-level cache): about 1.8 GB/s on Bun and 1.6 GB/s on Deno. Long ranges are read as words: 2.5 and 2.1.
@@ -8,7 +8,7 @@
 
 const POLYNOMIAL = 0x82f63b78;
 const SLICES = 16;
-/** From this size on a view of the words costs less than it saves. */
+/** From this size on, reading 32-bit words saves more than creating their view costs. */
 const WORDS_SIZE_MIN = 2048;
 const IS_LITTLE_ENDIAN = new Uint8Array(new Uint32Array([1]).buffer)[0] === 1;
 
@@ -35,14 +35,14 @@ function buildTables(): Int32Array {
  * As Go's `crc32.Update`, so `updateCrc32c(updateCrc32c(0, a), b)` is the checksum of a followed by b.
  */
 export function updateCrc32c(crc: number, bytes: Uint8Array, start = 0, end: number = bytes.length): number {
-  // Machine code checks no limits.
+  // The accelerator's machine code has no bounds checks, so the range is checked here.
   if (accelerator !== undefined && end - start >= accelerator.sizeMin && start >= 0 && end <= bytes.length) {
     if (end <= ACCELERATED_END_MAX) return ~accelerator.update(~crc, bytes, start, end) >>> 0;
   }
   return updateCrc32cByTables(crc, bytes, start, end);
 }
 
-/** A faster implementation. */
+/** A CRC-32C implementation that is faster than the tables. */
 export interface Crc32cAccelerator {
   /** Takes and returns the inverted checksum, as a signed 32-bit number. The range is within `bytes`. */
   readonly update: (state: number, bytes: Uint8Array, start: number, end: number) => number;
@@ -52,7 +52,7 @@ export interface Crc32cAccelerator {
 
 /** Offsets are passed as signed 32-bit numbers. */
 const ACCELERATED_END_MAX = 2 ** 31 - 1;
-/** Around the sizes at which an implementation changes from bytes to words to blocks. */
+/** The self-test uses sizes near those at which an implementation switches between bytes, words and blocks. */
 const SELF_TEST_SIZES = [1, 7, 8, 9, 255, 767, 768, 769, 1535, 1536, 2345];
 
 let accelerator: Crc32cAccelerator | undefined;

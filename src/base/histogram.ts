@@ -27,8 +27,8 @@ export class Histogram {
   }
 
   /**
-   * The value that a part of the observations does not exceed, within its bucket as if they were spread evenly; 0 where
-   * there are none. `before`: the counts at an earlier time, whose observations are left out.
+   * Estimates the quantile `part` (0 to 1) by interpolating within a bucket, or returns 0 without observations. If
+   * `before` has the counts from an earlier time, only the observations since then are used.
    */
   quantile(part: number, before?: readonly number[]): number {
     const counts = this.counts.map((count, bucket) => count - (before?.[bucket] ?? 0));
@@ -36,7 +36,7 @@ export class Histogram {
   }
 }
 
-/** Quantiles over the last `stepCount` steps of histograms that only grow. */
+/** Computes quantiles of cumulative histograms over a sliding window of the last `stepCount` calls of `step`. */
 export class RecentQuantiles {
   readonly #stepCount: number;
   /** The counts at each step, the oldest first. */
@@ -56,7 +56,10 @@ export class RecentQuantiles {
   }
 }
 
-/** As Prometheus estimates it. `counts` has one bucket more than `bounds`, for what is above them. 0: there are no samples. */
+/**
+ * Estimates a quantile as Prometheus does, or returns 0 without samples. The last item of `counts` is the bucket above
+ * all `bounds`.
+ */
 export function quantileOf(bounds: readonly number[], counts: readonly number[], part: number): number {
   let left = part * counts.reduce((sum, count) => sum + count, 0);
   if (left === 0) return 0;

@@ -1,15 +1,14 @@
-/** Slots of an IdMap, 8 bytes each. A connection keeps them for life, and no budget counts them. */
+/** The most slots of an IdMap, 8 bytes each. They stay allocated for a connection's lifetime, outside any budget. */
 export const ID_MAP_SLOTS_MAX = 1024;
 
 const SLOTS_MIN = 4;
 
 /**
- * Values that come and go all the time, by ids that count up: calls, proposals.
- *
- * A Map would do, but not for the garbage collector. JavaScriptCore replaces the table of a Map after some deletions, and
- * the old table points to the new one. Once one of them has grown old, every later table and every value in them survives
- * until the next full collection. So each id has a slot here, and only a value whose slot a later id needs moves to a Map.
- * A client that chooses colliding ids gains nothing by it.
+ * A map for short-lived values with increasing ids, such as calls and proposals. A built-in Map would burden the
+ * garbage collector. JavaScriptCore replaces the table of a Map after some deletions, and the old table points to the
+ * new one. Once one table has reached the old generation, every later table and every value in them survives until the
+ * next full collection. So each id has a slot here, and only a value whose slot a later id needs moves to a Map. A
+ * client that chooses colliding ids gains nothing by it.
  */
 export class IdMap<T extends { readonly id: number }> {
   #slots = new Array<T | undefined>(SLOTS_MIN).fill(undefined);
@@ -29,7 +28,7 @@ export class IdMap<T extends { readonly id: number }> {
     return this.get(id) !== undefined;
   }
 
-  /** No value may have its id yet. */
+  /** The value's id must not be in the map yet. */
   add(value: T): void {
     if (++this.#size * SLOTS_MIN > this.#slots.length && this.#slots.length < ID_MAP_SLOTS_MAX) this.#grow();
     const slot = value.id & (this.#slots.length - 1);

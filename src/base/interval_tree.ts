@@ -14,7 +14,7 @@ export interface Interval {
 
 interface Node<V> extends Interval {
   value: V;
-  /** Largest end in this subtree; undefined: one of them is unbounded. */
+  /** The largest end in this subtree, or undefined if one of its intervals is unbounded. */
   maxEnd: Uint8Array | undefined;
   height: number;
   left: Node<V> | undefined;
@@ -53,8 +53,8 @@ export class IntervalTree<V> {
   }
 
   /**
-   * Appends the values of intervals that contain the key `bytes[from, to)` to `into`, in the order of the intervals, until it
-   * holds `limit` values. With `after` it begins behind that interval, which need not be there any more.
+   * Appends the values of intervals that contain the key `bytes[from, to)` to `into`, in the order of the intervals,
+   * until it holds `limit` values. With `after` it resumes after that interval, which may have been deleted.
    */
   stab(
     bytes: Uint8Array,
@@ -78,7 +78,8 @@ export class IntervalTree<V> {
     while (node !== undefined && isBelow(key, 0, key.length, node.maxEnd)) {
       if (compareBytes(key, node.start) >= 0 && isBelow(key, 0, key.length, node.end)) return true;
       const { left } = node;
-      // One on the left ends beyond the key. If it starts beyond it too, so does everything on the right.
+      // Go left if an interval there ends beyond the key. If that one also starts beyond the key, so do all on the
+      // right.
       node = left !== undefined && isBelow(key, 0, key.length, left.maxEnd) ? left : node.right;
     }
     return false;
@@ -135,7 +136,7 @@ function stab<V>(
   after: Interval | undefined,
 ): void {
   if (into.length >= limit || !isBelow(bytes, from, to, node.maxEnd)) return;
-  // Everything to the left of a passed node is passed, and nothing to the right of another one.
+  // If this node is at or before `after`, so is its left subtree. Otherwise its right subtree needs no such check.
   const isPassed = after !== undefined && compareInterval(after.start, after.end, node) >= 0;
   if (!isPassed && node.left !== undefined) stab(node.left, bytes, from, to, into, limit, after);
   // Everything to the right starts at or after this node.

@@ -3,13 +3,13 @@
  * takes 100 and more. Each key has an entry, a small number by which callers can keep data about the key in arrays of
  * their own. An entry stays the same while its key is in the set, and is used again afterwards.
  *
- * Keys lie in chunks, each behind eight bytes that name its entry and size:
+ * Keys lie in chunks, each after an eight-byte header with its entry and size:
  *
  *     | entry u32 | size u32 | key ... | entry u32 | size u32 | key ... |
  *
- * When more than half of a chunk is dead its living keys are copied to the newest chunk and it is let go. The hash table
- * is cut into parts that grow one by one. So no call takes long, however many keys there are: at a million, doubling
- * the entry arrays is the longest, a few milliseconds.
+ * When more than half of a chunk is dead its living keys are copied to the newest chunk and the chunk is freed. The
+ * hash table is cut into parts that grow one by one. So no call takes long, however many keys there are: at a million,
+ * doubling the entry arrays is the longest, a few milliseconds.
  */
 
 import { assert } from "./assert.ts";
@@ -21,7 +21,7 @@ const ENTRIES_MIN = 64;
 const RECORD_HEAD_SIZE = 8;
 const CHUNK_SIZE_MIN = 1024;
 const CHUNK_SIZE_MAX = 65536;
-/** In `#offsets` and `#sizes`: no entry, and the mark of an entry that is not in use. */
+/** Means "no entry" or "no chunk". In `#sizes`, it marks an unused entry. */
 const NONE = -1;
 
 interface Chunk {
@@ -36,7 +36,7 @@ export class KeySet {
   readonly #seed: number;
   #size = 0;
 
-  // Per entry. A free entry has size NONE, and in `offsets` the next free one.
+  // These arrays are indexed by entry. A free entry has size NONE, and its offset is the next free entry.
   #hashes = new Int32Array(ENTRIES_MIN);
   #chunkOf = new Int32Array(ENTRIES_MIN);
   #offsets = new Int32Array(ENTRIES_MIN);
@@ -63,7 +63,7 @@ export class KeySet {
     return this.#size;
   }
 
-  /** Entries are below this. Callers size their own arrays by it. */
+  /** The exclusive upper bound of the entry numbers. Callers size their own arrays by it. */
   get entryEnd(): number {
     return this.#entryCount;
   }
@@ -101,7 +101,7 @@ export class KeySet {
     return entry;
   }
 
-  /** Takes out the key with this entry. The entry may come back for another key. */
+  /** Removes the key with this entry. The entry may be reused for another key. */
   remove(entry: number): void {
     assert(this.has(entry), "a removed entry is in the set");
     this.#unlink(entry);
@@ -159,7 +159,7 @@ export class KeySet {
     if (this.#sizes[entry] !== size) return false;
     const own = this.#chunks[this.#chunkOf[entry]]!.bytes;
     const offset = this.#offsets[entry];
-    // From the end: keys of one application share their beginning.
+    // Compare from the end, because an application's keys tend to share a prefix.
     for (let i = size - 1; i >= 0; i--) {
       if (own[offset + i] !== bytes[start + i]) return false;
     }
@@ -237,7 +237,7 @@ export class KeySet {
     chunk.used = offset + size;
     this.#chunkOf[entry] = this.#current;
     this.#offsets[entry] = offset;
-    // The current chunk is never evacuated, so this one may be mostly dead already.
+    // A chunk is not evacuated while it is current, so the one that just filled up may be mostly dead already.
     if (full !== NONE) this.#evacuateIfMostlyDead(full);
   }
 
@@ -251,7 +251,7 @@ export class KeySet {
     return chunk;
   }
 
-  /** Of a chunk that is not the current one. */
+  /** If more than half of a chunk is dead, moves its live keys and frees it. It must not be the current chunk. */
   #evacuateIfMostlyDead(number: number): void {
     const chunk = this.#chunks[number]!;
     if (chunk.dead * 2 <= chunk.used) return;

@@ -1,4 +1,4 @@
-/** `compute`, which is pure, as a function that remembers its last result: for an argument that seldom changes between calls. */
+/** Wraps a pure function so that it caches its last result. Use it when the argument rarely changes between calls. */
 export function rememberLast<Argument, Result>(
   compute: (argument: Argument) => Result,
 ): (argument: Argument) => Result {

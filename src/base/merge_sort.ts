@@ -19,12 +19,12 @@ export class MergeSort {
   #start = 0;
   #middle = 0;
   #end = 0;
-  // Merge: next of the first run, next of the second, next place in the target.
+  // During a merge, these are the next positions in the first run, the second run and the target.
   #left = 0;
   #right = 0;
   #place = 0;
 
-  /** Sorts `items` in place, or nearly: the result is `sorted`, which may be another array of the same size. */
+  /** `items` is overwritten. Read the result from `sorted`, which may be a different array. */
   constructor(items: Int32Array, order: NumberOrder) {
     this.#order = order;
     this.#source = items;

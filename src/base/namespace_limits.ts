@@ -4,9 +4,9 @@
  */
 
 export interface NamespaceLimit {
-  /** In the member, in generated messages and in `-w json`. */
+  /** The limit's name in the member's code, in generated messages and in `-w json`. */
   readonly name: string;
-  /** In namespace.proto and in the stored definition (frozen). */
+  /** The limit's name in namespace.proto and in the stored definition (frozen). */
   readonly field: string;
   /** A "switch" is 0 or 1 in the member, and a boolean in messages and JSON. */
   readonly kind: "size" | "count" | "switch";
@@ -87,7 +87,7 @@ export const NAMESPACE_LIMITS = [{
 export type LimitRow = typeof NAMESPACE_LIMITS[number];
 export type LimitName = LimitRow["name"];
 
-/** 0: no limit. */
+/** The value of each limit, where 0 means unlimited. */
 export type Limits = Readonly<Record<LimitName, number>>;
 
 export const NO_LIMITS = Object.fromEntries(NAMESPACE_LIMITS.map(({ name }) => [name, 0])) as Limits;
@@ -104,7 +104,7 @@ export function limitsFrom(valueOf: (limit: LimitRow) => bigint | number | boole
   }));
 }
 
-/** The given limits under their `key`, as fields of a message (`BigInt`) or of JSON (`Number`). */
+/** Converts limits to object fields that are named by `key`. `convert` is `BigInt` for a message, `Number` for JSON. */
 export function limitFields<Amount>(
   limits: Partial<Limits>,
   key: "name" | "field",

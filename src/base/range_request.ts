@@ -6,13 +6,13 @@ import { latin1 } from "./bytes.ts";
 export { type RangeRequest, SortOrder, SortTarget };
 
 /**
- * Metadata that makes a Range a page, as for a list over plain HTTP: it ends at PAGE_SIZE_MAX. A caller that cut the response
- * itself would still be charged for all of it.
+ * Request metadata that limits a Range's result to PAGE_SIZE_MAX bytes, as for a list over plain HTTP. A caller that
+ * truncated the response itself would still be charged for all of it.
  */
 export const PAGE_METADATA = "keelson-page";
 export const PAGE_SIZE_MAX = 256 * 1024;
 
-/** What decides the result at a given state. */
+/** The fields of a RangeRequest that determine its result for a given state. */
 export type RangeQuery = Readonly<Omit<RangeRequest, "serializable">>;
 
 /**
@@ -21,15 +21,18 @@ export type RangeQuery = Readonly<Omit<RangeRequest, "serializable">>;
  */
 export const RANGE_FILTERS = ["minModRevision", "maxModRevision", "minCreateRevision", "maxCreateRevision"] as const;
 
-/** The rest of a query. Each implementation of Range handles these fields itself. */
+/** The fields of a query other than its filters. Each implementation of Range handles them itself. */
 export type RangeOptions = Omit<RangeQuery, typeof RANGE_FILTERS[number]>;
 
-/** Equal for requests with equal queries, and only for those. */
+/** Returns a string that is equal for two requests exactly if their queries are equal. */
 export function rangeQueryId({ key, rangeEnd, serializable: _, ...options }: RangeRequest): string {
   return `${key.length} ${rangeEnd.length} ${Object.values(options).join(" ")} ${latin1(key)}${latin1(rangeEnd)}`;
 }
 
-/** As in etcd, an order of NONE counts as the index's own even with another target: the limit then precedes the sort. */
+/**
+ * Returns whether the limit can be applied in key order. As in etcd, that includes order NONE with any sort target: the
+ * limit then precedes the sort.
+ */
 export function isIndexOrder({ sortOrder, sortTarget }: RangeQuery): boolean {
   return sortOrder === SortOrder.NONE || (sortTarget === SortTarget.KEY && sortOrder === SortOrder.ASCEND);
 }

@@ -1,4 +1,4 @@
-/** Keys that are tracked. When full, tracking starts again, so at worst more is logged. */
+/** The most keys that are tracked. At the limit all are forgotten, so at worst more lines are logged. */
 const KEYS_MAX = 4096;
 
 /** Rate-limits log lines by a key, so that a lasting fault cannot fill the disk or bury other lines. */

@@ -1,6 +1,6 @@
 /**
- * A first-in, first-out queue in one array. It grows by doubling and lets go of a large array once it is empty; a limit
- * on the number of items is the caller's.
+ * A first-in, first-out queue in one array. It grows by doubling and lets go of a large array once it is empty; the
+ * caller must limit the number of items.
  */
 
 const CAPACITY_MIN = 8;

@@ -21,7 +21,7 @@ export class SlotHeap {
     return slot < this.#places.length && this.#places[slot] > 0;
   }
 
-  /** The slot with the smallest priority, NO_SLOT when the heap is empty. Among equals any, but the same on every run. */
+  /** The slot with the smallest priority, NO_SLOT when the heap is empty. Ties are broken deterministically. */
   first(): number {
     return this.#size === 0 ? NO_SLOT : this.#slots[0];
   }
@@ -31,7 +31,7 @@ export class SlotHeap {
     return this.#priorities[slot];
   }
 
-  /** Adds a slot, or gives one of the heap another priority. */
+  /** Adds a slot, or changes its priority if it is already in the heap. */
   set(slot: number, priority: number): void {
     if (slot >= this.#places.length) this.#grow(slot);
     this.#priorities[slot] = priority;

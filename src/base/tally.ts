@@ -7,17 +7,17 @@
  * and never too small. The seed is secret, so no client can choose an address that shares another client's cells.
  */
 
-/** Cells in either row of a tally. A client shares both of its cells with others only once thousands hold something. */
+/** The cells in each of a tally's two rows. Collisions in both rows become likely only with thousands of clients. */
 const TALLY_ROW_CELLS = 65_536;
 
 /** Cells before the rows, for the sums of the whole process. */
 const FIXED_CELLS = 16;
 const COUNTERS = 9;
 
-/** Can be sent to another thread. */
+/** The shared memory of the sums. It can be sent to another thread. */
 export interface Tally {
   readonly cells: Int32Array;
-  /** For statistics that only grow. */
+  /** Counters for statistics that only grow. */
   readonly counters: BigInt64Array;
   readonly seed: number;
 }
@@ -38,10 +38,13 @@ export class Amount {
   readonly #first: number = 0;
   readonly #second: number = 0;
   readonly #unit: number;
-  /** Units of this thread's part that are in the cells. */
+  /** The number of units that this thread has added to the shared cells. */
   #told = 0;
 
-  /** `place` is a name, or the number of a fixed cell. Others learn only of whole `unit`s, so most changes write nothing. */
+  /**
+   * `place` is a name, or the number of a fixed cell. Other threads learn only of whole `unit`s, so most changes write
+   * nothing.
+   */
   constructor(tally: Tally | undefined, place: string | number, unit: number) {
     this.#cells = tally?.cells;
     this.#unit = unit;

@@ -1,6 +1,6 @@
 /**
- * When operators are warned. The server log, `status`, `doctor` and the console all use these; a test keeps deploy/alerts.yml
- * equal to them.
+ * The thresholds at which operators are warned. The server log, `status`, `doctor` and the console all use these; a
+ * test keeps deploy/alerts.yml equal to them.
  */
 
 /** A certificate expires soon if fewer days remain. */
@@ -15,7 +15,7 @@ export const DISK_SIZE_FACTOR = 2.3;
 export const FSYNC_WARNING_MS = 10;
 /** A value cache above this fraction of the memory limit may not fit: a member holds two while it installs a snapshot. */
 export const VALUE_CACHE_WARNING_RATIO = 0.5;
-/** What cannot leave memory is close to its limit from this fraction on: a second state, from a snapshot, may not fit. */
+/** Unevictable memory is close to its limit from this fraction on: a second state, from a snapshot, may not fit. */
 export const MEMORY_WARNING_RATIO = 0.75;
 
 const DAY_MS = 86_400_000;

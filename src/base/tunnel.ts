@@ -10,5 +10,5 @@
 
 /** The subprotocol (frozen: on the wire). */
 export const TUNNEL_PROTOCOL = "keelson.tunnel.v1";
-/** Bytes (frozen: both sides count on it). */
+/** The flow-control window in bytes. It must not change, because client and server both rely on it. */
 export const TUNNEL_WINDOW_SIZE = 1024 * 1024;

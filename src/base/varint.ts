@@ -25,14 +25,14 @@ export const WIRE_START_GROUP = 3;
 const WIRE_END_GROUP = 4;
 export const WIRE_FIXED32 = 5;
 
-/** A group inside a group and so on, deeper than this, is refused (protobuf's own parsers stop there or earlier). */
+/** Groups that are nested deeper than this are refused. Protobuf's own parsers stop at this depth or earlier. */
 const GROUP_DEPTH_MAX = 100;
 
 const TWO_32 = 4294967296;
 
 const strictDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** A bigint's 64 bits as two halves: taking it apart with BigInt arithmetic costs ten times as much. */
+/** Scratch space to split a bigint into 32-bit halves, which is ten times as fast as BigInt arithmetic. */
 const halves = new DataView(new ArrayBuffer(8));
 
 /** The tag of a field: `field << 3 | wire type`. Fields up to 15 fit in one byte. */
@@ -157,7 +157,7 @@ export class WireReader {
       return first;
     }
     this.#readVarint();
-    // The sum below is a double to the engine, and would make one of every offset and index that derives from it.
+    // Small values skip the sum below. The engine would treat it, and every offset derived from it, as a double.
     if (this.#high === 0) return this.#low;
     return this.#high > 0x1fffff ? CLAMP_MAX : this.#high * TWO_32 + this.#low;
   }
@@ -177,7 +177,7 @@ export class WireReader {
     return high * TWO_32 + this.#low;
   }
 
-  /** uint64, exact. */
+  /** Reads a uint64 with all 64 bits. */
   exactUint64(): bigint {
     this.#readVarint();
     if (this.#high === 0) return BigInt(this.#low);
@@ -186,7 +186,7 @@ export class WireReader {
     return halves.getBigUint64(0);
   }
 
-  /** int64, exact. */
+  /** Reads an int64 with all 64 bits. */
   exactInt64(): bigint {
     this.#readVarint();
     if (this.#high === 0) return BigInt(this.#low);
@@ -257,7 +257,7 @@ export class WireReader {
     }
   }
 
-  /** A reader of a message field; this one continues behind it. */
+  /** Returns a reader for a nested message, and advances past it. */
   message(): WireReader {
     const length = this.length();
     const start = this.position;
@@ -265,7 +265,7 @@ export class WireReader {
     return new WireReader(this.bytes, start, start + length);
   }
 
-  /** Passes over the value of the field that `tag` announced. */
+  /** Skips the value of the field whose tag was just read. */
   skip(tag: number): void {
     this.#skip(tag, 0);
   }
@@ -344,7 +344,7 @@ export class WireWriter {
   /** The buffer: `[0, position)` is what was written. It is replaced when it grows. */
   bytes: Uint8Array;
   position = 0;
-  /** The last view. A writer that is used again mostly writes as much again, and a new view takes 45 ns. */
+  /** The last view is cached, because a reused writer often writes the same size again, and a new view takes 45 ns. */
   #view: Uint8Array | undefined = undefined;
 
   constructor(initialSize = 256) {
@@ -363,13 +363,13 @@ export class WireWriter {
     this.position = 0;
   }
 
-  /** What was written, as a view: valid until the next write or reset. */
+  /** Returns a view of the written bytes, which is valid until the next write or reset. */
   view(): Uint8Array {
     if (this.#view?.length !== this.position) this.#view = this.bytes.subarray(0, this.position);
     return this.#view;
   }
 
-  /** What was written, as a copy. */
+  /** Returns a copy of the written bytes. */
   finish(): Uint8Array {
     return this.bytes.slice(0, this.position);
   }
@@ -388,13 +388,13 @@ export class WireWriter {
     this.varint(wireTag(field, wireType));
   }
 
-  /** A non-negative safe integer. */
+  /** Writes a non-negative safe integer. */
   varint(value: number): void {
     this.reserve(10);
     this.position = writeVarint(this.bytes, this.position, value);
   }
 
-  /** 64 exact bits of either sign. */
+  /** Writes a signed or unsigned 64-bit integer. */
   varint64(value: bigint): void {
     this.reserve(10);
     this.position = writeVarint64(this.bytes, this.position, value);
@@ -412,20 +412,20 @@ export class WireWriter {
     this.position += 4;
   }
 
-  /** Bytes as they are, without tag or length. */
+  /** Writes bytes without a tag or length. */
   raw(data: Uint8Array): void {
     this.reserve(data.length);
     this.bytes.set(data, this.position);
     this.position += data.length;
   }
 
-  /** Length and contents, without a tag. */
+  /** Writes a length and the bytes, without a tag. */
   lengthDelimited(data: Uint8Array): void {
     this.varint(data.length);
     this.raw(data);
   }
 
-  /** uint64, int64, uint32 or enum as a safe integer of either sign. */
+  /** Writes a uint64, int64, uint32 or enum field from a safe integer of either sign. */
   integerField(field: number, value: number): void {
     if (value === 0) return;
     this.reserve(20);
@@ -433,7 +433,7 @@ export class WireWriter {
     this.position = writeInt64(this.bytes, this.position, value);
   }
 
-  /** int64 or uint64, exact. */
+  /** Writes an int64 or uint64 field with all 64 bits. */
   integer64Field(field: number, value: bigint): void {
     if (value === 0n) return;
     this.tag(field, WIRE_VARINT);
@@ -450,7 +450,7 @@ export class WireWriter {
     this.lengthDelimited(value);
   }
 
-  /** A message field, present even when empty. */
+  /** Writes a message field, even if the message is empty. */
   messageField(field: number, message: Uint8Array): void {
     this.tag(field, WIRE_BYTES);
     this.lengthDelimited(message);

@@ -1,4 +1,4 @@
-/** The versions this program speaks for. */
+/** Keelson's own version, and the etcd versions that it reports. */
 
 /** The etcd release whose behaviour this program has. Clients, tools and other members are told this version. */
 export const ETCD_VERSION = "3.7.5";

@@ -1,9 +1,12 @@
-/** Lines that any client can cause. Each kind is sampled by itself, so that a crowd of pages hides no guessed passwords. */
+/**
+ * The kinds of audit lines that any client can trigger. Each kind is sampled separately, so that a flood of browser
+ * requests cannot hide password guessing.
+ */
 export type SampledKind = "handshake" | "login" | "request";
 
-/** The audit log, as those see it who have something to write down. */
+/** The interface through which other modules write to the audit log. */
 export interface AuditLog {
-  /** False: the operator wants calls refused rather than lines lost, and no line can be written now. */
+  /** False if calls must be refused: the audit log cannot be written, and the operator prefers that to losing lines. */
   readonly takesCalls: boolean;
   /** Writes a line with the time and these fields: JSON without its braces. Neither waits nor throws. A `sampled` line may be only counted. */
   write(fields: string, sampled?: SampledKind): void;

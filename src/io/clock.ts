@@ -1,4 +1,4 @@
-/** Time and timers. The real one is in io/system; the simulation's stands still until it is told otherwise. */
+/** Time and timers. The real clock is in io/system. The simulation's clock advances only when it is told to. */
 
 export interface Timer {
   cancel(): void;

@@ -5,7 +5,7 @@ export interface Compression {
   decompress(data: Uint8Array, sizeMax: number): Uint8Array;
 }
 
-/** The same on another thread. `data` must not change until the promise settles. */
+/** Compression that runs on another thread. `data` must not change until the promise settles. */
 export interface BackgroundCompression {
   /** The result carries a checksum of `data`. */
   compress(data: Uint8Array): Promise<Uint8Array>;

@@ -2,11 +2,11 @@
 export interface Crypto {
   sha1(data: Uint8Array): Uint8Array;
   sha256(data: Uint8Array): Uint8Array;
-  /** SHA-256 of data that comes in pieces; at about 1 ms a megabyte, the caller decides how much goes into a turn. */
+  /** Starts an incremental SHA-256. A megabyte takes about 1 ms, so callers should limit the data per turn. */
   sha256Stream(): DigestStream;
 }
 
-/** A digest on its way. */
+/** A digest that is computed incrementally. */
 export interface DigestStream {
   /** `data` may be reused once this returns. */
   update(data: Uint8Array): void;

@@ -31,9 +31,9 @@ export interface FileStat {
   readonly mode: number;
 }
 
-/** Bytes of a file system. */
+/** The size and the free space of a file system, in bytes. */
 export interface DiskSpace {
-  /** What this process's user may still write. */
+  /** The bytes that this process's user may still write. */
   readonly freeSize: number;
   readonly totalSize: number;
 }
@@ -42,11 +42,11 @@ export type Advice = "cache" | "drop";
 
 export interface File {
   readonly path: string;
-  /** The open file has been renamed: `path` and errors name it so from here on. */
+  /** Tells the open file its new name after a rename, for `path` and for error messages. */
   onRenamed?(path: string): void;
   /** Reads up to `target.length` bytes at `position`; returns the count, 0 at the end. */
   read(target: Uint8Array, position: number): Promise<number>;
-  /** The same at once, for bytes that are durable. The thread waits for the disk unless the system has them in its cache. */
+  /** Reads durable bytes synchronously. The thread blocks on the disk unless they are in the page cache. */
   readNow(target: Uint8Array, position: number): number;
   /**
    * As `readNow`, but only from the page cache, so it never waits. The count is short where only the start is cached.
@@ -72,16 +72,16 @@ export interface File {
   write(data: Uint8Array, position: number): Promise<void>;
   /** Makes written data durable, and the size where it grew (fdatasync). After a failure nothing may be assumed of the file. */
   syncData(): Promise<void>;
-  /** `write` then `syncData` as one operation: the log's hot path, at most one hop to another thread. */
+  /** `write` then `syncData` as one operation: the WAL's hot path, at most one hop to another thread. */
   writeDurable(data: Uint8Array, position: number): Promise<void>;
   /** Reserves real (zero reading) blocks up to `size` and extends the file to it: never sparse. ENOSPC if there is no space. */
   allocate(size: number): Promise<void>;
   truncate(size: number): Promise<void>;
   size(): Promise<number>;
   /**
-   * Takes the locks that etcd takes: flock(LOCK_EX | LOCK_NB) as on its database, and on Linux also that of the open file
-   * description, as on its log (neither sees the other; the file must be open for writing). Held until `close`. False if
-   * another process (or another open of it) holds one.
+   * Takes both locks that etcd uses, until `close`: flock, as on its database, and on Linux also an open file
+   * description lock, as on its WAL. The two kinds do not see each other. The file must be open for writing. Returns
+   * false if another process, or another descriptor, holds either lock.
    */
   tryLock(): Promise<boolean>;
   close(): Promise<void>;
@@ -107,14 +107,14 @@ export interface Disk {
   open(path: string, options?: OpenOptions): Promise<File>;
   /** Names in a directory, sorted. */
   list(path: string): Promise<string[]>;
-  /** Undefined where nothing is there. */
+  /** Resolves to undefined if the path does not exist. */
   stat(path: string): Promise<FileStat | undefined>;
   /** The space of the file system that contains `path`. Where the system does not tell, `freeSize` is Infinity and `totalSize` 0. */
   space(path: string): Promise<DiskSpace>;
   /** Creates a directory (mode 0700) and its missing parents; no error if it exists. */
   makeDirectory(path: string): Promise<void>;
   rename(from: string, to: string): Promise<void>;
-  /** Gives a file a second name on the same file system; the contents go with the last one. EEXIST if there is `to`. */
+  /** Creates a hard link on the same file system. Fails with EEXIST if `to` exists. */
   link(from: string, to: string): Promise<void>;
   /** Removes a file; no error if it is missing. */
   remove(path: string): Promise<void>;

@@ -8,12 +8,12 @@ export type LogFields = Record<string, unknown>;
 export interface Logger {
   isEnabled(level: LogLevel): boolean;
   debug(message: string, fields?: LogFields): void;
-  /** A quiet start on a terminal shows it only if it is "notable". */
+  /** When a server starts in quiet mode on a terminal, it shows only the info lines that are marked "notable". */
   info(message: string, fields?: LogFields, relevance?: "notable"): void;
-  /** A quiet start on a terminal shows it unless it is "routine", as etcd's warnings about defaults are. */
+  /** Quiet mode on a terminal hides warnings that are marked "routine", such as etcd's warnings about defaults. */
   warn(message: string, fields?: LogFields, relevance?: "routine"): void;
   error(message: string, fields?: LogFields): void;
-  /** The same destination under a name ("raft"), shown in the `logger` field. */
+  /** Returns a logger with the same destination that puts `name`, such as "raft", in the `logger` field. */
   named(name: string): Logger;
 }
 

@@ -14,7 +14,7 @@ export interface ByteStreamListener {
   onEnd(): void;
   /** A write that returned false has been taken in full: its buffer is free and the next write may come. */
   onDrain(): void;
-  /** The last call, once: the stream is gone in both directions. `error` where that was not orderly. */
+  /** Called once, last, when the stream has closed in both directions. `error` is set if the close was not orderly. */
   onClose(error?: Error): void;
 }
 
@@ -22,7 +22,7 @@ export interface ByteStreamListener {
 export interface ByteStream {
   /** "127.0.0.1:41234", "[::1]:41234", or "@" for a peer on a Unix socket. */
   readonly remoteAddress: string;
-  /** What TLS has established; undefined: the stream is cleartext. */
+  /** The result of the TLS handshake, or undefined for a cleartext stream. */
   readonly security?: StreamSecurity;
   /**
    * Sets the one listener. Nothing is delivered before, and what arrived meanwhile is delivered after. Called again, it
@@ -34,7 +34,10 @@ export interface ByteStream {
    * buffer, and nothing more may be written, until `onDrain`.
    */
   write(bytes: Uint8Array): boolean;
-  /** After `write` returned false: keeps only a copy of the unsent bytes, and returns their number. Undefined: it cannot. */
+  /**
+   * Call it after `write` returned false. The stream copies the unsent bytes, releases the caller's buffer, and returns
+   * their number. It returns undefined if it cannot do that.
+   */
   keepCopy?(): number | undefined;
   /** Sends the end of the stream after everything written; reading continues. */
   end(): void;
@@ -47,9 +50,12 @@ export interface ByteStream {
   /** Stops and restarts `onData`. */
   pause(): void;
   resume(): void;
-  /** True: another party holds the input back. The listener keeps what it has read already until `onReleased`. */
+  /**
+   * Returns whether input is being throttled by something other than the listener. If so, the listener must not process
+   * its buffered input until `onReleased` is called.
+   */
   isHeldUntil?(onReleased: () => void): boolean;
-  /** The same, without waiting for the release. */
+  /** Whether input is being throttled. Unlike `isHeldUntil`, it registers no callback. */
   readonly isHeld?: boolean;
 }
 
@@ -81,7 +87,7 @@ export interface TlsSettings {
   readonly ciphers?: string;
   /**
    * Verifies the other side's chain in place of the runtime, and throws a TlsError to refuse it. Without it, and on
-   * runtimes other than Bun, the runtime verifies against `CAs`.
+   * runtimes other than Bun, the runtime verifies against `caBundle`.
    */
   verify?(request: ChainRequest): void;
 }
@@ -113,13 +119,13 @@ export type TlsVersion = "1.2" | "1.3";
 export interface ClientHello {
   /** SNI; empty if the client calls an IP address. */
   readonly serverName: string;
-  /** ALPN. */
+  /** The protocols that the client offers by ALPN. */
   readonly protocols: readonly string[];
 }
 
 /**
- * How a listening socket speaks TLS. The network asks for the settings again for each connection (in Deno: each second), since
- * files change; the same object means that nothing has.
+ * The TLS configuration of a listening socket. The network asks for the settings again for each connection (in Deno:
+ * each second), since files change; the same object means that nothing has changed.
  */
 export interface TlsServer {
   /** The same socket serves clients that speak cleartext. */
@@ -133,17 +139,21 @@ export interface TlsServer {
   /** Returns the current settings. If it throws, the connection is refused for that reason. */
   settings(): TlsSettings;
   /**
-   * Present if the server has a second, public certificate. Returns the settings with it, or undefined if this client gets
-   * `settings`. With them `acceptsCertificate` does not apply, because a browser would prompt its user. `requiresCertificate` does.
+   * Present if the server has a second, public certificate. Returns the settings with it, or undefined if this client
+   * gets `settings`. With the public settings, `requiresCertificate` still applies, but `acceptsCertificate` does not,
+   * because a browser would prompt its user.
    */
   publicSettings?(hello: ClientHello): TlsSettings | undefined;
-  /** Judges a client whose certificate a CA has signed. Throws, or rejects, with the reason to refuse it. */
+  /**
+   * Decides whether to admit a client whose certificate a CA has signed. Throws, or rejects, with the reason to refuse
+   * it.
+   */
   admit(security: StreamSecurity, remoteAddress: string): void | Promise<void>;
   /** Called for every connection that ended before it became a stream. */
   refused(remoteAddress: string, serverName: string, reason: TlsError): void;
 }
 
-/** How a connection that this process opens speaks TLS. */
+/** The TLS configuration of an outgoing connection. */
 export interface TlsClient {
   /** The name that the server's certificate must hold, if not the host that is connected to. */
   readonly serverName?: string;
@@ -178,8 +188,8 @@ export class TlsError extends Error {
 /** Where a server listens. `host` is a name or an address; port 0 lets the system choose. */
 export type ListenAddress =
   /**
-   * `isShared`: other processes may listen on the port too, if they say so as well. `from`: the address of this machine that
-   * a connection to it comes from; undefined leaves it to the system.
+   * With `isShared`, other processes that also set it may listen on the same port. `from` is the local address of an
+   * outgoing connection; by default the system chooses it.
    */
   | { readonly host: string; readonly port: number; readonly isShared?: boolean; readonly from?: string }
   | { readonly path: string };
@@ -190,8 +200,8 @@ export type Handshake = (onEnd: () => void, onRead?: () => void) => void;
 /** Takes the connections of a listening socket. */
 export interface StreamAcceptor {
   /**
-   * Bytes that the kernel may hold for a TCP connection beyond those in flight, where it can be told (Bun on Linux). By
-   * default it takes megabytes, which no later write can overtake.
+   * Limits the unsent bytes that the kernel buffers for a TCP connection (only with Bun on Linux). By default it
+   * buffers megabytes, and every later write has to wait behind them.
    */
   readonly unsentSizeMax?: number;
   /**
@@ -200,8 +210,8 @@ export interface StreamAcceptor {
    */
   admitsConnection?(remoteAddress: string): boolean;
   /**
-   * Calls `begin`, now or later, to start a TLS handshake, or returns false to drop the connection. `clock` is the network's.
-   * `mayBeBrowser` judges the client's hello. Without this method the handshake starts at once.
+   * Calls `begin`, now or later, to start a TLS handshake, or returns false to drop the connection. `clock` is the
+   * network's. `mayBeBrowser` inspects the ClientHello. Without this method the handshake starts at once.
    */
   scheduleHandshake?(remoteAddress: string, clock: Clock, begin: Handshake, mayBeBrowser: () => boolean): boolean;
   /** Takes the place of `TlsServer.protocols` for one connection, where the runtime can do that (Bun). */
@@ -256,7 +266,7 @@ export interface HttpExchange {
   readonly headers: readonly HttpField[];
   /** As ByteStream.remoteAddress. */
   readonly remoteAddress: string;
-  /** As ByteStream.security: what the client says of itself in `scheme` proves nothing. */
+  /** As ByteStream.security. Use this to check for TLS, because `scheme` is only the client's claim. */
   readonly security?: StreamSecurity;
   /** True once the response was sent, or the exchange was reset or lost. Writes to it are then dropped. */
   readonly isClosed: boolean;

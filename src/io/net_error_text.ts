@@ -1,10 +1,10 @@
-/** Why a connection or a TLS handshake failed, in the words of Go: operators search their logs for these. */
+/** Describes failed connections and TLS handshakes with Go's error texts, for which operators search their logs. */
 
 import { type ListenAddress, TlsError } from "./net.ts";
 
 const UNKNOWN_AUTHORITY = "x509: certificate signed by unknown authority";
 
-/** By OpenSSL's names for the reasons. */
+/** Go's TLS error texts, keyed by OpenSSL's names for the reasons. */
 const TEXTS: Readonly<Record<string, string>> = {
   PEER_DID_NOT_RETURN_A_CERTIFICATE: "tls: client didn't provide a certificate",
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: `tls: failed to verify certificate: ${UNKNOWN_AUTHORITY}`,
@@ -36,7 +36,7 @@ export function refusalText({ code, message }: TlsError): string {
   return TEXTS[code] ?? (code === "REFUSED" ? message : `tls: ${code.toLowerCase().replaceAll("_", " ")}`);
 }
 
-/** By the system's codes. */
+/** Go's dial error texts, keyed by the system's error codes. */
 const DIAL_TEXTS: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connect: connection refused",
   EHOSTUNREACH: "connect: no route to host",

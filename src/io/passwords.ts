@@ -4,9 +4,9 @@ export interface PasswordHasher {
   readonly concurrency?: number;
   /** A new bcrypt hash, "$2a$10$...", of at most PASSWORD_SIZE_MAX bytes. `cost` is the logarithm of the work. */
   hash(password: Uint8Array, cost: number): Promise<string>;
-  /** Whether `hash` is that of the password. Only its first PASSWORD_SIZE_MAX bytes count. Never true for what is no bcrypt hash. */
+  /** Returns whether the first PASSWORD_SIZE_MAX bytes of the password match `hash`. An invalid hash never matches. */
   verify(password: Uint8Array, hash: string): Promise<boolean>;
 }
 
-/** bcrypt looks at no more (frozen: etcd refuses longer ones). */
+/** bcrypt ignores bytes beyond this size. The limit is frozen, because etcd refuses longer passwords. */
 export const PASSWORD_SIZE_MAX = 72;

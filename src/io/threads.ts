@@ -1,4 +1,6 @@
-/** How threads wake each other. The real one is in io/system; the simulation's delays and reorders wake-ups. */
+/**
+ * Lets threads wake each other. The real implementation is in io/system; the simulation delays and reorders wake-ups.
+ */
 export interface Waker {
   /** Calls `onWake` once, in a later turn of the event loop: soon if `cell[0]` is not `value`, or else after the next `wake`. */
   wait(cell: Int32Array, value: number, onWake: () => void): void;

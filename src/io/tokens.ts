@@ -1,36 +1,38 @@
-/** Tokens that carry who a caller is, signed, so that no member has to remember them. */
+/** Signs and verifies tokens that carry a caller's identity, so that no member has to store them. */
 export interface SignedTokens {
   /** `binding` becomes the claim `keelson`, which etcd ignores. Rejects where this member can only verify. */
   sign(username: string, authRevision: number, binding?: object): Promise<string>;
-  /** What the token says, where it was verified before and is valid now; else `verify` has to look. */
+  /** Returns the cached claims of a verified token that is still valid. Otherwise the caller has to use `verify`. */
   known(token: string): TokenClaims | undefined;
-  /** Undefined: not signed by whom it must be, expired, or without a user. */
+  /** Resolves to undefined if the token has a wrong signature, has expired, or names no user. */
   verify(token: string): Promise<TokenClaims | undefined>;
 }
 
 export interface TokenClaims {
   readonly username: string;
-  /** That of the users and roles when it was signed. */
+  /** The auth revision at which the token was signed. */
   readonly authRevision: number;
-  /** Wall-clock milliseconds; Infinity without an end. */
+  /** The expiry in wall-clock milliseconds, or Infinity if the token never expires. */
   readonly untilMs: number;
   /** See `sign`. */
   readonly binding?: unknown;
 }
 
-/** Tokens of an identity provider: they say who a caller is there, and nothing of the users here. */
+/**
+ * Verifies the tokens of an identity provider. They identify a caller, but do not prove that a matching user exists.
+ */
 export interface ProviderTokens {
-  /** What the token says, where it was verified before and is valid now; else `verify` has to look. */
+  /** Returns the cached identity of a verified token that is still valid. Otherwise the caller has to use `verify`. */
   known(token: string): Person | undefined;
-  /** Undefined: not the provider's, or not valid. Rejects with ProviderUnavailableError. */
+  /** Resolves to undefined if the token is invalid or from another issuer. May reject with ProviderUnavailableError. */
   verify(token: string): Promise<Person | undefined>;
 }
 
 /** A caller whom the provider knows. */
 export interface Person {
-  /** The person's own user, and then those of its groups, which count only if that does not exist. */
+  /** The user name for the person, followed by those for its groups, which apply only if the first does not exist. */
   readonly usernames: readonly string[];
-  /** Wall-clock milliseconds. */
+  /** The token's expiry in wall-clock milliseconds. */
   readonly untilMs: number;
 }
 

@@ -1,6 +1,7 @@
 /**
- * A condition is a state of a member that an operator should know: a code, a severity and facts. Its texts are derived from
- * these by `table.ts`, and nothing is decided by them. `older_texts.ts` makes conditions of what etcd and earlier releases say.
+ * A condition is a state of a member that an operator should know: a code, a severity and facts. Its texts are derived
+ * from these by `table.ts`, and no code may depend on the texts. `older_texts.ts` converts the messages of etcd and
+ * earlier releases to conditions.
  */
 
 import { formatDuration } from "../text/duration.ts";
@@ -11,12 +12,12 @@ import { AUTOPILOT_ROWS, type Row, ROWS, SHORTFALL, STATUS_ROWS } from "./table.
 export type ConditionCode = keyof typeof ROWS;
 export type Facts = Readonly<Record<string, string | number | readonly string[] | undefined>>;
 
-/** As JSON it is frozen. It carries its texts, so that a command can show a code of a later release. */
+/** A condition's JSON form is frozen. It includes the texts, so that the CLI can show codes from a later release. */
 export interface Condition {
   readonly code: ConditionCode;
   /** "problem": something does not work; "warning": it may soon not; "fine": nothing needs to be done. */
   readonly severity: "problem" | "warning" | "fine";
-  /** Why `status` fails for it: data cannot serve together, or puts are refused. */
+  /** Set if the condition makes `status` fail: members hold incompatible data ("conflict"), or puts are refused. */
   readonly effect?: "conflict" | "refusal";
   readonly facts: Facts;
   readonly text: string;
@@ -27,14 +28,14 @@ type NamesIn<Text> = Text extends `${infer Before}[${string}]${infer After}` ? N
   : Text extends `${string}{${infer Name}}${infer After}` ? Name | NamesIn<After>
   : never;
 type Typed<Name> = Name extends `${string}${"Bytes" | "Ms" | "Count" | "Revision"}` ? number : NonNullable<Facts[""]>;
-/** The facts that the row of a code needs. It may be given more. */
+/** The facts that the text templates of a code require. Callers may pass more. */
 export type FactsOf<C extends ConditionCode> = { readonly [Name in NamesIn<(typeof ROWS)[C][number]>]: Typed<Name> };
 
 export function condition<C extends ConditionCode>(code: C, facts: FactsOf<C> & Facts): Condition {
   return conditionOf(code, facts);
 }
 
-/** For facts that were recorded, or are not known. */
+/** Like `condition`, without type-checking the facts. Use it when they come from storage or are unknown. */
 export function conditionOf(code: ConditionCode, facts: Facts = {}): Condition {
   const [level, text, remedy]: Row = ROWS[code];
   const rank = level === "conflict" || level === "refusal"
@@ -72,7 +73,7 @@ export function find(conditions: readonly Condition[], ...codes: ConditionCode[]
 export const isConflict = ({ effect }: Condition): boolean => effect === "conflict";
 export const isAutopilots = ({ code }: Condition): boolean => code in AUTOPILOT_ROWS;
 
-/** It waits only because its cluster is complete. */
+/** Returns whether a member waits to join only because its cluster already has its full size. */
 export function isSpare(conditions: readonly Condition[]): boolean {
   return conditions.filter(isAutopilots).map(({ code }) => code).join() === "SPARE";
 }
@@ -85,7 +86,7 @@ export function obstaclesIn(conditions: readonly Condition[]): Condition[] {
   return conditions.filter(order.find((test) => conditions.some(test)) ?? is("OPENING"));
 }
 
-/** Those conditions in one line. Commands of earlier releases recognize its beginning or its end. */
+/** Formats the result of `obstaclesIn` as one line. The CLI of earlier releases matches its beginning or its end. */
 export function obstacleText(conditions: readonly Condition[]): string {
   return obstaclesIn(conditions).map((one) => {
     if (one.code === "QUORUM_LOST") return fill(`waiting for a quorum: ${SHORTFALL}`, one.facts);
@@ -93,13 +94,13 @@ export function obstacleText(conditions: readonly Condition[]): string {
   }).join("; ");
 }
 
-/** Its text, and for a problem also the remedy. */
+/** Returns a condition's text, followed by the remedy if it is a problem. */
 export function sentenceOf(one: Condition): string {
   const { severity, remedy } = one;
   return headOf(one) + (severity === "problem" && remedy ? `. ${remedy[0].toUpperCase()}${remedy.slice(1)}` : "");
 }
 
-/** Commands of earlier releases know a conflict by this word. */
+/** The CLI of earlier releases recognizes a conflict by the prefix "conflict: ". */
 export function headOf(one: Condition): string {
   return isConflict(one) ? `conflict: ${one.text}` : one.text;
 }
@@ -109,7 +110,7 @@ export function statusErrorsOf(conditions: readonly Condition[]): string[] {
   return conditions.filter(({ code }) => code in STATUS_ROWS).map(({ text }) => `keelson: ${text}`);
 }
 
-/** The list in a member's JSON; undefined for anything else. */
+/** Returns a parsed JSON value as a list of conditions, or undefined if it does not have that shape. */
 export function asConditions(value: unknown): Condition[] | undefined {
   const isValid = (one: Partial<Condition> | null) =>
     [one?.code, one?.text, one?.remedy ?? ""].every((text) => typeof text === "string") &&
@@ -117,7 +118,7 @@ export function asConditions(value: unknown): Condition[] | undefined {
   return Array.isArray(value) && value.every(isValid) ? value : undefined;
 }
 
-/** Undefined unless the text is JSON. */
+/** Parses JSON. Returns undefined if the text is invalid or `null`. */
 export function jsonOf(text: string): Readonly<Record<string, unknown>> | undefined {
   try {
     return JSON.parse(text) ?? undefined;

@@ -1,14 +1,17 @@
-/** The adapter for members that have no conditions, etcd and Keelson up to 0.3.0: the only place where their texts are matched. */
+/**
+ * Derives conditions from the messages of etcd and of Keelson up to 0.3.0, which report none. No other code matches
+ * those messages.
+ */
 
 import { type Condition, condition, type ConditionCode, conditionOf } from "./condition.ts";
 import { STATUS_ROWS } from "./table.ts";
 
-/** The errors of a Status response. */
+/** Converts the errors of a Status response to conditions. */
 export function fromStatusErrors(errors: readonly string[]): Condition[] {
   return errors.flatMap((error) => {
     const [, id, alarm] = /memberID:\s*(\d+)\s+alarm:\s*(NOSPACE|CORRUPT)/.exec(error) ?? [];
     if (id !== undefined) return conditionOf(`ALARM_${alarm}` as ConditionCode, { memberId: BigInt(id).toString(16) });
-    // A text that begins with another comes first in the table.
+    // The first match wins, so a text must precede any other row whose text is a prefix of it.
     const row = Object.entries(STATUS_ROWS).find(([, [, text]]) =>
       error.startsWith(`keelson: ${text.split(/[[{]/)[0]}`)
     );
@@ -16,7 +19,7 @@ export function fromStatusErrors(errors: readonly string[]): Condition[] {
   });
 }
 
-/** What an autopilot waits for. */
+/** Converts the reason why an older member's autopilot is waiting to conditions. */
 export function fromRefusal(reason: string): Condition[] {
   if (reason.includes("conflict: ")) {
     return [condition("EARLIER_CONFLICT", { reason: reason.replace(/^conflict: /, "") })];
@@ -26,14 +29,14 @@ export function fromRefusal(reason: string): Condition[] {
   return reason === "" ? [] : [condition("EARLIER_WAIT", { reason })];
 }
 
-/** The `supersededBy` of a held disk. That of release 0.2.0 does not name the disk. */
+/** Converts the `supersededBy` text of a member whose data is on hold. Release 0.2.0 omits the member's name there. */
 export function fromHold(supersededBy: string, name: string, peerUrl: string): Condition {
   const text = supersededBy.replace("conflict: ", "");
   const reason = / at \S+ is held/.test(text) ? text : `${name} at ${peerUrl} is held: ${text}`;
   return condition("EARLIER_CONFLICT", { reason });
 }
 
-/** The report of `/readyz?verbose`. */
+/** Converts the output of `/readyz?verbose` to conditions. */
 export function fromReadiness(report: string): Condition[] {
   if (/^\[-\]capacity failed/m.test(report)) return [conditionOf("FALLING_BEHIND")];
   if (/^\[-\]quarantine failed/m.test(report)) return [conditionOf("QUARANTINED")];
@@ -45,7 +48,7 @@ export function fromReadiness(report: string): Condition[] {
   return [conditionOf("OPENING"), ...reason.startsWith("keelson: ") ? fromStatusErrors([reason]) : fromRefusal(reason)];
 }
 
-/** A page of metrics. */
+/** Derives conditions from a member's Prometheus metrics. */
 export function fromMetrics(page: string): Condition[] {
   return [
     ...page.includes("\nkeelson_autopilot_conflict 1\n") ? fromRefusal("conflict: see its log") : [],
@@ -53,7 +56,7 @@ export function fromMetrics(page: string): Condition[] {
   ];
 }
 
-/** Its facts are not known, so it keeps the member's own words. */
+/** Builds a condition with the member's original text, because the facts for the template are unknown. */
 function worded(code: ConditionCode, text: string): Condition {
   return { ...conditionOf(code), text };
 }

@@ -6,7 +6,7 @@
  * unless its facts are known, and `(s)` is the plural for the number before it.
  */
 
-/** "conflict" and "refusal" are problems that fail `status`: data that cannot serve together, and refused puts. */
+/** "conflict" (members hold incompatible data) and "refusal" (puts are refused) are problems that fail `status`. */
 type Level = "conflict" | "refusal" | "problem" | "warning" | "fine";
 /** `cause` is for the summary of the cluster. */
 export type Row = readonly [level: Level, text: string, remedy?: string, cause?: string];
@@ -20,7 +20,10 @@ const MEMORY_REMEDY = "compact the history, delete keys, or raise the memory lim
 export const RECOVER = "run `keelson recover` on a survivor, with `--archive URL` if there is a backup";
 export const SHORTFALL = "{upCount} of {voterCount} members up, {neededCount} needed; missing: {missing}";
 
-/** Also among the errors of a Status response, after "keelson: ". Up to its first fact each text is frozen. */
+/**
+ * These conditions also appear as errors in a Status response, after "keelson: ". Each text is frozen up to its first
+ * fact.
+ */
 export const STATUS_ROWS = {
   DAMAGED: [
     "problem",
@@ -56,7 +59,8 @@ export const STATUS_ROWS = {
     "enlarge the volume or raise the memory limit of this member: deletes do not reach it before that",
     "no space",
   ],
-  // A command reads the other conditions on a second connection, which may reach the stalled thread.
+  // This is in Status because the CLI reads other conditions on a second connection, which may reach the stalled
+  // thread.
   FRONT_THREAD_STALLED: [
     "problem",
     "some client connections hang, because {threadCount} front thread(s) made no progress for {stalledMs}",
@@ -197,10 +201,10 @@ const OVERSIZED = "the cluster has {voterCount} voters, and its size is {size}";
 const NO_QUORUM = "no quorum, so nothing is changed: {neededCount} of {voterCount} voters are needed";
 const RESTORE =
   "stop {restorer} and run there: {restoreCommand} --data-dir DIR --name {restorer} --initial-cluster {restorer}={peerUrl} --initial-advertise-peer-urls {peerUrl}";
-/** `recover` refuses to run while other members are reachable, and an empty one counts. */
+/** All members must stop, because `recover` refuses to run while any other is reachable, even an empty one. */
 const RECOVERY = "stop all members, run on the survivor with the newest data: {recoverCommand}, and start them again";
 
-/** Only with `--cluster-peers`. */
+/** The autopilot's conditions, which occur only with `--cluster-peers`. */
 export const AUTOPILOT_ROWS = {
   UNPLACED: waits("{error}"),
   SIZE_FILE_FAILING: waits("keeping the cluster size {size}: {error}"),
@@ -301,7 +305,7 @@ export const AUTOPILOT_ROWS = {
     "stop all members of the side to give up, and start them again",
   ],
   OTHER_DATA_KEPT: ["conflict", "other data is kept, but not served, by {members}"],
-  /** What Keelson 0.3.0 or earlier has put into words. */
+  /** These two wrap the free-form messages of Keelson 0.3.0 and earlier. */
   EARLIER_WAIT: waits("{reason}"),
   EARLIER_CONFLICT: ["conflict", "{reason}"],
 } as const satisfies Rows;
@@ -310,7 +314,7 @@ const FSYNC = "has a p99 WAL fsync latency of {p99Ms}";
 const SLOW_DISK_REMEDY = "use a dedicated SSD, and check for other processes that load this disk";
 const BACKUP_REMEDY = "check that the --backup-to location is reachable and writable; the server log gives the error";
 
-/** What `status`, `doctor` and the console find by measuring members, or by comparing them. */
+/** The conditions that `status`, `doctor` and the console find by measuring members, or by comparing them. */
 export const OBSERVED_ROWS = {
   CLUSTER_DOWN: ["problem", "{summary}", `restart or reconnect the members; if they are lost for good, ${RECOVER}`],
   CONFLICT: [

@@ -1,5 +1,5 @@
 /**
- * What an error says beside its status and text: the `ErrorInfo` and `RetryInfo` of google/rpc/error_details.proto. Servers and
+ * Decodes the details of an RPC error: the `ErrorInfo` and `RetryInfo` of google/rpc/error_details.proto. Servers and
  * the client both read them here.
  */
 
@@ -8,7 +8,7 @@ import { ErrorInfoField, RetryInfoField, StatusField } from "../../gen/fields/go
 import { EMPTY_BYTES, utf8Text } from "../bytes.ts";
 import { WIRE_BYTES, WIRE_VARINT, WireError, WireReader } from "../varint.ts";
 
-/** Frozen: on the wire. */
+/** The `domain` in Keelson's `ErrorInfo`. It is sent on the wire, and must not change. */
 export const ERROR_DOMAIN = "keelson";
 export const ERROR_INFO = "google.rpc.ErrorInfo";
 export const RETRY_INFO = "google.rpc.RetryInfo";
@@ -33,7 +33,7 @@ export function detailsOf(status: Uint8Array = EMPTY_BYTES): ErrorDetails {
   );
 }
 
-/** Undefined unless the details have an `ErrorInfo` of Keelson. */
+/** Decodes Keelson's `ErrorInfo`, or returns undefined if the details have none. */
 export function errorInfoOf(details: ErrorDetails): ErrorFacts | undefined {
   const info = details.get(ERROR_INFO) ?? EMPTY_BYTES;
   if (utf8Text(bytesOf(info, ErrorInfoField.domain)) !== ERROR_DOMAIN) return undefined;
@@ -64,7 +64,9 @@ function bytesOf(message: Uint8Array, field: number): Uint8Array {
   return valuesOf(message, field, WIRE_BYTES).at(-1) as Uint8Array | undefined ?? EMPTY_BYTES;
 }
 
-/** A malformed message has no values: its error is still worth reporting. */
+/**
+ * Returns all values of a field. Malformed details yield none instead of throwing, so the RPC error is still reported.
+ */
 function valuesOf(message: Uint8Array, field: number, wireType: number): (Uint8Array | number)[] {
   const reader = new WireReader(message), values = [];
   try {

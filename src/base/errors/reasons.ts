@@ -10,7 +10,7 @@ export interface ReasonEntry {
   readonly status: string;
   /** A particular error may narrow "maybe" to "no". */
   readonly applied: Applied;
-  /** A detail takes the place of `#`. */
+  /** The error message. A `#` in it is replaced by details of the particular error. */
   readonly text: string;
   readonly cause: string;
   /** The command line prints it below the error. Absent where the text says what to do. */

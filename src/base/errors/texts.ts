@@ -9,7 +9,10 @@ import type { OwnReason } from "./reasons.ts";
 
 const ETCD_TEXT = /^(?:etcdserver|auth): (?:mvcc: )?([^,]+)/;
 
-/** What follows "keelson: ". Only the reasons by which a client decides, or for which the command line has a remedy. */
+/**
+ * Maps the start of a message, after "keelson: ", to its reason. It lists only the reasons that clients act on, or for
+ * which the CLI has a remedy.
+ */
 const EARLIER_TEXTS: readonly (readonly [start: string, reason: OwnReason, applied?: Applied])[] = [
   ["this member's disk", "DISK_FULL"],
   ["keys and history", "MEMORY_FULL"],
@@ -30,7 +33,7 @@ const EARLIER_TEXTS: readonly (readonly [start: string, reason: OwnReason, appli
   ["write refused", "NAMESPACE_READ_ONLY"],
 ];
 
-/** Statuses that leave the outcome of a write open. */
+/** After these statuses, a write may or may not have been applied. */
 const UNDECIDED = ["UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELED", "INTERNAL", "UNKNOWN"];
 
 /** etcd's errors whose status is misleading. It applies the write that exceeds its quota, and then reports the error. */
@@ -54,9 +57,10 @@ export function factsOfText(status: string, text: string): ErrorFacts {
     return { reason: earlier[1], applied: earlier[2] ?? "no", metadata: unit ? { limit: `${unit}s` } : {} };
   }
   const isTooLarge = status === "RESOURCE_EXHAUSTED" && /larger than (?:configured read)?max/i.test(text);
-  // The message may be the response.
+  // The oversized message may have been the response, so the request may have been applied.
   if (isTooLarge) return { reason: "MESSAGE_TOO_LARGE", applied: "maybe", metadata: {} };
-  // That name is taken by etcd's error, which proves that a member has checked the user. This may be a proxy's.
+  // The reason PERMISSION_DENIED is reserved for etcd's error, which proves that a member has checked the user. An
+  // unknown text with that status may come from a proxy.
   return { reason: status === "PERMISSION_DENIED" ? "FORBIDDEN" : status, applied, metadata: {} };
 }
 
@@ -64,12 +68,12 @@ export function isEtcdText(text: string): boolean {
   return text.startsWith("etcdserver: ");
 }
 
-/** The gRPC proxy of earlier releases dropped the `RetryInfo`. */
+/** Returns whether an error's text advises a retry. The gRPC proxy of earlier releases dropped the `RetryInfo`. */
 export function saysRetry(text: string): boolean {
   return /^keelson: .*(?:; |then )retry(?: [a-z ]{1,80})?$/.test(text);
 }
 
-/** Splits what Go has printed: "rpc error: code = PermissionDenied desc = etcdserver: permission denied". */
+/** Parses a gRPC error as Go prints it: "rpc error: code = PermissionDenied desc = etcdserver: permission denied". */
 export function parseGoError(text: string): { readonly status: string; readonly message: string } {
   const [, code = "Canceled", message = text] = /^rpc error: code = (\w+) desc = (.*)$/s.exec(text) ?? [];
   return { status: code.replace(/(?<=[a-z])(?=[A-Z])/g, "_").toUpperCase(), message };

@@ -16,7 +16,7 @@ export function withoutParameters(value = ""): string {
   return value.split(";", 1)[0].trim().toLowerCase();
 }
 
-/** Whether an Accept or Accept-Encoding field allows the first of `names` that it lists. */
+/** Returns whether an Accept or Accept-Encoding value allows one of `names`. The first name that it lists decides. */
 export function accepts(value: string | null | undefined, ...names: string[]): boolean {
   const list = listOf(value),
     [found] = names.flatMap((name) => list.find((each) => withoutParameters(each) === name) ?? []);

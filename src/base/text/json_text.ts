@@ -1,4 +1,4 @@
-/** JSON that may be malformed, and JSON for people to read. */
+/** Parses JSON that may be malformed, and formats JSON for display. */
 
 /** Returns undefined unless the text is JSON. */
 export function parseJson(text: string): unknown {
@@ -15,7 +15,10 @@ export function parseObject(text: string): Record<string, unknown> | undefined {
   return typeof value === "object" && value !== null ? value as Record<string, unknown> : undefined;
 }
 
-/** Undefined: it is no JSON. Only space between its parts is changed: a number may have more digits than ours keep. */
+/**
+ * Indents JSON, or returns undefined if it is invalid. Only whitespace changes, because parsing and printing would
+ * round large numbers.
+ */
 export function indentedJson(text: string): string | undefined {
   if (parseJson(text) === undefined) return undefined;
   let shown = "", depth = 0;

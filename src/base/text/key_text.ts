@@ -1,16 +1,16 @@
 /**
- * Keys are bytes, and people and URLs want text. What cannot be read, or would be read as something else, is written as
- * `\xff`, and a backslash as two: every key has one text, and every text that this wrote means one key.
+ * Converts between keys, which are bytes, and text for users and URLs. Invalid UTF-8 and unprintable or misleading
+ * characters are escaped as in `\xff`, and a backslash is doubled, so the conversion is reversible.
  */
 
 import { concatBytes, latin1, utf8 } from "../bytes.ts";
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Control characters, and those that turn the direction of what stands around them. */
+/** Matches control characters, and characters that change the direction of the surrounding text. */
 const UNREADABLE = /[\p{Cc}\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff]/gu;
 
-/** Each byte as \x61. */
+/** Escapes every byte, as in `\x61`. */
 export function escaped(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => `\\x${byte.toString(16).padStart(2, "0")}`).join("");
 }
@@ -26,7 +26,7 @@ export function keyText(key: Uint8Array): string {
   return text;
 }
 
-/** Text from `start` up to the first byte that is none. */
+/** Decodes from `start` up to the first byte that is not valid UTF-8. */
 function longestText(key: Uint8Array, start: number): { length: number; part: string } {
   try {
     return { length: key.length - start, part: decoder.decode(key.subarray(start)) };
@@ -55,12 +55,12 @@ export function keyBytes(text: string): Uint8Array {
   );
 }
 
-/** A text as one word for a POSIX shell. */
+/** Quotes a text, if necessary, so that a POSIX shell reads it as one word. */
 export function shellWord(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
-/** Bytes as they stand in the path or query of a URL. */
+/** Percent-encodes bytes for the path or query of a URL. */
 export function urlText(bytes: Uint8Array): string {
   return latin1(bytes).replace(/[^\w.~/-]/g, (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
 }

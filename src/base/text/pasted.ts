@@ -1,4 +1,6 @@
-/** Characters that come along when a setting is copied from a web page or a document, and that a message would hide. */
+/**
+ * Detects characters that slip in when a setting is pasted from a document, and are hard to see in an error message.
+ */
 
 /** Unicode's spaces other than U+0020, and the characters without width. */
 const INVISIBLE = /[\u00a0\u00ad\u1680\u2000-\u200f\u2028-\u202f\u205f\u2060\u3000\ufeff]/;
@@ -7,7 +9,7 @@ const NO_BREAK_SPACES = "\u00a0\u2007\u202f";
 const DASHED_FLAG = /^[\u2013\u2014]-?[a-z]/;
 const QUOTED = /^["'\u2018-\u201e].*["'\u2018-\u201e]$/;
 
-/** A sentence about the first such character of `text`, which is called `subject`. It does not repeat the text. */
+/** Describes the first invisible character in `text`, if any. The message names `subject` and does not quote `text`. */
 export function invisibleCharacterIn(subject: string, text: string): string | undefined {
   const [found] = INVISIBLE.exec(text) ?? [];
   if (found === undefined) return undefined;
@@ -16,14 +18,20 @@ export function invisibleCharacterIn(subject: string, text: string): string | un
   return `${subject} contains ${name} (U+${code}): remove it, or type a normal space`;
 }
 
-/** The same for a command line, whose arguments count from 1, or else about a flag that begins with a dash. */
+/**
+ * Describes the first invisible character in the arguments, or else a flag that begins with a typographic dash. The
+ * message numbers arguments from 1.
+ */
 export function pastingMistakeInArguments(args: readonly string[]): string | undefined {
   const dashed = args.findIndex((argument) => DASHED_FLAG.test(argument));
   return args.map((argument, at) => invisibleCharacterIn(`argument ${at + 1}`, argument)).find(Boolean) ??
     (dashed < 0 ? undefined : `argument ${dashed + 1} begins with a typographic dash: type two hyphens (--)`);
 }
 
-/** Docker's --env-file and a manifest's `args` remove no quotes, and no shell removes typographic ones. */
+/**
+ * Detects quotes around a value. Docker's --env-file and a manifest's `args` remove no quotes, and no shell removes
+ * typographic ones.
+ */
 export function strayQuotesIn(subject: string, value: string): string | undefined {
   return QUOTED.test(value) ? `the quotes are part of ${subject}: remove them` : undefined;
 }

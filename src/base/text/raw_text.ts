@@ -6,7 +6,7 @@
 import { concatBytes, utf8, utf8Text } from "../bytes.ts";
 
 const ESCAPE_BASE = 0xdc00;
-/** With the flag `u`, the second half of a pair does not match. */
+/** Matches an escaped byte. The flag `u` keeps it from matching the second half of a surrogate pair. */
 const ESCAPE = /([\udc80-\udcff])/u;
 
 /** The inverse of `rawBytes`. */
@@ -25,7 +25,7 @@ export function rawText(bytes: Uint8Array): string {
   return text + utf8Text(bytes.subarray(start));
 }
 
-/** 0: no valid character starts here (RFC 3629, section 4). */
+/** Returns the size of the UTF-8 character at `at`, or 0 if it is invalid (RFC 3629, section 4). */
 function characterSize(bytes: Uint8Array, at: number): number {
   const first = bytes[at];
   if (first < 0x80) return 1;
@@ -38,7 +38,7 @@ function characterSize(bytes: Uint8Array, at: number): number {
   return size;
 }
 
-/** UTF-8, except that each escape becomes its byte. */
+/** Encodes text as UTF-8, except that each lone surrogate from `rawText` becomes its original byte. */
 export function rawBytes(text: string): Uint8Array {
   if (!hasRawBytes(text)) return utf8(text);
   return concatBytes(

@@ -11,7 +11,7 @@ export function formatSize(bytes: number): string {
   return `${rounded < 10 ? rounded.toFixed(1) : roundHalfToEven(rounded)} ${UNITS[unit]}`;
 }
 
-/** As Go's formatting does: 20.5 becomes 20. */
+/** Rounds ties to the even number, as Go's formatting does: 20.5 becomes 20. */
 function roundHalfToEven(value: number): number {
   const floor = Math.floor(value);
   return value - floor === 0.5 && floor % 2 === 0 ? floor : Math.round(value);

@@ -5,12 +5,12 @@ const ERA_DAYS = 146_097;
 /** Days from 1 March of the year 0 to 1970. */
 const EPOCH_DAYS = 719_468;
 
-/** Milliseconds since 1970 as RFC 3339 has them, to the second: "2026-12-17T10:41:00Z". */
+/** Formats Unix milliseconds as RFC 3339, to the second: "2026-12-17T10:41:00Z". */
 export function timeText(ms: number): string {
   const seconds = Math.floor(ms / SECOND_MS);
   const days = Math.floor(seconds / DAY_SECONDS) + EPOCH_DAYS;
   const ofDay = seconds - (days - EPOCH_DAYS) * DAY_SECONDS;
-  // Years begin in March here, so that the day that not every year has is the last one.
+  // Years begin in March here, so that the leap day is the last day of a year.
   const era = Math.floor(days / ERA_DAYS);
   const ofEra = days - era * ERA_DAYS;
   const yearOfEra = Math.floor(

@@ -23,7 +23,7 @@ export interface DerValue {
   readonly content: Uint8Array;
 }
 
-/** The bytes are no such encoding; says what is wrong and where. */
+/** Thrown for invalid DER. The message says what is wrong and where. */
 export class DerError extends Error {
   constructor(message: string) {
     super(message);
@@ -31,7 +31,7 @@ export class DerError extends Error {
   }
 }
 
-/** Walks over the values that stand one behind the other in `bytes`. */
+/** Reads the consecutive DER values in `bytes`. */
 export class DerReader {
   readonly #bytes: Uint8Array;
   #position = 0;
@@ -63,7 +63,7 @@ export class DerReader {
       for (let i = 0; i < sizeOfSize; i++) size = size * 256 + bytes[position++];
     }
     const end = position + size;
-    // A missing byte makes the sum NaN, which is no position either.
+    // A missing length byte makes `end` NaN, which also fails this test.
     if (!(end <= bytes.length)) throw new DerError(`value at byte ${begin} goes beyond the end`);
     this.#position = end;
     return { tag, content: bytes.subarray(position, end) };
@@ -84,7 +84,7 @@ export class DerReader {
     return value.content;
   }
 
-  /** Walks over what is inside the next value. */
+  /** Returns a reader for the contents of the next value. */
   enter(tag: number): DerReader {
     return new DerReader(this.take(tag));
   }

@@ -28,7 +28,7 @@ function otherCertificates(session: Uint8Array): Uint8Array[] {
     const list = fields.enter(OTHER_CERTIFICATES);
     while (!list.isAtEnd) certificates.push(list.nextEncoded());
   } catch (error) {
-    // The peer chose these bytes. A certificate that cannot be read is part of no path.
+    // Malformed bytes from the peer are ignored, since an unreadable certificate cannot be part of a valid chain.
     if (!(error instanceof DerError)) throw error;
   }
   return certificates;

@@ -24,7 +24,7 @@ export interface HttpResponse {
 export class HttpClient {
   readonly #ca: string;
   readonly #environment: Environment;
-  /** By protocol and proxy. */
+  /** The connection pools, keyed by protocol and proxy. */
   readonly #agents = new Map<string, http.Agent>();
 
   /** `ca` is the PEM bundle that verifies servers. `environment` may name a proxy. */

@@ -29,7 +29,10 @@ export interface ListingQuery {
   readonly startFrom?: string;
 }
 
-/** Besides the first two, the codes of a blob under an immutability policy, and of a SAS token that may only create. */
+/**
+ * Azure's error codes for an upload to an existing blob. The last three come from immutability policies, and from a SAS
+ * token that may only create.
+ */
 const EXISTS_CODES = [
   ...["BlobAlreadyExists", "ConditionNotMet"],
   ...["BlobImmutableDueToPolicy", "BlobImmutableDueToLegalHold", "UnauthorizedBlobOverwrite"],
@@ -45,7 +48,7 @@ export class AzureContainer {
   readonly #name: string;
   readonly #transport: Transport;
   readonly #client: ContainerClient;
-  /** Undefined: a key or a SAS token authorizes the requests. */
+  /** This is undefined if an account key or a SAS token authorizes the requests. */
   readonly #tokens: CredentialCache<AzureToken> | undefined;
 
   /** Sends no request. Throws ObjectsError. An empty variable counts as unset. */
@@ -71,7 +74,7 @@ export class AzureContainer {
   }
 
   read(key: string, sizeMax?: number): Promise<Uint8Array | undefined> {
-    // An empty blob satisfies no range.
+    // Azure responds with InvalidRange to a range request for an empty blob.
     const onCode = (code: string) => code === "InvalidRange" ? new Uint8Array() : undefined;
     return attempt(`GET ${key}`, ["BlobNotFound", "InvalidRange"], onCode, async () => {
       const count = sizeMax === undefined ? undefined : Math.max(1, sizeMax);
@@ -149,7 +152,8 @@ export class AzureContainer {
       : status === 404 && code === ""
       ? `; ${host} is not an Azure Blob endpoint`
       : "";
-    // Further lines hold the request's ID and time. For an expired token, the message blames a header.
+    // Only the first line is kept, since the others hold the request's ID and time. The detail is preferred, because
+    // for an expired token the message wrongly blames a header.
     const [message] = (textIn(text, "AuthenticationErrorDetail") || textIn(text, "Message")).split("\n");
     const kind = isTransientStatus(status) || code === "Md5Mismatch" ? "away" : "refused";
     return Object.assign(new StatusError(kind, `${status} ${code} ${message}`.trim() + hint), { code });
@@ -160,7 +164,8 @@ function openClient(name: string, env: Environment, options: StoragePipelineOpti
   const { AZURE_STORAGE_CONNECTION_STRING: connection, AZURE_STORAGE_ACCOUNT: account = "" } = env;
   const { AZURE_STORAGE_KEY: key, AZURE_STORAGE_SAS_TOKEN: sas, AZURE_STORAGE_SERVICE_ENDPOINT: endpoint } = env;
   if (connection) {
-    // Unlike Azure's other tools, the library has no defaults for these. The first value of a name counts.
+    // Unlike Azure's other tools, the library has no defaults for these. It uses the first value of each name, so the
+    // user's values win.
     const defaults = ";DefaultEndpointsProtocol=https;EndpointSuffix=core.windows.net";
     try {
       const client = new ContainerClient(connection.trim() + defaults, name, options);
@@ -204,12 +209,14 @@ async function attempt<T>(
       throw new ObjectsError(error.kind, `${action} failed: ${error.message}`);
     }
     if (error instanceof ObjectsError) throw error;
-    // Without a cause: the library's errors hold the request, and with it the credentials.
+    // No `cause` is attached, because the library's errors hold the request, and with it the credentials.
     throw invalid(`${action} failed: ${(error as Error).message?.split("\n")[0]}`);
   }
 }
 
-/** The library takes a document that is cut short, or any other, for a last page. */
+/**
+ * Throws unless the body is a complete listing. The library would take a truncated or foreign one for the last page.
+ */
 function wholeListing({ body }: HttpResponse): string {
   const xml = new TextDecoder().decode(body);
   if (/<\/EnumerationResults>\s*$/.test(xml)) {

@@ -34,7 +34,10 @@ const NO_CREDENTIALS = "no credentials for Azure: set AZURE_STORAGE_CONNECTION_S
 /** The metadata service responds with these while it is being updated. */
 const UPDATING_STATUSES = [404, 410];
 
-/** The library keeps the HTTP client of the first managed identity for the whole process, so that client has no state. */
+/**
+ * The library reuses the first managed identity's HTTP client for the whole process. So the client gets its state from
+ * this async context.
+ */
 const current = new AsyncLocalStorage<Loading>();
 
 /** Rejects with ObjectsError. */
@@ -47,7 +50,8 @@ export async function loadToken(env: Environment, transport: Transport): Promise
   } catch (error) {
     const { failure } = loading, [reason] = (failure ?? error as Error).message.split(/\r?\n/);
     const isUnreached = failure instanceof NeverReached;
-    // Outside Azure there is no service to wait for. A pod without credentials reaches its node's, which may refuse.
+    // These failures mean that no identity is configured, so they are not retried. Outside Azure, the metadata service
+    // is unreachable. A pod without credentials reaches its node's service, which may refuse it.
     if (source === MANAGED && (isUnreached || failure === undefined)) {
       throw new ObjectsError("refused", `${NO_CREDENTIALS} (${source}: ${reason})`);
     }
@@ -64,7 +68,7 @@ function sourceOf(env: Environment): [name: string, open: () => TokenCredential]
     proxyOptions: UNUSED_PROXY,
     retryOptions: { maxRetries: 0 },
     authorityHost: env.AZURE_AUTHORITY_HOST || "https://login.microsoftonline.com",
-    // Otherwise a private cloud's authority would be checked with the public cloud's.
+    // Instance discovery would validate a private cloud's authority host against the public cloud.
     disableInstanceDiscovery: true,
   };
   if (!secret && !tokenFilePath) {

@@ -1,7 +1,7 @@
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import type { Compression } from "../compression.ts";
 
-/** Twice as fast as zstd's default, for files a few percent larger. */
+/** Level 1 is twice as fast as zstd's default, and its output is a few percent larger. */
 const LEVEL = 1;
 
 export const systemCompression: Compression = {

@@ -1,6 +1,6 @@
 /**
- * Objects as files below a directory, of this machine or mounted from another. A file gets its name once it is durable, so
- * that a crash leaves no half object; what it leaves instead (`.part-*`) is never listed.
+ * Stores objects as files in a local or mounted directory. A file gets its final name only once it is durable, so a
+ * crash leaves no partial object, only a `.part-*` file that is never listed.
  */
 
 import { writeAtomically } from "../atomic_file.ts";
@@ -13,7 +13,7 @@ export class DirectoryObjects implements Objects {
   readonly address: string;
   readonly #disk: Disk;
   readonly #root: string;
-  /** Unique among all writers. A process id is not: every container has the same. */
+  /** An ID that is unique among all writers. A process ID would not do, because it is the same in every container. */
   readonly #writer: string;
   #partCount = 0;
 
@@ -32,7 +32,7 @@ export class DirectoryObjects implements Objects {
       const directory = path.slice(0, path.lastIndexOf("/"));
       await this.#makeDirectories(directory);
       const part = `${directory}/${PART_PREFIX}${this.#writer}-${this.#partCount++}`;
-      // Not every mounted file system can refuse a name that is taken. Two writers that both get here hold the same.
+      // Not every mounted file system can refuse to replace a file. Two writers that race here have the same data.
       await writeAtomically(disk, path, part, data);
       return true;
     });
@@ -117,7 +117,7 @@ export class DirectoryObjects implements Objects {
     throw new ObjectsError("away", `there is no directory ${this.#root}: create it, or mount its volume`);
   }
 
-  /** All but the root: where that is missing, what should be mounted there is not. */
+  /** Creates the missing directories, but never the root: a missing root means that its volume is not mounted. */
   async #makeDirectories(path: string): Promise<void> {
     const missing: string[] = [];
     for (let at = path; !await this.#exists(at); at = at.slice(0, at.lastIndexOf("/"))) missing.unshift(at);

@@ -1,6 +1,7 @@
 /**
- * Stores of objects (`io/objects`): a directory, S3, Azure Blob Storage, and any of them with all contents encrypted; and
- * the compression of what goes there. Apart from `io/system`, since only backups need it. It knows nothing of what is stored.
+ * Object stores (`io/objects`): a directory, S3, Azure Blob Storage, and any of them with all contents encrypted; and
+ * the compression of what goes there. It is separate from `io/system`, since only backups need it. It knows nothing of
+ * what is stored.
  *
  * Invariants
  * 1. An object is there whole or not at all, and never changes.

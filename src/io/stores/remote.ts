@@ -1,9 +1,9 @@
-/** What S3 and Azure Blob Storage share: addresses, and listings in pages of full keys. */
+/** Code that S3 and Azure Blob Storage share: addresses, and listings in pages of full keys. */
 
 import { ObjectsError, type ObjectsFault, type StoredObject } from "../objects.ts";
 
 export interface ListingPage {
-  /** With their full keys as names. */
+  /** The objects, named by their full keys. */
   readonly objects: StoredObject[];
   readonly commonPrefixes: string[];
   /** Undefined on the last page. */
@@ -58,7 +58,7 @@ export async function selectFolders(pages: AsyncIterable<ListingPage>, parent: s
   return [...found].sort();
 }
 
-/** Text that is no valid encoding stands for itself. */
+/** Percent-decodes a text. An invalid encoding is returned unchanged. */
 export function percentDecoded(text: string): string {
   try {
     return decodeURIComponent(text);
@@ -67,7 +67,9 @@ export function percentDecoded(text: string): string {
   }
 }
 
-/** A whole document that is wrong will be wrong again. */
+/**
+ * Builds the error for a bad listing. By default it is not retried, since a complete but wrong response would recur.
+ */
 export function incomplete(reason: string, kind: ObjectsFault = "refused"): ObjectsError {
   return new ObjectsError(kind, `incomplete listing: ${reason}`);
 }

@@ -9,7 +9,7 @@ export interface RetryPolicy {
   readonly attemptsMax: number;
   /** The limit for a server that has never responded: a mistyped endpoint should be reported at once. */
   readonly firstContactAttemptsMax: number;
-  /** Doubles with each attempt. The actual pause is between half of it and all of it. */
+  /** The first pause, which doubles with each attempt. Jitter shortens each pause by up to half. */
   readonly firstPauseMs: number;
   readonly pauseMsMax: number;
   /** No attempt starts later than this after the first failure. */
@@ -50,7 +50,7 @@ export class Retrier {
         if (attempt >= limit || performance.now() >= deadlineMs) {
           throw new ObjectsError("away", `${error.message} (${attempt} attempts)`, { cause: error });
         }
-        // The last of the few attempts at a first contact follows within a second, and reports the same.
+        // Retries of a server that was never reached are not reported, since the final error follows within a second.
         if (!(error instanceof NeverReached) && performance.now() - this.#reportedMs >= durationMsMax) {
           this.#reportedMs = performance.now();
           this.#policy.onRetry?.(error.message);

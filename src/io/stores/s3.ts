@@ -21,9 +21,9 @@ export class S3Objects implements Objects {
   readonly #prefix: string;
   readonly #open: () => Promise<S3Bucket>;
   #bucket: S3Bucket | undefined;
-  /** What the store does with `If-None-Match: *`. The first upload finds out. */
+  /** Whether the object store honors `If-None-Match: *`. The first upload finds out. */
   #conditionalWrites: "unknown" | "honored" | "unsupported" = "unknown";
-  /** Undefined until a listing has shown it. */
+  /** This is undefined until `#probeKeyOrder` has found out. */
   #listsInKeyOrder: boolean | undefined;
 
   /** `address` is `s3://bucket/folder`. docs/object-stores.md lists the variables of `environment`. */
@@ -36,7 +36,7 @@ export class S3Objects implements Objects {
 
   async create(name: string, data: Uint8Array): Promise<boolean> {
     const exists = async (): Promise<boolean> => await this.read(name, 1) !== undefined;
-    // rclone and Google Cloud Storage ignore the header, so without this check they would replace the object.
+    // rclone and Google Cloud Storage ignore If-None-Match, so without this check they would replace the object.
     if (this.#conditionalWrites !== "honored" && await exists()) return false;
     try {
       if (this.#conditionalWrites === "unknown") return await this.#createAndProbe(name, data);
@@ -54,7 +54,7 @@ export class S3Objects implements Objects {
     const request = { method: "GET", key: this.#prefix + name, headers, expected: [404, 416] } as const;
     return await this.#request(request, ({ status, body }) => {
       if (status === 404) return undefined;
-      // An empty object satisfies no range. Some stores ignore ranges.
+      // A range request for an empty object fails with 416. Some object stores ignore ranges, and return everything.
       return body.subarray(0, status === 416 ? 0 : sizeMax);
     });
   }
@@ -76,8 +76,9 @@ export class S3Objects implements Objects {
   }
 
   /**
-   * Uploads a new object twice. A store that honors the header responds to the second upload with 412. One that ignores
-   * it replaces the object with the same bytes, or refuses if it forbids overwrites. This needs no probe object, which a bucket with Object Lock would keep.
+   * Uploads a new object twice. A store that honors If-None-Match responds to the second upload with 412. One that
+   * ignores it replaces the object with the same bytes, or refuses if it forbids overwrites. This needs no probe
+   * object, which a bucket with Object Lock would keep.
    */
   async #createAndProbe(name: string, data: Uint8Array): Promise<boolean> {
     // Backblaze B2 rejects the header with 501, others with 400. Any other cause of a 400 recurs without the header.
@@ -95,13 +96,15 @@ export class S3Objects implements Objects {
 
   /**
    * Whether part of a listing can be requested. rclone orders keys by modification time and takes start-after for a
-   * position in that order, which silently omits keys. It gives itself away by ignoring a start-after that is not a key.
+   * position in that order, which silently omits keys. The probe detects rclone because it ignores a start-after that
+   * is not a key.
    */
   async #probeKeyOrder(folder: string): Promise<boolean> {
     if (this.#listsInKeyOrder !== undefined) return this.#listsInKeyOrder;
     const firstKey = async (query?: S3Request["query"]): Promise<string | undefined> =>
       (await this.#pages(folder, query, { "max-keys": "1" }).next()).value?.objects[0]?.name;
-    // Delete markers can make a folder look empty. Seeking may get past them, and cannot return less.
+    // The folder looks empty, perhaps only because of delete markers. Seeking is safe then: it may get past the
+    // markers, and cannot return fewer keys.
     if (await firstKey() === undefined) return true;
     const end = `${this.#prefix}${folder}~`;
     const key = await firstKey({ "start-after": end });

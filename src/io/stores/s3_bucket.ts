@@ -21,7 +21,7 @@ const TRANSIENT_CODES = [
   ...["ConditionalRequestConflict", "OperationAborted"],
 ];
 const STALE_CREDENTIAL_CODES = ["ExpiredToken", "InvalidToken", "TokenRefreshRequired", "InvalidAccessKeyId"];
-/** Of MinIO and Ceph. */
+/** The error codes with which MinIO and Ceph report a lack of space. */
 const FULL_CODES = ["XMinioStorageFull", "XMinioAdminBucketQuotaExceeded", "QuotaExceeded"];
 
 export interface S3Request {
@@ -76,7 +76,7 @@ export class S3Bucket {
         `bucket "${this.#name}" does not exist at ${host}: create it, or check its name`,
       );
     }
-    // A web server's page for 404 says nothing about the key.
+    // A 404 page without an S3 error code comes from another web server, and does not prove that the key is missing.
     const isForeignPage = status === 404 && code === "" && response.body.length > 0;
     if (request.expected?.includes(status) && !isForeignPage) return response;
     const action = request.key === "" ? "listing" : `${request.method} ${request.key}`;

@@ -49,7 +49,7 @@ export async function fromInstance(env: Environment, profile: Profile, transport
     token = await send("PUT", "/latest/api/token", { "x-aws-ec2-metadata-token-ttl-seconds": "21600" });
   } catch (error) {
     if (isOn(env.AWS_EC2_METADATA_V1_DISABLED || profile.ec2_metadata_v1_disabled)) throw error;
-    // A service that requires a token refuses this, and the reason is then why there is none.
+    // If the service refuses IMDSv1, it requires a token, so the failure to get one is the error to report.
     return await read({}).catch((second) => Promise.reject(second.kind === "refused" ? error : second));
   }
   return await read({ "x-aws-ec2-metadata-token": token });

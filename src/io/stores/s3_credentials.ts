@@ -22,7 +22,7 @@ const NO_CREDENTIALS = "no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SEC
 const SESSION_NAME = "keelson-backup";
 /** The library would otherwise write plain text into the JSON log. Its errors reach the caller anyway. */
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
-/** Failures that STS reports with status 400, although they may pass. */
+/** Failures that STS reports with status 400, although they may be transient. */
 const TRANSIENT_CODE = /<Code>(?:Throttling|RequestLimitExceeded|IDPCommunicationError)/;
 
 type Library = typeof import("@aws-sdk/credential-providers");
@@ -48,7 +48,10 @@ class Sources {
   readonly #env: Environment;
   readonly #settings: S3Settings;
   readonly #transport: Transport;
-  /** Why the library's last request failed, if that may pass. The library wraps such errors beyond recognition. */
+  /**
+   * Why the library's last request failed, if the failure may be transient. The library wraps such errors beyond
+   * recognition.
+   */
   #outage: ObjectsError | undefined;
 
   constructor(env: Environment, settings: S3Settings, transport: Transport) {
@@ -72,7 +75,7 @@ class Sources {
     try {
       return await fromInstance(env, this.#settings.profile, this.#transport);
     } catch (cause) {
-      // Outside EC2 there is no service to wait for.
+      // A metadata service that was never reached is not retried, since there is none outside EC2.
       const isOutage = cause instanceof ObjectsError && cause.kind === "away" && !(cause instanceof NeverReached);
       if (isOutage) return await this.#named("the instance role", Promise.reject(cause));
       throw new ObjectsError("refused", `${NO_CREDENTIALS} (instance metadata: ${(cause as Error).message})`, {

@@ -7,19 +7,22 @@ import { ObjectsError } from "../objects.ts";
 import type { Environment } from "../outbound/mod.ts";
 
 export interface S3Settings {
-  /** Undefined: not configured. */
+  /** The region, or undefined if none is configured. */
   readonly region: string | undefined;
-  /** Undefined: Amazon S3. */
+  /** A custom endpoint, or undefined for Amazon S3. */
   readonly endpoint: URL | undefined;
   readonly addressingStyle: "auto" | "path" | "virtual";
   /** Variants of Amazon's endpoints. */
   readonly usesFips: boolean;
   readonly usesDualStack: boolean;
-  /** The active profile if it has credentials, or if the user named it and it is missing, which must be reported. */
+  /**
+   * The name of the profile to take credentials from. It is also set if the user named a missing profile, so that
+   * loading reports the error.
+   */
   readonly credentialProfile: string | undefined;
   /** The settings of the active profile; empty if there is none. */
   readonly profile: Profile;
-  /** They ask for server-side encryption of an upload. */
+  /** The headers that request server-side encryption of an upload. */
   readonly encryptionHeaders: Readonly<Record<string, string>>;
 }
 
@@ -119,7 +122,7 @@ function partitionDomain(region: string): string {
   return region.startsWith("eusc-") ? "amazonaws.eu" : "amazonaws.com";
 }
 
-/** Empty if there is no such profile. */
+/** Returns a profile's settings, which are empty if it does not exist. */
 export async function readProfile(name: string, env: Environment): Promise<Profile> {
   const files = profileFiles(env);
   // Most servers have no such files, and need not load the parser.

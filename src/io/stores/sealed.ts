@@ -32,7 +32,7 @@ export class SealedObjects implements Objects {
     return this.#objects.create(name, concatBytes([nonce, cipher.update(data), cipher.final(), cipher.getAuthTag()]));
   }
 
-  /** Only the whole can be checked, so the whole is read. */
+  /** Always reads the whole object, because a part of it cannot be authenticated. */
   async read(name: string, sizeMax?: number): Promise<Uint8Array | undefined> {
     const sealed = await this.#objects.read(name);
     if (sealed === undefined) return undefined;

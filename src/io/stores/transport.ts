@@ -1,4 +1,4 @@
-/** How the object store and every source of credentials are reached, and which of their failures may pass. */
+/** Sends the HTTP requests to object stores and credential sources, and decides which failures are transient. */
 
 import { readFileSync } from "node:fs";
 import { getCACertificates } from "node:tls";
@@ -9,11 +9,11 @@ const REQUEST_MS_MAX = 300_000;
 /** A connection that is silent for this long is abandoned. Uploads get additional time for their size. */
 const IDLE_MS_MAX = 30_000;
 const UPLOAD_BYTES_PER_MS_MIN = 32;
-/** For a request to a source of credentials. */
+/** The timeout of a request for credentials. */
 export const CREDENTIALS_MS_MAX = 10_000;
 /**
- * For Microsoft's libraries, which send nothing themselves. Without a proxy setting they parse HTTPS_PROXY and HTTP_PROXY,
- * and throw on valid values such as 10.0.0.1:3128.
+ * A dummy proxy setting for Microsoft's libraries, which send nothing themselves. Without a proxy setting they parse
+ * HTTPS_PROXY and HTTP_PROXY, and throw on valid values such as 10.0.0.1:3128.
  */
 export const UNUSED_PROXY = { host: "http://localhost", port: 0 };
 
@@ -44,7 +44,7 @@ export class Transport {
     return this.#send(this.#http, url, request);
   }
 
-  /** The same for a request that credentials are in, or in whose response. In plain HTTP they must not pass through a proxy. */
+  /** Like `send`, for a request or response that carries credentials. Over plain HTTP, it bypasses any proxy. */
   sendSecret(url: URL, request: HttpRequest): Promise<HttpResponse> {
     return this.#send(url.protocol === "https:" ? this.#http : this.#direct, url, request);
   }
@@ -69,7 +69,7 @@ export class Transport {
       if (WRONG_PROTOCOL.test(code)) {
         throw new ObjectsError("refused", `${text}; check that it serves ${url.protocol}//`, { cause });
       }
-      // The status with which a proxy has refused the tunnel.
+      // `statusCode` is set if a proxy has refused the tunnel.
       if (statusCode !== undefined && !isTransientStatus(statusCode)) {
         throw new ObjectsError("refused", text, { cause });
       }
@@ -83,7 +83,7 @@ export function isTransientStatus(status: number): boolean {
   return status === 408 || status === 429 || (status >= 500 && ![501, 505, 511].includes(status));
 }
 
-/** For a request to the object store. */
+/** Returns the timeouts for a request to the object store with this body. */
 export function timeLimitsOf(body: Uint8Array | undefined): Pick<HttpRequest, "timeoutMs" | "idleMsMax"> {
   return { timeoutMs: REQUEST_MS_MAX, idleMsMax: IDLE_MS_MAX + (body?.length ?? 0) / UPLOAD_BYTES_PER_MS_MIN };
 }

@@ -3,7 +3,7 @@
 import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from "node:timers";
 import type { Clock, Timer } from "../clock.ts";
 
-/** setTimeout takes longer delays for 1 ms; a longer wait is made of several. */
+/** setTimeout treats longer delays as 1 ms, so a longer wait uses several timeouts. */
 const TIMEOUT_MS_MAX = 0x7fffffff;
 
 class SystemTimer implements Timer {
@@ -17,10 +17,10 @@ class SystemTimer implements Timer {
     this.#wait(delayMs);
   }
 
-  /** What is overdue has a negative delay, of which the runtime would complain on our standard error. */
+  /** An overdue timer's delay is clamped to 0, because the runtime warns on stderr about negative delays. */
   #wait(delayMs: number): void {
     this.#timeout = setTimeout(() => {
-      // Timers round to milliseconds and may run a little early; "not before" is the promise.
+      // Timers round to milliseconds and may fire a little early, which `Clock.after` must never do.
       const restMs = this.#dueMs - performance.now();
       if (restMs > 0) this.#wait(restMs);
       else this.#callback();
@@ -37,7 +37,7 @@ class SystemTimer implements Timer {
  * the default heartbeat interval, and share their wake-ups.
  */
 const GRID_MS = 100;
-/** An interval that is no multiple of the grid may be delayed to it if it is at least this long. */
+/** An interval of at least this length is aligned to the grid even if it is not a multiple of GRID_MS. */
 const SLACK_INTERVAL_MS_MIN = 10 * GRID_MS;
 
 function onGrid(timeMs: number): number {

@@ -13,8 +13,9 @@ const ALIGNMENT = 4096;
 const spares = new WeakMap<ArrayBufferLike, Uint8Array>();
 
 /**
- * Reads up to `target.length` bytes of the file that `fd` stands for, and returns the count. Undefined if that fails for any
- * reason but the device's: not every system, file system and runtime supports it. Rejects with the system's EIO.
+ * Reads up to `target.length` bytes of the file that `fd` stands for, and returns the count. Undefined if that fails
+ * for any reason other than an I/O error: not every system, file system and runtime supports it. Rejects with the
+ * system's EIO.
  */
 export async function readDirect(fd: number, target: Uint8Array, position: number): Promise<number | undefined> {
   if (process.platform !== "linux" || position % ALIGNMENT !== 0) return undefined;
@@ -23,7 +24,7 @@ export async function readDirect(fd: number, target: Uint8Array, position: numbe
   spares.delete(target.buffer);
   try {
     const aligned = spare !== undefined && spare.length >= size ? spare : await allocateAligned(size);
-    // The flag belongs to the open file description, so it needs one of its own. The file may have lost its name.
+    // O_DIRECT applies to an open file description, so the file is opened again. /proc works even if it is unlinked.
     const file = await open(`/proc/self/fd/${fd}`, constants.O_RDONLY | constants.O_DIRECT);
     const { bytesRead } = await file.read(aligned, 0, size, position).finally(() => file.close());
     const count = Math.min(bytesRead, target.length);

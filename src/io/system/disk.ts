@@ -10,9 +10,9 @@
  *   write here, then fdatasync: one hop      146 / 347    213 / 411    239 / 1025
  *   both here, the loop blocked meanwhile    129 / 243    177 / 298    247 / 347
  *
- * The last is the fastest and stops every timer and connection while a disk stalls, so it is out. Of the two with one
- * hop, a write called here copies on the loop's own thread and can block it too (when the kernel throttles dirty pages),
- * so the O_DSYNC descriptor it is: one hop, and nothing of it on the loop.
+ * A hop is a round trip to the thread pool, and "here" is the event loop's thread. The last variant is the fastest, but
+ * a stalled disk would stop every timer and connection. The third can also block the event loop, when the kernel
+ * throttles dirty pages. So the O_DSYNC descriptor is used: it takes one hop, and never blocks the event loop.
  */
 
 import * as fs from "node:fs";
@@ -36,20 +36,20 @@ const DIRECTORY_MODE = 0o700;
 const ZERO_BLOCK_SIZE = 1 << 20;
 
 const { O_RDONLY, O_RDWR, O_WRONLY, O_CREAT, O_EXCL } = fs.constants;
-/** On macOS O_DSYNC leaves the data in the drive's cache, so there `writeDurable` takes the two hops. */
+/** On macOS O_DSYNC leaves the data in the drive's cache, so there `writeDurable` writes and then syncs. */
 const O_DSYNC = process.platform === "linux" ? fs.constants.O_DSYNC : undefined;
 const IS_WINDOWS = process.platform === "win32";
 /** FlushFileBuffers needs write access, which POSIX does not grant for a directory. */
 const DIRECTORY_SYNC_ACCESS = IS_WINDOWS ? O_WRONLY : O_RDONLY;
 
-/** Errors of file systems without that command, such as network ones. Then fdatasync is all there is. */
+/** The errors of file systems without F_FULLFSYNC, such as network ones. They are ignored, and fdatasync has to do. */
 const WITHOUT_FLUSH: readonly number[] = [EINVAL, EOPNOTSUPP, constants.errno.ENOTSUP, constants.errno.ENOTTY];
 
 const WITHOUT_STATFS: readonly string[] = ["ENOSYS", "ENOTSUP", "EOPNOTSUPP", "EINVAL", "EPERM"];
 const NO_SIZE = { type: 0, bavail: 0, bfree: 0, blocks: 0, bsize: 0 };
-/** statfs's type of ext2, ext3 and ext4. Elsewhere, blocks that are free but not available are not root's either. */
+/** The statfs type of ext2, ext3 and ext4. Only on these can root use the blocks that are free but not "available". */
 const EXT_TYPE = 0xef53;
-/** ext4 keeps up to so many free blocks for its own metadata. Not even root can write them. */
+/** ext4 keeps up to this many free blocks for its own metadata. Not even root can write them. */
 const EXT_OWN_BLOCKS_MAX = 4096;
 
 let hostRoot: boolean | undefined;
@@ -64,7 +64,7 @@ function openDescriptor(path: string, flags: number): Promise<number> {
   return run("open", path, (done) => fs.open(path, flags, FILE_MODE, done));
 }
 
-/** Makes durable what was written, or the names in a directory. */
+/** Syncs a file's data, or a directory's entries. */
 async function syncDescriptor(fd: number, path: string, isDirectory: boolean, libc: Libc | undefined): Promise<void> {
   const [name, sync] = isDirectory ? ["fsync", fs.fsync] as const : ["fdatasync", fs.fdatasync] as const;
   await run<void>(name, path, (done) => sync(fd, (error) => done(error, undefined)));
@@ -88,7 +88,7 @@ class SystemFile implements File {
   #isClosed = false;
   /** False once the kernel or the file system has refused RWF_NOWAIT. */
   #canReadCached = true;
-  /** The descriptor stays open for these. */
+  /** The pending calls of `readLater` and `readUncached`. `close` waits for them. */
   readonly #laterReads = new Set<Promise<number>>();
   #inFlight = 0;
   #last: Promise<unknown> = Promise.resolve();
@@ -228,7 +228,7 @@ class SystemFile implements File {
     return errno;
   }
 
-  /** Where the file system cannot allocate. Only beyond the present end: what is there stays. */
+  /** Extends the file by writing zeros, on file systems that cannot preallocate. Existing data is not touched. */
   async #fillWithZeros(size: number): Promise<void> {
     const zeros = new Uint8Array(ZERO_BLOCK_SIZE);
     for (let position = await this.#size(); position < size; position += zeros.length) {
@@ -263,7 +263,7 @@ class SystemFile implements File {
       }
       const outcome = lockFile(this.#libc, this.#fd), durableFd = this.#durableFd;
       if (typeof outcome === "number") throw errnoError(outcome, "lock", this.path);
-      // Not every server may keep to the range of such a lock.
+      // An SMB server might enforce the lock beyond its range, and so refuse writes through the second descriptor.
       if (outcome === "mandatory" && durableFd !== undefined) {
         this.#durableFd = undefined;
         await closeDescriptor(durableFd, this.path);
@@ -381,7 +381,7 @@ class SystemDisk implements Disk {
   }
 }
 
-/** Checksums are computed for files, so every thread that opens one gets the fast implementation, and no other pays for it. */
+/** The CRC instruction is installed when a thread first opens a file, so threads without files do not pay for it. */
 const plainDisk: Disk = new SystemDisk(() => installCrc32cInstruction().then(loadLibc));
 
 if (IS_WINDOWS) installPathSyntax(WINDOWS_PATHS);
@@ -390,17 +390,17 @@ export const systemDisk: Disk = IS_WINDOWS ? windowsDisk(plainDisk) : plainDisk;
 /** Windows renames no directory with an open file below it. Wine does, so its tests cannot show a violation. */
 export const CAN_RENAME_BUSY_DIRECTORY: boolean = !IS_WINDOWS;
 
-/** The disk as it is on a system with another libc, or with none that is known. */
+/** Returns a disk that uses the given libc, or none, instead of this system's. */
 export function diskWith(libc: Libc | undefined): Disk {
   return new SystemDisk(() => Promise.resolve(libc));
 }
 
-/** Of the third name that `exchangeNames` needs on some systems. */
+/** The suffix of the temporary name that `exchangeNames` needs on systems without an atomic exchange. */
 export const EXCHANGE_SUFFIX = ".exchanged";
 
 /**
- * Lets two directories, or files, of one file system change places, durably. At every moment each name stands for one of them,
- * but on a system that cannot do so at once: there `a` is missing for a moment.
+ * Durably swaps two files or directories on one file system. The swap is atomic if the system supports that. Otherwise
+ * `a` is briefly missing.
  */
 export async function exchangeNames(a: string, b: string): Promise<void> {
   const errno = (await loadLibc())?.exchangeNames(a, b) ?? ENOSYS;

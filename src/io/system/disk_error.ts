@@ -6,7 +6,8 @@ type SystemError = Error & { code?: string };
 
 export function diskError(error: unknown, operation: string, path: string): DiskError {
   const { code, message } = error as SystemError;
-  // "ENOSPC: no space left on device, write"; Deno passes on "No space left on device (os error 28)" for some.
+  // Extract the description from "ENOSPC: no space left on device, write", or from Deno's "No space left on device (os
+  // error 28)".
   const detail = message.replace(/^[A-Z0-9_]+: /, "").replace(/ \(os error \d+\)$|,.*/s, "");
   return new DiskError(code ?? "EIO", operation, path, detail.charAt(0).toLowerCase() + detail.slice(1));
 }

@@ -3,14 +3,12 @@
 import process from "node:process";
 
 /**
- * Ends the process, with exit code 1, at the first unhandled exception or rejection. `tell` runs before, and
- * says why on the process's last line.
+ * Makes the process exit with code 1 at the first unhandled exception or rejection. `tell` is called first, to log the
+ * cause. Returns a function that removes the handlers.
  *
- * Neither runtime can be left to do this. Bun prints the fault and lets the process run on while the entry module is still
- * awaited, as a server's always is. What threw had perhaps changed half of a member's state: such a member would continue to
- * vote and to serve reads. After a crash its log tells the whole truth again.
- *
- * Returns what undoes this.
+ * Neither runtime does this reliably. Bun prints the error and keeps running while the entry module is still awaited,
+ * as a server's always is. The failed code may have left the member's state half changed, and the member would continue
+ * to vote and serve reads. A restart rebuilds a consistent state from the WAL.
  */
 export function endOnFault(tell: (fault: unknown) => void): () => void {
   const end = (fault: unknown) => {

@@ -16,18 +16,18 @@ const BEYOND_DATA = 1n << 62n;
 /** "mandatory": the lock is held, and the file system enforces it. A number is an errno. */
 export type LockOutcome = "advisory" | "mandatory" | "busy" | number;
 
-/** Unless the lock is held, the caller closes the descriptor, which releases any part of it. */
+/** If locking fails, the caller must close the descriptor, which releases any lock that was partly taken. */
 export function lockFile(libc: Libc, fd: number): LockOutcome {
   const flock = libc.flock(fd, "lock");
   if (flock !== 0) return failureOf(flock);
   const description = libc.lockDescription(fd, 0n);
   if (description === 0 || UNSUPPORTED.includes(description)) return "advisory";
   if (failureOf(description) !== "busy") return description;
-  // Either another process holds the OFD lock, and still will, or our own flock is in its way.
+  // Either another process holds the OFD lock, or this is SMB and our own flock conflicts with it. Retry without flock.
   libc.flock(fd, "unlock");
   const single = libc.lockDescription(fd, BEYOND_DATA);
   if (single !== 0) return failureOf(single);
-  // If that process has ended meanwhile, this is a local file system, and flock is needed again.
+  // On SMB, flock fails here. If it succeeds, the file system is local, and the other process has just exited.
   return libc.flock(fd, "lock") === 0 ? "advisory" : "mandatory";
 }
 

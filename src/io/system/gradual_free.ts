@@ -1,5 +1,5 @@
 /**
- * Frees a large file without a name in steps. At its last `close` the file system would free all blocks in one journal
+ * Frees a large unlinked file in steps. At its last `close` the file system would free all blocks in one journal
  * transaction, and discard them on an SSD, and a sync of the WAL would wait for that.
  */
 import * as fs from "node:fs";

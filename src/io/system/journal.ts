@@ -6,7 +6,7 @@ const SOCKET = "/run/systemd/journal/socket";
 /** Sends an entry; false if the journal does not take it at once. No value may contain a line break. */
 export type SendToJournal = (fields: Readonly<Record<string, string | number>>) => boolean;
 
-/** Rejects if this machine has no journal that runs. `socket` is another one in tests. */
+/** Rejects if systemd's journal is not running. Tests pass their own `socket`. */
 export async function openJournal(socket = SOCKET): Promise<SendToJournal> {
   const libc = await loadLibc();
   if (libc === undefined) throw new Error("can't find journal: this system has no libc that is known");

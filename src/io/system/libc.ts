@@ -1,6 +1,7 @@
 /**
- * The few system calls that neither runtime's node:fs offers, through libc. Descriptors from node:fs are the system's own in
- * both. Linux has all of them; macOS and Windows, where people develop, what a member cannot do without.
+ * The few system calls that neither runtime's node:fs offers, through libc. In both runtimes, node:fs returns real file
+ * descriptors. Linux has all the calls. macOS and Windows, which are used for development, have only the essential
+ * ones.
  */
 import { constants } from "node:os";
 import { utf8 } from "../../base/bytes.ts";
@@ -14,9 +15,9 @@ import { openWindowsCalls, type WindowsCalls } from "./windows/calls.ts";
 export interface Libc {
   /** Reserves `[0, size)` and extends the file to it. */
   fallocate(fd: number, size: number): number;
-  /** Where there is no `fallocate`: makes extending the file by `size` bytes take real blocks. */
+  /** Replaces `fallocate` on systems without it. Reserves blocks for extending the file by `size` bytes. */
   reserve?(fd: number, size: number): number;
-  /** flock with LOCK_EX | LOCK_NB, or with LOCK_UN, which only `lockDescription` can make necessary. */
+  /** Calls flock with LOCK_EX | LOCK_NB, or with LOCK_UN. Unlocking is needed only if `lockDescription` conflicts. */
   flock(fd: number, action: "lock" | "unlock"): number;
   /**
    * A write lock of the open file description from `start` on (fcntl F_OFD_SETLK): what etcd takes on its WAL on Linux.
@@ -25,11 +26,11 @@ export interface Libc {
   lockDescription(fd: number, start: bigint): number;
   /** Sends one datagram to a Unix socket; a path that begins with "@" is an abstract name. EINVAL if it is too long for one. */
   sendToUnixSocket(path: string, data: Uint8Array): number;
-  /** The same, but EAGAIN instead of waiting while the receiver's queue is full. */
+  /** Like `sendToUnixSocket`, but returns EAGAIN instead of waiting if the receiver's queue is full. */
   trySendToUnixSocket(path: string, data: Uint8Array): number;
   /** send(MSG_DONTWAIT) on a connected socket. Returns the number of bytes sent, or the negated errno. */
   trySend?(fd: number, data: Uint8Array): number;
-  /** poll(POLLOUT) without a timeout: whether a short write would return at once, if only with an error. */
+  /** Returns whether a short write would complete or fail at once, by a poll(POLLOUT) that does not wait. */
   isWritable?(fd: number): boolean;
   /** Whether a read would return at once. */
   isReadable?(fd: number): boolean;
@@ -37,28 +38,28 @@ export interface Libc {
   limitUnsent?(fd: number, size: number): number;
   /** Turns TCP keepalive on. */
   keepAlive?(fd: number, idleSeconds: number, intervalSeconds: number, probeCount: number): number;
-  /** listen, on a socket that listens already. */
+  /** Changes the backlog of a listening socket, by calling listen again. */
   setBacklog?(fd: number, count: number): number;
   readonly readCached?: CachedRead;
   /** posix_fadvise */
   advise?(fd: number, advice: Advice, position: number, size: number): void;
-  /** renameat2(RENAME_EXCHANGE): what two names stand for changes places, at once. */
+  /** Swaps two paths atomically, with renameat2(RENAME_EXCHANGE). */
   exchangeNames(a: string, b: string): number;
   /** mlockall: pages stay in memory from the moment they are used. */
   lockMemory(): number;
   /**
-   * madvise(MADV_DONTNEED): unmaps pages. The kernel maps those of a file again when they are used; what this process has
-   * changed in them is lost.
+   * madvise(MADV_DONTNEED): unmaps pages. File-backed pages are mapped again on their next use, without any changes
+   * that this process made.
    */
   dropPages?(address: number, size: number): number;
-  /** Empties the cache of the drive, where fdatasync leaves that to others (macOS). */
+  /** Flushes the drive's write cache, on systems whose fdatasync does not (macOS). */
   flushDrive?(fd: number): Promise<number>;
   readonly replaceOpen?: WindowsCalls["replaceOpen"];
 }
 
-/** This system's numbers. */
+/** The errno values of this system. */
 export const { EACCES, EAGAIN, EINVAL, EINTR, ENOSYS, EOPNOTSUPP, EPERM } = constants.errno;
-/** What kernels, file systems and seccomp filters return for an optional call that they do not offer. */
+/** The errors that kernels, file systems and seccomp filters return for an optional call that they do not offer. */
 export const UNSUPPORTED: readonly number[] = [ENOSYS, EOPNOTSUPP, constants.errno.ENOTSUP, EINVAL, EPERM];
 
 /** LOCK_EX | LOCK_NB, and LOCK_UN, on Linux and macOS */
@@ -96,7 +97,9 @@ const EXCHANGE = 2;
 /** AT_FDCWD: names are relative to the working directory. */
 const WORKING_DIRECTORY = -100;
 
-/** MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT: without the last, all that a runtime reserves and never uses would be filled. */
+/**
+ * MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT. Without the last, memory that is reserved but unused would become resident.
+ */
 const LOCK_ALL_WHEN_USED = 1 | 2 | 4;
 /** MADV_DONTNEED */
 const DROP = 4;
@@ -123,7 +126,7 @@ const LINUX_SYMBOLS = {
   __errno_location: [[], "ptr"],
 } satisfies Record<string, Signature>;
 
-/** What only Linux has. */
+/** Stubs for the calls that only Linux has. */
 const MISSING_ELSEWHERE: Omit<Libc, "flock"> = {
   lockDescription: () => EINVAL,
   fallocate: () => ENOSYS,

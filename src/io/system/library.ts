@@ -2,9 +2,9 @@
 
 /** "ptr" is the contents of an array as an argument, and an address as a result. */
 type Type = "i32" | "i64" | "u32" | "u64" | "ptr";
-/** Its arguments and its result. */
+/** The types of a C function's arguments and result. */
 export type Signature = readonly [readonly Type[], Type];
-/** Called with numbers and arrays. */
+/** A library's functions by name. They take numbers and typed arrays. */
 export type Library<Name extends string> = Readonly<Record<Name, (...args: unknown[]) => unknown>>;
 
 interface DenoNamespace {

@@ -17,22 +17,21 @@ export async function lockMemory(): Promise<void> {
 }
 
 /**
- * Unmaps what this process has used so far of its executable's code and constants, 35 MB: the start needed much that a running
- * member does not. The rest comes back from the kernel's cache when it is next used, 64 KB at a time. Does nothing where the
- * system does not say which pages those are.
+ * Unmaps the executable's resident code and constants, about 35 MB, much of which only startup needs. Pages that are
+ * used again come back from the page cache, 64 KB at a time. Does nothing if the system does not list the mappings.
  */
 export async function dropStartupCode(): Promise<void> {
   const libc = await loadLibc();
   if (libc?.dropPages === undefined) return;
   const mappings = await readFile("/proc/self/smaps", "utf8").catch(() => "");
-  // A refusal, as where memory is locked, leaves everything as it is.
+  // Errors, as with locked memory, are ignored: the pages then stay mapped.
   for (const { address, size } of unchangedMappings(mappings, process.execPath)) libc.dropPages(address, size);
 }
 
 /**
- * Where the program at `path` is mapped as it is in its file, by the text of /proc/self/smaps: its read-only mappings that
- * were never written, up to the end of its code. Those after it are data that became read-only after it was changed, and
- * an emulated /proc, such as QEMU's, does not show the change.
+ * Finds in /proc/self/smaps the read-only, unmodified mappings of the executable at `path`, up to the end of its code.
+ * Later mappings hold data that became read-only after it was changed, and an emulated /proc, such as QEMU's, does not
+ * show the change.
  */
 export function unchangedMappings(mappings: string, path: string): { address: number; size: number }[] {
   const found = [];
@@ -47,7 +46,9 @@ export function unchangedMappings(mappings: string, path: string): { address: nu
   return found.slice(0, countUpToCode);
 }
 
-/** Bytes. The runtime reads the resident size from /proc. Where that is missing, or says 0 as QEMU's does, the peak has to do. */
+/**
+ * Returns the resident set size in bytes. If /proc is missing or reports 0, as under QEMU, it returns the peak size.
+ */
 export function residentSize(): number {
   try {
     return process.memoryUsage.rss() || peakSize();

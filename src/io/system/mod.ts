@@ -1,18 +1,20 @@
 /**
- * The real machine behind the interfaces of `io`: disk, network, clock, entropy, digests. The only module below the edge
- * where `node:*`, Bun and libc may be touched, for Bun and Deno alike. It knows nothing of what is stored or sent, or when.
+ * The real machine behind the interfaces of `io`: disk, network, clock, entropy, digests. It uses `node:*`, Bun and
+ * libc on behalf of the deterministic layers, and runs on both Bun and Deno. It knows nothing of what is stored or
+ * sent, or when.
  *
  * Invariants
  * 1. A failed operation is a DiskError with the system's code; nothing is retried after a failed sync.
  * 2. No file is ever sparse: space is allocated, or written with zeros where the file system cannot.
  * 3. A stalling disk does not stall the event loop: reads, writes and syncs run on the thread pool. Only `readNow`
  *    does not. Slow reads of values cannot occupy the whole pool (`read_threads`).
- * 4. What a client sends stays with the system while its stream is paused or has no listener. A listener is never called
+ * 4. A client's input stays in the kernel while its stream is paused or has no listener. A listener is never called
  *    from inside a call to its stream.
  * 5. Whatever is thrown and not caught, in a listener, a timer or a promise, ends the process (`endOnFault`).
  *
- * Read: library, cached_read, macos/, windows/, libc, crc32c, crc32c_code, init_daemon, journal, read_threads, file_lock,
- * disk, net/, clock, entropy, crypto, threads, password_worker, passwords, faults, zstd.
+ * Read: library, cached_read, macos/, windows/, libc, crc32c, crc32c_code, init_daemon, journal, read_threads,
+ * file_lock, disk_error, direct_read, gradual_free, disk, paths, net/, clock, entropy, crypto, threads,
+ * password_worker, passwords, faults, zstd, stream_writer, memory, process_limits, descriptor_limit, own_command, jit/.
  */
 export { systemClock } from "./clock.ts";
 export { systemCrypto } from "./crypto.ts";

@@ -1,19 +1,19 @@
-/** How this very program is called: it starts members by itself, and tells people what to type. */
+/** Builds command lines that invoke this program, both to start members and to show users what to type. */
 
 import process from "node:process";
 import { shellWord } from "../../base/text/key_text.ts";
 
-/** Made by `bun build --compile`, rather than run from its sources. */
+/** Whether this is an executable from `bun build --compile`, rather than a run from the sources. */
 export const IS_EXECUTABLE: boolean = globalThis.Bun?.isStandaloneExecutable === true;
 
-/** Program and arguments to which those of a command can be added. */
+/** Returns the argv prefix that starts this program. Callers append a command and its arguments. */
 export function ownCommand(): string[] {
   const { execPath, execArgv, argv, versions } = process;
   if (IS_EXECUTABLE) return [execPath];
   return versions["deno"] === undefined ? [execPath, ...execArgv, argv[1]] : [execPath, "run", "-A", argv[1]];
 }
 
-/** The same for people, as they have typed it. */
+/** Returns the command with which the user started this program, for use in messages. */
 export function typedCommand(): string {
   // The npm package's launcher names itself in argv0.
   if (IS_EXECUTABLE || process.argv0.endsWith("keelson")) return typedWord(process.argv0);
@@ -29,7 +29,10 @@ export function typedWord(word: string): string {
 /** Values by the flag's name. */
 export type TypedFlags = Readonly<Record<string, string | true>>;
 
-/** A command refuses a flag whose variable is exported, so the line sets that variable instead, where a shell can. */
+/**
+ * Returns a client command line to show to the user. The CLI refuses a flag whose ETCDCTL_ variable is exported, so the
+ * line overrides that variable instead, except on Windows.
+ */
 export function typedClientCommand(command: string, flags: TypedFlags): string {
   const variables: string[] = [], words: string[] = [];
   for (const [name, value] of Object.entries(flags)) {

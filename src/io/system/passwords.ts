@@ -1,17 +1,17 @@
 /**
- * bcrypt on threads of their own: neither the event loop nor the runtime's thread pool, which writes the log, waits for a
- * password. The threads have normal priority: at a lower one, other programs on the host would starve logins.
+ * bcrypt on threads of their own: neither the event loop nor the runtime's thread pool, which writes the WAL, waits for
+ * a password. The threads have normal priority: at a lower one, other programs on the host would starve logins.
  */
 import { Worker } from "node:worker_threads";
 import { PASSWORD_SIZE_MAX, type PasswordHasher } from "../passwords.ts";
 import { threadUrl } from "./threads.ts";
 
-/** The part of the memory limit that allows one thread. Each has a runtime of its own, which takes about a tenth of this. */
+/** The memory limit must have this many bytes per thread. Each thread's runtime takes about a tenth of that. */
 const MEMORY_PER_THREAD = 128 * 1024 * 1024;
 /** Milliseconds after which a thread that hashes passwords ends, if there was nothing to hash. */
 const PASSWORD_IDLE_MS = 60_000;
 
-/** With `hash` it is to be verified, else to be hashed. */
+/** A task for a worker: it verifies the password if `hash` is given, and otherwise hashes it. */
 export interface PasswordTask {
   readonly password: Uint8Array;
   readonly hash?: string;
@@ -23,7 +23,7 @@ interface Pending {
   readonly reject: (reason: Error) => void;
 }
 
-/** A form that Go accepts with any letter for the version; they all mean the same since 2014. The cost is 4 to 31. */
+/** Matches a bcrypt hash with a cost of 4 to 31. As in Go, any version letter is accepted: all are equal since 2014. */
 const BCRYPT = /^\$2[a-z]?(\$(?:0[4-9]|[12]\d|3[01])\$[./A-Za-z0-9]{53})/;
 
 /** The number of threads for a process that may use so many cores and bytes. */
@@ -34,7 +34,7 @@ export function passwordThreadsMax(cpuLimit: number, memoryLimit: number): numbe
 /** Starts a thread for each call that finds none idle. */
 export class SystemPasswords implements PasswordHasher {
   readonly concurrency: number;
-  /** The one that was used last comes last, and is used next, so that the others can end. */
+  /** A stack of idle threads. The most recently used is reused first, so that the others can time out. */
   readonly #idle: Thread[] = [];
 
   constructor(concurrency: number) {
@@ -62,7 +62,7 @@ class Thread {
   #pending: Pending | undefined;
   #idleTimer: ReturnType<typeof setTimeout> | undefined;
 
-  /** It is in `idle` while it can take a task. */
+  /** The thread keeps itself in the `idle` list while it can take a task. */
   constructor(idle: Thread[]) {
     this.#worker = new Worker(threadUrl("io/system/password_worker"));
     let fault: unknown;
@@ -100,8 +100,8 @@ class Thread {
 }
 
 /**
- * What the library takes for these bytes: it refuses the empty password. bcrypt ends each one with a zero and repeats it, so
- * that one zero more makes no difference to the empty one.
+ * Returns the bytes to hash. The library refuses an empty password, so one zero byte replaces it. The hash is the same,
+ * because bcrypt appends a zero to a password and repeats the result.
  */
 function keyOf(password: Uint8Array): Uint8Array {
   return password.length === 0 ? new Uint8Array(1) : password.slice(0, PASSWORD_SIZE_MAX);

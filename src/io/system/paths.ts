@@ -1,4 +1,4 @@
-/** What the offline tools need to know and do about directories that operators have prepared. */
+/** Path and ownership helpers for offline tools that work in directories which operators have prepared. */
 
 import * as fs from "node:fs/promises";
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
@@ -34,7 +34,7 @@ export function pathWithin(directory: string, path: string): string | undefined 
   return name === ".." || name.startsWith("../") || isAbsolute(name) ? undefined : name;
 }
 
-/** For a listener that nothing connects to, and that must take no fixed port. */
+/** Returns a URL for a listener that nothing connects to, and that must not occupy a fixed port. */
 export function privateListenUrl(directory: string): string {
   // A list of URLs cannot hold every path: not one with a drive letter or a comma, for example.
   return /^\/[\w./-]+$/.test(directory) ? `unix://${directory}/peer.sock` : "http://127.0.0.1:0";
@@ -56,7 +56,8 @@ export async function copyOwner(reference: string, path: string): Promise<void> 
   try {
     for (const name of [...below, ""]) await fs.lchown(join(path, name), uid, gid);
   } catch (error) {
-    // Root of a container without CAP_CHOWN, an owner outside of its user namespace, or NFS with root squashing.
+    // These errors are expected without CAP_CHOWN, for an owner outside the user namespace, and with NFS root
+    // squashing.
     if (!["EPERM", "EINVAL"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
   }
 }

@@ -14,7 +14,7 @@ let memory = { limit: 0, readMs: -Infinity };
 /** A Kubernetes node has thousands of mounts, so they are read once. */
 let cgroupMounts: string | undefined;
 
-/** Bytes: the physical memory, or the limit of the process's cgroup if that is lower. It is cheap to call. */
+/** Returns the bytes of physical memory, or the limit of the process's cgroup if that is lower. It is cheap to call. */
 export function memoryLimit(): number {
   const nowMs = performance.now();
   if (nowMs - memory.readMs < MEMORY_LIMIT_AGE_MS) return memory.limit;
@@ -24,7 +24,10 @@ export function memoryLimit(): number {
   return memory.limit;
 }
 
-/** Cores: those that the process may run on, or the quota of its cgroup if that is lower. It may be a fraction. */
+/**
+ * Returns the number of cores that the process may run on, or the quota of its cgroup if that is lower. It may be a
+ * fraction.
+ */
 export function cpuLimit(): number {
   return Math.min(availableParallelism(), cgroupCpuLimit(readOrEmpty));
 }
@@ -47,7 +50,10 @@ export function reservableSize(read: Read = readOrEmpty): number {
   );
 }
 
-/** An LXC container's limit is on a cgroup that it cannot see. It shows only here, and `totalmem` gives the host's. */
+/**
+ * Returns MemTotal from /proc/meminfo, the only place that shows an LXC container's limit. The container cannot see the
+ * cgroup that has the limit, and `totalmem` reports the host's memory.
+ */
 export function shownMemorySize(read: Read): number {
   return 1024 * Number(/^MemTotal: +(\d+) kB$/m.exec(read("/proc/meminfo"))?.[1]) || Infinity;
 }

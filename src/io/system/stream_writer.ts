@@ -20,7 +20,7 @@ export class StreamWriter {
   /** Loaded only where needed. Until then, and on systems without it, a write may wait. */
   #libc: Libc | undefined;
 
-  /** `descriptor` remains the caller's. */
+  /** The caller still owns `descriptor`, and `close` leaves it open. */
   constructor(descriptor: number) {
     const stat = attempt(() => fstatSync(descriptor));
     this.#descriptor = descriptor;

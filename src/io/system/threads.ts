@@ -12,8 +12,8 @@ export const systemWaker: Waker = {
 };
 
 /**
- * The file that a thread starts from, by its path below the folder of the sources, without an ending. `npm run build` puts
- * each of them into the executable as an entry point of its own.
+ * Returns the URL of a worker's entry file, given its path below `src` without an extension. `npm run build` puts each
+ * such file into the executable as an entry point of its own.
  */
 export function threadUrl(path: string): URL {
   return new URL(IS_EXECUTABLE ? `./${path}.js` : `../../${path}.ts`, import.meta.url);

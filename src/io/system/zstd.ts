@@ -3,11 +3,11 @@
 import * as zlib from "node:zlib";
 import type { BackgroundCompression } from "../compression.ts";
 
-/** Twice as fast as zstd's default, for output a few percent larger. */
+/** Level 1 is twice as fast as zstd's default, and its output is a few percent larger. */
 const LEVEL = 1;
 /** A frame that asks for a window above 8 MiB is refused before the decoder allocates it. */
 const WINDOW_LOG_MAX = 23;
-/** Added to the size of the output buffer, so that a piece takes one hop to the pool. */
+/** Extra bytes for the output buffer, so that each call needs only one round trip to the thread pool. */
 const SLACK_SIZE = 4096;
 
 function compress(data: Uint8Array): Promise<Uint8Array> {

@@ -48,7 +48,7 @@ export class DriveFlusher {
   }
 
   #start(): Worker {
-    // Other systems do not pay for loading it.
+    // The module is loaded here, so that systems other than macOS never load it.
     const { Worker } = process.getBuiltinModule("node:worker_threads");
     const worker = new Worker(threadUrl("io/system/macos/flush_worker"), { workerData: this.#library });
     worker.on("message", (errno: number) => {

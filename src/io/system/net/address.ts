@@ -24,12 +24,12 @@ export async function listenOn<T>(host: string, listen: (address: string) => T |
   }
 }
 
-/** What a socket for both kinds puts before an address of IPv4. */
+/** The prefix of an IPv4 address on a dual-stack socket. */
 const MAPPED = "::ffff:";
 
 /**
- * As `ByteStream.remoteAddress`; "@" where there is no address, as of a Unix socket. An address of IPv4 looks the same on every
- * socket, as in Go: logs name it, and members' certificates are compared with it.
+ * Formats a `ByteStream.remoteAddress`, which is "@" for a Unix socket. As in Go, an IPv4-mapped address is shown as
+ * plain IPv4, because it is logged and compared with members' certificates.
  */
 export function formatAddress(address: string | undefined, port: number | undefined): string {
   if (address === undefined || address === "" || port === undefined) return "@";
@@ -45,8 +45,8 @@ export async function resolveAll(host: string): Promise<readonly string[]> {
 }
 
 /**
- * The name that a client asks a TLS server for, and that its certificate must hold. Undefined where it is an address: none
- * may be asked for (RFC 6066, section 3), and the certificate must hold the one that is connected to.
+ * Returns the SNI name, which the server's certificate must match. Returns undefined for an IP address, which SNI does
+ * not allow (RFC 6066, section 3). The certificate must then match the address that is dialed.
  */
 export function tlsServerName(to: ListenAddress, serverName?: string): string | undefined {
   const name = serverName ?? ("path" in to ? "localhost" : to.host);
@@ -58,15 +58,18 @@ export type DialTarget =
   | { readonly address: string; readonly port: number; readonly from?: string }
   | { readonly path: string };
 
-/** What `Bun.connect` is told of a target. It understands `localAddress`, though its published types do not have it. */
+/**
+ * Returns a target's options for `Bun.connect`, which understands `localAddress`, though its published types do not
+ * have it.
+ */
 export function hostOptions({ address, port, from }: Exclude<DialTarget, { readonly path: string }>) {
   return { hostname: address, port, ...(from !== undefined && { localAddress: from }) };
 }
 
-/** Opens one stream. Rejects with the system's `code`, and drops what is there later, once `signal` is aborted. */
+/** Opens one stream, or rejects with the system's `code`. A connection that opens after `signal` aborts is dropped. */
 export type Dial = (to: DialTarget, signal: AbortSignal) => Promise<ByteStream>;
 
-/** `Network.connect` on top of it: the host's addresses one after the other, each with its share of the time that is left. */
+/** Implements `Network.connect`. It dials the host's addresses in turn, each with a share of the remaining time. */
 export async function connectTo(to: ListenAddress, timeoutMs: number, dial: Dial): Promise<ByteStream> {
   const endMs = performance.now() + timeoutMs;
   if ("path" in to) return await within(timeoutMs, to.path, (signal) => dial(to, signal));

@@ -75,7 +75,7 @@ function dial(to: DialTarget, signal: AbortSignal): Promise<ByteStream> {
       },
       connectError: (_socket, error) => reject(error),
     };
-    // Its promise tells nothing that `open` and `connectError` do not tell earlier.
+    // The callbacks `open` and `connectError` report the outcome earlier than the returned promise does.
     const connected = "path" in to
       ? Bun.connect<SocketOwner>({ unix: to.path, allowHalfOpen: true, socket })
       : Bun.connect<SocketOwner>({ ...hostOptions(to), allowHalfOpen: true, socket });

@@ -13,7 +13,7 @@ export async function loadSocketOptions(): Promise<void> {
   libc = await loadLibc();
 }
 
-/** Errors are ignored: a kernel that refuses these options only delays small messages, and connections in a burst. */
+/** Errors are ignored. Without these options, small messages and bursts of connections are only delayed. */
 export function setListenerOptions(listener: Bun.SocketListener<unknown>, unsentSizeMax?: number): void {
   libc?.setBacklog?.(descriptorOf(listener), LISTEN_BACKLOG);
   if (unsentSizeMax !== undefined) libc?.limitUnsent?.(descriptorOf(listener), unsentSizeMax);
@@ -22,7 +22,7 @@ export function setListenerOptions(listener: Bun.SocketListener<unknown>, unsent
 export function setKeepAlive(socket: Pick<Bun.Socket, "setKeepAlive">, keepAlive: KeepAlive): void {
   const { idleMs, intervalMs, probeCount } = keepAlive;
   if (libc?.keepAlive?.(descriptorOf(socket), idleMs / 1000, intervalMs / 1000, probeCount) === 0) return;
-  // The probes begin later instead, so that a silent connection lasts equally long.
+  // Bun's probe interval and count are fixed, so the idle time is adjusted to give the same total timeout.
   socket.setKeepAlive(true, idleMs + intervalMs * probeCount - RUNTIME_PROBING_MS);
 }
 
@@ -30,7 +30,7 @@ export function hasUnreadInput(socket: object): boolean {
   return libc?.isReadable?.(descriptorOf(socket)) === true;
 }
 
-/** Missing from the published types. A closed socket has the descriptor -1. */
+/** Returns a socket's `fd`, which Bun's published types omit. It is -1 for a closed socket. */
 export function descriptorOf(socket: object): number {
   return (socket as { readonly fd: number }).fd;
 }

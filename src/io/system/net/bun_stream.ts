@@ -47,7 +47,9 @@ export class BunStream implements ByteStream, SocketOwner {
   #isDeliveryScheduled = false;
   #closeError: Error | undefined = undefined;
 
-  /** `remoteAddress`: as it was when the connection came. The system does not know it any more once the client has left. */
+  /**
+   * Pass the `remoteAddress` from when the connection was accepted, since it is unavailable once the client has left.
+   */
   constructor(
     socket: Socket,
     acceptor: StreamAcceptor,
@@ -81,7 +83,7 @@ export class BunStream implements ByteStream, SocketOwner {
     else this.#isEndHeld = true;
   }
 
-  /** Bun also calls this when nothing waits. */
+  /** Bun also calls this when no write is pending. */
   drain(): void {
     const rest = this.#rest;
     if (rest === undefined) return;
@@ -100,7 +102,7 @@ export class BunStream implements ByteStream, SocketOwner {
     this.destroy();
   }
 
-  /** Called from inside `destroy`, too. */
+  /** Handles the socket's close event, which may also fire from inside `destroy`. */
   closed(error: Error | undefined): void {
     this.#isClosed = true;
     this.#lingering?.cancel();
@@ -214,7 +216,7 @@ export const HANDLER: Bun.SocketHandler<SocketOwner> = {
   drain: (socket) => socket.data.drain(),
   end: (socket) => socket.data.receiveEnd(),
   close: (socket, error) => socket.data.closed(error),
-  // One of the handlers above has thrown. That is a fault of ours, and ends the process like any other.
+  // One of the handlers above has thrown. That is a bug in Keelson, and ends the process like any other.
   error: (_socket, fault) =>
     queueMicrotask(() => {
       throw fault;

@@ -1,4 +1,4 @@
-/** TLS on sockets of Bun: the handshakes of both sides, at whose end there is a `BunStream`. */
+/** Performs server and client TLS handshakes on Bun's sockets. A successful one yields a `BunStream`. */
 
 import { writeSync } from "node:fs";
 import { concatBytes, EMPTY_BYTES } from "../../../base/bytes.ts";
@@ -30,14 +30,14 @@ import { type ShownCertificate, shownChain } from "./tls_chain.ts";
 /** The first byte of a TLS connection: a record that carries a handshake. No HTTP request begins with it. */
 const HANDSHAKE_RECORD = 0x16;
 
-/** Type, version and length stand before a record. No record is longer than this together with them. */
+/** The size of a TLS record's header (type, version, length), and the largest size of a record with its header. */
 const RECORD_HEADER_SIZE = 5;
 const RECORD_SIZE_MAX = RECORD_HEADER_SIZE + 2 ** 14 + 256;
 
 /** Time for the other side to read an alert and close. A reset before that could reach its next write first and hide the alert. */
 const ALERT_LINGER_MS = 1000;
 
-/** What `upgradeTLS` takes for a server. The published types know only its use for clients. */
+/** The options of `upgradeTLS` for a server. The published types know only its use for clients. */
 interface ServerUpgrade {
   readonly isServer: true;
   /** Bytes that were read from the socket before. */
@@ -53,9 +53,9 @@ export function acceptTls(socket: Socket, acceptor: StreamAcceptor, tls: TlsServ
 }
 
 /**
- * A connection until it has become a stream or was refused. TLS begins with the client's first record: thousands that connect
- * and say nothing cost a socket each. From then on this owns only the plain socket below TLS, which the runtime reads and
- * writes by itself, and tells of its end.
+ * Owns an accepted connection until it becomes a stream or is refused. TLS is set up only once the client's first
+ * record has arrived, so a silent connection costs no more than a socket. After that the runtime reads and writes the
+ * underlying socket, and this object still reports when it closes.
  */
 class ServerHandshake implements SocketOwner {
   readonly #socket: Socket;
@@ -63,11 +63,11 @@ class ServerHandshake implements SocketOwner {
   readonly #tls: TlsServer;
   readonly #remoteAddress: string;
   #timer: Timer | undefined;
-  /** What has come, until TLS begins. */
+  /** The bytes received before TLS was set up. */
   #head = EMPTY_BYTES;
   #isQueued = false;
   #hasBegun = false;
-  /** The socket that TLS makes of it. */
+  /** The TLS socket that wraps `#socket`. */
   #secured: Socket | undefined;
   /** The TLS 1.3 secret for an alert, kept until the client is accepted. */
   #secret: Uint8Array | undefined;
@@ -101,14 +101,18 @@ class ServerHandshake implements SocketOwner {
     this.#gather(bytes);
   }
 
-  /** The runtime responds to a record as soon as it is whole, so scheduling is of use only from then on. */
+  /**
+   * Buffers the client's first record, and schedules the handshake once it is whole. Only then has the runtime work to
+   * do.
+   */
   #gather(bytes: Uint8Array): void {
     this.#head = concatBytes([this.#head, bytes]);
     // An honest client waits for a response to its hello.
     if (this.#head.length > 2 * RECORD_SIZE_MAX) return this.#refuse("", tooMuch());
     if (this.#isQueued || !hasWholeRecord(this.#head)) return;
     this.#isQueued = true;
-    // The wait for its turn is not the client's fault, and a client that was dropped for it would only queue again.
+    // The timeout pauses while the handshake is queued. The client is not at fault, and if dropped would only queue
+    // again.
     this.#timer?.cancel();
     const begin: Handshake = (onEnd, onRead) => {
       if (this.#isOver) return onEnd();
@@ -125,14 +129,17 @@ class ServerHandshake implements SocketOwner {
     this.#socket.terminate();
   }
 
-  /** A browser needs the public certificate, if there are two. Unlike a gRPC client, it offers HTTP/1.1. */
+  /**
+   * Guesses whether the client is a browser. With two certificates, a browser selects the public one. Otherwise it is
+   * recognized by offering HTTP/1.1, which gRPC clients do not.
+   */
   #mayBeBrowser(): boolean {
     try {
       const hello = readClientHello(this.#head);
       if (this.#tls.publicSettings === undefined) return hello.protocols.includes("http/1.1");
       return this.#tls.publicSettings(hello) !== undefined;
     } catch {
-      // There are no settings, which `#begin` reports.
+      // The TLS settings cannot be loaded. `#begin` will report that.
       return true;
     }
   }
@@ -150,7 +157,8 @@ class ServerHandshake implements SocketOwner {
 
   #limit(ms: number): Timer {
     return systemClock.after(ms, () => {
-      // The client has done its part, and waits for the runtime, which continues only a few handshakes per iteration.
+      // Unread input means that the client is waiting for the runtime, which advances only a few handshakes per
+      // event-loop iteration. The timeout then restarts.
       if (this.#onRead !== undefined && hasUnreadInput(this.#secured ?? this.#socket)) this.#timer = this.#limit(ms);
       else this.#refuse("", new TlsError("ETIMEDOUT", "the client did not finish its handshake in time"));
     });
@@ -167,7 +175,7 @@ class ServerHandshake implements SocketOwner {
       tls: {
         secureContext: contextOf(settings),
         requestCert,
-        // `#finish` refuses: the runtime would close the connection before we could send an alert.
+        // `#finish` checks the certificate. The runtime would close the connection before we could send an alert.
         rejectUnauthorized: false,
         ALPNProtocols: protocolList(protocols),
       },
@@ -276,7 +284,7 @@ export function dialTls(
     if (secret !== undefined) sendSealedAlert(socket, "bad_certificate", secret);
   };
   const fail = (socket: Socket, reason: unknown): void => {
-    // Before the socket tells of its end.
+    // Reject first, because `terminate` would reject with a generic close error.
     reject(reason);
     socket.terminate();
   };
@@ -309,7 +317,7 @@ export function dialTls(
     tls: {
       ...optionsOf(settings),
       serverName: tlsServerName(to, tls.serverName),
-      // `finish` refuses.
+      // `finish` checks the certificate instead of the runtime.
       rejectUnauthorized: false,
     },
     socket: {
@@ -328,7 +336,7 @@ export function dialTls(
   return promise;
 }
 
-/** The handshake went through, and what is wrong is whom the certificate is from or for. */
+/** Returns whether the error concerns the certificate's issuer or name, rather than a broken handshake. */
 function isAboutTrust({ code, cause }: TlsError): boolean {
   return code !== "ECONNRESET" && (cause as { code?: string }).code !== "EPROTO";
 }
@@ -355,7 +363,7 @@ function missingCertificate(socket: Socket): TlsError {
   return new TlsError("PEER_DID_NOT_RETURN_A_CERTIFICATE", "no certificate", { alert });
 }
 
-/** Discards what a refused TLS 1.3 peer sends, as it considers the handshake complete, until it closes or the time is up. */
+/** Discards a refused TLS 1.3 peer's data until it closes or times out. The peer believes the handshake is complete. */
 function linger(socket: Socket): void {
   const timer = systemClock.after(ALERT_LINGER_MS, () => socket.terminate());
   socket.data = { ...NO_OWNER, receiveEnd: () => socket.terminate(), closed: () => timer.cancel() };
@@ -387,11 +395,11 @@ interface SecureEvents {
 function secureHandler({ onHandshake, onKey, onAlert }: SecureEvents): Bun.SocketHandler<SocketOwner> {
   return {
     ...HANDLER,
-    // Missing from the published types.
+    // Bun's published types omit `keylog`.
     ...{ keylog: onKey },
     handshake: onHandshake,
     error(socket, error) {
-      // An alert or a damaged record is the other side's doing; anything else is a fault of ours.
+      // EPROTO means that the peer sent an alert or a damaged record. Any other error is a bug in Keelson.
       if ((error as { code?: string }).code !== "EPROTO") return HANDLER.error!(socket, error);
       if (!(socket.data instanceof BunStream)) return socket.terminate();
       const reason = tlsErrorOf(error, socket);
@@ -419,7 +427,9 @@ function tlsErrorOf(error: Error | null | undefined, socket: Socket): TlsError {
   });
 }
 
-/** True also for what is no record: the runtime then knows what is wrong. */
+/**
+ * Returns whether the first TLS record is complete. Invalid input also counts, so that the runtime reports the error.
+ */
 function hasWholeRecord(bytes: Uint8Array): boolean {
   if (bytes[0] !== HANDSHAKE_RECORD) return true;
   if (bytes.length < RECORD_HEADER_SIZE) return false;

@@ -4,7 +4,9 @@ import { createSecureContext } from "node:tls";
 import { utf8 } from "../../../base/bytes.ts";
 import type { TlsSettings } from "../../net.ts";
 
-/** OpenSSL's SSL_OP_NO_TICKET. A ticket of a port that demands no certificate would be accepted by one that does. */
+/**
+ * OpenSSL's SSL_OP_NO_TICKET. A session ticket from a port without mTLS would be accepted by a port that requires it.
+ */
 const NO_TICKETS = 0x4000;
 
 /** The runtime's defaults plus P-521 and Ed25519, which Go accepts and `--auto-tls` uses. SHA-1 is left out, as in Go. */
@@ -51,7 +53,7 @@ export function optionsOf(settings: TlsSettings): Record<string, unknown> {
   };
 }
 
-/** ALPN's list: each name behind its length. */
+/** Encodes an ALPN list, in which each name is prefixed by its length. */
 export function protocolList(names: readonly string[]): Uint8Array {
   return utf8(names.map((name) => String.fromCharCode(name.length) + name).join(""));
 }

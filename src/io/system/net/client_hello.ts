@@ -12,10 +12,10 @@ import type { ClientHello } from "../../net.ts";
 const SERVER_NAME = 0;
 const ALPN = 16;
 
-/** Clients offer two or three. */
+/** The most ALPN protocols that are read. Real clients offer two or three. */
 const PROTOCOL_COUNT_MAX = 16;
 
-/** Does not validate: the runtime refuses a malformed message. What is not in the first record counts as absent. */
+/** Does not validate: the runtime refuses a malformed message. Extensions beyond the first record count as absent. */
 export function readClientHello(bytes: Uint8Array): ClientHello {
   const message = new Cursor(bytes).skip(3).vector(2).skip(4 + 2 + 32);
   for (const prefixSize of [1, 2, 1]) message.vector(prefixSize);

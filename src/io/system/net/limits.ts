@@ -11,11 +11,17 @@ export interface KeepAlive {
   /** The silence before the first probe. */
   readonly idleMs: number;
   readonly intervalMs: number;
-  /** After so many probes without a response, the connection is dropped. */
+  /** After this many probes without a response, the connection is dropped. */
   readonly probeCount: number;
 }
 
-/** etcd's values, 165 s in all. A client that sends no pings never learns that its watch was dropped during an outage. */
+/**
+ * etcd's values, 165 s in all. They are long because a client that sends no pings would never learn that its watch was
+ * dropped during an outage.
+ */
 export const KEEP_ALIVE: KeepAlive = { idleMs: 30_000, intervalMs: 15_000, probeCount: 9 };
-/** For peers, which reconnect by themselves. A leader sends a member nothing else while it believes a snapshot to be on its way. */
+/**
+ * Peer connections time out sooner. Peers reconnect by themselves, and a leader sends a member nothing else while it
+ * believes that a snapshot is still in transit.
+ */
 export const SHORT_KEEP_ALIVE: KeepAlive = { idleMs: 10_000, intervalMs: 1000, probeCount: 10 };

@@ -1,10 +1,9 @@
 /**
- * The real network. In Bun it is `Bun.listen`, elsewhere node:net, which Bun has too: a watch of ten thousand watchers
- * at 200 puts/s costs a fifth less of the process through the former, since node's streams are code of their own around
- * every read and write.
+ * The real network. It uses `Bun.listen` on Bun, and node:net elsewhere. Bun has node:net too, but its streams add work
+ * to every read and write: with 10,000 watchers at 200 puts/s, `Bun.listen` costs a fifth less.
  *
  * Read: address, limits; node_net, node_stream, node_tls; bun_net, bun_options, bun_dial_limit, bun_stream, bun_tls,
- * bun_tls_settings, tls_chain, tls_alert.
+ * bun_tls_settings, client_hello, tls_chain, tls_alert.
  */
 
 import type { Network } from "../../net.ts";

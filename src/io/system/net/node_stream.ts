@@ -20,7 +20,7 @@ export class SocketStream implements ByteStream {
     this.security = security;
     this.remoteAddress = formatAddress(socket.remoteAddress, socket.remotePort);
     this.#onTaken = (error) => {
-      // Also called for writes that went through at once, perhaps after a later one did not.
+      // This also runs for writes that completed at once, possibly while a later write is still pending.
       if (error || !this.#isWaiting || socket.writableLength > 0) return;
       this.#isWaiting = false;
       this.#listener?.onDrain();
@@ -43,7 +43,7 @@ export class SocketStream implements ByteStream {
       return;
     }
     socket.on("data", (chunk: Uint8Array) => {
-      // Subarrays of a plain Uint8Array are cheaper than those of a Buffer, and do not share its methods' surprises.
+      // A plain Uint8Array has cheaper subarrays than a Buffer, and its methods behave as expected: `slice` copies.
       this.#listener!.onData(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength));
     });
     socket.on("end", () => {
@@ -72,7 +72,7 @@ export class SocketStream implements ByteStream {
   }
 
   reset(): void {
-    // It throws for TLS and for Unix sockets.
+    // `resetAndDestroy` throws for TLS and for Unix sockets.
     if (this.security === undefined && this.#socket.remotePort !== undefined) this.#socket.resetAndDestroy();
   }
 

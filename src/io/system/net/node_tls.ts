@@ -18,7 +18,7 @@ import { type DialTarget, formatAddress, tlsServerName } from "./address.ts";
 import { SocketStream } from "./node_stream.ts";
 import { shownChain } from "./tls_chain.ts";
 
-/** Milliseconds until a changed certificate is shown, on runtimes that cannot be told for each connection. */
+/** Milliseconds between two checks for a changed certificate, on runtimes that cannot set it per connection. */
 const TLS_REFRESH_MS = 1000;
 
 /** A server whose clients become streams once their handshake is over. It does not listen yet. */
@@ -51,7 +51,7 @@ export function createTlsServer(acceptor: StreamAcceptor, tls: TlsServer): Serve
     }
     socket.on("close", () => acceptor.onStreamClosed(remoteAddress));
   });
-  // When a connection is announced its handshake has begun, with what was known then.
+  // The settings are polled, because a handshake has already begun with the old ones when "connection" is emitted.
   const refresh = systemClock.every(TLS_REFRESH_MS, () => {
     const newest = tls.settings();
     if (newest === settings) return;
@@ -106,7 +106,7 @@ export function dialTls(
       ...optionsOf(tls.settings()),
       servername: tlsServerName(to, tls.serverName),
       rejectUnauthorized: !tls.skipsVerification,
-      // Understood, though missing from the published types.
+      // The runtime supports this option, although its published types omit it.
       allowHalfOpen: true,
     };
     const socket = connect(options);

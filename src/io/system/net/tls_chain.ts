@@ -7,8 +7,8 @@ export interface ShownCertificate {
 }
 
 /**
- * What the other side has shown, in DER, its own certificate first. Runtimes put the root behind it, whether it was sent or
- * not; it is left out, unless it is all there is. Bun's `session` adds the certificates that are not on that path.
+ * Returns the peer's certificates in DER, leaf first. Runtimes append the root even if the peer did not send it, so it
+ * is left out unless it is the only one. Bun's `session` adds the certificates that are not on that path.
  */
 export function shownChain(own: ShownCertificate | null | undefined, session?: Uint8Array): Uint8Array[] {
   const chain: Uint8Array[] = [], reported: Uint8Array[] = [];

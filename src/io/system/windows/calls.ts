@@ -60,7 +60,7 @@ export async function openWindowsCalls(): Promise<WindowsCalls> {
   };
 }
 
-/** Absolute, and exempt from the limit of 260 characters. */
+/** Encodes a path as absolute UTF-16, in the form that is exempt from the limit of 260 characters. */
 function widePath(path: string): Uint8Array {
   return Buffer.from(`${toNamespacedPath(path)}\0`, "utf16le");
 }

@@ -19,7 +19,7 @@ import { cleanPath, parentOf } from "../../path.ts";
 
 const REPLACED = ".keelson-replaced";
 const REMOVED = ".keelson-removed.tmp";
-/** How long a user of a name waits for another one that is between steps 1 and 2. */
+/** The polling interval, and the most polls, while waiting for a replacement that is between steps 1 and 2 above. */
 const WAIT_MS = 10, WAIT_COUNT_MAX = 3000;
 
 /**
@@ -45,7 +45,7 @@ export function windowsDisk(
     ...forwardedDisk(disk),
     async open(path, options) {
       if (options?.awaitsUnlock) await untilUnlocked(disk, path, lockWaitMs);
-      // Not `create` at once: that would put an empty file in the place of one that is being replaced.
+      // Try without `create` first, which would put an empty file in the place of one that is being replaced.
       const found = options?.exclusive
         ? undefined
         : await disk.open(path, { ...options, create: false }).catch(ignoring("ENOENT"));
@@ -56,7 +56,7 @@ export function windowsDisk(
     async list(path) {
       for (const name of await disk.list(resolve(path))) {
         if (name.endsWith(REPLACED)) await settle(disk, `${path}/${name.slice(0, -REPLACED.length)}`);
-        // Either a crash has left it, or it is still open and goes by itself.
+        // A crash may have left this file. If it is still open instead, it disappears when it is closed.
         if (name.endsWith(REMOVED)) await disk.remove(`${path}/${name}`).catch(ignoring("EPERM", "EBUSY"));
       }
       return (await disk.list(resolve(path))).filter((name) => !name.endsWith(REPLACED) && !name.endsWith(REMOVED));
@@ -117,11 +117,11 @@ async function untilUnlocked(disk: Disk, path: string, waitMs: number): Promise<
 
 async function stat(disk: Disk, path: string): Promise<FileStat | undefined> {
   const found = await disk.stat(path) ?? await settle(disk, path).then(() => disk.stat(path));
-  // Callers walk up to the first directory that exists.
+  // A missing root must be an error, because callers walk up until they find a directory that exists.
   if (found === undefined && parentOf(cleanPath(path)) === cleanPath(path)) {
     throw new DiskError("ENODEV", "stat", path, "no such drive or share");
   }
-  // Access lists decide here. The runtime's permission bits are invented, and would cause warnings.
+  // Windows uses ACLs. The runtime's permission bits are invented, and would cause warnings.
   return found && { ...found, mode: found.isDirectory ? 0o700 : 0o600 };
 }
 
@@ -171,11 +171,11 @@ async function remove(disk: Disk, path: string): Promise<void> {
   if (!await isFile(disk, path)) return await disk.remove(path);
   const hidden = `${path}.${crypto.randomUUID().slice(0, 8)}${REMOVED}`;
   await disk.rename(path, hidden).catch(ignoring("ENOENT"));
-  // A listing may have been faster. If another program has opened it, a later listing removes it.
+  // A concurrent `list` may have removed the file. If another program has it open, a later `list` removes it.
   await disk.remove(hidden).catch(ignoring("EPERM", "EBUSY"));
 }
 
-/** Not a link to a directory, which `rmdir` would remove on Windows whatever is behind it. */
+/** Removes an empty directory. Links are excluded, because on Windows `rmdir` removes one whatever its target holds. */
 function removeIfEmpty(path: string): Promise<boolean> {
   return lstat(path).then((found) => found.isDirectory() && rmdir(path).then(() => true)).catch(() => false);
 }
