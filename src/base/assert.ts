@@ -1,4 +1,6 @@
-/** A broken invariant: an error in this program, never a response to input. Ends the process when nothing catches it. */
+/**
+ * A broken invariant: an error in this program, never a response to input. Ends the process when nothing catches it.
+ */
 export class AssertionError extends Error {
   constructor(message: string) {
     super(`assertion failed: ${message}`);

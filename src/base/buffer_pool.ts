@@ -1,6 +1,6 @@
 /**
- * Reuses buffers whose owner knows when it is done with them. A new array of many kilobytes is zeroed, causes page faults
- * and brings the next garbage collection closer; together that costs several times as much as filling it.
+ * Reuses buffers whose owner knows when it is done with them. A new array of many kilobytes is zeroed, causes page
+ * faults and brings the next garbage collection closer; together that costs several times as much as filling it.
  */
 
 /** Smaller arrays are cheap, and larger ones are too rare to keep. Both limits are powers of two. */

@@ -2,8 +2,8 @@
  * CRC-32C (Castagnoli, reflected polynomial 0x82F63B78), as Go's hash/crc32 computes it, for WAL records and HashKV.
  *
  * Slicing by 16: sixteen bytes per round through sixteen tables of 256 entries, kept in one typed array (16 KiB, it
- * stays in the first-level cache): about 1.8 GB/s on Bun and 1.6 GB/s on Deno. Long ranges are read as words: 2.5 and 2.1.
- * Where the CPU has an instruction for it, io/system installs that with `accelerateCrc32c`. Results are the same.
+ * stays in the first-level cache): about 1.8 GB/s on Bun and 1.6 GB/s on Deno. Long ranges are read as words: 2.5 and
+ * 2.1. Where the CPU has an instruction for it, io/system installs that with `accelerateCrc32c`. Results are the same.
  */
 
 const POLYNOMIAL = 0x82f63b78;
@@ -57,7 +57,9 @@ const SELF_TEST_SIZES = [1, 7, 8, 9, 255, 767, 768, 769, 1535, 1536, 2345];
 
 let accelerator: Crc32cAccelerator | undefined;
 
-/** Uses `candidate` in this thread from now on, if it agrees with the tables in a self-test. Returns whether it does. */
+/**
+ * Uses `candidate` in this thread from now on, if it agrees with the tables in a self-test. Returns whether it does.
+ */
 export function accelerateCrc32c(candidate: Crc32cAccelerator): boolean {
   const bytes = new Uint8Array(TABLES.buffer, 5);
   const agrees = SELF_TEST_SIZES.every((size, start) => {
@@ -135,12 +137,14 @@ function updateByBytes(state: number, bytes: Uint8Array, start: number, end: num
   return state;
 }
 
-/** Element k advances a checksum over 2^k zero bytes, through four tables of 256 entries. Each is built on first use. */
+/**
+ * Element k advances a checksum over 2^k zero bytes, through four tables of 256 entries. Each is built on first use.
+ */
 const SHIFTS: Int32Array[] = [];
 
 /**
- * The checksum of a followed by b, from the checksums of both and the size of b, as zlib's `crc32_combine`. It takes four
- * table look-ups per set bit of `sizeB`, which may be any safe integer from 0.
+ * The checksum of a followed by b, from the checksums of both and the size of b, as zlib's `crc32_combine`. It takes
+ * four table look-ups per set bit of `sizeB`, which may be any safe integer from 0.
  */
 export function combineCrc32c(crcA: number, crcB: number, sizeB: number): number {
   let state = crcA | 0;

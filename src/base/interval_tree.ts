@@ -1,7 +1,7 @@
 /**
- * Half-open intervals [start, end) of byte strings, each with a value, in a balanced (AVL) tree ordered by start and then
- * end. Every node knows the largest end below it, so the intervals around a point are found without visiting the rest.
- * An interval without end reaches to the end of all keys.
+ * Half-open intervals [start, end) of byte strings, each with a value, in a balanced (AVL) tree ordered by start and
+ * then end. Every node knows the largest end below it, so the intervals around a point are found without visiting the
+ * rest. An interval without end reaches to the end of all keys.
  */
 
 import { compareBytes } from "./bytes.ts";

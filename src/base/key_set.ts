@@ -53,7 +53,9 @@ export class KeySet {
   #current = NONE;
   #chunkBytes = 0;
 
-  /** Different seeds give different hashes, so that clients cannot choose keys that collide. Nothing else depends on it. */
+  /**
+   * Different seeds give different hashes, so that clients cannot choose keys that collide. Nothing else depends on it.
+   */
   constructor(seed = 0) {
     this.#seed = seed | 0;
   }

@@ -1,4 +1,7 @@
-/** Limits shared by modules that do not import one another. Every other limit is declared beside the code that enforces it. */
+/**
+ * Limits shared by modules that do not import one another. Every other limit is declared beside the code that enforces
+ * it.
+ */
 
 /**
  * Work done in one step of a resumable job, in the store's units (about 0.2 us each, so a step takes about a
@@ -7,7 +10,10 @@
 export const JOB_STEP_BUDGET = 4096;
 /** The largest `--max-request-bytes`: a Keelson or etcd member reads at most 512 MiB in one message from a peer. */
 export const REQUEST_SIZE_MAX = 511 * 1024 * 1024;
-/** etcd's allowance beyond `--max-request-bytes` for a watch response before it is fragmented, and for a received message. */
+/**
+ * etcd's allowance beyond `--max-request-bytes` for a watch response before it is fragmented, and for a received
+ * message.
+ */
 export const WATCH_FRAGMENT_OVERHEAD = 512 * 1024;
 /** Milliseconds a connection may take to send a request's header block, as in etcd; then it is closed. */
 export const HTTP_HEADER_TIMEOUT_MS = 5 * 60 * 1000;

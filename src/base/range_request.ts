@@ -16,8 +16,8 @@ export const PAGE_SIZE_MAX = 256 * 1024;
 export type RangeQuery = Readonly<Omit<RangeRequest, "serializable">>;
 
 /**
- * The fields that drop records from the result. A new filter belongs here, in `hasFilters` and in `passesFilters`. The store's
- * fast paths, RangeStream and the proxy use those functions, and a test checks both against this list.
+ * The fields that drop records from the result. A new filter belongs here, in `hasFilters` and in `passesFilters`. The
+ * store's fast paths, RangeStream and the proxy use those functions, and a test checks both against this list.
  */
 export const RANGE_FILTERS = ["minModRevision", "maxModRevision", "minCreateRevision", "maxCreateRevision"] as const;
 

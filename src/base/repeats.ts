@@ -15,8 +15,8 @@ export class Repeats {
   }
 
   /**
-   * Returns undefined if the line is to be suppressed, and otherwise how many lines of this key were suppressed since the last
-   * one that was logged. `nowMs` is monotonic.
+   * Returns undefined if the line is to be suppressed, and otherwise how many lines of this key were suppressed since
+   * the last one that was logged. `nowMs` is monotonic.
    */
   admit(key: string, nowMs: number): number | undefined {
     const { fullMs, suppressedCount } = this.#keys.get(key) ?? { fullMs: nowMs, suppressedCount: 0 };

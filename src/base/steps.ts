@@ -14,8 +14,8 @@ export type Steps<T> = Generator<Promise<void> | undefined, T, undefined>;
 export type ReportingSteps<T> = Iterator<T | Promise<void> | undefined, void>;
 
 /**
- * The state of a job after a step. A job that is "waiting", for a pin for example, is submitted again by its owner; so is
- * one that returns a promise, when that resolves.
+ * The state of a job after a step. A job that is "waiting", for a pin for example, is submitted again by its owner; so
+ * is one that returns a promise, when that resolves.
  */
 export type JobState = "running" | "waiting" | "done" | Promise<void>;
 

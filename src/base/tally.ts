@@ -1,6 +1,6 @@
 /**
- * Sums over the threads of a process, in shared memory and without a lock: a thread that the system has put to sleep must
- * not make the others wait.
+ * Sums over the threads of a process, in shared memory and without a lock: a thread that the system has put to sleep
+ * must not make the others wait.
  *
  * Clients come and go, so their sums have no cells of their own. A name is hashed to one cell in each of two rows, and
  * the smaller of the two is its sum (a count-min sketch). That sum is too large only where others count in both cells,

@@ -1,11 +1,12 @@
 /**
- * One POST request with a streamed response, through a WebSocket to the request's URL (client/tunnel, http/websocket/tunnel):
+ * One POST request with a streamed response, through a WebSocket to the request's URL (client/tunnel,
+ * http/websocket/tunnel):
  *
  *     client: the headers as JSON, [[name, value], ...] | the body | any message: an acknowledgement
  *     server: the status code as text | the body in binary messages | close
  *
- * Browsers read a WebSocket without backpressure. So the server pauses after the message that brings the bytes sent since the last
- * acknowledgement to a window or more, and the client acknowledges once its reader has taken them.
+ * Browsers read a WebSocket without backpressure. So the server pauses after the message that brings the bytes sent
+ * since the last acknowledgement to a window or more, and the client acknowledges once its reader has taken them.
  */
 
 /** The subprotocol (frozen: on the wire). */

@@ -6,7 +6,9 @@
  * that must keep all 64 bits are bigints. On the wire a negative int64 takes ten bytes.
  */
 
-/** Largest safe revision, version or limit from a client: int64 values beyond are clamped where they are only compared. */
+/**
+ * Largest safe revision, version or limit from a client: int64 values beyond are clamped where they are only compared.
+ */
 export const CLAMP_MAX = Number.MAX_SAFE_INTEGER;
 
 /** Input that is not valid protobuf. The text is for logs; the caller decides what to tell a client. */

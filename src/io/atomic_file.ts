@@ -2,8 +2,9 @@ import type { Disk, File } from "./disk.ts";
 import { parentOf } from "./path.ts";
 
 /**
- * Creates or replaces a file so that a crash leaves the old content or the new one, and perhaps `temporaryPath`, which must
- * name the same directory. Durable once it resolves. `content` is the bytes, or a function that writes and syncs them.
+ * Creates or replaces a file so that a crash leaves the old content or the new one, and perhaps `temporaryPath`, which
+ * must name the same directory. Durable once it resolves. `content` is the bytes, or a function that writes and syncs
+ * them.
  */
 export async function writeAtomically(
   disk: Disk,

@@ -8,6 +8,9 @@ export type SampledKind = "handshake" | "login" | "request";
 export interface AuditLog {
   /** False if calls must be refused: the audit log cannot be written, and the operator prefers that to losing lines. */
   readonly takesCalls: boolean;
-  /** Writes a line with the time and these fields: JSON without its braces. Neither waits nor throws. A `sampled` line may be only counted. */
+  /**
+   * Writes a line with the time and these fields: JSON without its braces. Neither waits nor throws. A `sampled` line
+   * may be only counted.
+   */
   write(fields: string, sampled?: SampledKind): void;
 }

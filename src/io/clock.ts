@@ -11,7 +11,10 @@ export interface Clock {
   wallMs(): number;
   /** Runs `callback` once, not before `delayMs`. */
   after(delayMs: number, callback: () => void): Timer;
-  /** Runs `callback` every `intervalMs`, up to 100 ms late to share a wake-up with other timers. Missed ticks are coalesced. */
+  /**
+   * Runs `callback` every `intervalMs`, up to 100 ms late to share a wake-up with other timers. Missed ticks are
+   * coalesced.
+   */
   every(intervalMs: number, callback: () => void): Timer;
   /** Runs `callback` in a later turn of the event loop, after pending input has been read. Not cancellable. */
   defer(callback: () => void): void;

@@ -3,12 +3,16 @@
  * that loses, tears and reorders whatever was not synced. Paths are absolute or relative to the working directory.
  *
  * What a crash leaves (the contract both implementations are held to):
- * - file data is durable after `syncData` (or `sync`) resolved; unsynced writes may be lost, torn at 512-byte sectors or reordered;
+ * - file data is durable after `syncData` (or `sync`) resolved; unsynced writes may be lost, torn at 512-byte sectors
+ *   or reordered;
  * - a created, renamed or removed name is durable after `syncDirectory` of its parent resolved;
- * - operations on one file issued without waiting for each other take effect in the order issued, except across a crash.
+ * - operations on one file issued without waiting for each other take effect in the order issued, except across a
+ *   crash.
  */
 
-/** A failed disk operation. `code` is the system's ("ENOSPC", "EIO", "ENOENT", "EACCES", "EEXIST", "EWOULDBLOCK", ...). */
+/**
+ * A failed disk operation. `code` is the system's ("ENOSPC", "EIO", "ENOENT", "EACCES", "EEXIST", "EWOULDBLOCK", ...).
+ */
 export class DiskError extends Error {
   readonly code: string;
   readonly path: string;
@@ -54,8 +58,8 @@ export interface File {
    */
   readCached(target: Uint8Array, position: number): number | undefined;
   /**
-   * As `read`, for bytes that are durable. It does not queue behind the file's writes and syncs, and such reads complete
-   * in any order. However slow they are, they leave threads for the other operations.
+   * As `read`, for bytes that are durable. It does not queue behind the file's writes and syncs, and such reads
+   * complete in any order. However slow they are, they leave threads for the other operations.
    */
   readLater(target: Uint8Array, position: number): Promise<number>;
   /**
@@ -64,17 +68,24 @@ export interface File {
    */
   readonly readUncached?: ((target: Uint8Array, position: number) => Promise<number>) | undefined;
   /**
-   * A hint that never fails: "cache" reads the range into the page cache, as single pages; "drop" frees its clean pages.
-   * The calling thread submits the reads, and does not wait for them. Blocks that were allocated and never written need none.
+   * A hint that never fails: "cache" reads the range into the page cache, as single pages; "drop" frees its clean
+   * pages. The calling thread submits the reads, and does not wait for them. Blocks that were allocated and never
+   * written need none.
    */
   readonly advise?: ((advice: Advice, position: number, size: number) => void) | undefined;
   /** Writes all of `data` at `position`, not yet durable. `data` must not change until it resolves. */
   write(data: Uint8Array, position: number): Promise<void>;
-  /** Makes written data durable, and the size where it grew (fdatasync). After a failure nothing may be assumed of the file. */
+  /**
+   * Makes written data durable, and the size where it grew (fdatasync). After a failure nothing may be assumed of the
+   * file.
+   */
   syncData(): Promise<void>;
   /** `write` then `syncData` as one operation: the WAL's hot path, at most one hop to another thread. */
   writeDurable(data: Uint8Array, position: number): Promise<void>;
-  /** Reserves real (zero reading) blocks up to `size` and extends the file to it: never sparse. ENOSPC if there is no space. */
+  /**
+   * Reserves real (zero reading) blocks up to `size` and extends the file to it: never sparse. ENOSPC if there is no
+   * space.
+   */
   allocate(size: number): Promise<void>;
   truncate(size: number): Promise<void>;
   size(): Promise<number>;
@@ -86,8 +97,8 @@ export interface File {
   tryLock(): Promise<boolean>;
   close(): Promise<void>;
   /**
-   * As `close`, for a file whose removal is durable. If nothing else has it open or names it, its space is freed in steps that
-   * do not delay the syncs of other files, about a gigabyte per second.
+   * As `close`, for a file whose removal is durable. If nothing else has it open or names it, its space is freed in
+   * steps that do not delay the syncs of other files, about a gigabyte per second.
    */
   readonly discard?: (() => Promise<void>) | undefined;
 }
@@ -109,7 +120,10 @@ export interface Disk {
   list(path: string): Promise<string[]>;
   /** Resolves to undefined if the path does not exist. */
   stat(path: string): Promise<FileStat | undefined>;
-  /** The space of the file system that contains `path`. Where the system does not tell, `freeSize` is Infinity and `totalSize` 0. */
+  /**
+   * The space of the file system that contains `path`. Where the system does not tell, `freeSize` is Infinity and
+   * `totalSize` 0.
+   */
   space(path: string): Promise<DiskSpace>;
   /** Creates a directory (mode 0700) and its missing parents; no error if it exists. */
   makeDirectory(path: string): Promise<void>;

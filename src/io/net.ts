@@ -1,7 +1,7 @@
 /**
- * The network as the engine and the services above it see it: ordered byte streams, the listening sockets they come from,
- * and HTTP exchanges (one request with its response). The real ones are in `io/system`; tests and the simulation make
- * their own.
+ * The network as the engine and the services above it see it: ordered byte streams, the listening sockets they come
+ * from, and HTTP exchanges (one request with its response). The real ones are in `io/system`; tests and the simulation
+ * make their own.
  */
 
 import type { Clock } from "./clock.ts";
@@ -45,7 +45,9 @@ export interface ByteStream {
   destroy(): void;
   /** Before `destroy`: makes the peer see an error in place of an orderly end, where the stream can do that (TCP). */
   reset?(): void;
-  /** Gives up on an unreachable other side after 20 s of silence instead of 165 s, where the stream can do that (TCP). */
+  /**
+   * Gives up on an unreachable other side after 20 s of silence instead of 165 s, where the stream can do that (TCP).
+   */
   shortenKeepAlive?(): void;
   /** Stops and restarts `onData`. */
   pause(): void;
@@ -194,7 +196,9 @@ export type ListenAddress =
   | { readonly host: string; readonly port: number; readonly isShared?: boolean; readonly from?: string }
   | { readonly path: string };
 
-/** Begins a TLS handshake, calls `onRead` for each read after the hello, and `onEnd` once it has succeeded or failed. */
+/**
+ * Begins a TLS handshake, calls `onRead` for each read after the hello, and `onEnd` once it has succeeded or failed.
+ */
 export type Handshake = (onEnd: () => void, onRead?: () => void) => void;
 
 /** Takes the connections of a listening socket. */
@@ -231,13 +235,15 @@ export interface StreamServer {
 }
 
 export interface Network {
-  /** Rejects with an error that has the system's `code`: "EADDRINUSE", "ENOTFOUND". Without `tls` it serves cleartext. */
+  /**
+   * Rejects with an error that has the system's `code`: "EADDRINUSE", "ENOTFOUND". Without `tls` it serves cleartext.
+   */
   listen(at: ListenAddress, acceptor: StreamAcceptor, tls?: TlsServer): Promise<StreamServer>;
   /**
-   * Opens a stream to a listening socket, at the first address of the host that responds. Rejects with an error that has
-   * the system's `code`: "ECONNREFUSED", "ENOTFOUND", "EHOSTUNREACH"; "ETIMEDOUT" after `timeoutMs` (what connects later is
-   * dropped). Nothing is read from the stream before it is listened to. With `tls` the handshake is part of it, and a
-   * failed one rejects with a TlsError.
+   * Opens a stream to a listening socket, at the first address of the host that responds. Rejects with an error that
+   * has the system's `code`: "ECONNREFUSED", "ENOTFOUND", "EHOSTUNREACH"; "ETIMEDOUT" after `timeoutMs` (what connects
+   * later is dropped). Nothing is read from the stream before it is listened to. With `tls` the handshake is part of
+   * it, and a failed one rejects with a TlsError.
    */
   connect(to: ListenAddress, timeoutMs: number, tls?: TlsClient): Promise<ByteStream>;
   /**

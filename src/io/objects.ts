@@ -30,13 +30,16 @@ export interface Objects {
   /** The object store's URL, as the user gave it. */
   readonly address: string;
   /**
-   * Stores an object, durable once this resolves. False if the name exists, possibly from an earlier attempt of this very
-   * call; that object stays as it is. Only two concurrent calls may both succeed, on a store without conditional writes.
+   * Stores an object, durable once this resolves. False if the name exists, possibly from an earlier attempt of this
+   * very call; that object stays as it is. Only two concurrent calls may both succeed, on a store without conditional
+   * writes.
    */
   create(name: string, data: Uint8Array): Promise<boolean>;
   /** The object, or its first `sizeMax` bytes. Resolves to undefined if it does not exist. */
   read(name: string, sizeMax?: number): Promise<Uint8Array | undefined>;
-  /** The first `countMax` objects whose names begin with `prefix` and sort after `after`, in the order of their names. */
+  /**
+   * The first `countMax` objects whose names begin with `prefix` and sort after `after`, in the order of their names.
+   */
   list(prefix: string, after?: string, countMax?: number): Promise<StoredObject[]>;
   /** Lists the direct subfolders of `prefix`, which is "" or ends with a slash. */
   folders(prefix: string): Promise<string[]>;

@@ -1,6 +1,8 @@
 /** Hashing of passwords, which takes a good part of a second of CPU time on purpose. */
 export interface PasswordHasher {
-  /** The number of calls that may be in progress at once. Callers keep to it, and decide who waits. Default: any number. */
+  /**
+   * The number of calls that may be in progress at once. Callers keep to it, and decide who waits. Default: any number.
+   */
   readonly concurrency?: number;
   /** A new bcrypt hash, "$2a$10$...", of at most PASSWORD_SIZE_MAX bytes. `cost` is the logarithm of the work. */
   hash(password: Uint8Array, cost: number): Promise<string>;

@@ -1,4 +1,7 @@
-/** The paths of a `Disk`, relative or absolute. Slashes separate names on every system, and on Windows backslashes do too. */
+/**
+ * The paths of a `Disk`, relative or absolute. Slashes separate names on every system, and on Windows backslashes do
+ * too.
+ */
 
 export interface PathSyntax {
   readonly separator: RegExp;
@@ -7,7 +10,10 @@ export interface PathSyntax {
 }
 
 export const POSIX_PATHS: PathSyntax = { separator: /\//g, root: /^\/?/ };
-/** A root is a share (`//server/share/`), a drive (`C:/`), a drive's working directory (`C:`) or the current drive (`/`). */
+/**
+ * A root is a share (`//server/share/`), a drive (`C:/`), a drive's working directory (`C:`) or the current drive
+ * (`/`).
+ */
 export const WINDOWS_PATHS: PathSyntax = { separator: /[/\\]/g, root: /^(?:\/\/[^/]+\/[^/]+|[a-z]:)?\/?/i };
 
 let installed = POSIX_PATHS;

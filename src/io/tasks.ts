@@ -2,7 +2,8 @@ import { type Clock, sleep, type Timer } from "./clock.ts";
 
 /**
  * Background work that ends together, such as a member's. A class that takes its timers from a group needs no stop flag
- * and no `stop` method: when the group stops, its timers are canceled and its sleeps reject, and later ones never start.
+ * and no `stop` method: when the group stops, its timers are canceled and its sleeps reject, and later ones never
+ * start.
  */
 export class TaskGroup implements Clock {
   readonly #clock: Clock;

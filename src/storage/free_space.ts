@@ -63,7 +63,10 @@ export function receivedReserveMax(size: number, replacedSize: number): number {
   return Math.max(0, Math.ceil((DISK_SIZE_FACTOR - 1) * size) - replacedSize);
 }
 
-/** Bytes that must stay free while WAL segments are kept for others: for a rewrite, the reserve, and the member's own WAL. */
+/**
+ * Bytes that must stay free while WAL segments are kept for others: for a rewrite, the reserve, and the member's own
+ * WAL.
+ */
 export function retentionReserve(space: DiskSpace, databaseSize: number): number {
   return (DISK_SIZE_FACTOR - 1) * databaseSize + reserveOf(space) + 4 * SEGMENT_SIZE;
 }

@@ -17,8 +17,8 @@
  *   block   u32 size | payload | u32 CRC-32C of size and payload, continued from the block before (the first: the seed)
  *
  * The file is only a cache. A reader may use the blocks up to the first one that is damaged or missing, provided that
- * the database descends from the header's state; it finds all later rows in the database. So nothing depends on the order
- * in which the two files are written, and neither the header nor the name needs to be durable.
+ * the database descends from the header's state; it finds all later rows in the database. So nothing depends on the
+ * order in which the two files are written, and neither the header nor the name needs to be durable.
  *
  * Blocks are durable before the header that counts them is written. Otherwise, after a power loss, it could count the
  * remains of an earlier attempt at the same offsets.

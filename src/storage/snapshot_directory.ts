@@ -1,8 +1,8 @@
 /**
  * The other files in `member/snap`: snapshot files, databases received from other members, leftovers.
  *
- * A received database has a temporary name and one owner: the snapshot that it came with, or the repair that asked for it. The
- * owner keeps or discards it. Only one that the WAL is about to record gets etcd's name, `INDEX.snap.db`.
+ * A received database has a temporary name and one owner: the snapshot that it came with, or the repair that asked for
+ * it. The owner keeps or discards it. Only one that the WAL is about to record gets etcd's name, `INDEX.snap.db`.
  */
 
 import { writeAtomically } from "../io/atomic_file.ts";
@@ -65,7 +65,10 @@ export class SnapshotDirectory {
     return this.#namesAtStart.includes(name);
   }
 
-  /** Writes a snapshot file, and keeps the database that came with the snapshot; durable once this resolves. Rejects with DiskError. */
+  /**
+   * Writes a snapshot file, and keeps the database that came with the snapshot; durable once this resolves. Rejects
+   * with DiskError.
+   */
   async save(snapshot: RaftSnapshot): Promise<void> {
     const received = this.#received.get(snapshot);
     if (received !== undefined) {
@@ -82,8 +85,8 @@ export class SnapshotDirectory {
   }
 
   /**
-   * Writes a database that comes piece by piece, and lets `check` look at it. Resolves with its size. Rejects with the error of
-   * the pieces or of `check`, or with DiskError, and then leaves no file behind.
+   * Writes a database that comes piece by piece, and lets `check` look at it. Resolves with its size. Rejects with the
+   * error of the pieces or of `check`, or with DiskError, and then leaves no file behind.
    */
   async receive(
     owner: Owner,
@@ -126,8 +129,8 @@ export class SnapshotDirectory {
   }
 
   /**
-   * Opens the database that arrives for a repair while `request` runs, and returns both results. Closing the file frees its space.
-   * Rejects with the error of `request`, or with DiskError.
+   * Opens the database that arrives for a repair while `request` runs, and returns both results. Closing the file frees
+   * its space. Rejects with the error of `request`, or with DiskError.
    */
   async receiveRepair<Result>(request: () => Promise<Result>): Promise<[Result, File]> {
     this.#isRepairExpected = true;

@@ -1,9 +1,10 @@
 /**
- * The text and the remedy of every condition. Codes and the names of facts are frozen, since scripts and other releases read
- * them. To add a condition, add its row, and call `condition` in its source: `member/conditions.ts`, or `server/conditions.ts`.
+ * The text and the remedy of every condition. Codes and the names of facts are frozen, since scripts and other releases
+ * read them. To add a condition, add its row, and call `condition` in its source: `member/conditions.ts`, or
+ * `server/conditions.ts`.
  *
- * `{name}` stands for a fact. One that ends in `Bytes`, `Ms`, `Count` or `Revision` is a number. A part in brackets is left out
- * unless its facts are known, and `(s)` is the plural for the number before it.
+ * `{name}` stands for a fact. One that ends in `Bytes`, `Ms`, `Count` or `Revision` is a number. A part in brackets is
+ * left out unless its facts are known, and `(s)` is the plural for the number before it.
  */
 
 /** "conflict" (members hold incompatible data) and "refusal" (puts are refused) are problems that fail `status`. */

@@ -1,6 +1,7 @@
 /**
- * Keelson's own errors. Each travels with its reason in a `google.rpc.ErrorInfo`, and docs/reference/errors.md is generated from
- * this table. Reasons, statuses and texts are frozen once released. etcd's errors are in `api/errors`, and carry no details.
+ * Keelson's own errors. Each travels with its reason in a `google.rpc.ErrorInfo`, and docs/reference/errors.md is
+ * generated from this table. Reasons, statuses and texts are frozen once released. etcd's errors are in `api/errors`,
+ * and carry no details.
  */
 
 import type { Applied } from "./details.ts";

@@ -1,7 +1,7 @@
 /**
- * The only place that reads the text of an RPC error; `test/tidy` keeps it so. It gives a reason to what arrives without an
- * `ErrorInfo`: the errors of etcd and gRPC, those of Keelson 0.3.0 and earlier, and the `cancel_reason` of a watch. All of these
- * texts are frozen, so a new error of Keelson needs no line here, unless it cancels a watcher.
+ * The only place that reads the text of an RPC error; `test/tidy` keeps it so. It gives a reason to what arrives
+ * without an `ErrorInfo`: the errors of etcd and gRPC, those of Keelson 0.3.0 and earlier, and the `cancel_reason` of a
+ * watch. All of these texts are frozen, so a new error of Keelson needs no line here, unless it cancels a watcher.
  */
 
 import type { Applied, ErrorFacts } from "./details.ts";
@@ -36,7 +36,9 @@ const EARLIER_TEXTS: readonly (readonly [start: string, reason: OwnReason, appli
 /** After these statuses, a write may or may not have been applied. */
 const UNDECIDED = ["UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELED", "INTERNAL", "UNKNOWN"];
 
-/** etcd's errors whose status is misleading. It applies the write that exceeds its quota, and then reports the error. */
+/**
+ * etcd's errors whose status is misleading. It applies the write that exceeds its quota, and then reports the error.
+ */
 const ETCD_APPLIED: Readonly<Record<string, Applied>> = {
   DATABASE_SPACE_EXCEEDED: "maybe",
   TOO_MANY_REQUESTS: "no",
@@ -44,8 +46,8 @@ const ETCD_APPLIED: Readonly<Record<string, Applied>> = {
 };
 
 /**
- * The reason of an etcd error is its text up to the first comma: "etcdserver: no leader" gives NO_LEADER. An unknown text
- * gives the name of its `status`.
+ * The reason of an etcd error is its text up to the first comma: "etcdserver: no leader" gives NO_LEADER. An unknown
+ * text gives the name of its `status`.
  */
 export function factsOfText(status: string, text: string): ErrorFacts {
   const applied = UNDECIDED.includes(status) ? "maybe" : "no";

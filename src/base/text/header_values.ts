@@ -32,11 +32,17 @@ export function cookieOf(value: string | undefined, name: string): string | unde
   );
 }
 
-/** A host name has at most 253 characters. The limit matters because `URL` converts international names in quadratic time. */
+/**
+ * A host name has at most 253 characters. The limit matters because `URL` converts international names in quadratic
+ * time.
+ */
 export const ORIGIN_LENGTH_MAX = 512;
 const ORIGIN = /^(?!https?:\/\/$)[a-z][a-z\d+.-]*:\/\/(?:\[[\w:.%]+\]|[^\p{Cc} :/?#,%[\]\\^`{|}]*)(?::\d*)?$/iu;
 
-/** An origin of any scheme, in lower case and without its scheme's default port. Undefined for other text, such as "null". */
+/**
+ * An origin of any scheme, in lower case and without its scheme's default port. Undefined for other text, such as
+ * "null".
+ */
 export function parseOrigin(text: string): string | undefined {
   if (text.length > ORIGIN_LENGTH_MAX || !ORIGIN.test(text)) return undefined;
   const url = URL.parse(text);

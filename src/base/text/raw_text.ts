@@ -1,6 +1,6 @@
 /**
- * Strings that hold any bytes without loss, as in Python (PEP 383): a byte that is not part of valid UTF-8 becomes the lone
- * surrogate U+DC00 + byte, which no valid UTF-8 decodes to.
+ * Strings that hold any bytes without loss, as in Python (PEP 383): a byte that is not part of valid UTF-8 becomes the
+ * lone surrogate U+DC00 + byte, which no valid UTF-8 decodes to.
  */
 
 import { concatBytes, utf8, utf8Text } from "../bytes.ts";

@@ -17,8 +17,8 @@ const DIGITS = {
 };
 
 /**
- * Go's `strconv.ParseInt` or `ParseUint` for 64 bits. With base 0, a prefix chooses the base. Returns Go's reason for text that it
- * refuses.
+ * Go's `strconv.ParseInt` or `ParseUint` for 64 bits. With base 0, a prefix chooses the base. Returns Go's reason for
+ * text that it refuses.
  */
 export function parseInteger(
   text: string,

@@ -18,8 +18,8 @@ function roundHalfToEven(value: number): number {
 }
 
 /**
- * Reads "1000", "500MB", "1.5GiB", or "2Gi" as Kubernetes writes it. Undefined for any other text, for a size beyond 2^53,
- * and for a positive size below one byte, which must not turn into 0.
+ * Reads "1000", "500MB", "1.5GiB", or "2Gi" as Kubernetes writes it. Undefined for any other text, for a size beyond
+ * 2^53, and for a positive size below one byte, which must not turn into 0.
  */
 export function parseSize(text: string): number | undefined {
   const match = /^(\d+(?:\.\d+)?) ?(?:([kmgtp])(i)?)?b?$/i.exec(text);

@@ -1,4 +1,7 @@
-/** Whether `typed` is `name`, apart from one inserted, removed, replaced or transposed letter. Short names must be equal. */
+/**
+ * Whether `typed` is `name`, apart from one inserted, removed, replaced or transposed letter. Short names must be
+ * equal.
+ */
 export function isTypo(typed: string, name: string): boolean {
   if (name.length < 4) return typed === name;
   let same = 0;

@@ -95,7 +95,10 @@ export class DerReader {
   }
 }
 
-/** The bytes of an integer without the zeros in front, in hexadecimal, two digits each: serial numbers are compared in this form. */
+/**
+ * The bytes of an integer without the zeros in front, in hexadecimal, two digits each: serial numbers are compared in
+ * this form.
+ */
 export function readSerialNumber(content: Uint8Array): string {
   return hex(content).replace(/^(?:00)+(?=..)/, "");
 }

@@ -1,6 +1,6 @@
 /**
- * HTTP requests to outside services: object stores and identity providers. Unlike `fetch`, it behaves alike in Bun and Deno,
- * and takes its CAs per client instead of per process. It knows nothing of what is requested, and never retries.
+ * HTTP requests to outside services: object stores and identity providers. Unlike `fetch`, it behaves alike in Bun and
+ * Deno, and takes its CAs per client instead of per process. It knows nothing of what is requested, and never retries.
  *
  * Invariants
  * 1. The server's certificate is always verified, whatever NODE_TLS_REJECT_UNAUTHORIZED says.

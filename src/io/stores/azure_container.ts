@@ -1,6 +1,6 @@
 /**
- * Single requests to one container. Microsoft's library builds, signs and parses them, but neither sends nor retries them:
- * they go through the Transport, so that CAs, proxies and time limits are the same as for S3.
+ * Single requests to one container. Microsoft's library builds, signs and parses them, but neither sends nor retries
+ * them: they go through the Transport, so that CAs, proxies and time limits are the same as for S3.
  */
 
 import { createHash } from "node:crypto";

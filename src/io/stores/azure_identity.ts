@@ -1,7 +1,7 @@
 /**
  * Tokens of Microsoft Entra ID for Azure Blob Storage. The first source that is configured is used, in the order of
- * Microsoft's default chain: a client secret, a workload identity, the machine's managed identity. A source that fails is an
- * error: falling through to the next would act under another identity.
+ * Microsoft's default chain: a client secret, a workload identity, the machine's managed identity. A source that fails
+ * is an error: falling through to the next would act under another identity.
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";

@@ -1,4 +1,6 @@
-/** Credentials from the agent of a container (ECS, EKS Pod Identity) or from the metadata service of an EC2 instance. */
+/**
+ * Credentials from the agent of a container (ECS, EKS Pod Identity) or from the metadata service of an EC2 instance.
+ */
 
 import { readFile } from "node:fs/promises";
 import { ObjectsError } from "../objects.ts";

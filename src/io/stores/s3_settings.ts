@@ -1,4 +1,6 @@
-/** Where a bucket is and how it is addressed, from AWS's environment variables and, failing those, the active profile. */
+/**
+ * Where a bucket is and how it is addressed, from AWS's environment variables and, failing those, the active profile.
+ */
 
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";

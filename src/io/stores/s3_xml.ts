@@ -47,8 +47,8 @@ function elements(xml: string, name: string): string[] {
 }
 
 /**
- * Keys are requested URL-encoded. Amazon encodes a space as a plus, others keep a plus as it is, and some encode nothing.
- * Only the user's folder can contain such characters, so the prefix shows which reading is right.
+ * Keys are requested URL-encoded. Amazon encodes a space as a plus, others keep a plus as it is, and some encode
+ * nothing. Only the user's folder can contain such characters, so the prefix shows which reading is right.
  */
 function decodeKey(text: string, prefix: string): string {
   const key = [percentDecoded(text.replaceAll("+", " ")), percentDecoded(text), text]

@@ -33,8 +33,8 @@ class SystemTimer implements Timer {
 }
 
 /**
- * Most of an idle member's CPU time goes into waking up with cold caches. So periodic timers run at multiples of this time,
- * the default heartbeat interval, and share their wake-ups.
+ * Most of an idle member's CPU time goes into waking up with cold caches. So periodic timers run at multiples of this
+ * time, the default heartbeat interval, and share their wake-ups.
  */
 const GRID_MS = 100;
 /** An interval of at least this length is aligned to the grid even if it is not a multiple of GRID_MS. */

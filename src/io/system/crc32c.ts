@@ -1,7 +1,7 @@
 /**
- * Installs the CPU's CRC-32C instruction in base/crc32c. Neither runtime exposes it and WebAssembly has none, so the few
- * instructions of crc32c_code.ts are copied into a page and called through FFI. That is done on Linux, on x86-64 and ARMv8.
- * Everywhere else, and after any failure, the tables stay in use.
+ * Installs the CPU's CRC-32C instruction in base/crc32c. Neither runtime exposes it and WebAssembly has none, so the
+ * few instructions of crc32c_code.ts are copied into a page and called through FFI. That is done on Linux, on x86-64
+ * and ARMv8. Everywhere else, and after any failure, the tables stay in use.
  */
 import { accelerateCrc32c, type Crc32cAccelerator } from "../../base/crc32c.ts";
 import { codeOf, FEATURES_X64, UPDATE_ARM64, UPDATE_X64 } from "./crc32c_code.ts";

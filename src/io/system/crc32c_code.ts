@@ -1,6 +1,6 @@
 /**
- * CRC-32C with the CPU's instruction, as listings: each line has the bytes of one instruction and its assembly text.
- * To check a listing, give its right column to `llvm-mc -show-encoding` (Intel syntax for x86-64, `-mattr=+crc` for ARM).
+ * CRC-32C with the CPU's instruction, as listings: each line has the bytes of one instruction and its assembly text. To
+ * check a listing, give its right column to `llvm-mc -show-encoding` (Intel syntax for x86-64, `-mattr=+crc` for ARM).
  *
  *   int32 update(int32 state, const uint8 *bytes, int32 start, int32 end)
  *
@@ -9,8 +9,9 @@
 
 /**
  * x86-64, System V convention; needs SSE4.2 and PCLMULQDQ. `crc32` has a latency of three cycles but can start every
- * cycle, so a block of 768 bytes is read as three independent thirds. The states of the first two are then advanced over
- * the bytes after them: a carry-less product with x^(8n - 33) modulo the polynomial, reduced by `crc32`, skips n bytes.
+ * cycle, so a block of 768 bytes is read as three independent thirds. The states of the first two are then advanced
+ * over the bytes after them: a carry-less product with x^(8n - 33) modulo the polynomial, reduced by `crc32`, skips n
+ * bytes.
  */
 export const UPDATE_X64 = `
   89 f8                         |         mov eax, edi                      // eax: the state

@@ -3,12 +3,15 @@ import { constants } from "node:fs";
 import { open } from "node:fs/promises";
 import { addressTaker } from "./library.ts";
 
-/** O_DIRECT needs the address, the position and the size to be multiples of the device's block size, which is at most this. */
+/**
+ * O_DIRECT needs the address, the position and the size to be multiples of the device's block size, which is at most
+ * this.
+ */
 const ALIGNMENT = 4096;
 
 /**
- * Aligned memory that no read is using, kept for as long as the target's buffer lives. A scrub reads into one buffer for
- * minutes; new memory for each read was half of all garbage at 1,000 updates a second.
+ * Aligned memory that no read is using, kept for as long as the target's buffer lives. A scrub reads into one buffer
+ * for minutes; new memory for each read was half of all garbage at 1,000 updates a second.
  */
 const spares = new WeakMap<ArrayBufferLike, Uint8Array>();
 

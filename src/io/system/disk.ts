@@ -80,7 +80,10 @@ function closeDescriptor(fd: number, path: string): Promise<void> {
 class SystemFile implements File {
   path: string;
   readonly #fd: number;
-  /** The same file opened with O_DSYNC; undefined where it was opened for reading, or the flag or a second descriptor does not work. */
+  /**
+   * The same file opened with O_DSYNC; undefined where it was opened for reading, or the flag or a second descriptor
+   * does not work.
+   */
   #durableFd: number | undefined;
   readonly #libc: Libc | undefined;
   /** A plain write, truncation or allocation has happened since the last sync: O_DSYNC covers only its own range. */

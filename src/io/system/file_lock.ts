@@ -1,10 +1,10 @@
 /**
- * Locks a file against Keelson and against etcd, which takes flock on its database and an open file description (OFD) lock
- * on its WAL. On a local file system neither kind sees the other, so we take both.
+ * Locks a file against Keelson and against etcd, which takes flock on its database and an open file description (OFD)
+ * lock on its WAL. On a local file system neither kind sees the other, so we take both.
  *
- * On SMB both become the server's byte-range locks (flock(2), "CIFS details"). They then collide with each other, and deny
- * reads and writes of their range through any other descriptor, such as the backup's. So there we hold one lock, on a range
- * that is beyond all data but within etcd's locks.
+ * On SMB both become the server's byte-range locks (flock(2), "CIFS details"). They then collide with each other, and
+ * deny reads and writes of their range through any other descriptor, such as the backup's. So there we hold one lock,
+ * on a range that is beyond all data but within etcd's locks.
  *
  * SMB shares, such as Azure Files, are tested only against emulated locks.
  */

@@ -18,7 +18,10 @@ const NO_LEASE = 2;
 const openLeases = () => openLibrary("libc.so.6", { fcntl: [["i32", "i32", "i32"], "i32"] });
 let leases: ReturnType<typeof openLeases> | undefined;
 
-/** Shrinks the file, unless it has a name or is open elsewhere, or that cannot be known. `fd` is its only descriptor here. */
+/**
+ * Shrinks the file, unless it has a name or is open elsewhere, or that cannot be known. `fd` is its only descriptor
+ * here.
+ */
 export async function freeGradually(fd: number): Promise<void> {
   const { nlink, size } = await promisify(fs.fstat)(fd);
   if (nlink > 0 || size <= FREE_STEP_SIZE || !await isOnlyUser(fd)) return;

@@ -24,7 +24,10 @@ export interface Libc {
    * EINVAL where the kernel has none.
    */
   lockDescription(fd: number, start: bigint): number;
-  /** Sends one datagram to a Unix socket; a path that begins with "@" is an abstract name. EINVAL if it is too long for one. */
+  /**
+   * Sends one datagram to a Unix socket; a path that begins with "@" is an abstract name. EINVAL if it is too long for
+   * one.
+   */
   sendToUnixSocket(path: string, data: Uint8Array): number;
   /** Like `sendToUnixSocket`, but returns EAGAIN instead of waiting if the receiver's queue is full. */
   trySendToUnixSocket(path: string, data: Uint8Array): number;
@@ -177,7 +180,8 @@ function linuxLibc(
 ): Libc {
   const errnoAddress = symbols.__errno_location(), error = () => readNumber(errnoAddress);
   const outcome = (result: unknown) => result === 0 ? 0 : error();
-  // At the first call of a function, the runtime allocates and may make system calls of its own, which would overwrite errno.
+  // At the first call of a function, the runtime allocates and may make system calls of its own, which would overwrite
+  // errno.
   outcome(-1);
   const optionValue = new Int32Array(1), optionBytes = new Uint8Array(optionValue.buffer);
   const setOption = (fd: number, level: number, option: number, value: number): number => {
@@ -249,7 +253,9 @@ export function openMacLibc(path: string): Promise<Libc | undefined> {
   });
 }
 
-/** Windows allocates blocks whenever a file is extended. They are beyond its valid data length, and so read as zeros. */
+/**
+ * Windows allocates blocks whenever a file is extended. They are beyond its valid data length, and so read as zeros.
+ */
 function windowsLibc({ lock, replaceOpen }: WindowsCalls): Libc {
   return { ...MISSING_ELSEWHERE, flock: lock, reserve: () => 0, replaceOpen };
 }

@@ -1,4 +1,6 @@
-/** Functions of the system's libraries, through `bun:ffi` under Bun (compiled executables included) or `Deno.dlopen`. */
+/**
+ * Functions of the system's libraries, through `bun:ffi` under Bun (compiled executables included) or `Deno.dlopen`.
+ */
 
 /** "ptr" is the contents of an array as an argument, and an address as a result. */
 type Type = "i32" | "i64" | "u32" | "u64" | "ptr";
@@ -51,8 +53,8 @@ function denoDefinition([args, result]: Signature): unknown {
 }
 
 /**
- * Throws an Error that names the likely setting if the runtime has got no executable memory. Bun then runs without its JIT
- * compiler, and cannot call the C library, through which a member locks its files.
+ * Throws an Error that names the likely setting if the runtime has got no executable memory. Bun then runs without its
+ * JIT compiler, and cannot call the C library, through which a member locks its files.
  */
 export async function requireExecutableMemory(): Promise<void> {
   if (process.platform !== "linux") return;
@@ -77,7 +79,9 @@ export async function addressReader(): Promise<(address: unknown) => number> {
   return (address) => read.i32(address as Parameters<typeof read.i32>[0], 0);
 }
 
-/** Finds the address of an array's first byte, for a structure that points to it. It is valid until the next allocation. */
+/**
+ * Finds the address of an array's first byte, for a structure that points to it. It is valid until the next allocation.
+ */
 export async function addressTaker(): Promise<(bytes: Uint8Array) => number> {
   const deno = denoNamespace();
   if (deno !== undefined) return (bytes) => Number(deno.UnsafePointer.value(deno.UnsafePointer.of(bytes)));

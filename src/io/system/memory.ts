@@ -4,7 +4,9 @@ import { EPERM, loadLibc } from "./libc.ts";
 
 const ENOMEM = 12;
 
-/** Keeps the memory of this process from being swapped out. Rejects, with the remedy, if the system does not allow it. */
+/**
+ * Keeps the memory of this process from being swapped out. Rejects, with the remedy, if the system does not allow it.
+ */
 export async function lockMemory(): Promise<void> {
   const libc = await loadLibc();
   if (libc === undefined) throw new Error("cannot lock memory: this system has no libc that is known");

@@ -1,11 +1,11 @@
 /**
  * The thread on which passwords are hashed: takes one PasswordTask at a time and responds with its result.
  *
- * Bun's own bcrypt is preferred. Loading and compiling the library would add 55 ms of CPU time to a thread's first login,
- * and with 0.1 CPU, etcdctl's timeout of 2 s allows 200 ms in all.
+ * Bun's own bcrypt is preferred. Loading and compiling the library would add 55 ms of CPU time to a thread's first
+ * login, and with 0.1 CPU, etcdctl's timeout of 2 s allows 200 ms in all.
  *
- * The version `$2a` has two meanings. To etcd and Bun it is the same as `$2b`. The library derives from crypt_blowfish, which
- * computes a different hash for some passwords that contain the byte 0xff. Stored hashes may be of either kind.
+ * The version `$2a` has two meanings. To etcd and Bun it is the same as `$2b`. The library derives from crypt_blowfish,
+ * which computes a different hash for some passwords that contain the byte 0xff. Stored hashes may be of either kind.
  */
 import { parentPort } from "node:worker_threads";
 import type { PasswordTask } from "./passwords.ts";

@@ -46,8 +46,8 @@ export async function isWritableDirectory(path: string): Promise<boolean> {
 }
 
 /**
- * Gives `path`, and everything below it, the owner and group of `reference`. Tools are often run by root, while the member
- * runs as a user who could not open root's files. Does nothing if this process may not change owners.
+ * Gives `path`, and everything below it, the owner and group of `reference`. Tools are often run by root, while the
+ * member runs as a user who could not open root's files. Does nothing if this process may not change owners.
  */
 export async function copyOwner(reference: string, path: string): Promise<void> {
   if (process.getuid?.() !== 0) return;

@@ -1,4 +1,7 @@
-/** The memory and CPU that this process may use. The runtimes' own functions miss the limits of cgroup v1 and of parent cgroups. */
+/**
+ * The memory and CPU that this process may use. The runtimes' own functions miss the limits of cgroup v1 and of parent
+ * cgroups.
+ */
 
 import { readFileSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
@@ -33,8 +36,8 @@ export function cpuLimit(): number {
 }
 
 /**
- * Bytes that the process may still reserve under `ulimit -d`, `ulimit -v` and vm.overcommit_memory=2; Infinity without them.
- * They count memory that is never touched, and the runtime crashes when it reaches one of them.
+ * Bytes that the process may still reserve under `ulimit -d`, `ulimit -v` and vm.overcommit_memory=2; Infinity without
+ * them. They count memory that is never touched, and the runtime crashes when it reaches one of them.
  */
 export function reservableSize(read: Read = readOrEmpty): number {
   const limits = read("/proc/self/limits"), sizes = `${read("/proc/self/status")}\n${read("/proc/meminfo")}`;

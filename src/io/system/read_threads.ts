@@ -31,7 +31,9 @@ export class ReadThreads {
   }
 }
 
-/** Bun has a thread per core unless a variable says otherwise, as it does in a server (restart.ts). Deno's pool grows. */
+/**
+ * Bun has a thread per core unless a variable says otherwise, as it does in a server (restart.ts). Deno's pool grows.
+ */
 function poolSize(): number {
   if (process.versions["bun"] === undefined) return Infinity;
   return Number(process.env["UV_THREADPOOL_SIZE"]) || Number(process.env["GOMAXPROCS"]) || availableParallelism();

@@ -2,8 +2,9 @@
  * Writes to an inherited descriptor without waiting for its reader.
  *
  * Setting O_NONBLOCK on the descriptor would not do: the flag is shared with the parent and with child processes, which
- * fail on it or reset it. So a pipe or a terminal is opened again, privately. A socket, and a pipe that this user may not
- * open, are written with system calls that do not wait. Regular files are written as they are: they have no reader to wait for.
+ * fail on it or reset it. So a pipe or a terminal is opened again, privately. A socket, and a pipe that this user may
+ * not open, are written with system calls that do not wait. Regular files are written as they are: they have no reader
+ * to wait for.
  */
 
 import { closeSync, constants, fstatSync, openSync, writeSync } from "node:fs";

@@ -74,8 +74,8 @@ export class Applier {
   }
 
   /**
-   * Executes one operation: at once, or as steps that must be run to their end before the next operation. Whatever `body`
-   * holds, there is an outcome. A step throws if the effect depends on a value that cannot be read.
+   * Executes one operation: at once, or as steps that must be run to their end before the next operation. Whatever
+   * `body` holds, there is an outcome. A step throws if the effect depends on a value that cannot be read.
    */
   apply(operation: number, body: Uint8Array, context: ApplyContext): Outcome | Steps<Outcome> {
     const isLong = operation === RaftOperation.TXN && body.length > TXN_TURN_SIZE_MAX;

@@ -1,5 +1,6 @@
 /**
- * Our fields of etcd's InternalAuthenticateRequest (frozen). etcd and earlier releases skip those that they do not know:
+ * Our fields of etcd's InternalAuthenticateRequest (frozen). etcd and earlier releases skip those that they do not
+ * know:
  *
  *     double wall_ms = 1000;
  *     double ttl_ms = 1001;
@@ -8,7 +9,8 @@
  *     string ended_token = 1004;
  *     double login_index = 1005;
  *
- * An entry with a user or an ended token leaves etcd's `name` and `simple_token` empty, so those programs see a failed login.
+ * An entry with a user or an ended token leaves etcd's `name` and `simple_token` empty, so those programs see a failed
+ * login.
  */
 import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 
@@ -17,8 +19,8 @@ const TEXT_FIELDS = new Map([[1002, "user"], [1003, "secretDigest"], [1004, "end
 
 export interface LoginFields {
   /**
-   * The proposer's wall clock, and its `--auth-token-ttl`. A member may apply the entry hours later, in a replay or when it
-   * catches up, and would otherwise revive an expired token.
+   * The proposer's wall clock, and its `--auth-token-ttl`. A member may apply the entry hours later, in a replay or
+   * when it catches up, and would otherwise revive an expired token.
    */
   wallMs?: number;
   ttlMs?: number;

@@ -65,7 +65,10 @@ export function* finishRange(job: RangeJob, reservation: Reservation): Steps<"do
   return "done";
 }
 
-/** Deletes a range step by step. `reservation` holds the deleted records, if the request asks for them and a caller waits. */
+/**
+ * Deletes a range step by step. `reservation` holds the deleted records, if the request asks for them and a caller
+ * waits.
+ */
 export function* deleteSteps(
   keyspace: Keyspace,
   write: WriteTransaction,

@@ -32,8 +32,8 @@ export class DeletedRanges {
 }
 
 /**
- * Whether a key may be put twice, or both put and deleted. The branches of one nested transaction exclude each other, so
- * they may put the same key.
+ * Whether a key may be put twice, or both put and deleted. The branches of one nested transaction exclude each other,
+ * so they may put the same key.
  *
  * As in etcd, an open-ended deletion (from a key to the end of the keyspace) does not count here: a transaction may put
  * a key that it covers. The operations then take effect in their order.

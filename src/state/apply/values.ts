@@ -1,6 +1,6 @@
 /**
- * The values on which an entry's effect depends: those that it compares, and those that a put keeps. They are the only ones
- * for which applying waits. Values for a response or an event are read afterwards (mvcc/values/deferred_copy).
+ * The values on which an entry's effect depends: those that it compares, and those that a put keeps. They are the only
+ * ones for which applying waits. Values for a response or an event are read afterwards (mvcc/values/deferred_copy).
  */
 import type { Steps } from "../../base/steps.ts";
 import { WireError } from "../../base/varint.ts";
@@ -31,8 +31,8 @@ export function* withValue<T>(store: Store, row: number, use: () => T): Steps<T 
 }
 
 /**
- * The rows whose values a normal entry would wait for if it were applied now, in any of its branches. It is only a hint:
- * earlier entries may replace the rows, and a very long transaction is not looked at.
+ * The rows whose values a normal entry would wait for if it were applied now, in any of its branches. It is only a
+ * hint: earlier entries may replace the rows, and a very long transaction is not looked at.
  */
 export function expectedRows(store: Store, data: Uint8Array): number[] {
   const { operation, body } = readEntry(data);

@@ -5,8 +5,8 @@
  *     authpb.User  { name(1) bytes  password(2) bytes  roles(3) string, repeated  options(4) { no_password(1) bool } }
  *     authpb.Role  { name(1) bytes  keyPermission(2), repeated { permType(1) enum  key(2) bytes  range_end(3) bytes } }
  *
- * Fields stand in this order; what is zero or empty is left out, but options are there even when empty. Only users added
- * by etcd 3.3 or before have none. Up to etcd 3.6 a name may be any bytes, which `raw_text.ts` preserves.
+ * Fields stand in this order; what is zero or empty is left out, but options are there even when empty. Only users
+ * added by etcd 3.3 or before have none. Up to etcd 3.6 a name may be any bytes, which `raw_text.ts` preserves.
  */
 import { rawBytes, rawText } from "../../base/text/raw_text.ts";
 import { WireReader, WireWriter } from "../../base/varint.ts";

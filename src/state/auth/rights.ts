@@ -8,7 +8,9 @@ export interface Rights extends UserRanges {
   readonly isAdministrator: boolean;
 }
 
-/** "gain": the user may do all that it could before. "loss": it may have lost a permission, or its password has changed. */
+/**
+ * "gain": the user may do all that it could before. "loss": it may have lost a permission, or its password has changed.
+ */
 export type AccessChange = "gain" | "loss";
 
 /** The changes by user name, or "all" if authentication was enabled or disabled, or the whole state replaced. */

@@ -186,8 +186,9 @@ export class AuthStore {
   }
 
   /**
-   * Whether the user's simple tokens that were valid at `sinceRevision` still are. Setting a password revokes them, and so do
-   * deleting the user and disabling authentication. False if that revision precedes `restore`, since the database does not say.
+   * Whether the user's simple tokens that were valid at `sinceRevision` still are. Setting a password revokes them, and
+   * so do deleting the user and disabling authentication. False if that revision precedes `restore`, since the database
+   * does not say.
    */
   keepsTokens(name: string, sinceRevision: number): boolean {
     const revokedRevision = Math.max(this.#allRevokedRevision, this.#revokedRevisions.get(name) ?? 0);
@@ -359,7 +360,10 @@ export class AuthStore {
     return { auth, authUsers: pairs(this.#users, encodeUser), authRoles: pairs(this.#roles, encodeRole) };
   }
 
-  /** Replaces everything by what a database holds up to `appliedIndex`. Throws AuthRecordError; this store is of no use then. */
+  /**
+   * Replaces everything by what a database holds up to `appliedIndex`. Throws AuthRecordError; this store is of no use
+   * then.
+   */
   restore({ auth, authUsers, authRoles }: AuthRecords, appliedIndex = Infinity): void {
     this.#isEnabled = this.#saysEnabled = false;
     this.#revision = 1;

@@ -45,8 +45,8 @@ export class Keyspace {
   }
 
   /**
-   * Takes over the state of another keyspace, which must not be used afterwards. Watchers continue after the last revision
-   * they had, unless the new history is compacted beyond it. Reads that have begun finish on the old state.
+   * Takes over the state of another keyspace, which must not be used afterwards. Watchers continue after the last
+   * revision they had, unless the new history is compacted beyond it. Reads that have begun finish on the old state.
    */
   replaceBy({ store, lessor, alarms, auth, quota }: Keyspace): void {
     this.store = store;

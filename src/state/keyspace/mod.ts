@@ -1,6 +1,6 @@
 /**
- * One complete etcd state: a multi-version store, the leases attached to its keys, the watchers of it, users and roles, its
- * alarms and its quota. A member has exactly one.
+ * One complete etcd state: a multi-version store, the leases attached to its keys, the watchers of it, users and roles,
+ * its alarms and its quota. A member has exactly one.
  *
  * It knows nothing of consensus or of requests.
  *

@@ -71,8 +71,9 @@ export class Quota {
   }
 
   /**
-   * One step of adding up the rows that a running compaction keeps; true when the sizes are exact. A compaction may hold
-   * its rows for minutes: it is paced, it waits for a rewrite or a slow reader, and every load of a database repeats it.
+   * One step of adding up the rows that a running compaction keeps; true when the sizes are exact. A compaction may
+   * hold its rows for minutes: it is paced, it waits for a rewrite or a slow reader, and every load of a database
+   * repeats it.
    */
   measure(): boolean {
     const store = this.#store;

@@ -3,8 +3,8 @@
  *
  *     key    id, 64 bits, big-endian          value  leasepb.Lease { ID(1) int64  TTL(2) int64  RemainingTTL(3) int64 }
  *
- * Keys are ordered as unsigned numbers, so that negative ids come last. The attached keys are not saved: their own records
- * name the lease.
+ * Keys are ordered as unsigned numbers, so that negative ids come last. The attached keys are not saved: their own
+ * records name the lease.
  */
 import { WireError, WireReader, type WireWriter } from "../../base/varint.ts";
 import type { Handles } from "../../base/handles.ts";

@@ -97,7 +97,9 @@ export class Schedule {
     this.#checkpoints.remove(lease.slot);
   }
 
-  /** Checkpoints that are due, of `limit` leases at most. The next one of a lease is scheduled when this one is applied. */
+  /**
+   * Checkpoints that are due, of `limit` leases at most. The next one of a lease is scheduled when this one is applied.
+   */
   dueCheckpoints(now: number, limit: number): LeaseCheckpoint[] {
     const due: LeaseCheckpoint[] = [];
     for (let count = 0; count < limit; count++) {

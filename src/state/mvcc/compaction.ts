@@ -63,8 +63,8 @@ export class CompactionJob {
   }
 
   /**
-   * Works for about `budget` units and removes at most `removalsMax` rows, on older compactions first where there are any.
-   * "waiting": a pin is in the way, try again later.
+   * Works for about `budget` units and removes at most `removalsMax` rows, on older compactions first where there are
+   * any. "waiting": a pin is in the way, try again later.
    */
   step(budget: number, removalsMax = Infinity): CompactionState {
     const { pins } = this.#state;
@@ -98,6 +98,9 @@ export class CompactionJob {
     return this.#phase === DONE;
   }
 
+  // etcd hashes the rows that a compaction keeps: here, the survivors. Its two exceptions, for an empty set and for
+  // tombstones at the previous compaction, cannot occur, because a row of the compacted revision itself always
+  // survives.
   #sweep(budget: number, removalsMax: number): number {
     const history = this.#state.history;
     // A replaced store's hash is never requested. With a damaged value, a hash from stored checksums would hide the
@@ -149,9 +152,6 @@ export class CompactionJob {
     return this.#beginMove(left);
   }
 
-  // etcd hashes the rows that a compaction keeps: here, the survivors. Its two exceptions, for an empty set and for
-  // tombstones at the previous compaction, cannot occur, because a row of the compacted revision itself always
-  // survives.
   /** Removes a key from the index. Its newest row is a tombstone, which is removed, too. */
   #removeKey(row: number): void {
     const { history, index } = this.#state;

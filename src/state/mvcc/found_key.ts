@@ -9,7 +9,9 @@ true satisfies Handles<
   "key" | "rangeEnd" | "revision" | "limit" | "sizeMax" | "sortOrder" | "sortTarget" | "keysOnly" | "countOnly"
 >;
 
-/** Whether a query asks for the whole record of one key, without a filter. Limit and order change nothing for one key. */
+/**
+ * Whether a query asks for the whole record of one key, without a filter. Limit and order change nothing for one key.
+ */
 export function isPlainGet(query: RangeQuery): boolean {
   return query.rangeEnd.length === 0 && !query.keysOnly && !query.countOnly && !hasFilters(query);
 }

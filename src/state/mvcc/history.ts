@@ -399,7 +399,9 @@ export class History {
     return from === chunk.count ? this.rowFrom(this.chunkEnd(chunk)) : this.rowFrom(chunk.rowAt(from));
   }
 
-  /** Packs or drops a chunk of which compaction has removed WASTE_SHARE_MAX or more. The newest chunk stays as it is. */
+  /**
+   * Packs or drops a chunk of which compaction has removed WASTE_SHARE_MAX or more. The newest chunk stays as it is.
+   */
   tidy(chunk: HistoryChunk): void {
     if (chunk === this.#tail || chunk.alive > (1 - WASTE_SHARE_MAX) * chunk.count) return;
     this.#replace(chunk, chunk.alive === 0 ? undefined : chunk.packed());

@@ -196,7 +196,9 @@ export class HistoryChunk {
     return copy;
   }
 
-  /** The first row of the same key in the row's block; the row itself if there is none before. It may be gone by now. */
+  /**
+   * The first row of the same key in the row's block; the row itself if there is none before. It may be gone by now.
+   */
   firstInBlockAt(position: number): number {
     const offset = this.rowAt(position) - this.firstRow;
     return this.firstRow + offset - offset % BLOCK_ROWS + (this.flagsAt(position) >>> BLOCK_FIRST_SHIFT) % BLOCK_ROWS;

@@ -4,9 +4,9 @@
  * entries below each child, so that rank and count are O(log n).
  *
  * Comparing in the slabs would cost several cache misses per comparison, so a node knows the prefix all its keys share,
- * and of each key the four bytes that follow ("head", big-endian). A search compares the prefix once, searches the heads
- * in one typed array, and reads a slab only where heads are equal: usually once per lookup (lookups in a million keys
- * take a sixth of the time).
+ * and of each key the four bytes that follow ("head", big-endian). A search compares the prefix once, searches the
+ * heads in one typed array, and reads a slab only where heads are equal: usually once per lookup (lookups in a million
+ * keys take a sixth of the time).
  *
  * The index changes in place. It remembers the place of the last search only, in `leaf`, `slot` and the path; callers
  * use it before the next search.

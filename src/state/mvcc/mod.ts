@@ -1,11 +1,12 @@
 /**
- * The MVCC store: every revision of every key since the last compaction, each record once and in the bytes in which it is
- * served. Keys and the smallest values are in memory. All other rows are *evictable*: once a *value file* (the database, which the
- * caller reads) has a *location* for one, its value may leave the cache, and a *stub* stays. A *load* brings it back.
+ * The MVCC store: every revision of every key since the last compaction, each record once and in the bytes in which it
+ * is served. Keys and the smallest values are in memory. All other rows are *evictable*: once a *value file* (the
+ * database, which the caller reads) has a *location* for one, its value may leave the cache, and a *stub* stays. A
+ * *load* brings it back.
  *
- * It knows nothing of leases (an id in a record is just a number), watchers, users, the WAL, formats of files or time. It is
- * synchronous; long work is a job. Its caller steps it with a budget (a unit is about 0.2 us), and may read and change
- * the store between two steps.
+ * It knows nothing of leases (an id in a record is just a number), watchers, users, the WAL, formats of files or time.
+ * It is synchronous; long work is a job. Its caller steps it with a budget (a unit is about 0.2 us), and may read and
+ * change the store between two steps.
  *
  * Invariants
  * 1. A record is never changed. It moves between slabs or leaves memory only inside the step of a CompactionJob or an
@@ -21,9 +22,10 @@
  * Numbers: revisions, versions and row ids are safe integers; a client's int64 arrives clamped. Lease ids are exact
  * bigints, 0n for none.
  *
- * The value file is not mapped: a page fault would block the only thread, and a read error would be a signal. A compaction's hash
- * is combined from the locations' checksums, so it reads nothing. `Store.load` reads rows, verifies them and holds them until it is
- * released; a copy without a load is correct but blocks, which only offline tools and the WAL replay at startup may do.
+ * The value file is not mapped: a page fault would block the only thread, and a read error would be a signal. A
+ * compaction's hash is combined from the locations' checksums, so it reads nothing. `Store.load` reads rows, verifies
+ * them and holds them until it is released; a copy without a load is correct but blocks, which only offline tools and
+ * the WAL replay at startup may do.
  *
  * How callers avoid waiting for a value:
  * - A small response or watch block is encoded at once, with holes that reads fill later (`DeferredCopy`).
@@ -31,8 +33,8 @@
  * - Applying waits only for values that it compares, keeps or sorts by. The member's `ValuePrefetch` starts reading
  *   them when the entry is appended.
  *
- * Begin with types, record, history, key_index and store. `range` finds and streams the rows of a range, `values` has the cache and
- * the loads, and `restore` fills an empty store from a database or an index file.
+ * Begin with types, record, history, key_index and store. `range` finds and streams the rows of a range, `values` has
+ * the cache and the loads, and `restore` fills an empty store from a database or an index file.
  *
  * A compaction works in steps of about 1 ms, with a pause of `--compaction-sleep-interval` (2 ms) between them.
  */

@@ -76,8 +76,8 @@ export class Pins {
   }
 
   /**
-   * Invalidates the pins below `revision` that may lapse and were not used since the last call, or have been in the way for
-   * PIN_LOOKS_MAX calls.
+   * Invalidates the pins below `revision` that may lapse and were not used since the last call, or have been in the way
+   * for PIN_LOOKS_MAX calls.
    */
   breakIdle(revision: number): void {
     for (let i = this.#pins.length - 1; i >= 0; i--) {

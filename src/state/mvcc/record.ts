@@ -278,8 +278,8 @@ export class RecordView {
 }
 
 /**
- * Checks the KeyValue bytes[start, end) from outside (a database file): throws WireError unless its fields are what etcd
- * writes, in order.
+ * Checks the KeyValue bytes[start, end) from outside (a database file): throws WireError unless its fields are what
+ * etcd writes, in order.
  */
 export function checkKeyValue(bytes: Uint8Array, start: number, end: number): void {
   let previous = 0;

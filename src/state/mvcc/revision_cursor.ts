@@ -77,8 +77,8 @@ export class RevisionCursor {
   }
 
   /**
-   * Loads the values of this row and the next `size` bytes, so that copying them does not block. If it returns a promise, wait
-   * and call it again. Call `release` in the end.
+   * Loads the values of this row and the next `size` bytes, so that copying them does not block. If it returns a
+   * promise, wait and call it again. Call `release` in the end.
    */
   prepare(size: number): Promise<void> | undefined {
     const windows = this.#windows;

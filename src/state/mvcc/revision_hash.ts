@@ -1,6 +1,6 @@
 /**
- * The checksum under HashKV: CRC-32C over the name of etcd's bucket and then, row by row, the bucket's key (revision_key.ts)
- * and value, the KeyValue.
+ * The checksum under HashKV: CRC-32C over the name of etcd's bucket and then, row by row, the bucket's key
+ * (revision_key.ts) and value, the KeyValue.
  */
 
 import { combineCrc32c, updateCrc32c } from "../../base/crc32c.ts";
@@ -44,7 +44,10 @@ export class RevisionHash {
     return COMBINE_COST;
   }
 
-  /** As `addWithoutReading`, but a value that is in memory and in a file counts by the checksum that it was written with. */
+  /**
+   * As `addWithoutReading`, but a value that is in memory and in a file counts by the checksum that it was written
+   * with.
+   */
   addAsWritten(chunk: HistoryChunk, position: number): number {
     if ((chunk.flagsAt(position) & EVICTABLE) === 0) return this.add(chunk, position);
     const checksum = this.#history.checksumOf(chunk.rowAt(position));

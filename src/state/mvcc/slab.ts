@@ -15,8 +15,8 @@ import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES, freeBuffer } from "../../base/bytes.ts";
 
 /**
- * The store's slabs (src/state/mvcc): buffers of this size hold the records. A full one is followed by the next; how many there
- * may be is decided by the quota (`--quota-backend-bytes`), not here.
+ * The store's slabs (src/state/mvcc): buffers of this size hold the records. A full one is followed by the next; how
+ * many there may be is decided by the quota (`--quota-backend-bytes`), not here.
  */
 export const SLAB_SIZE = 4 * 1024 * 1024;
 /** A record above this gets a buffer of its own instead of leaving the end of a slab unused (at most an eighth). */

@@ -67,7 +67,10 @@ export class StoreState {
     return row;
   }
 
-  /** The live row of an index entry at a revision that may be older than the entry; NO_ROW if it was deleted or not yet there. */
+  /**
+   * The live row of an index entry at a revision that may be older than the entry; NO_ROW if it was deleted or not yet
+   * there.
+   */
   liveAt(entry: number, revision: number): number {
     const row = this.history.rowAtRevision(entry < 0 ? -entry : entry, revision);
     if (row === 0 || (this.history.flagsOf(row) & TOMBSTONE) !== 0) return NO_ROW;

@@ -1,6 +1,6 @@
 /**
- * The store itself: revisions, reading rows, and the entry points of ranges, writes, loads, compaction, hashes and restore.
- * The file is long because it is the folder's whole interface; the work is done by the parts that it calls.
+ * The store itself: revisions, reading rows, and the entry points of ranges, writes, loads, compaction, hashes and
+ * restore. The file is long because it is the folder's whole interface; the work is done by the parts that it calls.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -41,7 +41,10 @@ import { WriteTransaction } from "./write_transaction.ts";
 export interface CompactOptions {
   /** Does not wait for pins: jobs below the revision end with "compacted". For `physical=true`. Default false. */
   readonly force?: boolean;
-  /** Whether to compute and remember the hash for HashKV. False while the WAL is replayed: etcd forgets them. Default true. */
+  /**
+   * Whether to compute and remember the hash for HashKV. False while the WAL is replayed: etcd forgets them. Default
+   * true.
+   */
   readonly cacheHash?: boolean;
 }
 
@@ -408,7 +411,10 @@ export class Store {
     return this.#hash(revision, "hashRows");
   }
 
-  /** As `hashRows`, but from the checksums that values were written with: it reads no file, so damage there does not change it. */
+  /**
+   * As `hashRows`, but from the checksums that values were written with: it reads no file, so damage there does not
+   * change it.
+   */
   hashWritten(revision: number): HashJob | RevisionError {
     return this.#hash(revision, "hashWritten");
   }
@@ -467,14 +473,18 @@ export class Store {
     return this.#state.history.loads.heldSize;
   }
 
-  /** Whether a row can be copied without I/O, until a job is stepped or a load released. True of a row that does not exist. */
+  /**
+   * Whether a row can be copied without I/O, until a job is stepped or a load released. True of a row that does not
+   * exist.
+   */
   isResident(row: number): boolean {
     return this.#state.history.loads.isResident(row);
   }
 
   /**
-   * Makes the rows resident until the load is released; see loads.ts. Rows that are not evictable or do not exist are ignored.
-   * `onDone` is called only if the load is not done on return, and not after its release. A load pins no revision.
+   * Makes the rows resident until the load is released; see loads.ts. Rows that are not evictable or do not exist are
+   * ignored. `onDone` is called only if the load is not done on return, and not after its release. A load pins no
+   * revision.
    */
   load(rows: ArrayLike<number>, kind: LoadKind, onDone: () => void): Load {
     return this.#state.load(rows, kind, onDone);
@@ -498,7 +508,10 @@ export class Store {
     return this.#state.history.files.newest !== undefined;
   }
 
-  /** The evictable rows of the newest file, in file order. Compaction may have removed some from the store: see `hasRow`. */
+  /**
+   * The evictable rows of the newest file, in file order. Compaction may have removed some from the store: see
+   * `hasRow`.
+   */
   get locations(): ValueLocations | undefined {
     return this.#state.history.files.newest?.locations;
   }
@@ -557,7 +570,10 @@ export class Store {
     cache.markWritten(locations.lastRow);
   }
 
-  /** Asks the newest file for the cache's limit, which falls as the store grows. `otherSize`: bytes to leave to another store. */
+  /**
+   * Asks the newest file for the cache's limit, which falls as the store grows. `otherSize`: bytes to leave to another
+   * store.
+   */
   resizeCache(otherSize = 0): void {
     const { files, cache } = this.#state.history;
     if (files.newest === undefined) return;
@@ -611,17 +627,17 @@ export class Store {
   }
 
   /**
-   * Adds a payload (row_batch.ts) in a bulk restore; the newest value file has the values of its stubs. The caller has verified
-   * that these are the bytes that were written. Returns the number of rows. Throws WireError, and adds none, if its
-   * parts do not fit together.
+   * Adds a payload (row_batch.ts) in a bulk restore; the newest value file has the values of its stubs. The caller has
+   * verified that these are the bytes that were written. Returns the number of rows. Throws WireError, and adds none,
+   * if its parts do not fit together.
    */
   restoreBatch(batch: Uint8Array): number {
     return this.#restore.addBatch(batch);
   }
 
   /**
-   * Until `endBulkRestore`, which builds the key index in one long step, rows are restored faster and nothing else may be
-   * done with the store. It must be empty.
+   * Until `endBulkRestore`, which builds the key index in one long step, rows are restored faster and nothing else may
+   * be done with the store. It must be empty.
    */
   beginBulkRestore(): void {
     this.#restore.beginBulk();
@@ -637,7 +653,9 @@ export class Store {
     return Math.min(this.#state.history.nextLeasedRow(row + 1), this.#state.committedEnd);
   }
 
-  /** Ends a restore. `revision` is at least the newest row's; `compactRevision` is that of the last finished compaction. */
+  /**
+   * Ends a restore. `revision` is at least the newest row's; `compactRevision` is that of the last finished compaction.
+   */
   finishRestore(revision: number, compactRevision: number): void {
     const state = this.#state;
     assert(revision >= state.history.lastMain, "the store's revision covers every row");

@@ -106,8 +106,8 @@ export class WatchHub {
   }
 
   /**
-   * Lets the owners of streams with queued responses take them. To be called after `publish`, `step` and `tick`. Returns
-   * whether some of them are left for another turn.
+   * Lets the owners of streams with queued responses take them. To be called after `publish`, `step` and `tick`.
+   * Returns whether some of them are left for another turn.
    */
   flush(): boolean {
     return this.#output.flush();

@@ -27,7 +27,9 @@ export interface WatchBody {
   readonly size: number;
   /** Bytes before the first event. */
   readonly headSize: number;
-  /** After this message the watcher has every event up to this revision, and no later one. 0: it ends inside a revision. */
+  /**
+   * After this message the watcher has every event up to this revision, and no later one. 0: it ends inside a revision.
+   */
   readonly completeRevision: number;
   /**
    * Writes the next bytes to `target` and returns their number. It returns 0 at the end, and while a disk read is
@@ -117,7 +119,9 @@ export class LargeResponse {
     return this.#recipient.wantsFragments && size >= sizeMax && this.eventCount > 1;
   }
 
-  /** The next fragment: as many events as fit below `sizeMax`, at least one. The sizes are counted as etcd counts them. */
+  /**
+   * The next fragment: as many events as fit below `sizeMax`, at least one. The sizes are counted as etcd counts them.
+   */
   nextFragment(header: Uint8Array, sizeMax: number): WatchBody {
     const { id, selection } = this.#recipient;
     let size = header.length + watchIdSize(id) + FRAGMENT_MARK_SIZE;

@@ -20,7 +20,8 @@
  * 6. No call takes long, however many watchers, keys or rows there are. What `publish` cannot finish in its budget,
  *    `step` does.
  * 7. No watcher waits for one that is further behind.
- * 8. Publishing never waits for the disk. A response whose values are being read waits in its outbox, before all later ones.
+ * 8. Publishing never waits for the disk. A response whose values are being read waits in its outbox, before all later
+ *    ones.
  *
  * This folder does not limit the number of watchers. Each takes about 250 bytes, and so does each distinct key or
  * range; `api/services/watch` counts that against its client's share of the buffered bytes.

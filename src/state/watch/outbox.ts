@@ -113,7 +113,9 @@ export class Output {
     (outbox.isGuest ? this.#readyGuests : this.#ready).push(outbox);
   }
 
-  /** Lets users, and then guests, take about WATCH_FLUSH_SIZE bytes. Returns whether others still have messages to take. */
+  /**
+   * Lets users, and then guests, take about WATCH_FLUSH_SIZE bytes. Returns whether others still have messages to take.
+   */
   flush(): boolean {
     this.#flush(this.#ready);
     this.#flush(this.#readyGuests);
@@ -248,7 +250,9 @@ export class Outbox<R extends Recipient> {
     this.push(this.controlMessage(id, revision, fields), undefined);
   }
 
-  /** Queues the notification that all watchers have every event up to `revision`. It is dropped if that becomes untrue. */
+  /**
+   * Queues the notification that all watchers have every event up to `revision`. It is dropped if that becomes untrue.
+   */
   progress(revision: number): void {
     this.push(this.#output.progressMessage(this.#options.header(revision)), undefined);
   }

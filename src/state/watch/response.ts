@@ -18,8 +18,8 @@ true satisfies Handles<
 >;
 
 /**
- * Supplies the header field of a response: tag 0x0a, size and ResponseHeader with this revision (0: left out). The bytes
- * never change: the same array means the same header.
+ * Supplies the header field of a response: tag 0x0a, size and ResponseHeader with this revision (0: left out). The
+ * bytes never change: the same array means the same header.
  */
 export type HeaderWriter = (revision: number) => Uint8Array;
 

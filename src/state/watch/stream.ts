@@ -35,8 +35,8 @@ const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 const COMPACTED = "etcdserver: mvcc: required revision has been compacted";
 
 /**
- * One client's stream of watchers: its requests, and the responses, which wait in an outbox, in order, until `next` takes
- * them. While the outbox is full its watchers fall behind and catch up later from the history.
+ * One client's stream of watchers: its requests, and the responses, which wait in an outbox, in order, until `next`
+ * takes them. While the outbox is full its watchers fall behind and catch up later from the history.
  */
 export class WatchStream {
   readonly #hub: WatchHub;
@@ -78,7 +78,9 @@ export class WatchStream {
     return this.#client.outbox.isFull;
   }
 
-  /** An event could not be read from the disk. The owner ends the stream, so that the client resumes at another member. */
+  /**
+   * An event could not be read from the disk. The owner ends the stream, so that the client resumes at another member.
+   */
   get hasFailed(): boolean {
     return this.#client.outbox.hasFailed;
   }
@@ -130,8 +132,8 @@ export class WatchStream {
   }
 
   /**
-   * Applies a verdict to every watcher, in steps. What is queued for a watcher that is suspended or cancelled is not sent.
-   * A suspended watcher that is allowed again gets everything that was withheld, from the history.
+   * Applies a verdict to every watcher, in steps. What is queued for a watcher that is suspended or cancelled is not
+   * sent. A suspended watcher that is allowed again gets everything that was withheld, from the history.
    */
   *review(judge: Judge, nowMs: number): Generator<undefined, void> {
     const client = this.#client;
@@ -187,9 +189,9 @@ export class WatchStream {
   }
 
   /**
-   * Takes the oldest response: a message, valid until the next call on any stream, or the body of a large one; undefined
-   * when there is none. To be called while the transport accepts more. Watchers that found the outbox full continue once
-   * half of it was taken; `hub.hasWork` says that a step is to be made for them.
+   * Takes the oldest response: a message, valid until the next call on any stream, or the body of a large one;
+   * undefined when there is none. To be called while the transport accepts more. Watchers that found the outbox full
+   * continue once half of it was taken; `hub.hasWork` says that a step is to be made for them.
    */
   next(): Uint8Array | WatchBody | undefined {
     return this.#client.outbox.next();

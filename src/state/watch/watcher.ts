@@ -32,9 +32,10 @@ const WANTS_FRAGMENTS = 1, WANTS_PROGRESS = 2, IS_PROGRESS_DUE = 4, IS_ABORTED =
 const STATE_SHIFT = 5, LEVEL_SHIFT = 13, SELECTION_SHIFT = 21;
 
 /**
- * One watcher. There may be very many: nothing here is per event, and no field is an object of its own. It takes 80 bytes
- * instead of 160 because its small fields share a number, and because all are only declared: JavaScriptCore makes space inside
- * an object for what the constructor assigns, and puts class fields beyond the sixth into a second allocation.
+ * One watcher. There may be very many: nothing here is per event, and no field is an object of its own. It takes 80
+ * bytes instead of 160 because its small fields share a number, and because all are only declared: JavaScriptCore makes
+ * space inside an object for what the constructor assigns, and puts class fields beyond the sixth into a second
+ * allocation.
  */
 export class Watcher {
   declare readonly client: Client;

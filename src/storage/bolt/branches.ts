@@ -111,7 +111,8 @@ export class Branches {
   }
 
   /**
-   * Writes the unfinished branches, from the bottom up. False if the output has no space; then it is to be called again.
+   * Writes the unfinished branches, from the bottom up. False if the output has no space; then it is to be called
+   * again.
    */
   finish(): boolean {
     while (this.settle()) {

@@ -23,7 +23,10 @@ export type RowVisitor = (
 
 /** The rows of a bucket in the order of their keys. Nested buckets are skipped. */
 export interface BoltScan {
-  /** Visits some more rows (about 256 KiB of them); false when there are no more. Throws BoltError, and what `visit` throws. */
+  /**
+   * Visits some more rows (about 256 KiB of them); false when there are no more. Throws BoltError, and what `visit`
+   * throws.
+   */
   step(visit: RowVisitor): Promise<boolean>;
 }
 

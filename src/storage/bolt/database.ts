@@ -1,5 +1,6 @@
 /**
- * One state of a database file, to be read: the newest one, found by the two meta pages, or the one a writer has just made.
+ * One state of a database file, to be read: the newest one, found by the two meta pages, or the one a writer has just
+ * made.
  */
 
 import { updateCrc32c } from "../../base/crc32c.ts";

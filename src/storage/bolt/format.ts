@@ -1,5 +1,6 @@
 /**
- * Bolt's file format, version 2, as far as constants and the meta pages go. All of it is frozen; integers are little endian.
+ * Bolt's file format, version 2, as far as constants and the meta pages go. All of it is frozen; integers are little
+ * endian.
  *
  *   file    | meta 0 | meta 1 | pages 2 up to the high-water mark | whatever: no longer part of the state
  *   node    one page, or several in a row (overflow): branch, leaf or list of free pages
@@ -9,8 +10,8 @@
  *   branch element, 16 bytes u32 pos | u32 key size | u64 page id of the child, whose first key this is
  *
  * The elements follow the header; pos is where the key starts, counted from the element; a value follows its key. A
- * bucket's value is u64 page id of its root | u64 sequence. With page id 0 the bucket is inline: one leaf follows, which
- * has a header but no page of its own.
+ * bucket's value is u64 page id of its root | u64 sequence. With page id 0 the bucket is inline: one leaf follows,
+ * which has a header but no page of its own.
  *
  *   meta page
  *    0  page header: id 0 or 1, flags 4

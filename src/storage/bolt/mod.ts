@@ -3,9 +3,10 @@
  * whole ones from sorted rows, and appends to those it wrote. It knows nothing of what buckets, keys and values mean.
  *
  * Invariants
- * 1. Whatever bytes a file holds, reading it ends, with rows or with a BoltError; it never reads beyond the file's pages.
- * 2. A page below the high-water mark of a written state never changes. So readers of a state continue through their open
- *    file while newer states are appended.
+ * 1. Whatever bytes a file holds, reading it ends, with rows or with a BoltError; it never reads beyond the file's
+ *    pages.
+ * 2. A page below the high-water mark of a written state never changes. So readers of a state continue through their
+ *    open file while newer states are appended.
  * 3. A power loss at any operation leaves the old state or the new one.
  * 4. Bytes read from a file that only this module wrote have been compared with their checksum.
  *

@@ -67,7 +67,10 @@ export class Node {
     return `unknown<${this.flags.toString(16).padStart(2, "0")}>`;
   }
 
-  /** Throws BoltError unless this is a leaf or a branch with space for its elements. Only a leaf that is a root may be empty. */
+  /**
+   * Throws BoltError unless this is a leaf or a branch with space for its elements. Only a leaf that is a root may be
+   * empty.
+   */
   requireTree(isRoot: boolean): void {
     if (this.flags !== LEAF_FLAG && this.flags !== BRANCH_FLAG) {
       throw this.error(`a page of a bucket's tree is expected here, not of type ${this.type}`);

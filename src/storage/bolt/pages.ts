@@ -311,7 +311,10 @@ function nodeSizeAt(source: PageSource, page: number, view: DataView, offset: nu
   return size;
 }
 
-/** Compares `count` chunks, which `bytes` holds from `first` on, with their checksums if there are any. Throws BoltError. */
+/**
+ * Compares `count` chunks, which `bytes` holds from `first` on, with their checksums if there are any. Throws
+ * BoltError.
+ */
 function verifyChunks(source: PageSource, bytes: Uint8Array, first: number, count: number): void {
   const { file, compared, pageSize, size } = source;
   if (compared === undefined) return;

@@ -1,7 +1,7 @@
 /**
- * Sealing gives a file without checksums (a snapshot, or one that another program wrote) our checksums and marks, so that
- * it can be appended to without a rewrite. No page changes. Three writes, each durable before the next in a file that is
- * in use:
+ * Sealing gives a file without checksums (a snapshot, or one that another program wrote) our checksums and marks, so
+ * that it can be appended to without a rewrite. No page changes. Three writes, each durable before the next in a file
+ * that is in use:
  *
  *   1. the checksum area, behind the high-water mark
  *   2. the older meta page: the same state, with the mark. The newest meta has none yet, so the file still counts as

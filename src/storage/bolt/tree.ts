@@ -102,7 +102,9 @@ export class Tree implements BranchWriter {
   #writtenRowsSize = 0;
   #lastKey: Uint8Array;
   #lastKeySize: number;
-  /** The leaf whose value is being copied in pieces: its page, 0 if there is none, and how much of the value is copied. */
+  /**
+   * The leaf whose value is being copied in pieces: its page, 0 if there is none, and how much of the value is copied.
+   */
   #largePage = 0;
   #largeCopied = 0;
   #largeKey: Uint8Array = EMPTY_BYTES;

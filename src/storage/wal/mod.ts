@@ -1,6 +1,6 @@
 /**
- * The write-ahead log, in etcd's format byte for byte, so that etcd and its tools read ours and we read theirs. It knows
- * nothing of what entries mean, of members or of networks; the file system is the `Disk` it is given.
+ * The write-ahead log, in etcd's format byte for byte, so that etcd and its tools read ours and we read theirs. It
+ * knows nothing of what entries mean, of members or of networks; the file system is the `Disk` it is given.
  *
  * Invariants
  * 1. An append with `mustSync` resolves only once all it carried is durable.

@@ -21,8 +21,8 @@ export interface PurgeOptions {
 }
 
 /**
- * Removes the oldest segments beyond `countMax`, except those still needed or retained. Oldest first, so that a crash leaves a log
- * without a gap. Rejects with DiskError.
+ * Removes the oldest segments beyond `countMax`, except those still needed or retained. Oldest first, so that a crash
+ * leaves a log without a gap. Rejects with DiskError.
  */
 export async function purgeSegments(disk: Disk, options: PurgeOptions): Promise<void> {
   const { directory, countMax, firstNeeded, retention, log } = options;

@@ -5,8 +5,8 @@ import { listSegments, selectSegments } from "./directory.ts";
 import { LogReader, type WalPosition, type WalVisitor } from "./reader.ts";
 
 /**
- * Reads a WAL as `Wal.open` does, but takes no lock and repairs nothing, so the disk may be read-only. `visitor` gets the
- * committed entries after `from`; the rest are returned. Rejects with WalError or DiskError.
+ * Reads a WAL as `Wal.open` does, but takes no lock and repairs nothing, so the disk may be read-only. `visitor` gets
+ * the committed entries after `from`; the rest are returned. Rejects with WalError or DiskError.
  */
 export async function readWal(disk: Disk, directory: string, from: WalPosition, visitor: WalVisitor): Promise<Entry[]> {
   const segments = selectSegments(directory, await listSegments(disk, directory, silentLogger), from.index);

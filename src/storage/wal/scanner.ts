@@ -13,7 +13,9 @@ import { FRAME_SIZE, paddingSize, RecordType } from "./record.ts";
 /** The reasons why the decoding of a block stops. */
 const Stop = { MORE: 0, END: 1, INVALID: 2 } as const;
 
-/** A record with a valid checksum. Its data is `bytes[start, end)` of the scanner; `offset` is its place in the file. */
+/**
+ * A record with a valid checksum. Its data is `bytes[start, end)` of the scanner; `offset` is its place in the file.
+ */
 export type RecordVisitor = (type: number, crc: number, start: number, end: number, offset: number) => void;
 
 export class RecordScanner {
@@ -68,7 +70,9 @@ export class RecordScanner {
     return base + start;
   }
 
-  /** Decodes records of `bytes[start, end)`, which begins at `base` in the file. Returns where it stopped, sets #stop. */
+  /**
+   * Decodes records of `bytes[start, end)`, which begins at `base` in the file. Returns where it stopped, sets #stop.
+   */
   #decode(start: number, end: number, base: number): number {
     const block = this.bytes;
     const visit = this.#visit;

@@ -45,7 +45,9 @@ export interface TailPosition {
   readonly nextIndex: number;
 }
 
-/** Returns where the bytes of a torn tail end, or undefined if there are only zeros. Throws WalError for anything else. */
+/**
+ * Returns where the bytes of a torn tail end, or undefined if there are only zeros. Throws WalError for anything else.
+ */
 export async function judgeTail(position: TailPosition): Promise<number | undefined> {
   const { path, file, offset, size, found } = position;
   const dataEnd = await findDataEnd(file, offset, size);
@@ -128,7 +130,9 @@ interface Header {
   readonly total: number;
 }
 
-/** The record header at `at`, or the position of the first byte that cannot be in one. The data may lie beyond the tail. */
+/**
+ * The record header at `at`, or the position of the first byte that cannot be in one. The data may lie beyond the tail.
+ */
 function parseHeader(tail: Uint8Array, at: number): Header | number {
   const total = frameSize(tail, at);
   if (Number.isNaN(total)) return at;

@@ -456,7 +456,9 @@ export class Wal {
     }
   }
 
-  /** The preallocated segment, or undefined if there is no space for one: then the present one grows beyond its size. */
+  /**
+   * The preallocated segment, or undefined if there is no space for one: then the present one grows beyond its size.
+   */
   async #takeNext(end: number): Promise<File | undefined> {
     let next = await this.#next;
     if (next instanceof DiskError) {
@@ -547,8 +549,8 @@ async function lock(file: File, path: string): Promise<void> {
 }
 
 /**
- * Makes the last segment ready to be appended to: a torn tail is cut off, and all that was read is durable. Returns false
- * if its space could not be preallocated.
+ * Makes the last segment ready to be appended to: a torn tail is cut off, and all that was read is durable. Returns
+ * false if its space could not be preallocated.
  */
 async function prepareTail(disk: Disk, options: WalOptions, segment: Segment, end: SegmentEnd): Promise<boolean> {
   const { directory, log } = options;

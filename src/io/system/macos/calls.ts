@@ -6,8 +6,9 @@ import { threadUrl } from "../threads.ts";
 export const MAC_LIBRARY = "/usr/lib/libSystem.B.dylib";
 export const MAC_SYMBOLS: Readonly<Record<"flock" | "fcntl" | "__error", Signature>> = {
   flock: [["i32", "i32"], "i32"],
-  // fcntl is variadic, which neither runtime supports. It takes its third argument from a register on x64, but on arm64 from
-  // the stack, where an ordinary call puts the ninth. So the argument is passed in every place from the third to the ninth.
+  // fcntl is variadic, which neither runtime supports. It takes its third argument from a register on x64, but on arm64
+  // from the stack, where an ordinary call puts the ninth. So the argument is passed in every place from the third to
+  // the ninth.
   fcntl: [["i32", "i32", "ptr", "ptr", "ptr", "ptr", "ptr", "ptr", "ptr"], "i32"],
   __error: [[], "ptr"],
 };
@@ -26,8 +27,9 @@ export function preallocate({ fcntl }: Library<"fcntl">, fd: number, size: numbe
 }
 
 /**
- * Empties the drive's cache, which Bun's fsync does not. That takes milliseconds, and `bun:ffi` has only blocking calls, so a
- * thread makes them, one after the other. It starts at the first flush, and keeps the process running only during one.
+ * Empties the drive's cache, which Bun's fsync does not. That takes milliseconds, and `bun:ffi` has only blocking
+ * calls, so a thread makes them, one after the other. It starts at the first flush, and keeps the process running only
+ * during one.
  */
 export class DriveFlusher {
   readonly #library: string;

@@ -1,7 +1,7 @@
 /**
- * `Bun.connect` cannot be canceled: after our timeout its socket stays until the kernel gives up, which takes two minutes.
- * A member that dials a dead machine again and again would hold hundreds of descriptors. So while such an attempt is
- * pending, the target must first accept a connection of node:net, which can be canceled.
+ * `Bun.connect` cannot be canceled: after our timeout its socket stays until the kernel gives up, which takes two
+ * minutes. A member that dials a dead machine again and again would hold hundreds of descriptors. So while such an
+ * attempt is pending, the target must first accept a connection of node:net, which can be canceled.
  */
 
 import type { Dial } from "./address.ts";

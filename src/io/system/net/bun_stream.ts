@@ -157,7 +157,8 @@ export class BunStream implements ByteStream, SocketOwner {
     // `terminate` resets the connection, so the other side loses what the system has not sent yet.
     if (this.security !== undefined && !isComplete) return this.#socket.terminate();
     this.#socket.end();
-    // With TLS, `end` waits until the system has taken the last record. A client that has stopped reading prevents that.
+    // With TLS, `end` waits until the system has taken the last record. A client that has stopped reading prevents
+    // that.
     if (this.#isClosed || this.security === undefined) return;
     this.#held = [];
     this.#lingering = systemClock.after(TLS_LINGER_MS, () => this.#socket.terminate());

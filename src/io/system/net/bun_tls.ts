@@ -34,7 +34,10 @@ const HANDSHAKE_RECORD = 0x16;
 const RECORD_HEADER_SIZE = 5;
 const RECORD_SIZE_MAX = RECORD_HEADER_SIZE + 2 ** 14 + 256;
 
-/** Time for the other side to read an alert and close. A reset before that could reach its next write first and hide the alert. */
+/**
+ * Time for the other side to read an alert and close. A reset before that could reach its next write first and hide the
+ * alert.
+ */
 const ALERT_LINGER_MS = 1000;
 
 /** The options of `upgradeTLS` for a server. The published types know only its use for clients. */
@@ -262,8 +265,8 @@ class ServerHandshake implements SocketOwner {
 }
 
 /**
- * The runtime holds its last handshake messages back until the handshake callback returns, and `terminate` discards them.
- * Until then an alert can take their place.
+ * The runtime holds its last handshake messages back until the handshake callback returns, and `terminate` discards
+ * them. Until then an alert can take their place.
  */
 type AlertTime = "in the handshake" | "after the handshake";
 
@@ -415,7 +418,10 @@ function securityOf(socket: Socket, serverName: string): StreamSecurity {
   return { protocol: socket.alpnProtocol || "", serverName, certificates: shownChain(own, session) };
 }
 
-/** OpenSSL hides its name for the reason at the end of a line: "error:100000c0:SSL routines:OPENSSL_internal:NO_SHARED_CIPHER". */
+/**
+ * OpenSSL hides its name for the reason at the end of a line: "error:100000c0:SSL
+ * routines:OPENSSL_internal:NO_SHARED_CIPHER".
+ */
 function tlsErrorOf(error: Error | null | undefined, socket: Socket): TlsError {
   if (!error) return closedEarly();
   const { code, message } = error as Error & { code?: string };

@@ -9,7 +9,9 @@ import type { TlsSettings } from "../../net.ts";
  */
 const NO_TICKETS = 0x4000;
 
-/** The runtime's defaults plus P-521 and Ed25519, which Go accepts and `--auto-tls` uses. SHA-1 is left out, as in Go. */
+/**
+ * The runtime's defaults plus P-521 and Ed25519, which Go accepts and `--auto-tls` uses. SHA-1 is left out, as in Go.
+ */
 const SIGNATURE_ALGORITHMS = [
   "ecdsa_secp256r1_sha256",
   "ecdsa_secp384r1_sha384",
@@ -28,8 +30,8 @@ const VERSIONS = { "1.2": 0x0303, "1.3": 0x0304 } as const;
 const contexts = new WeakMap<TlsSettings, unknown>();
 
 /**
- * The runtime's context, which connections share. Given the settings themselves, `upgradeTLS` would parse the key and the CA
- * bundle again for each connection, and keep a copy with it: 7 ms for a system's bundle.
+ * The runtime's context, which connections share. Given the settings themselves, `upgradeTLS` would parse the key and
+ * the CA bundle again for each connection, and keep a copy with it: 7 ms for a system's bundle.
  */
 export function contextOf(settings: TlsSettings): unknown {
   if (!contexts.has(settings)) {

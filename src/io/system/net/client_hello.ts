@@ -1,6 +1,6 @@
 /**
- * Reads a ClientHello (RFC 8446, section 4.1.2) before the runtime does. The runtime could choose a certificate by name, but
- * not whether to request one from the client.
+ * Reads a ClientHello (RFC 8446, section 4.1.2) before the runtime does. The runtime could choose a certificate by
+ * name, but not whether to request one from the client.
  *
  *     record header (5) | type and size (4) | version (2) | random (32) | session ID | suites | compression | extensions
  *

@@ -3,7 +3,10 @@
 /** Milliseconds for a TLS handshake (etcd's value); then the connection is closed. */
 export const TLS_HANDSHAKE_TIMEOUT_MS = 10_000;
 
-/** Connections that may wait to be accepted. The kernel lowers this to `net.core.somaxconn`, which is what etcd asks for. */
+/**
+ * Connections that may wait to be accepted. The kernel lowers this to `net.core.somaxconn`, which is what etcd asks
+ * for.
+ */
 export const LISTEN_BACKLOG = 65_535;
 
 /** TCP keepalive. A machine that has lost its power closes no connection, so the kernel probes the silent ones. */

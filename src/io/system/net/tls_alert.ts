@@ -1,8 +1,9 @@
 /**
  * Fatal TLS alerts for refused certificates.
  *
- * Bun completes every handshake and lets us judge the certificate afterwards, but has no call that sends an alert. Without
- * one the other side reports a reset connection, and its operator looks for a network fault. So we build the record:
+ * Bun completes every handshake and lets us judge the certificate afterwards, but has no call that sends an alert.
+ * Without one the other side reports a reset connection, and its operator looks for a network fault. So we build the
+ * record:
  *
  *     TLS 1.2, before ChangeCipherSpec:  15 03 03 00 02 | 02 CODE
  *     TLS 1.3 (RFC 8446, section 5.2):   17 03 03 00 13 | AEAD(02 CODE 15), 19 bytes, as the first record under its key

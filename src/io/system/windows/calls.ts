@@ -13,7 +13,9 @@ export interface WindowsCalls {
 
 /** LOCKFILE_EXCLUSIVE_LOCK | LOCKFILE_FAIL_IMMEDIATELY */
 const LOCK_NOW = 2 | 1;
-/** No other handle can read a locked range, so the lock is on the last possible byte. etcd locks its database there too. */
+/**
+ * No other handle can read a locked range, so the lock is on the last possible byte. etcd locks its database there too.
+ */
 const LOCKED_OFFSET = 2n ** 64n - 1n;
 const ERROR_LOCK_VIOLATION = 33;
 
@@ -48,7 +50,8 @@ export async function openWindowsCalls(): Promise<WindowsCalls> {
     replaceOpen(from, to) {
       const handle = kernel.CreateFileW(widePath(from), RENAME_ACCESS, SHARE_ALL, 0n, OPEN_EXISTING, 0, 0n);
       if (Number(handle) === INVALID_HANDLE) return false;
-      // FILE_RENAME_INFO has 24 bytes: flags, at 8 a directory, at 16 the size of the name without its zero, at 20 the name.
+      // FILE_RENAME_INFO has 24 bytes: flags, at 8 a directory, at 16 the size of the name without its zero, at 20 the
+      // name.
       const name = widePath(to), info = Buffer.alloc(24 + name.length);
       info.writeUInt32LE(REPLACE_AS_POSIX, 0);
       info.writeUInt32LE(name.length - 2, 16);

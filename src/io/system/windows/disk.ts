@@ -1,14 +1,15 @@
 /**
  * Keeps the contract of `Disk` on Windows, where an open file may hold on to its name.
  *
- * NTFS can remove and replace an open file as POSIX does. FAT, SMB and Wine cannot, but they can rename it. So a file is renamed
- * before it is removed, and where `rename` is refused, it takes three steps, while the old file is locked:
+ * NTFS can remove and replace an open file as POSIX does. FAT, SMB and Wine cannot, but they can rename it. So a file
+ * is renamed before it is removed, and where `rename` is refused, it takes three steps, while the old file is locked:
  *
  * 1. The old file gets the suffix REPLACED. After a crash here, the next use of its name gives that name back to it.
  * 2. The new file gets the name. After a crash here, the next listing or change of that name removes the old file.
  * 3. The old file is removed.
  *
- * Only this adapter repairs the first case: before another system or etcd opens such a directory, start the member once.
+ * Only this adapter repairs the first case: before another system or etcd opens such a directory, start the member
+ * once.
  */
 import { lstat, rmdir } from "node:fs/promises";
 import { resolve } from "node:path";
@@ -23,13 +24,15 @@ const REMOVED = ".keelson-removed.tmp";
 const WAIT_MS = 10, WAIT_COUNT_MAX = 3000;
 
 /**
- * A directory can be flushed only with write access, which users lack for `C:\` although they may create folders there. That
- * loses nothing: flushing a directory also flushes those above it ([MS-FSA], "Server Requests Flushing Cached Data"). The other
- * codes come from file systems that flush no directories.
+ * A directory can be flushed only with write access, which users lack for `C:\` although they may create folders there.
+ * That loses nothing: flushing a directory also flushes those above it ([MS-FSA], "Server Requests Flushing Cached
+ * Data"). The other codes come from file systems that flush no directories.
  */
 const WITHOUT_DIRECTORY_SYNC = ["EPERM", "EISDIR", "EINVAL", "ENOTSUP"];
 
-/** How long an operation waits for another program to close a file. After that it fails, as for any other disk error. */
+/**
+ * How long an operation waits for another program to close a file. After that it fails, as for any other disk error.
+ */
 const SHARING_WAIT_MS = 10_000;
 
 /** How long `awaitsUnlock` waits. A second member on the same directory is refused only after that. */
@@ -85,7 +88,10 @@ export function windowsDisk(
   };
 }
 
-/** Virus scanners, indexers and backup programs open files without sharing them. An operation refused for that can be repeated. */
+/**
+ * Virus scanners, indexers and backup programs open files without sharing them. An operation refused for that can be
+ * repeated.
+ */
 function withSharingRetries(disk: Disk, waitMs: number): Disk {
   return {
     ...forwardedDisk(disk),

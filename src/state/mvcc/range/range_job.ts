@@ -1,4 +1,7 @@
-/** The result of one range, as the bytes of its records: it measures the rows that a RowSearch finds, and copies them out. */
+/**
+ * The result of one range, as the bytes of its records: it measures the rows that a RowSearch finds, and copies them
+ * out.
+ */
 
 import { assert } from "../../../base/assert.ts";
 import { RangeResponseTag } from "../../../gen/fields/etcdserverpb.ts";

@@ -1,6 +1,6 @@
 /**
- * Finds the rows of one range at one revision, in steps. The index may change between steps, so each step seeks its position
- * again by key. The caller pins the revision.
+ * Finds the rows of one range at one revision, in steps. The index may change between steps, so each step seeks its
+ * position again by key. The caller pins the revision.
  *
  *     collect: walk the index, keep the rows that are live at the revision and pass the filters
  *     count:   only where the limit ended the walk and the revision is not the head (see #beginCount)

@@ -1,8 +1,8 @@
 /**
  * The order of a range's rows by value, found in steps. Equal values stay in the order of their keys.
  *
- * It is a bottom-up merge sort, because a merge goes through both its runs in order: values that are on disk are read a window
- * at a time, once per pass, and two windows are all that is held.
+ * It is a bottom-up merge sort, because a merge goes through both its runs in order: values that are on disk are read a
+ * window at a time, once per pass, and two windows are all that is held.
  */
 
 import type { Steps } from "../../../base/steps.ts";

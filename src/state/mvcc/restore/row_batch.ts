@@ -1,6 +1,6 @@
 /**
- * Consecutive rows in the form that restores fastest: the payloads of the index file. The records are copied into a slab in
- * one piece, and what the history needs of each is beside them, so none is parsed. Integers are little endian.
+ * Consecutive rows in the form that restores fastest: the payloads of the index file. The records are copied into a
+ * slab in one piece, and what the history needs of each is beside them, so none is parsed. Integers are little endian.
  *
  *     batch        record | record | ... | descriptor | descriptor | ... | u32 number of rows
  *     record       as in a slab (record.ts); for an evictable row that the database has at a known position, its stub (stub.ts)
@@ -12,9 +12,9 @@
  *                         followed it in the index, or 0 if none did. 0: the key is new, and that row is not in the file
  *     order        u32 row | u32 row | ... | u32 ORDER_MARK
  *
- * Rows are named by their numbers in the file (row_numbers.ts). A new file omits compacted rows, so the keys of its first
- * batches have no successors: order payloads follow them, with one row of each key, in key order. With both, a start
- * neither hashes nor sorts keys, which would be half of its time.
+ * Rows are named by their numbers in the file (row_numbers.ts). A new file omits compacted rows, so the keys of its
+ * first batches have no successors: order payloads follow them, with one row of each key, in key order. With both, a
+ * start neither hashes nor sorts keys, which would be half of its time.
  *
  * Values that are not evictable are included, because a start needs them in memory.
  */
@@ -60,7 +60,9 @@ export class RowBatches {
   #lastMain = 0;
   #orderKey: Uint8Array | undefined;
 
-  /** `locations` are those of the cursor's rows in the database. The caller pins the rows. They are added to `numbers`. */
+  /**
+   * `locations` are those of the cursor's rows in the database. The caller pins the rows. They are added to `numbers`.
+   */
   constructor(state: StoreState, cursor: RevisionCursor, locations: ValueLocations, numbers: RowNumbers) {
     this.#state = state;
     this.#cursor = cursor;

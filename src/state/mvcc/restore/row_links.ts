@@ -1,11 +1,11 @@
 /**
- * Builds the key index of a bulk restore from the links of its rows (row_batch.ts), without reading a key. A key is named by
- * its first row. Each new key goes directly before its successor, as it once did in the writer's index. So the keys form a
- * tree, in which a key's parent is that successor, and their order is the tree's postorder.
+ * Builds the key index of a bulk restore from the links of its rows (row_batch.ts), without reading a key. A key is
+ * named by its first row. Each new key goes directly before its successor, as it once did in the writer's index. So the
+ * keys form a tree, in which a key's parent is that successor, and their order is the tree's postorder.
  *
- * The writer's index has also lost keys, to compactions, and the file does not say so: the tree keeps them, in positions that
- * later keys disregard. Each ends with a tombstone from before the database's compaction, so `finish` drops all such keys.
- * The remaining ones were in the writer's index together, and are in order.
+ * The writer's index has also lost keys, to compactions, and the file does not say so: the tree keeps them, in
+ * positions that later keys disregard. Each ends with a tombstone from before the database's compaction, so `finish`
+ * drops all such keys. The remaining ones were in the writer's index together, and are in order.
  */
 
 import { assert } from "../../../base/assert.ts";

@@ -179,7 +179,10 @@ export class RowRestore {
   }
 }
 
-/** Throws WireError unless the records end where the descriptors begin, the revisions ascend from `lastMain`, and links point back. */
+/**
+ * Throws WireError unless the records end where the descriptors begin, the revisions ascend from `lastMain`, and links
+ * point back.
+ */
 function checkBatch(batch: Uint8Array, words: DataView, recordsSize: number, lastMain: number, firstRow: number): void {
   const end = batch.length - ROW_COUNT_SIZE;
   let at = 0;

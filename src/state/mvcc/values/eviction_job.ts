@@ -2,7 +2,10 @@ import type { History } from "../history.ts";
 import { HOT } from "../history_chunk.ts";
 import type { ValueSegment } from "./value_segment.ts";
 
-/** Sweeps value slabs until the cache is within its limits: see value_cache.ts. Its work is proportional to what it frees. */
+/**
+ * Sweeps value slabs until the cache is within its limits: see value_cache.ts. Its work is proportional to what it
+ * frees.
+ */
 export class EvictionJob {
   readonly #history: History;
   readonly #deliveredRevision: number;

@@ -8,7 +8,10 @@ import type { SourceFile } from "./value_files.ts";
 export const FRAME_SIZE_MAX = 6;
 /** Neighbours in a file are read together up to this size. */
 const FILE_READ_SIZE_MAX = 1024 * 1024;
-/** A buffer of this size that is not reused is freed at once. Left to the garbage collector, those of a long scan would add up. */
+/**
+ * A buffer of this size that is not reused is freed at once. Left to the garbage collector, those of a long scan would
+ * add up.
+ */
 const FREED_SIZE_MIN = 32 * 1024;
 
 const buffers = new BufferPool();

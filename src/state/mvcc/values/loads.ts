@@ -1,12 +1,13 @@
 /**
  * Loads bring values that have left memory back before they are copied, so that the thread does not wait for the disk.
  *
- * Most consumers use one of two forms. A ValueWindow holds the next rows of a long read, and its consumer waits for it. A
- * DeferredCopy fills the holes of a short message later, and its producer does not wait.
+ * Most consumers use one of two forms. A ValueWindow holds the next rows of a long read, and its consumer waits for it.
+ * A DeferredCopy fills the holes of a short message later, and its producer does not wait.
  *
- * A load holds all its rows until it is released, whatever the cache evicts meanwhile; its consumer limits how many bytes
- * that is. Loads of one row share its read and its bytes. A read knows the position and checksum of its rows and retains
- * its file, so it completes even if the rows are compacted, the file is rewritten or the store is replaced meanwhile.
+ * A load holds all its rows until it is released, whatever the cache evicts meanwhile; its consumer limits how many
+ * bytes that is. Loads of one row share its read and its bytes. A read knows the position and checksum of its rows and
+ * retains its file, so it completes even if the rows are compacted, the file is rewritten or the store is replaced
+ * meanwhile.
  */
 
 import { assert } from "../../../base/assert.ts";
@@ -53,7 +54,9 @@ export class Load {
     return this.#isReleased;
   }
 
-  /** Why a row could not be read: what `ValueFile.onDamage` returned, or CompactedError if the store's files are closed. */
+  /**
+   * Why a row could not be read: what `ValueFile.onDamage` returned, or CompactedError if the store's files are closed.
+   */
   get error(): Error | undefined {
     return this.rows.find(({ error }) => error !== undefined)?.error;
   }
@@ -121,7 +124,9 @@ export class Loads {
     return load;
   }
 
-  /** Finds the record of a stub without a copy, and leaves it in `bytes` and `offset`. Blocks unless a load holds it. */
+  /**
+   * Finds the record of a stub without a copy, and leaves it in `bytes` and `offset`. Blocks unless a load holds it.
+   */
   locate(chunk: HistoryChunk, position: number): void {
     let held = this.#held.get(chunk.rowAt(position));
     if (held === undefined || held.read !== undefined) held = this.#readBlocking(chunk, position);

@@ -1,5 +1,6 @@
 /**
- * A row whose value has left memory keeps a *stub*: its record, with three little-endian words in the place of the value.
+ * A row whose value has left memory keeps a *stub*: its record, with three little-endian words in the place of the
+ * value.
  *
  *     size of the KeyValue (4)  size of the value (4)  CRC-32C of the KeyValue (4)
  *

@@ -1,6 +1,6 @@
 /**
- * The evictable records that are in memory. They have slabs of their own, so a write is not copied again to be cached, and the
- * garbage collector sees a few objects for each slab and none for a value.
+ * The evictable records that are in memory. They have slabs of their own, so a write is not copied again to be cached,
+ * and the garbage collector sees a few objects for each slab and none for a value.
  *
  * An evictable row is in one of three states:
  *
@@ -8,10 +8,11 @@
  *     stub     STUB: its record is a stub (stub.ts)              evicted, or restored without its value
  *     copied   STUB and COPIED: a value slab has a copy, too     read again by a load
  *
- * Eviction sweeps one slab at a time, and reads nothing from the disk. Slabs that mostly hold outdated values go first; then
- * the oldest, from which HOT records move to the newest instead of leaving (FIFO with a second chance). Only point reads set
- * HOT, and a scan adds copies only of small records and only into free space, so it evicts nothing. Records that no checkpoint has written cannot leave; they do not count
- * towards the limit, or a burst of writes would displace every hot value.
+ * Eviction sweeps one slab at a time, and reads nothing from the disk. Slabs that mostly hold outdated values go first;
+ * then the oldest, from which HOT records move to the newest instead of leaving (FIFO with a second chance). Only point
+ * reads set HOT, and a scan adds copies only of small records and only into free space, so it evicts nothing. Records
+ * that no checkpoint has written cannot leave; they do not count towards the limit, or a burst of writes would displace
+ * every hot value.
  */
 
 import { COPIED, type HistoryChunk, HOT, STUB } from "../history_chunk.ts";
@@ -21,7 +22,10 @@ import { KEPT_VALUES, MOVED } from "../slab.ts";
 import { stubSize, writeStub } from "./stub.ts";
 import { SEGMENT_ENTRY_SIZE, SMALL_RECORD_SIZE_MAX, ValueSegment } from "./value_segment.ts";
 
-/** Outdated values are rarely read. Above this size, or this share of the limit, large ones leave even if there is space. */
+/**
+ * Outdated values are rarely read. Above this size, or this share of the limit, large ones leave even if there is
+ * space.
+ */
 const OUTDATED_SIZE_MAX = 32 * 1024 * 1024;
 const OUTDATED_SHARE_MAX = 1 / 4;
 /** Eviction frees this share of the limit for the values that are read until it runs again. */

@@ -1,9 +1,10 @@
 /**
- * A *value file* is a database file with the *locations* of the evictable rows in it: where each begins, and its checksum. Once a
- * row is written its value may leave memory (value_cache.ts), and is then read from the file (loads.ts).
+ * A *value file* is a database file with the *locations* of the evictable rows in it: where each begins, and its
+ * checksum. Once a row is written its value may leave memory (value_cache.ts), and is then read from the file
+ * (loads.ts).
  *
- * A row's checksum is computed once, from memory, when a checkpoint writes the row or a start reads it, and every read is
- * verified against it: whatever is wrong with a file or a location, no other bytes are ever served.
+ * A row's checksum is computed once, from memory, when a checkpoint writes the row or a start reads it, and every read
+ * is verified against it: whatever is wrong with a file or a location, no other bytes are ever served.
  */
 import type { Pins } from "../pin.ts";
 import type { ValueLocations } from "./value_locations.ts";
@@ -33,7 +34,10 @@ export interface ValueFile {
   readCached(target: Uint8Array, position: number): boolean;
   /** Fills `target` and calls `onEnd` in a later turn. Reads may overlap, and end in any order. */
   readLater(target: Uint8Array, position: number, onEnd: (error?: Error) => void): void;
-  /** Called for every failed read of a row. Returns the error that its readers get; it must not throw or change the store. */
+  /**
+   * Called for every failed read of a row. Returns the error that its readers get; it must not throw or change the
+   * store.
+   */
   onDamage(damage: ValueDamage): Error;
   /** Called once, when no read is in flight. */
   release(): void;

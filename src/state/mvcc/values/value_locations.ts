@@ -12,7 +12,10 @@ interface Page {
   readonly checksums: Uint32Array;
 }
 
-/** For each evictable row in a database file: where its KeyValue begins, and that KeyValue's CRC-32C. Rows and positions ascend. */
+/**
+ * For each evictable row in a database file: where its KeyValue begins, and that KeyValue's CRC-32C. Rows and positions
+ * ascend.
+ */
 export class ValueLocations {
   readonly #pages: Page[] = [];
   #count = 0;

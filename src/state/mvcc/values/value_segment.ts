@@ -5,8 +5,8 @@ export const SEGMENT_ENTRY_SIZE = 18;
 export const SMALL_RECORD_SIZE_MAX = 1024;
 
 /**
- * The evictable records of one slab, in the order in which they were appended. An entry is stale once its row is removed or
- * its record has moved.
+ * The evictable records of one slab, in the order in which they were appended. An entry is stale once its row is
+ * removed or its record has moved.
  *
  *     0 ... evicted or moved ... swept ... in a database file ... writtenCount ... in memory only ... count
  */
