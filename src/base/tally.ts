@@ -39,7 +39,7 @@ export class Amount {
   readonly #second: number = 0;
   readonly #unit: number;
   /** The number of units that this thread has added to the shared cells. */
-  #told = 0;
+  #publishedUnits = 0;
 
   /**
    * `place` is a name, or the number of a fixed cell. Other threads learn only of whole `unit`s, so most changes write
@@ -58,16 +58,16 @@ export class Amount {
   get used(): number {
     const cells = this.#cells;
     if (cells === undefined) return this.own;
-    return this.own + (Math.min(cells[this.#first], cells[this.#second]) - this.#told) * this.#unit;
+    return this.own + (Math.min(cells[this.#first], cells[this.#second]) - this.#publishedUnits) * this.#unit;
   }
 
   add(more: number): void {
     this.own += more;
     const cells = this.#cells;
     if (cells === undefined) return;
-    const units = Math.floor(this.own / this.#unit) - this.#told;
+    const units = Math.floor(this.own / this.#unit) - this.#publishedUnits;
     if (units === 0) return;
-    this.#told += units;
+    this.#publishedUnits += units;
     Atomics.add(cells, this.#first, units);
     if (this.#second !== this.#first) Atomics.add(cells, this.#second, units);
   }

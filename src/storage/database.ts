@@ -82,7 +82,7 @@ export class Database {
   readonly #replaced = new Map<SharedFile, number>();
   #state: BoltDatabase | undefined;
   /** After a failure the contents of the file are unknown. The next checkpoint writes a new file. */
-  #isDoubtful = false;
+  #needsRewrite = false;
 
   private constructor(disk: Disk, directory: string, file: File) {
     this.#disk = disk;
@@ -115,13 +115,13 @@ export class Database {
 
   /** Whether new rows can be appended. That needs a file that we wrote and whose contents are known. */
   get isAppendable(): boolean {
-    return this.#state !== undefined && !this.#isDoubtful && this.#state.checksums === "verified" &&
+    return this.#state !== undefined && !this.#needsRewrite && this.#state.checksums === "verified" &&
       this.#state.damage === undefined;
   }
 
   /** Whether `seal` would make it appendable. */
   get isSealable(): boolean {
-    return this.#state !== undefined && !this.#isDoubtful && Seal.isPossible(this.#state);
+    return this.#state !== undefined && !this.#needsRewrite && Seal.isPossible(this.#state);
   }
 
   /**
@@ -138,7 +138,7 @@ export class Database {
   async replaceBy(name: string): Promise<void> {
     const file = await openLocked(this.#disk, `${this.#directory}/${name}`);
     try {
-      await this.#takePlace(`${this.#directory}/${name}`, file, undefined, 0);
+      await this.#renameIntoPlace(`${this.#directory}/${name}`, file, undefined, 0);
     } catch (error) {
       if (this.#file.file !== file) await file.close();
       throw error;
@@ -160,8 +160,8 @@ export class Database {
       // If the disk was full or the writing was given up, the old state is intact. After any other failure the contents
       // of the disk are unknown.
       const isUnchanged = writer?.isCommitting !== true && (isDiskFull(error) || error instanceof WriteGivenUp);
-      if (!isUnchanged) this.#isDoubtful = true;
-      else await file.truncate(this.#size).catch(() => void (this.#isDoubtful = true));
+      if (!isUnchanged) this.#needsRewrite = true;
+      else await file.truncate(this.#size).catch(() => void (this.#needsRewrite = true));
       throw error;
     }
     this.#state = writer.written;
@@ -199,7 +199,7 @@ export class Database {
       await file.truncate(area.position + area.bytes.length);
       await this.read();
     } catch (error) {
-      if (!isDiskFull(error) && !(error instanceof WriteGivenUp)) this.#isDoubtful = true;
+      if (!isDiskFull(error) && !(error instanceof WriteGivenUp)) this.#needsRewrite = true;
       throw error;
     }
   }
@@ -227,7 +227,7 @@ export class Database {
         if (appendix === undefined) break;
         writer = await BoltWriter.append(writer.written, appendix.growing, appendix.others);
       }
-      await this.#takePlace(path, file, writer.written, writer.fileSize);
+      await this.#renameIntoPlace(path, file, writer.written, writer.fileSize);
       return { size, isRewrite: true };
     } catch (error) {
       if (this.#file.file !== file) {
@@ -286,7 +286,7 @@ export class Database {
   /**
    * Gives the file at `path` the database's name. The file is locked already, so no other process finds it unlocked.
    */
-  async #takePlace(path: string, file: File, state: BoltDatabase | undefined, size: number): Promise<void> {
+  async #renameIntoPlace(path: string, file: File, state: BoltDatabase | undefined, size: number): Promise<void> {
     await this.#disk.rename(path, this.path);
     file.onRenamed?.(this.path);
     const previous = this.#file, previousSize = this.#size;
@@ -294,7 +294,7 @@ export class Database {
     this.#state = state;
     this.#size = size;
     // Until the name is durable the next checkpoint has to be a new file again.
-    this.#isDoubtful = true;
+    this.#needsRewrite = true;
     try {
       await this.#disk.syncDirectory(this.#directory);
       // Freeing truncates the old file, so it must wait until the rename is durable. A crash could otherwise leave a
@@ -304,7 +304,7 @@ export class Database {
     } finally {
       await previous.release();
     }
-    this.#isDoubtful = false;
+    this.#needsRewrite = false;
   }
 }
 

@@ -223,8 +223,8 @@ function wholeListing({ body }: HttpResponse): string {
     if (/<NextMarker[\s/>]/.test(xml)) return xml;
     throw incomplete("the response has no NextMarker");
   }
-  const mayPass = /<EnumerationResults[\s>]|^\s*(?:<\?xml[^>]*>\s*)?(?:<\w*|<\?xml[^>]*)?$/.test(xml);
-  if (mayPass) throw incomplete("the response is not a whole EnumerationResults document", "away");
+  const isTransient = /<EnumerationResults[\s>]|^\s*(?:<\?xml[^>]*>\s*)?(?:<\w*|<\?xml[^>]*)?$/.test(xml);
+  if (isTransient) throw incomplete("the response is not a whole EnumerationResults document", "away");
   throw incomplete("the response is from a server that is not an Azure Blob endpoint");
 }
 

@@ -20,8 +20,8 @@ export function textIn(xml: string, name: string): string {
 export function parseListingPage(xml: string, prefix: string): ListingPage {
   if (!/<ListBucketResult[\s>]/.test(xml) || !/<\/ListBucketResult>\s*$/.test(xml)) {
     // A connection without a content length may have been cut, and S3 reports some of its failures with status 200.
-    const mayPass = /<ListBucketResult[\s>]|<Error>|^\s*(?:<\?xml[^>]*>\s*)?(?:<\w*|<\?xml[^>]*)?$/.test(xml);
-    if (mayPass) throw incomplete("the response is not a whole ListBucketResult document", "away");
+    const isTransient = /<ListBucketResult[\s>]|<Error>|^\s*(?:<\?xml[^>]*>\s*)?(?:<\w*|<\?xml[^>]*)?$/.test(xml);
+    if (isTransient) throw incomplete("the response is not a whole ListBucketResult document", "away");
     throw incomplete("the response is from a server that is not an S3 endpoint");
   }
   const truncated = textIn(xml, "IsTruncated").trim().toLowerCase();

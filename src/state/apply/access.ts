@@ -52,11 +52,11 @@ export function mayPropose(keyspace: Keyspace, operation: number, body: Uint8Arr
     if (keyspace.auth.hasRole(requester.username, fromBinary(AuthRoleGetRequestSchema, body).role)) return true;
   }
   if (changesAccess(operation)) return keyspace.auth.checkAdmin(requester) === undefined;
-  const request = operation === RaftOperation.TXN ? beginningOf(body) : readRequest(operation, body);
+  const request = operation === RaftOperation.TXN ? decodeFirstStep(body) : readRequest(operation, body);
   return request !== undefined && isPermittedSoFar(checkAccess(keyspace, request, requester));
 }
 
-function beginningOf(txn: Uint8Array): EntryRequest {
+function decodeFirstStep(txn: Uint8Array): EntryRequest {
   const decoder = new TxnDecoder(txn);
   decoder.step(TXN_STEP_OPERATIONS);
   return { kind: "txn", txn: decoder.request };

@@ -135,7 +135,7 @@ export function* checkProposal(membership: Membership, data: Uint8Array): Steps<
   // The limit on operations is a per-member setting, so it is not enforced for forwarded proposals.
   const objection = request.kind === "txn" ? yield* objectionToTxn(request.txn, Infinity) : objectionToRequest(request);
   if (objection !== undefined) throw new Error(`an invalid request (${objection})`);
-  if (request.kind === "cluster") tryOn(membership, request);
+  if (request.kind === "cluster") dryRun(membership, request);
   checkAdministration(operation, body);
 }
 
@@ -161,7 +161,7 @@ function objectionToRequest(request: Exclude<EntryRequest, { readonly kind: "txn
  * Tries the operation on a copy of the membership. Throws if it fails, or if the result could not be loaded at the next
  * start.
  */
-function tryOn(membership: Membership, { perform }: EntryRequest & { readonly kind: "cluster" }): void {
+function dryRun(membership: Membership, { perform }: EntryRequest & { readonly kind: "cluster" }): void {
   const trial = new Membership();
   trial.restore(membership.records());
   perform(trial);

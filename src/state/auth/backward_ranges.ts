@@ -54,16 +54,16 @@ export class BackwardRanges {
         continue;
       }
       if (node === parent.children[other(side)]) {
-        this.#lower(parent, side);
+        this.#rotate(parent, side);
         node.isRed = false;
       } else parent.isRed = false;
-      this.#lower(grandparent, other(side));
+      this.#rotate(grandparent, other(side));
       return;
     }
   }
 
   /** Rotates the tree so that `node` becomes the `side` child of the node that takes its place. */
-  #lower(node: Node, side: Side): void {
+  #rotate(node: Node, side: Side): void {
     const risen = node.children[other(side)]!;
     const moved = risen.children[side];
     node.children[other(side)] = moved;

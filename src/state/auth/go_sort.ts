@@ -10,7 +10,7 @@ const INSERTION_MAX = 12;
 /** With at least this many elements, the pivot is a median of medians, and a nearly sorted list is fixed in place. */
 const LONG_MIN = 50;
 /** The number of out-of-order pairs that are fixed in place before a list is treated as unsorted. */
-const MENDED_MAX = 5;
+const FIXES_MAX = 5;
 /** Choosing a pivot takes this many swaps only if all samples are in descending order. */
 const EXCHANGES_MAX = 12;
 
@@ -52,7 +52,7 @@ class GoSort<T> {
         pivot = end - 1 - (pivot - start);
       }
       const isLikelySorted = isBackwards || this.#exchanges === 0;
-      if (isBalanced && isPartitioned && isLikelySorted && this.#mend(start, end)) return;
+      if (isBalanced && isPartitioned && isLikelySorted && this.#partialInsertionSort(start, end)) return;
       // The element before `start` is a lower bound of this range. If the pivot equals it, duplicates are likely.
       if (start > 0 && !this.#less(start - 1, pivot)) {
         start = this.#partitionEqual(start, end, pivot);
@@ -157,9 +157,9 @@ class GoSort<T> {
   }
 
   /** Fixes a few places that are out of order; true if the list is sorted then. */
-  #mend(start: number, end: number): boolean {
+  #partialInsertionSort(start: number, end: number): boolean {
     let i = start + 1;
-    for (let mended = 0; mended < MENDED_MAX; mended++) {
+    for (let fixCount = 0; fixCount < FIXES_MAX; fixCount++) {
       while (i < end && !this.#less(i, i - 1)) i++;
       if (i === end) return true;
       if (end - start < LONG_MIN) return false;

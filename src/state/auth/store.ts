@@ -53,7 +53,7 @@ const LOGOUT_INDEX_KEY = "keelsonLogoutIndex";
 export class AuthStore {
   #isEnabled = false;
   /** Whether the database has the key `authEnabled`, which is absent until authentication is first enabled. */
-  #saysEnabled = false;
+  #hasEnabledKey = false;
   #revision = 1;
   readonly #users = new Map<string, Stored<User>>();
   readonly #roles = new Map<string, Stored<Role>>();
@@ -73,7 +73,7 @@ export class AuthStore {
   }
 
   get wasEverEnabled(): boolean {
-    return this.#saysEnabled;
+    return this.#hasEnabledKey;
   }
 
   /** Starts at 1 and is raised by every change, except enabling. */
@@ -106,7 +106,7 @@ export class AuthStore {
     if (root === undefined) return "root_user_not_exist";
     if (!hasRole(root, ROOT)) return "root_role_not_exist";
     this.#isEnabled = true;
-    this.#saysEnabled = true;
+    this.#hasEnabledKey = true;
     this.#rights.changeAll(this.#revision);
     return undefined;
   }
@@ -173,7 +173,7 @@ export class AuthStore {
     if (this.#isEnabled && name === ROOT && role === ROOT) return "invalid_auth_management";
     const user = this.user(name);
     if (user === undefined) return "user_not_found";
-    if (!this.#takeRole(user, role)) return "role_not_granted";
+    if (!this.#removeRoleFrom(user, role)) return "role_not_granted";
     this.#changed([name], "loss");
     return undefined;
   }
@@ -234,7 +234,7 @@ export class AuthStore {
     if (this.#isEnabled && name === ROOT) return "invalid_auth_management";
     if (!this.#roles.delete(name)) return "role_not_found";
     const holders = this.#rights.holdersOf(name);
-    for (const holder of holders) this.#takeRole(this.user(holder)!, name);
+    for (const holder of holders) this.#removeRoleFrom(this.user(holder)!, name);
     this.#changed(holders, "loss");
     return undefined;
   }
@@ -355,7 +355,7 @@ export class AuthStore {
 
   records(): AuthRecords {
     const auth: Pair[] = [[utf8("authRevision"), uint64Bytes(this.#revision)]];
-    if (this.#saysEnabled) auth.unshift([utf8("authEnabled"), Uint8Array.of(this.#isEnabled ? 1 : 0)]);
+    if (this.#hasEnabledKey) auth.unshift([utf8("authEnabled"), Uint8Array.of(this.#isEnabled ? 1 : 0)]);
     if (this.#logoutIndex > 0) auth.push([utf8(LOGOUT_INDEX_KEY), uint64Bytes(this.#logoutIndex)]);
     return { auth, authUsers: pairs(this.#users, encodeUser), authRoles: pairs(this.#roles, encodeRole) };
   }
@@ -365,7 +365,7 @@ export class AuthStore {
    * then.
    */
   restore({ auth, authUsers, authRoles }: AuthRecords, appliedIndex = Infinity): void {
-    this.#isEnabled = this.#saysEnabled = false;
+    this.#isEnabled = this.#hasEnabledKey = false;
     this.#revision = 1;
     this.#rights = new RightsIndex();
     this.#requesters.clear();
@@ -403,7 +403,7 @@ export class AuthStore {
 
   #restoreState(key: string, value: Uint8Array): void {
     if (key === "authEnabled") {
-      this.#saysEnabled = true;
+      this.#hasEnabledKey = true;
       this.#isEnabled = value.length === 1 && value[0] === 1;
     } else if (key === "authRevision") {
       // etcd never stores revision 0, and treats it as unset.
@@ -444,7 +444,7 @@ export class AuthStore {
   };
 
   /** Removes a role from a user. Returns false if the user does not have it. */
-  #takeRole(user: User, role: string): boolean {
+  #removeRoleFrom(user: User, role: string): boolean {
     const roles = user.roles.filter((name) => name !== role);
     if (roles.length === user.roles.length) return false;
     this.#putUser({ ...user, roles });

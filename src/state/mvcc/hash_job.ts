@@ -32,7 +32,7 @@ export class HashJob {
   #windowEnd = 0;
   // Whether any key is alive at the revision. If none is, etcd hashes other rows (see #isHashed).
   #hasLiveKeys = false;
-  #isSurveyed: boolean;
+  #isHashing: boolean;
 
   /** `result` is the hash that a compaction has cached, if any. The job then has nothing to do. */
   constructor(state: StoreState, revision: number, kind: HashKind, result?: KeyValueHash) {
@@ -45,7 +45,7 @@ export class HashJob {
     this.#result = result;
     this.#pin = state.pins.add(state.compactRevision);
     // Only HashKV depends on whether any key is alive, so the other kinds skip the search for one.
-    this.#isSurveyed = kind !== "hashKv";
+    this.#isHashing = kind !== "hashKv";
   }
 
   /** The result, once `step` has returned "done". */
@@ -67,8 +67,8 @@ export class HashJob {
     }
     if (!this.#pin.isValid) return "compacted";
     let left = budget;
-    if (!this.#isSurveyed) left = this.#survey(left);
-    if (this.#isSurveyed && left >= 0) this.#hashRows(left);
+    if (!this.#isHashing) left = this.#findLiveKey(left);
+    if (this.#isHashing && left >= 0) this.#hashRows(left);
     if (this.#window.error !== undefined) return "unreadable";
     if (this.#result === undefined) return "running";
     this.close();
@@ -81,7 +81,7 @@ export class HashJob {
     this.#window.close();
   }
 
-  #survey(budget: number): number {
+  #findLiveKey(budget: number): number {
     const history = this.#state.history;
     let left = budget;
     for (let chunk = history.chunkFrom(this.#row); chunk !== undefined; chunk = history.chunkFrom(this.#row)) {
@@ -104,7 +104,7 @@ export class HashJob {
   }
 
   #beginHash(left: number): number {
-    this.#isSurveyed = true;
+    this.#isHashing = true;
     this.#row = 1;
     return left;
   }

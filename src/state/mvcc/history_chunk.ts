@@ -26,7 +26,7 @@ export const HOT: number = 1 << 28;
 const BLOCK_ROWS = 128;
 const BLOCK_FIRST_SHIFT = 5;
 const CHUNK_FIRST_SHIFT = 12;
-const NAMES_MASK = EVICTABLE - 1;
+const FIRST_ROWS_MASK = EVICTABLE - 1;
 
 /** Bytes of memory for a row in a chunk. */
 export const ROW_SIZE = 3 * 8 + 4 * 4;
@@ -206,7 +206,7 @@ export class HistoryChunk {
 
   /** The first row of the same key in this chunk. */
   firstInChunkAt(position: number): number {
-    return this.firstRow + ((this.flagsAt(position) & NAMES_MASK) >>> CHUNK_FIRST_SHIFT);
+    return this.firstRow + ((this.flagsAt(position) & FIRST_ROWS_MASK) >>> CHUNK_FIRST_SHIFT);
   }
 
   get size(): number {
@@ -222,7 +222,7 @@ export class HistoryChunk {
 export function firstRows(chunk: HistoryChunk, offset: number, previous: number): number {
   const before = previous - chunk.firstRow;
   if (previous === 0 || before < 0) return (offset % BLOCK_ROWS << BLOCK_FIRST_SHIFT) | (offset << CHUNK_FIRST_SHIFT);
-  const names = chunk.flagsAt(before | 0) & NAMES_MASK;
+  const names = chunk.flagsAt(before | 0) & FIRST_ROWS_MASK;
   const firstInChunk = names >>> CHUNK_FIRST_SHIFT << CHUNK_FIRST_SHIFT;
   if (offset - offset % BLOCK_ROWS > before) return (offset % BLOCK_ROWS << BLOCK_FIRST_SHIFT) | firstInChunk;
   return (names >>> BLOCK_FIRST_SHIFT) << BLOCK_FIRST_SHIFT;

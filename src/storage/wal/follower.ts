@@ -191,7 +191,7 @@ export class LogFollower {
     const { index, term } = entry;
     if (this.#received !== undefined) {
       // If the entry does not follow the snapshot, the member crashed before installing it, and the old log continues.
-      if (index === this.#received.index + 1) this.#jump(this.#received);
+      if (index === this.#received.index + 1) this.#continueAfterSnapshot(this.#received);
       else this.#received = undefined;
     }
     const stretch = this.#stretches[this.#stretches.length - 1];
@@ -214,7 +214,7 @@ export class LogFollower {
   }
 
   #commitTo(commit: number): void {
-    if (this.#received !== undefined && commit >= this.#received.index) this.#jump(this.#received);
+    if (this.#received !== undefined && commit >= this.#received.index) this.#continueAfterSnapshot(this.#received);
     // A hard state before the first entry refers to entries that were not read, and is ignored.
     if (this.#last !== undefined) this.#commit = Math.max(this.#commit, Math.min(commit, this.#last.index));
   }
@@ -233,7 +233,7 @@ export class LogFollower {
   }
 
   /** Starts a new stretch after a received snapshot, and drops the uncommitted entries before it. */
-  #jump(position: WalPosition): void {
+  #continueAfterSnapshot(position: WalPosition): void {
     const { entries } = this.#stretches[this.#stretches.length - 1];
     if (entries.length > 0) entries.length = Math.max(0, Math.min(this.#commit - entries[0].index + 1, entries.length));
     this.#stretches.push({ previous: position, entries: [] });

@@ -111,7 +111,7 @@ class ServerHandshake implements SocketOwner {
   #gather(bytes: Uint8Array): void {
     this.#head = concatBytes([this.#head, bytes]);
     // An honest client waits for a response to its hello.
-    if (this.#head.length > 2 * RECORD_SIZE_MAX) return this.#refuse("", tooMuch());
+    if (this.#head.length > 2 * RECORD_SIZE_MAX) return this.#refuse("", excessiveInput());
     if (this.#isQueued || !hasWholeRecord(this.#head)) return;
     this.#isQueued = true;
     // The timeout pauses while the handshake is queued. The client is not at fault, and if dropped would only queue
@@ -443,7 +443,7 @@ function hasWholeRecord(bytes: Uint8Array): boolean {
   return bytes.length >= size || size > RECORD_SIZE_MAX;
 }
 
-function tooMuch(): TlsError {
+function excessiveInput(): TlsError {
   return new TlsError(
     "EXCESSIVE_MESSAGE_SIZE",
     "the client sent more than its first message before the response to it",

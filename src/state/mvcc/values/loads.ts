@@ -80,7 +80,7 @@ export class Loads {
   readonly #cache: ValueCache;
   readonly #held = new IdMap<HeldRow>();
   readonly #urgent = new ReadQueue(POINT_READS_MAX);
-  readonly #patient = new ReadQueue(SCAN_READS_MAX);
+  readonly #background = new ReadQueue(SCAN_READS_MAX);
   /** The row of the last blocking read: a large record is copied in pieces, and must not be read for each. */
   #lastRead: HeldRow | undefined = undefined;
   readonly #view = new RecordView();
@@ -106,7 +106,7 @@ export class Loads {
     for (let i = 0; i < rows.length; i++) this.#hold(load, rows[i], kind, missing);
     for (const read of this.#plan(missing, kind === "verify")) {
       if (!read.isCheck && read.source.file.readCached(read.target, read.position)) this.#finish(read, undefined);
-      else if (kind !== "point") this.#patient.push(read);
+      else if (kind !== "point") this.#background.push(read);
     }
     const waiter = (): void => {
       if (--load.waitCount === 0 && !load.isReleased) onDone();
@@ -120,7 +120,7 @@ export class Loads {
       this.#urgent.push(read);
     }
     this.#startReads(this.#urgent);
-    this.#startReads(this.#patient);
+    this.#startReads(this.#background);
     return load;
   }
 
