@@ -18,7 +18,7 @@ const RECENT_TIMELINES_COUNT = 16;
 
 export class Archive {
   readonly parts: ArchiveParts;
-  /** The folder of a timeline that is known to have a complete base. */
+  /** The folder of the last timeline that was found to have a complete base. */
   #complete = "";
   /** The folders that pointers name, unless they are known to have been removed. */
   readonly #pointed = new Set<string>();
@@ -33,19 +33,23 @@ export class Archive {
     return this.parts.objects.address;
   }
 
-  /** For readers. Rejects with BackupError if there is no archive, or if it needs another key or a newer version. */
+  /**
+   * Opens the archive for reading. Rejects with BackupError if there is none, or if it needs another key or a newer
+   * version.
+   */
   async open(): Promise<void> {
     if (await this.#inspect() === "absent") throw new NoBackupError(`there is no backup in ${this.address}`);
   }
 
   /**
-   * For archivers: as `open`, but creates the archive if there is none. It reads before it writes, because some stores
-   * ignore `If-None-Match`: an archiver without the key would replace archive.json, and then store plaintext.
+   * Opens the archive for writing. It is like `open`, but creates the archive if there is none. It reads before it
+   * writes, because some stores ignore `If-None-Match`: an archiver without the key would replace archive.json, and
+   * then store plaintext.
    */
   async begin(): Promise<void> {
     if (await this.#inspect() === "marked") return;
     await this.parts.objects.create(ARCHIVE_NAME, encodeJson({ format: FORMAT }));
-    // Another archiver may have been first, with another key.
+    // Check again, since another archiver may have created the archive first, with another key.
     await this.#inspect();
   }
 
@@ -64,12 +68,12 @@ export class Archive {
     return found;
   }
 
-  /** Stores the pointers by which a timeline with a complete base is found without a listing, unless they exist. True: it had none. */
+  /** Stores the pointers by which a timeline is found without a listing. Returns true if it had none before. */
   async register({ name: { folder } }: Timeline, base: Manifest): Promise<boolean> {
     const { objects } = this.parts;
     const isNew = await storePointer(objects, entryPointerName(folder, 0), base);
     let count = await this.#readPointers();
-    // Another archiver may take the same number.
+    // Retry if needed, since another archiver may take the same number.
     while (!this.#pointed.has(folder) && !await storePointer(objects, timelinePointerName(++count), base)) {
       await this.#readPointers();
     }
@@ -87,7 +91,7 @@ export class Archive {
     return this.#pointerCount = count;
   }
 
-  /** The newest timeline that an archiver could continue, and how many objects of incomplete bases newer ones have. */
+  /** Returns the newest timeline that can be continued, and the count of objects in newer, incomplete timelines. */
   async newestTimeline(cluster: string): Promise<{ timeline: Timeline | undefined; uploadedCount: number }> {
     let uploadedCount = 0;
     for (const timeline of (await this.timelines(cluster)).toReversed()) {
@@ -102,7 +106,10 @@ export class Archive {
     return { timeline: undefined, uploadedCount };
   }
 
-  /** If archive.json is lost or damaged, a readable manifest proves the key instead. "unmarked": it is lost. */
+  /**
+   * Checks the archive's format and encryption key. If archive.json is missing or damaged, a readable manifest proves
+   * the key instead. Returns "unmarked" for an archive whose archive.json is missing.
+   */
   async #inspect(): Promise<"absent" | "unmarked" | "marked"> {
     let damage: Error | undefined;
     const format = await unlessDamaged(this.#readFormat(), (error) => damage = error);

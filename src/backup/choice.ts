@@ -1,4 +1,4 @@
-/** Finds the recording that has a target. If there is none, or more than one, it refuses and says what is available. */
+/** Finds the recording that contains a restore target. If none or several do, the error lists what is available. */
 
 import { timeText } from "../base/text/time_text.ts";
 import { type ArchivedTimeline, chooseTimeline } from "../cluster/autopilot/mod.ts";
@@ -13,11 +13,11 @@ const LIVE_MS = 120_000;
 
 export interface Choice {
   readonly recording: Recording;
-  /** For a time: the span that contains it. */
+  /** The span that contains the target, if the target is a time. */
   readonly span?: Span;
 }
 
-/** `recordings` as `readRecordings` orders them. Throws BackupError. */
+/** Chooses the recording for a target. `recordings` must be in the order of `readRecordings`. Throws BackupError. */
 export function chooseRecording(recordings: readonly Recording[], target: Target): Choice {
   const ordered = inSuccession(recordings);
   if (!ordered.some(({ end }) => end !== undefined)) {
@@ -28,8 +28,8 @@ export function chooseRecording(recordings: readonly Recording[], target: Target
 }
 
 /**
- * The recordings of the cluster that `--restore-if-empty` would restore. Where that would wait for an operator, only the clusters
- * that it ignores for never having held a key are left out.
+ * Returns the recordings of the cluster that `--restore-if-empty` would restore. If that choice is ambiguous, it
+ * returns all recordings except those of clusters that are ignored because they never held a key.
  */
 export function currentRecordings(
   recordings: readonly Recording[],

@@ -1,4 +1,4 @@
-/** Databases on their way into an archive and out of it, through a file of this machine. */
+/** Uploads a database to an archive, and downloads one, through a local file. */
 
 import { type Disk, DiskError, type File } from "../io/disk.ts";
 import type { Logger } from "../io/log.ts";
@@ -13,7 +13,7 @@ import type { Piece, Timeline } from "./timeline.ts";
 /** Bytes of the database in one object. */
 const PIECE_SIZE = 16 * 1024 * 1024;
 
-/** What a database says of itself. */
+/** The fields of a manifest that are read from the database itself. */
 export type DatabaseFacts = Pick<
   Manifest,
   "index" | "term" | "revision" | "compactRevision" | "storageVersion" | "size"
@@ -91,7 +91,7 @@ export interface LoadParts {
   readonly progress?: LoadProgress;
 }
 
-/** The state of a base, which the caller closes. Rejects with DamagedObjectError where it is not what its manifest says. */
+/** Downloads and loads a base. The caller closes it. Rejects with DamagedObjectError if it contradicts its manifest. */
 export async function loadBase(timeline: Timeline, manifest: Manifest, parts: LoadParts): Promise<OfflineState> {
   const { disk, log, temporaryPath: path, spillSize, progress = NO_PROGRESS } = parts;
   const file = progress.watch(await openNameless(disk, path, manifest.size));

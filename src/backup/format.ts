@@ -43,17 +43,17 @@ const Digest = v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/));
 const NoteSchema = v.pipe(v.strictTuple([Count, Count, Count]), v.readonly());
 export type Note = v.InferOutput<typeof NoteSchema>;
 
-/** The time between two notes is unaccounted for: the cluster changed unobserved, or the clock jumped. */
+/** A period between two notes whose times cannot be restored: the cluster changed unobserved, or the clock jumped. */
 const BreakSchema = v.object({ kind: v.picklist(["pause", "clock"]), from: NoteSchema, to: NoteSchema });
 export type Break = Readonly<v.InferOutput<typeof BreakSchema>>;
 
-/** What members compare their data with. Release 0.2.0 neither writes nor reads these. */
+/** Fields against which members check their own data. Release 0.2.0 neither writes nor reads them. */
 const EVIDENCE = {
   /** The end of the failover log, up to the object's last entry. */
   ranges: v.optional(v.custom<readonly TermRange[]>(isRanges)),
-  /** Of all members, when the object was written. */
+  /** The peer URLs of all members when the object was written. */
   peerUrls: v.optional(v.pipe(v.array(v.string()), v.readonly())),
-  /** The same; missing up to release 0.3.0. A snapshot file names its cluster only by these. */
+  /** The IDs of all members; missing up to release 0.3.0. Only they identify the cluster of a snapshot file. */
   memberIds: v.optional(v.pipe(v.array(v.string()), v.readonly())),
 };
 
@@ -67,7 +67,7 @@ const Head1Schema = v.object({
   /** Size and digest of the records. */
   size: v.pipe(Count, v.maxValue(CHUNK_SIZE_MAX)),
   sha256: Digest,
-  /** In order; the last one is for the last entry. */
+  /** The notes, in order. The last one is for the chunk's last entry. */
   notes: v.pipe(v.array(NoteSchema), v.minLength(1)),
 });
 
@@ -87,7 +87,7 @@ export type ChunkHead = Readonly<Omit<v.InferOutput<typeof HeadSchema>, "format"
 const HeartbeatSchema = v.object({
   format: v.literal(FORMAT),
   timeline: v.string(),
-  /** Since the last chunk. The next chunk repeats them. */
+  /** The breaks since the last chunk. The next chunk repeats them. */
   breaks: v.array(BreakSchema),
   current: NoteSchema,
 });
@@ -99,7 +99,9 @@ const OriginSchema = v.object({
   ms: Count,
   /** The cluster that this one was restored from or replaced; empty if there is none. */
   previousCluster: v.string(),
-  /** The identity and the ancestors of its incarnation. Missing for etcd, and in archives of earlier releases. */
+  /**
+   * The identity and the ancestors of the cluster's incarnation. Missing for etcd, and in archives of earlier releases.
+   */
   history: v.optional(v.custom<Incarnation>(isIncarnation)),
 });
 export type Origin = Readonly<v.InferOutput<typeof OriginSchema>>;
@@ -111,9 +113,9 @@ const Manifest1Schema = v.object({
   term: Count,
   revision: Count,
   compactRevision: Count,
-  /** All of it was applied by this time, in milliseconds since 1970. */
+  /** All entries in the database were applied by this time, in milliseconds since 1970. */
   ms: Count,
-  /** Of the database's schema; empty for etcd 3.5. */
+  /** The version of the database's schema; empty for etcd 3.5. */
   storageVersion: v.string(),
   size: Count,
   pieces: v.array(v.object({ name: v.string(), size: Count, sha256: Digest })),
@@ -122,10 +124,10 @@ const Manifest1Schema = v.object({
 const ManifestSchema = v.object({
   ...Manifest1Schema.entries,
   format: v.literal(FORMAT),
-  /** Of the manifest itself. */
+  /** The object name of this manifest. */
   name: v.string(),
   link: v.string(),
-  /** Where the cluster was at `ms`: at `index`, or later. */
+  /** The cluster's position at `ms`, which is `index` or later. */
   current: NoteSchema,
   origin: OriginSchema,
   ...EVIDENCE,
@@ -189,7 +191,7 @@ export function encodeChunk({ crypto, compression }: Tools, timeline: string, ch
   };
 }
 
-/** The head of a chunk, of which `bytes` may be the beginning. Throws DamagedObjectError. */
+/** Decodes the head of a chunk. `bytes` need only be the chunk's beginning. Throws DamagedObjectError. */
 export function decodeHead(crypto: Crypto, name: string, bytes: Uint8Array): ChunkHead {
   return splitChunk(crypto, name, bytes).head;
 }

@@ -14,13 +14,13 @@ import type { Stretch } from "./walk.ts";
 
 /** etcd reads its revision and its applied index one after the other, so a note can be off by this many revisions. */
 const REVISION_SKEW = 1;
-/** A base is stamped after it was saved, which takes at most this long, plus a millisecond for so many bytes. */
+/** A base's time was taken after saving it, which lasts at most SAVE_MS plus 1 ms per SAVE_SIZE_PER_MS bytes. */
 const SAVE_MS = 1000;
 const SAVE_SIZE_PER_MS = 5000;
-/** Consecutive notes that disagree with the replayed revision before the log counts as another log's. */
+/** After this many consecutive notes disagree with the replayed revision, the log does not belong to the base. */
 const DISAGREEMENTS_MAX = 3;
 
-/** The log with the bases that fit it, then each other base as a recording of its own: a base alone is a true state. */
+/** Splits a folder into the log with its matching bases, and one recording per other base, which is valid by itself. */
 export async function separateRecordings(whole: RecordingObjects): Promise<RecordingObjects[]> {
   const own: Manifest[] = [];
   const foreign: Manifest[] = [];
@@ -48,11 +48,11 @@ async function contradictsLog({ timeline, chunks }: RecordingObjects, base: Mani
     if (head !== undefined) heads.push(head);
   }
   return heads.some((head) => head.first <= base.index + 1 && contradictsHead(base, head)) ||
-    // The whole log after the base was applied before the base was saved.
+    // It is also a contradiction if all entries after the base were applied before the base was saved.
     (path.length > 0 && heads.length > 0 && heads.at(-1)!.current[2] + saveMs(base) < base.ms);
 }
 
-/** `head` is of a chunk that contains the base's last entry, or the one after it. */
+/** Whether a base contradicts the head of the chunk that contains its last entry, or the entry after that. */
 function contradictsHead(base: Manifest, head: ChunkHead): boolean {
   const { index, term, revision } = base;
   const [lowest, highest] = [
@@ -60,7 +60,7 @@ function contradictsHead(base: Manifest, head: ChunkHead): boolean {
     index < head.first ? head.previousTerm : head.lastTerm,
   ];
   if (term < lowest || term > highest) return true;
-  // An entry raises the revision by 0 or 1. One note can be skewed under load, so the nearest on each side must agree.
+  // An entry raises the revision by 0 or 1. One note can be skewed under load, so either neighbor may confirm the base.
   const fits = ([at, noted]: Note) => {
     const [rise, count] = at >= index ? [noted - revision, at - index] : [revision - noted, index - at];
     return rise >= -REVISION_SKEW && rise <= count + REVISION_SKEW;
@@ -71,7 +71,7 @@ function contradictsHead(base: Manifest, head: ChunkHead): boolean {
   return known.length > 0 && !known.some(fits);
 }
 
-/** The last note of a chunk that was cut for its size has the revision of a later entry. */
+/** Drops the last note of a chunk that was cut for its size, because that note has a later entry's revision. */
 function exactNotes(notes: readonly Note[], size: number, count: number): readonly Note[] {
   return size >= CHUNK_SIZE / 4 || count >= CHUNK_ENTRIES_MAX ? notes.slice(0, -1) : notes;
 }
@@ -84,7 +84,7 @@ export class RevisionCheck {
 
   beginStretch({ entries, notes }: Stretch): void {
     const size = entries.reduce((sum, { data }) => sum + data.length, 0);
-    // The size of a chunk that is entered in the middle is not known here.
+    // If the replay begins within a chunk, the chunk's size is unknown, and it is assumed to be full.
     const isPartial = notes[0][0] < entries[0].index;
     const exact = exactNotes(notes, isPartial ? CHUNK_SIZE : size, entries.length);
     this.#notes = new Map(exact.map(([index, revision]) => [index, revision]));

@@ -7,11 +7,11 @@ import type { Manifest } from "./format.ts";
 import type { Timeline } from "./timeline.ts";
 import { walkLog } from "./walk.ts";
 
-/** A longer log is not read, and so its contents are unknown. */
+/** A log beyond these limits is not read, and so counts as possibly holding keys. */
 const CHUNKS_MAX = 200;
 const LOG_SIZE_MAX = 16 * 1024 * 1024;
 
-/** `bases`: all of the timeline's, oldest first. False if any entry that an object's name mentions cannot be read. */
+/** `bases` must be all of the timeline's, oldest first. Returns false if any archived entry cannot be read. */
 export async function isProvenKeyless(timeline: Timeline, bases: readonly Manifest[]): Promise<boolean> {
   if (bases.length === 0 || bases.some(({ revision }) => revision > FIRST_REVISION)) return false;
   // A folder of format 1 may hold several incarnations, so its last base says nothing of the entries before it.

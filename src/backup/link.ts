@@ -44,7 +44,7 @@ export function compareRecordings(a: ChainPosition, b: ChainPosition): "same" | 
   return a.link === b.link ? "same" : "different";
 }
 
-/** Empty entries and configuration changes can be equal in two incarnations. */
+/** Only requests identify a log. Empty entries and configuration changes can be equal in two incarnations. */
 function isRequest({ type, data }: Entry): boolean {
   return type === EntryType.NORMAL && data.length > 0;
 }

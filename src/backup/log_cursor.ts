@@ -10,16 +10,16 @@ import { type ChainPosition, NO_LINK, positionAfter } from "./link.ts";
 /** Reading begins this many entries early, to find the request that a link is computed from. */
 export const LOOKBACK_ENTRIES = 100;
 
-/** "gone": the WAL no longer has the entry. "ahead": it does not show the entry as committed yet. */
+/** The result of a seek: "gone" if the WAL no longer has the entry, "ahead" if it is not shown as committed yet. */
 export type Sought = ChainPosition | "gone" | "ahead";
 
 /** All methods reject with WalError, LogGoneError and DiskError. */
 export class LogCursor {
   readonly #crypto: Crypto;
   readonly #follower: LogFollower;
-  /** The last entry that was passed; undefined before the first, and after a gap. */
+  /** The last entry that was consumed; undefined before the first, and after a gap. */
   #position: ChainPosition | undefined;
-  /** Committed entries that were read but not passed. */
+  /** Committed entries that were read but not consumed yet. */
   #pending: readonly Entry[] = [];
 
   private constructor(crypto: Crypto, follower: LogFollower) {
@@ -78,7 +78,7 @@ export class LogCursor {
     return passed;
   }
 
-  /** False at the end of the committed log. */
+  /** Reads the next committed entries into `#pending`. Returns false at the end of the committed log. */
   async #fill(applied: WalPosition | undefined): Promise<boolean> {
     for (let isMore = true;; isMore = await this.#follower.read(CHUNK_SIZE)) {
       if (applied !== undefined) this.#follower.confirm(applied);

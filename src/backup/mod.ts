@@ -1,6 +1,7 @@
 /**
- * Continuous backup: a member's log and database in an object store, and the state of any moment out of it. It reads only
- * what every etcd since 3.5 provides, so it serves etcd as well. It knows nothing of processes, flags or particular stores.
+ * Continuous backup: archives a member's WAL and database in an object store, for point-in-time restore. An archive
+ * consists of timelines. Each has bases (copies of the database) and chunks (runs of WAL entries). It reads only what
+ * every etcd since 3.5 provides, so it serves etcd as well. It knows nothing of processes, flags or particular stores.
  *
  * Invariants
  * 1. A timeline holds one log: only committed entries, each tied by a link to those before it. It records its
@@ -8,7 +9,7 @@
  * 2. An object is checked when it is stored and whenever it is read. A damaged one is named, and never used.
  * 3. A restore returns a state that the cluster had at the requested moment, or says what is available.
  * 4. An archiver may exit at any moment, and start anywhere: what it must remember is in the archive.
- * 5. The member's disk comes first: the backup accepts a gap rather than use the reserve.
+ * 5. The member's disk comes first: the backup accepts a gap rather than use the disk's reserved space.
  * 6. The end of a timeline, and the newest timeline, are known from pointers, and never from a listing alone.
  *
  * The archive: names, link, format, pointers, timeline, archive, format1, error.

@@ -32,7 +32,7 @@ export interface TimelineName {
   readonly cluster: string;
   /** Counts the timelines of a cluster from 1; 0 is the folder of format 1. */
   readonly number: number;
-  /** As users see and type it: "2-9f3a1c". */
+  /** The ID that users see and type, such as "2-9f3a1c". */
   readonly id: string;
 }
 

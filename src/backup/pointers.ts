@@ -1,8 +1,10 @@
 /**
- * Evidence that does not depend on listings, which a store may cut short without an error. A pointer is a small object that names
- * another one. Its own name is predictable (see names.ts), so one read shows whether a timeline or the archive continues.
+ * Pointers find objects without listings, which an object store may cut short without an error. A pointer is a small
+ * object that names another one. Its own name is predictable (see names.ts), so one read shows whether a timeline or
+ * the archive continues.
  *
- * A pointer never changes. One to a chunk is stored after that chunk, and removed before it. Releases up to 0.6.0 store none.
+ * A pointer never changes. A pointer to a chunk is stored after that chunk, and removed before it. Releases up to 0.6.0
+ * store none.
  */
 
 import * as v from "valibot";
@@ -13,12 +15,15 @@ import { basePointerName, type ChunkName, chunkName, entryPointerName, parseChun
 
 const PointerSchema = v.object({ name: v.string(), size: v.number() });
 
-/** False: a pointer of that name exists, and stays as it is. */
+/** Stores a pointer. Returns false, and changes nothing, if a pointer of that name exists. */
 export function storePointer(objects: Objects, pointer: string, { name, size }: StoredObject): Promise<boolean> {
   return objects.create(pointer, encodeJson({ name, size }));
 }
 
-/** Undefined if there is no such pointer. A damaged one still proves that something was stored, so it returns its own name. */
+/**
+ * Returns a pointer's target, or undefined if there is no such pointer. A damaged pointer still proves that something
+ * was stored, so its own name is returned as the target.
+ */
 export async function readPointer(objects: Objects, pointer: string): Promise<StoredObject | undefined> {
   let damaged: StoredObject | undefined;
   const read = objects.read(pointer).then((data) => {
@@ -29,7 +34,7 @@ export async function readPointer(objects: Objects, pointer: string): Promise<St
   return await unlessDamaged(read, () => damaged = { name: pointer, size: 0 }) ?? damaged;
 }
 
-/** The name of this manifest, and those of the later bases, of which the first ones may have expired. */
+/** Returns this manifest's name and those of all later bases, by following pointers. The oldest may have expired. */
 export async function basesFrom(objects: Objects, manifest: string): Promise<string[]> {
   const names = new Set([manifest]);
   for (const name of names) names.add((await readPointer(objects, basePointerName(name)))?.name ?? name);

@@ -1,4 +1,4 @@
-/** What an archive can restore, judging by the names and heads of its objects: for each timeline, its spans. */
+/** Finds the periods (spans) that each timeline can restore, from the names and heads of its objects. */
 
 import type { TermRange } from "../cluster/membership/mod.ts";
 import type { Archive } from "./archive.ts";
@@ -11,7 +11,10 @@ import type { RecordingObjects, Timeline } from "./timeline.ts";
 
 /** A period in which every moment can be restored. */
 export interface Span {
-  /** What separates it from the span before. After a pause or a clock jump, revisions in between can be restored. */
+  /**
+   * What separates this span from the previous one. After a pause or a clock jump, revisions in between can be
+   * restored.
+   */
   readonly after: "start" | "gap" | Break["kind"];
   readonly from: Note;
   readonly to: Note;
@@ -29,13 +32,13 @@ export interface End extends ChainPosition {
   readonly revision: number;
   /** The end of its failover log; empty if none was recorded. */
   readonly ranges: readonly TermRange[];
-  /** The last time at which the cluster is known to have been there. */
+  /** The last time at which the cluster is known to have been at this entry. */
   readonly ms: number;
 }
 
 /** What can be restored from one timeline. */
 export interface Recording extends RecordingObjects {
-  /** Oldest first. Empty if no base can be read. */
+  /** The restorable periods, oldest first; empty if no base can be read. */
   readonly spans: readonly Span[];
   readonly end: End | undefined;
   /** The highest entry that any object's name mentions. Greater than `end.index` if the log is broken. */
@@ -51,7 +54,7 @@ export async function readRecordings(archive: Archive, cluster?: string): Promis
   return found;
 }
 
-/** Empty for a timeline whose first base was never completed. */
+/** Returns a timeline's recordings, or none if its first base was never completed. */
 export async function readTimeline(timeline: Timeline): Promise<Recording[]> {
   const damage = new Set<string>();
   // A missing object may just have expired. If the log needs it, `lastIndex` shows that.

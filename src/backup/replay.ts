@@ -1,5 +1,5 @@
 /**
- * A past state: a base, and the log after it applied by the code that members run.
+ * Reconstructs a past state: loads a base, and applies the log after it with the same code that members run.
  *
  * The state of a revision is that after the entry that created it. The state of a time is that after the last entry that
  * was noted as applied by then: never a later one. A target that cannot be reached exactly is refused.
@@ -26,16 +26,16 @@ export type Goal =
 
 export interface Replayed {
   readonly recording: Recording;
-  /** The caller closes it. */
+  /** The reconstructed state, which the caller must close. */
   readonly state: OfflineState;
   readonly base: Manifest;
-  /** By when all of it was applied, in milliseconds since 1970. */
+  /** The time by which the cluster had applied all entries in the state, in milliseconds since 1970. */
   readonly ms: number;
   /** Entries applied on top of the base. */
   readonly entryCount: number;
   /** False if the log ended before the goal. */
   readonly isReached: boolean;
-  /** For a time: the note of the first entry that was left out. */
+  /** If the goal is a time, the note of the first entry that was left out. */
   readonly next?: Note;
   /** Messages about damaged objects that were skipped. */
   readonly damage: readonly string[];
@@ -115,7 +115,7 @@ export async function advance(
     let note = 0;
     for (const entry of entries) {
       while (notes[note][0] < entry.index) note++;
-      // Notes before the span may be from another clock.
+      // Times before the span are not compared, since they may come from another clock.
       const isTimed = goal.kind === "time" && entry.index > goal.span.from[0];
       if (isTimed && notes[note][2] > goal.ms) return result(true, notes[note]);
       assert(entry.index === state.index + 1, "a restore applies each entry once, in order");
@@ -129,7 +129,7 @@ export async function advance(
   return result(false);
 }
 
-/** Format 1 did not record whether the archiver was running, so it cannot tell a pause from an idle cluster. */
+/** Warns if a restore to a time may be inexact: format 1 cannot tell a stopped archiver from an idle cluster. */
 export function caveatOf({ recording, state, ms, next }: Replayed): string | undefined {
   if (!recording.timeline.isFormat1 || next === undefined || next[2] - ms <= TIME_PRECISION_MS) return undefined;
   return `this part of the backup has format 1, which does not record pauses of the archiver. If it was not running ` +

@@ -9,7 +9,7 @@ import { endOf, type Manifest } from "./format.ts";
 import { isProvenKeyless } from "./keyless.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** In the order in which they began within each cluster. A timeline whose first base was never completed is left out. */
+/** Summarizes the timelines, oldest first within each cluster, except those whose first base was never completed. */
 export async function summarizeTimelines(archive: Archive): Promise<ArchivedTimeline[]> {
   const summaries: Omit<ArchivedTimeline, "isKeyless">[] = [];
   /** The clusters that have held a key, or may have. */
@@ -38,7 +38,7 @@ export async function summarizeTimelines(archive: Archive): Promise<ArchivedTime
       log: { ranges, commit: Math.max(base?.index ?? 0, chunk?.last ?? 0) },
       peerUrls: head?.peerUrls ?? base?.peerUrls,
       memberIds,
-      // The members that have marks are the initial ones.
+      // The keys of `marks` add the IDs of the cluster's initial members.
       members: [...memberIds, ...Object.keys(history.marks)].map((id) => ({ id })),
       revision,
       beganMs: base?.origin.ms ?? 0,

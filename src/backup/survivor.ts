@@ -1,5 +1,5 @@
 /**
- * What the last survivor of a cluster and its archive know together.
+ * Combines the data of a cluster's last surviving member with the cluster's archive.
  *
  * First the archive must prove to be the survivor's log: it may be that of a cluster with the same ID, from before a
  * restore. Then, where the survivor's uncommitted entries differ from the archive, the archive is right, because it has only
@@ -23,9 +23,9 @@ import { positionIn, walkLog } from "./walk.ts";
 /** A member that is not running: the state in its database, and its log after that. */
 export interface StoppedLog {
   readonly state: OfflineState;
-  /** Without a gap, beginning after the state's last entry. */
+  /** The consecutive entries that follow the state's last entry. */
   readonly entries: readonly Entry[];
-  /** Of the state and the entries. It says which are known to be committed. */
+  /** The failover log of the state and the entries. It also says which entries are known to be committed. */
   readonly log: FailoverLog;
 }
 
@@ -39,7 +39,7 @@ export interface Archived {
 }
 
 export interface Completed {
-  /** The survivor's, or one from the archive. The caller closes both. */
+  /** The survivor's state, or a new one from the archive. In the latter case the caller must close both. */
   readonly state: OfflineState;
   /** The members after the last entry that is known to be committed. */
   readonly members: readonly ClusterMember[];
@@ -49,7 +49,7 @@ export interface Completed {
   readonly archiveEnd: End | undefined;
 }
 
-/** Applies everything that is known. Rejects with BackupError if the archive cannot be read or is another log. */
+/** Applies the entries of survivor and archive. Rejects with BackupError if the archive is unreadable or differs. */
 export async function completeLog(
   { state: stored, entries, log }: StoppedLog,
   archived: Archived | undefined,
@@ -77,7 +77,7 @@ export async function completeLog(
         }
       }
     } else if (!has(end)) requirePlausible(recording, archived, state);
-    // The archive's log does not lead on from here, for example because this member was down for days.
+    // Load the archive's newest state if its log does not continue from here, as when this member was down for days.
     if (recording.lastIndex > state.index && !(has(end) && end.index === recording.lastIndex)) {
       state = await newestState(recording, parts);
       archivedCount = state.index - before;
@@ -89,7 +89,7 @@ export async function completeLog(
   return { state, members, archivedCount, archiveEnd: recording?.end };
 }
 
-/** The failover logs prove this even if the timeline begins after the survivor's last entry, or its WAL after the timeline's. */
+/** Whether a recording has forked from the survivor's log. Failover logs show this even if no entries overlap. */
 export function hasForked({ end }: Recording, log: FailoverLog): boolean {
   return end !== undefined && areForked({ ranges: endRangesAt(end.ranges, end), commit: end.index }, log);
 }
@@ -112,7 +112,7 @@ async function ownPosition(
   }
 }
 
-/** The archive has nothing to add. It is still refused if it is another log: the survivor may be the stale one. */
+/** Checks an archive that has no newer entries. It must still be the same log, since the survivor may be stale. */
 function requireSameEnd(recording: Recording, own: ChainPosition | undefined, state: OfflineState): void {
   const end = recording.end!;
   if (own !== undefined && compareRecordings(own, end) === "different") throw contradiction(recording, end.index);
@@ -120,7 +120,7 @@ function requireSameEnd(recording: Recording, own: ChainPosition | undefined, st
   if (recording.timeline.isFormat1 && end.revision > state.revision + 1) throw contradiction(recording, end.index);
 }
 
-/** False if the timeline does not contain the survivor's last committed entry. Throws BackupError if it has another. */
+/** Whether the timeline contains the survivor's last committed entry. Throws BackupError if that entry differs. */
 async function isProvenAt(
   recording: Recording,
   own: ChainPosition,
@@ -147,7 +147,10 @@ async function isProvenAt(
   }
 }
 
-/** The archive's state will replace the survivor's. No entry connects them, so everything else must say that it is later. */
+/**
+ * Throws unless terms, revisions and times all show that the archive is newer than the survivor. No entry connects the
+ * two, and the archive's state will replace the survivor's.
+ */
 function requirePlausible(recording: Recording, { recordings, appliedMs }: Archived, state: OfflineState): void {
   const next = recording.bases.find(({ index }) => index > state.index) ?? recording.end!;
   if (next.term < state.term || next.revision < state.revision) throw contradiction(recording, state.index);

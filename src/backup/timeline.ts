@@ -43,9 +43,9 @@ export interface ArchiveParts extends Tools {
 export type Piece = Manifest["pieces"][number];
 
 export interface LogListing {
-  /** Sorted by their first entry. */
+  /** The chunks, sorted by their first entry. */
   readonly chunks: ChunkName[];
-  /** Oldest first. */
+  /** The heartbeats, oldest first. */
   readonly heartbeats: HeartbeatName[];
   /** The greatest name; empty if there is none. */
   readonly lastName: string;
@@ -54,9 +54,9 @@ export interface LogListing {
 /** The objects of one recording. That is a whole timeline, unless a folder of format 1 holds several. */
 export interface RecordingObjects {
   readonly timeline: Timeline;
-  /** For `--timeline`. */
+  /** The ID that `--timeline` accepts. */
   readonly id: string;
-  /** Oldest first. */
+  /** The bases, oldest first. */
   readonly bases: readonly Manifest[];
   readonly chunks: readonly ChunkName[];
   /** Whether its folder holds another recording as well. */
@@ -113,8 +113,9 @@ export class Timeline {
   }
 
   /**
-   * The chunks with entries after `index`, and the heartbeats from `index` on. Where the listed log that follows one of `baseIndexes`
-   * ends, pointers add the chunks that the listing lacks. Those are `unlisted`, and may have been deleted.
+   * Lists the chunks with entries after `index`, and the heartbeats from `index` on. A listing may be incomplete, so
+   * the log after each of `baseIndexes` is extended by following pointers. Chunks found only that way are also returned
+   * as `unlisted`, and may have been deleted.
    */
   async log(
     index = 0,
@@ -127,11 +128,11 @@ export class Timeline {
       for (const object of listed) found.set(object.name, object);
       return listingOf(listed).chunks;
     };
-    // Names of format 1 begin with the first entry.
+    // Format 1 names chunks by their first entry, so its listing has to begin a whole chunk earlier.
     let listed = await listFrom(this.isFormat1 ? Math.max(0, index - CHUNK_ENTRIES_MAX) : index), end = -1;
     for (const baseIndex of this.isFormat1 ? [] : baseIndexes) {
       if (baseIndex <= end) continue;
-      // A listing that begins later may get past what has cut the first one short, also where there are no pointers.
+      // The first listing may have been cut short. Listing again from this base can help even without pointers.
       if (baseIndex > index && pathFrom(listed, baseIndex).length === 0) listed = await listFrom(baseIndex);
       for (end = baseIndex;;) {
         const last = pathFrom(listed, end).at(-1);
@@ -147,7 +148,10 @@ export class Timeline {
     return { ...all, unlisted, chunks: all.chunks.filter(({ last }) => last > index) };
   }
 
-  /** `lastFirst`: where the last known chunk begins. A failed upload may have left that chunk, and then no pointer follows it. */
+  /**
+   * Finds the chunk after entry `end` by pointers. It starts at `lastFirst`, the first entry of the last known chunk:
+   * if a failed upload has left that chunk, no pointer follows it directly.
+   */
   async #chunkAfter(end: number, lastFirst = Infinity): Promise<ChunkName | undefined> {
     const read = (index: number) => pointedChunk(this.parts.objects, this.name.folder, index);
     for (let index = lastFirst; index <= end;) {
@@ -176,7 +180,7 @@ export class Timeline {
     return decodeHead(this.parts.crypto, name, await this.#read(name, HEAD_SIZE_MAX));
   }
 
-  /** A running archiver replaces its heartbeat, so this reads the successor of one that is gone. Undefined: there is none. */
+  /** Reads a heartbeat, or its successor if a running archiver has replaced it. Returns undefined if neither exists. */
   async readHeartbeat({ name, last }: HeartbeatName): Promise<Heartbeat | undefined> {
     const data = await this.parts.objects.read(name);
     if (data !== undefined) return decodeHeartbeat(this.parts.crypto, name, data);

@@ -1,6 +1,6 @@
 /**
- * Proves a recording: the log is replayed from each base to the next, and must lead to the same state. So each base proves
- * the log before it, and the log proves each base.
+ * Verifies a recording: replaying the log from each base must produce the state of the next base. So the bases and the
+ * log check each other.
  */
 
 import { timeText } from "../base/text/time_text.ts";
@@ -69,7 +69,10 @@ export async function verifyRecording(
   return problems.size === 0;
 }
 
-/** Retention first removes a base's manifest. Of a whole timeline it removes the pointers, and then the log from its end. */
+/**
+ * Whether retention is removing this base or its timeline. Retention removes a base's manifest first. For a whole
+ * timeline, it removes the pointers and then the log from its end.
+ */
 async function isExpiring({ timeline, chunks }: Recording, base: Manifest): Promise<boolean> {
   const isGone = (name: string) => unlessDamaged(timeline.parts.objects.read(name, 1).then((data) => !data));
   if (await isGone(base.name)) return true;

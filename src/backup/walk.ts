@@ -18,8 +18,8 @@ export interface Stretch {
 }
 
 /**
- * Ends at the first entry that no sound chunk contains. An unusable chunk is skipped if others contain the same entries.
- * `chunks` are sorted by their first entry.
+ * Yields the entries after `from`, and ends at the first entry that no intact chunk contains. An unusable chunk is
+ * skipped if others contain the same entries. `chunks` are sorted by their first entry.
  */
 export async function* walkLog(
   timeline: Timeline,

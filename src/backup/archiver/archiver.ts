@@ -41,21 +41,21 @@ import { Writer } from "./writer.ts";
 /** The archive is checked, and an idle cluster gets a heartbeat, after this many intervals, or a minute if that is less. */
 const CHECK_INTERVALS = 6;
 const CHECK_MS = 60_000;
-/** Between two listings of all bases and verifications, for the metrics. */
+/** The interval between listings of all bases and verifications, which the metrics need. */
 const SURVEY_MS = 600_000;
-/** After a base that failed. Also the period in which at most so many timelines begin. */
+/** The pause after a failed base upload. It is also the period in which at most TIMELINES_MAX timelines may begin. */
 const BASE_PAUSE_MS = 600_000;
 const TIMELINES_MAX = 5;
 /** How long the WAL may lack entries that the member has applied before they count as lost. */
 const LATE_MS_MAX = 30_000;
-/** Detours within one round. */
+/** How often one round may run into a discontinuity before it gives up. */
 const DETOURS_MAX = 3;
 /** How long the last round waits for the member to confirm that it is current. Its cluster may be stopping too. */
 const LAST_CONFIRM_MS = 200;
 
 export interface ArchiverOptions extends ArchiveParts, ObserverParts, Pick<BaseParts, "rangesOf"> {
   readonly entropy: Entropy;
-  /** How long entries wait for others to share their chunk. */
+  /** How long entries are collected before they are stored as one chunk. */
   readonly intervalMs: number;
   readonly baseIntervalMs: number;
   /** A base is also due once the log after the last one is larger than that base, and than this. */
@@ -73,7 +73,7 @@ export class Archiver {
   readonly #observer: Observer;
   readonly #rivals: Rivals;
   readonly #checkMs: number;
-  /** The wall clock against the monotonic clock at the start. */
+  /** The offset between the wall clock and the monotonic clock when the archiver started. */
   readonly #clockOffsetMs: number;
   #standby: Standby;
   #isOnDuty = false;
@@ -88,17 +88,17 @@ export class Archiver {
   #abandoned: { readonly folder: string; readonly detour: Detour } | undefined;
   /** The newest timeline when the writer began. */
   #newestFolder: string | undefined;
-  /** Of the next timeline's name. It outlives failed attempts, so that they share a folder. */
+  /** The random suffix of the next timeline's name. It outlives failed attempts, so that they share a folder. */
   #random: string | undefined;
   #begunMs: number[] = [];
   #lateSinceMs = Infinity;
   #scrubber: Scrubber | undefined;
   #checkedMs = -Infinity;
   #survey = { firstMs: 0, verifiedMs: 0, atMs: -Infinity };
-  /** The upload of a base, or retention, running next to the log. */
+  /** A base upload or a removal of expired objects, which runs while the WAL is being archived. */
   #background: Promise<void> | undefined;
   #uploaded: NewBase | undefined;
-  /** An earlier release has stored the log after this base without pointers, so a new base is due at once. */
+  /** A base whose log an earlier release stored without pointers. While it is the newest, a new base is due. */
   #unpointedBase = "";
   #nextBaseMs = -Infinity;
   #warnedMs = -Infinity;
@@ -118,7 +118,7 @@ export class Archiver {
     const end = this.#isOnDuty ? (this.#writer ?? this.#previous)?.end : undefined;
     const run = this.#observer.last?.run, { clock, intervalMs } = this.#options;
     const unstoredMs = run?.notes.ageAfter(end === undefined ? 0 : run.holdIndex) ?? 0;
-    // Even an idle cluster gets a heartbeat at each check.
+    // The restorable time should advance even in an idle cluster, which gets a heartbeat at each check.
     const stillMs = clock.monotonicMs() - this.#restorable.sinceMs,
       isOverdue = stillMs > intervalMs + 2 * this.#checkMs;
     return {
@@ -139,7 +139,10 @@ export class Archiver {
     return (this.#writer ?? this.#previous)?.end.position.index ?? 0;
   }
 
-  /** Polls the member without touching the store. Call it every second while a round is running or waiting to be retried. */
+  /**
+   * Polls the member without touching the object store. Call it every second while a round is running or waiting to be
+   * retried.
+   */
   async observe(): Promise<void> {
     this.#reviewLag();
     await this.#observer.observe();
@@ -156,7 +159,8 @@ export class Archiver {
 
   /**
    * Stores everything that the member has committed, whether it leads or not, and whether it still runs or not: it may
-   * have acknowledged writes that no other archiver will see. Returns whether it responded. Rejects if entries remain.
+   * have acknowledged writes that no other archiver will see. Returns whether the member responded. Rejects if entries
+   * remain.
    */
   async finish(): Promise<boolean> {
     let hasResponded = false;
@@ -171,7 +175,7 @@ export class Archiver {
       if (!hasResponded) await this.#drain();
       const missing = seen.status.appliedIndex - (this.#writer?.end.position.index ?? Infinity);
       if (missing > 0) throw new BackupError(`${missing} applied entries are not stored yet`);
-      // No write depends on it.
+      // A failure is ignored, because restoring the writes does not need the heartbeat.
       await this.#writer?.storeHeartbeat().catch(() => {});
     });
     if (detour !== undefined) throw new BackupError(detour.message);
@@ -212,7 +216,7 @@ export class Archiver {
     await this.#surveyTimeline(writer.end.timeline);
   }
 
-  /** Repeats `work` after a detour. Returns the detour that is still open. */
+  /** Runs `work`, and repeats it with a new writer after a discontinuity. Returns one that remains unresolved. */
   async #withDetours(work: () => Promise<void>): Promise<Detour | undefined> {
     const { clock } = this.#options;
     for (let count = 1;; count++) {
@@ -237,7 +241,7 @@ export class Archiver {
     }
   }
 
-  /** Throws `error` if it is a failure rather than a detour. */
+  /** Converts an error into a discontinuity of the timeline. Any other failure is rethrown. */
   #detourOf(error: unknown): Detour {
     if (error instanceof LogGoneError || error instanceof WalError) {
       if (this.#writer === undefined) throw error;
@@ -258,7 +262,7 @@ export class Archiver {
     if (this.#previous?.end.timeline.name.folder === folder) this.#previous = undefined;
   }
 
-  /** The member cannot be asked, or has restarted. What its WAL shows as committed still belongs to the timeline. */
+  /** Stores the entries that the WAL shows as committed, when the member is unreachable or has restarted. */
   async #drain(): Promise<void> {
     await this.#writer?.storeLog(undefined, 0);
   }
@@ -270,7 +274,7 @@ export class Archiver {
     } catch (error) {
       this.#detourOf(error);
     }
-    // The restart is the likely reason if the last base failed.
+    // Allow a new base at once: if the last upload failed, the member's restart is the likely reason.
     if (this.#writer !== undefined) this.#nextBaseMs = -Infinity;
     await this.#closeWriter();
   }
@@ -289,7 +293,7 @@ export class Archiver {
     return found instanceof Detour ? await this.#beginTimeline(found) : found;
   }
 
-  /** A member that was not on duty only completes an existing timeline. Undefined if there is nothing for it to do. */
+  /** Opens a writer at shutdown. A standby archiver only completes an existing timeline, or returns undefined. */
   async #beginForLastRound(seen: Seen): Promise<Writer | undefined> {
     const isOnDuty = seen.status.isLeader || this.#isOnDuty;
     if (isOnDuty && seen.status.isCurrent) return await this.#begin(seen);
@@ -308,8 +312,9 @@ export class Archiver {
   }
 
   /**
-   * Continues the newest timeline, or else the one that this process wrote, since a copy of the cluster may have begun a
-   * newer one. Otherwise returns the reason for a new timeline. `waitMs`: for a member that seems to be behind.
+   * Continues the newest timeline, or else the one that this process wrote, since a copy of the cluster may have begun
+   * a newer one. Otherwise returns the reason for a new timeline. A member that seems to be behind the timeline gets
+   * `waitMs` to confirm that it is current.
    */
   async #resume(seen: Seen, waitMs: number | undefined): Promise<Writer | Detour> {
     const { timeline: newest } = await this.#archive.newestTimeline(seen.run.cluster);
@@ -360,7 +365,7 @@ export class Archiver {
     if (this.#begunMs.length >= TIMELINES_MAX) {
       throw new BackupError(`${message}; waiting, because ${TIMELINES_MAX} timelines began in the last few minutes`);
     }
-    // There is one file for the copy of the database.
+    // Wait for a running base upload, which uses the same local file for its copy of the database.
     await this.#background;
     const before = await this.#observer.observe(DECISION_MS);
     requireCurrent(before);
@@ -421,11 +426,11 @@ export class Archiver {
     await this.#scrubber.check(position.index);
     await writer.storeHeartbeat();
     this.#checkedMs = nowMs;
-    // Only a warning depends on it, and the credentials may not reach other clusters' objects.
+    // A failure is ignored: this serves only a warning, and the credentials may not cover other clusters' objects.
     await this.#rivals.look(timeline, writer.run.members?.peerUrls ?? []).catch(() => {});
   }
 
-  /** A new base is uploaded next to the log: neither waits for the other. */
+  /** Starts or completes a new base when one is due. The upload runs in the background, and does not delay the log. */
   async #considerBase(writer: Writer): Promise<void> {
     const { baseIntervalMs, baseLogSize, clock, log } = this.#options;
     const { timeline, base, position, logSize } = writer.end;
@@ -434,7 +439,7 @@ export class Archiver {
       const { manifest, seen } = this.#uploaded;
       // After a restart the member may have another log than the base.
       if (seen.run === writer.run && manifest.name.startsWith(`${timeline.name.folder}/`)) {
-        // Until the log has come this far, it would look as if entries were missing before the base.
+        // Wait until the archived log reaches the base. Otherwise entries before the base would appear to be missing.
         if (manifest.current[0] > position.index) return;
         await completeLaterBase(this.#options, timeline, base, manifest);
         writer.setBase(manifest);

@@ -4,10 +4,10 @@ import type { Origin } from "../format.ts";
  * The archiver cannot simply append to its timeline. This is not a failure.
  *
  * - "shared": another archiver has written too, so the end of the timeline must be found and checked again.
- * - "stuck": the same, but that archiver's chunks make no later time restorable, so this one must not yield to it.
+ * - "stuck": like "shared", but that archiver's chunks make no later time restorable, so this one must not yield to it.
  * - "late": the WAL does not show entries that the member has applied.
  * - "behind": the timeline is further than a member that cannot confirm that it is current.
- * - Otherwise, the reason for a new timeline.
+ * - Any other kind is a reason to begin a new timeline.
  */
 export class Detour extends Error {
   readonly kind: "shared" | "stuck" | "late" | "behind" | Origin["reason"];

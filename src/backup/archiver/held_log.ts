@@ -23,13 +23,13 @@ export interface HeldLogParts {
   readonly log: Logger;
   readonly spaceOf: SpaceOf;
   readonly walDirectory: string;
-  /** On the same file system. */
+  /** The directory for the hard links. It must be on the WAL's file system. */
   readonly workDirectory: string;
   /** Limit on the bytes of held segments, as they are preallocated. */
   readonly holdSize: number;
 }
 
-/** For one run of one member. Links from before may be of another log, even under the same names. */
+/** Holds segments for one run of one member. Links of earlier runs may be of another log, even with equal names. */
 export class HeldLog {
   readonly directory: string;
   readonly #parts: HeldLogParts;
@@ -69,7 +69,7 @@ export class HeldLog {
     }
   }
 
-  /** Before the first read: releases inherited segments unless their CRC chain leads into the member's WAL. */
+  /** Releases segments of an earlier run unless their CRC chain leads into the member's WAL. Call it before reading. */
   async dropUnlessContinued(): Promise<void> {
     if (this.#isTrusted) return;
     const { disk, walDirectory } = this.#parts;
@@ -77,7 +77,7 @@ export class HeldLog {
     const follower = await LogFollower.open(disk, [this.directory, walDirectory], 0);
     try {
       while (follower.sequence < firstPresent && await follower.read(CHUNK_SIZE)) while (follower.take() !== undefined);
-      // The first record of a segment continues the chain.
+      // Reading the first record of the member's oldest segment verifies that it continues the CRC chain.
       await follower.read(1);
     } catch (error) {
       if (!(error instanceof WalError || error instanceof LogGoneError)) throw error;

@@ -1,10 +1,10 @@
-/** What operators see. Times are in milliseconds since 1970; 0 means never. */
+/** The archiver's metrics. Times are in milliseconds since 1970; 0 means never. */
 export interface ArchiverMetrics {
-  /** Whether this archiver does the work. */
+  /** Whether this archiver is the one in the cluster that writes the backup. */
   readonly isOnDuty: boolean;
-  /** The ID of the timeline that it writes; empty if there is none. */
+  /** The ID of the timeline being written; empty if there is none. */
   readonly timeline: string;
-  /** The oldest base of that timeline. */
+  /** The time of the timeline's oldest base. */
   readonly firstMs: number;
   /** The newest moment that can be restored. */
   readonly restorableMs: number;
@@ -12,8 +12,8 @@ export interface ArchiverMetrics {
   readonly lagMs: number;
   readonly lagSize: number;
   readonly baseMs: number;
-  /** The newest base that `verify` has proven. */
+  /** The time of the newest base that `verify` has checked. */
   readonly verifiedMs: number;
-  /** The IDs of the clusters in the backup that keep empty members from restoring this timeline. */
+  /** The IDs of clusters in the same archive that would prevent an automatic restore of this timeline. */
   readonly sharedWith: readonly string[];
 }

@@ -23,7 +23,7 @@ export interface BaseParts extends ObserverParts, WalParts {
 }
 
 export interface NewBase {
-  /** Not stored yet. The base counts once it is. */
+  /** The manifest, which is not stored yet. The base can be restored only once it is. */
   readonly manifest: Manifest;
   /** The observation right after the copy. */
   readonly seen: Seen;
@@ -71,7 +71,7 @@ export async function uploadBase(
   }
 }
 
-/** Makes an uploaded base count: a restore finds it by its manifest. */
+/** Stores the manifest of an uploaded base, which makes the base visible to restores. */
 export async function completeBase({ log }: BaseParts, timeline: Timeline, manifest: Manifest): Promise<void> {
   await timeline.store(encodeManifest(timeline.parts.crypto, manifest));
   log.info("stored a base", { "revision": manifest.revision, "entry": manifest.index, "size": manifest.size });
@@ -113,7 +113,7 @@ async function requireSpace({ spaceOf, workDirectory }: BaseParts, databaseSize:
   );
 }
 
-/** A member that has received a snapshot has no entry at its index, and so no link. */
+/** Returns the link of a WAL entry, or NO_LINK if the WAL lacks the entry, as after a received snapshot. */
 async function linkAt(parts: BaseParts, seen: Seen, index: number, term: number): Promise<string> {
   const cursor = await openCursor(parts, seen, index);
   try {

@@ -10,16 +10,16 @@ import { type Break, CHUNK_NOTES_MAX, type Note } from "../format.ts";
 export const TIME_PRECISION_MS = 3000;
 /** The wall clock has jumped if it moves this far against the monotonic clock between two observations. */
 const JUMP_MS = 1000;
-/** Notes that are kept while the store is unreachable: about two days. Older ones become a pause. */
+/** Maximum notes kept while the object store is unreachable: about two days. Older times cannot be restored. */
 const KEPT_MAX = 200_000;
 
 interface Observation {
   readonly index: number;
   readonly revision: number;
-  /** When it was first and last seen. */
+  /** When this index was first and last observed. */
   readonly ms: number;
   untilMs: number;
-  /** False: the entries are committed, but the cluster may have been further. */
+  /** If false, the entries are committed, but the cluster may have had later ones. */
   readonly isCurrent: boolean;
   /** Counts the jumps of the clock. */
   readonly epoch: number;
@@ -27,10 +27,10 @@ interface Observation {
   readonly sinceMs: number;
 }
 
-/** The last state and time that are accounted for. */
+/** The newest state and time that observations confirm, and so the latest restorable time. */
 export interface Vouched {
   readonly note: Note;
-  /** Undefined if another process observed it. */
+  /** The count of clock jumps at the observation; undefined if another process made it. */
   readonly epoch: number | undefined;
   /**
    * The note of the last stored entry, if that lies beyond `note`. A restore sees the stored times of those entries, which may be
@@ -50,7 +50,7 @@ export class Notes {
     this.#clock = clock;
   }
 
-  /** Returns the observation as a note. */
+  /** Records an observation at the current time, and returns it as a note. */
   add(index: number, revision: number, isCurrent: boolean): Vouched {
     const [wallMs, sinceMs] = [Math.floor(this.#clock.wallMs()), this.#clock.monotonicMs()];
     if (Math.abs(wallMs - sinceMs - (this.#offsetMs ?? wallMs - sinceMs)) > JUMP_MS) this.#epoch++;
@@ -62,7 +62,7 @@ export class Notes {
     const isRepeated = isCurrent && index === last?.index;
     if (isRepeated && last.isCurrent && last.epoch === epoch) last.untilMs = ms;
     else if (isRepeated || index > (last?.index ?? -1)) {
-      // A clock that keeps jumping while the cluster is idle leaves one break.
+      // Replace the last note, so that a clock that keeps jumping in an idle cluster causes only one break.
       if (notes.at(-3)?.index === index) notes.pop();
       notes.push({ index, revision, ms, untilMs: ms, isCurrent, epoch, sinceMs });
       if (notes.length > KEPT_MAX) notes.splice(1, KEPT_MAX / 10);
@@ -104,7 +104,7 @@ export class Notes {
     return found;
   }
 
-  /** Continues the account from `start` through the observations up to entry `last`. */
+  /** Advances `start` through the observations up to entry `last`, and lists the pauses and clock jumps on the way. */
   account(start: Vouched, last: number): { vouched: Vouched; breaks: Break[] } {
     const breaks: Break[] = [];
     let { note: from, epoch, stored } = start;
@@ -112,7 +112,7 @@ export class Notes {
       if (seen.index > last) break;
       if (!seen.isCurrent || seen.index < (stored ?? from)[0] || seen.epoch < (epoch ?? 0)) continue;
       const isSame = seen.index === from[0];
-      // This process saw the entry too, but not for as long as the one that stored it.
+      // Skip an observation that ended before the time that another archiver has recorded for the same entry.
       if (isSame && epoch === undefined && seen.untilMs < from[2] && seen !== this.#notes.at(-1)) continue;
       const hasJumped = epoch === undefined
         ? (isSame ? seen.untilMs : seen.ms) < from[2] - TIME_PRECISION_MS
@@ -129,7 +129,7 @@ export class Notes {
     return { vouched: { note: from, epoch, stored }, breaks };
   }
 
-  /** Entries up to `index` are stored. The last observation of them stays, because it may still be extended. */
+  /** Drops the notes of stored entries up to `index`, except the last, whose time may still be extended. */
   dropTo(index: number): void {
     const next = this.#notes.findIndex((note) => note.index > index);
     this.#notes = this.#notes.slice(next === -1 ? -1 : Math.max(0, next - 1));

@@ -1,6 +1,7 @@
 /**
- * Polls the member, whatever the store is doing: notes when entries were applied, holds WAL segments, and watches the free
- * space. A member that restarts may come back with another log, so everything learned belongs to one `MemberRun`.
+ * Polls the member, independently of the object store: notes when entries were applied, holds WAL segments, and watches
+ * the free space. A member that restarts may come back with another log, so everything learned belongs to one
+ * `MemberRun`.
  */
 
 import type { Clock } from "../../io/clock.ts";
@@ -12,7 +13,7 @@ import type { BackupSource, MemberStatus } from "./source.ts";
 
 /** How long a routine poll waits for the member to confirm that it is current. */
 const CONFIRM_MS = 1000;
-/** A response that took longer does not tell where the cluster was at the time it arrived. */
+/** A status that takes longer than this does not count as current: the cluster may have advanced meanwhile. */
 const RESPONSE_MS_MAX = 1500;
 
 export interface ObserverParts extends HeldLogParts {
@@ -22,7 +23,7 @@ export interface ObserverParts extends HeldLogParts {
   readonly databasePath: string;
 }
 
-/** The time between two possible restarts of the member. */
+/** The archiver's state for one run of the member, which lasts until the member may have restarted. */
 export interface MemberRun {
   /** The cluster ID, in hexadecimal. */
   readonly cluster: string;
@@ -30,7 +31,7 @@ export interface MemberRun {
   readonly held: HeldLog;
   /** The WAL after this entry is held. */
   holdIndex: number;
-  /** As last seen. */
+  /** The cluster's members when they were last listed. */
   members?: MemberStatus["members"];
 }
 
@@ -59,7 +60,7 @@ export class Observer {
     return this.#previousCluster;
   }
 
-  /** Sends a new request, after those in flight. */
+  /** Polls the member once, after any polls that are in flight. */
   observe(waitMs = CONFIRM_MS): Promise<Seen> {
     const polled = this.#polling.then(() => this.#poll(waitMs));
     this.#polling = polled.catch(() => {});
@@ -67,8 +68,8 @@ export class Observer {
   }
 
   /**
-   * For a member that has exited. Its WAL may not mark the last entries as committed, but the database that it saved at
-   * shutdown does. Undefined if the member was never seen.
+   * Observes a member that has exited. Its WAL may not mark the last entries as committed, but the database that it
+   * saved at shutdown does. Undefined if the member was never seen.
    */
   async observeStopped(): Promise<Seen | undefined> {
     const last = this.#last;
@@ -91,7 +92,7 @@ export class Observer {
       const isCurrent = status.isCurrent && clock.monotonicMs() - askedMs <= RESPONSE_MS_MAX;
       return this.#last = { status, run, moment: run.notes.add(status.appliedIndex, status.revision, isCurrent) };
     } finally {
-      // A member that does not respond may still fill its disk.
+      // Update the held segments even after a failed poll, since an unresponsive member may still fill its disk.
       const last = this.#last;
       await last?.run.held.hold(Math.min(last.run.holdIndex, last.status.appliedIndex), last.status.databaseSize);
     }

@@ -28,7 +28,10 @@ export interface FoundEnd {
   readonly lastChunks: readonly ChunkName[];
 }
 
-/** `sinceIndex`: chunks after this entry are unchecked. Rejects with Detour, and with the error of a damaged object. */
+/**
+ * Finds the end of a timeline. Chunks after `sinceIndex` have yet to be compared with the WAL. Rejects with Detour, or
+ * with the error of a damaged object.
+ */
 export async function findEnd(timeline: Timeline, sinceIndex: number): Promise<FoundEnd> {
   const base = (await timeline.bases()).at(-1);
   if (base === undefined) throw new Detour("damage", `timeline ${timeline.name.id} has no readable base`);
@@ -64,7 +67,7 @@ export async function findEnd(timeline: Timeline, sinceIndex: number): Promise<F
   return { end, others, lastChunks: path.slice(-2) };
 }
 
-/** A writer at the end of the timeline. `seen` must be newer than `end`. Rejects with Detour. */
+/** Returns a writer at the end of the timeline. `seen` must be newer than `end`. Rejects with Detour. */
 export async function resume(parts: WalParts, { end, others, lastChunks }: FoundEnd, seen: Seen): Promise<Writer> {
   const { status, run } = seen;
   const { position, timeline: { name: { id, folder }, parts: { objects } } } = end;

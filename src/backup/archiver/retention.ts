@@ -1,5 +1,5 @@
 /**
- * Removes what no moment since a cutoff needs: the beginning of the live timeline, and timelines that have ended.
+ * Removes the objects that only times before a cutoff need: the start of the live timeline, and ended timelines.
  *
  * A timeline expires by the age of its successor. So if a cluster was down for a month and is then re-created empty by
  * mistake, the old data stays for a whole retention period. Another cluster ID's timelines expire only if this cluster

@@ -1,15 +1,15 @@
-/** Finds what else in the backup would keep empty members from restoring this archiver's timeline. */
+/** Finds other clusters in the archive that would keep empty members from restoring this archiver's timeline. */
 
 import { chooseTimeline } from "../../cluster/autopilot/mod.ts";
 import type { Archive } from "../archive.ts";
 import { summarizeTimelines } from "../summary.ts";
 import type { Timeline } from "../timeline.ts";
 
-/** A judgment costs several requests per timeline. While no timeline begins or expires, it lasts for so many looks. */
+/** The result is reused for this many checks unless the timelines change, as it costs several requests per timeline. */
 const LOOKS_PER_JUDGMENT = 5;
 
 export class Rivals {
-  /** A clone has this cluster's own ID. */
+  /** The IDs of the conflicting clusters. A clone of this cluster appears under this cluster's own ID. */
   clusterIds: readonly string[] = [];
   readonly #archive: Archive;
   #judged = "";
@@ -19,7 +19,7 @@ export class Rivals {
     this.#archive = archive;
   }
 
-  /** `peerUrls`: those of the members that write `own`. */
+  /** Updates `clusterIds`. `peerUrls` are those of the cluster that writes the timeline `own`. */
   async look(own: Timeline, peerUrls: readonly string[]): Promise<void> {
     const folders = (await this.#archive.timelines()).map(({ name }) => name.folder);
     const situation = [own.name.folder, ...folders].join();

@@ -1,6 +1,7 @@
 /**
- * Checks that a path leads from the newest base to the end of a timeline. Missing and empty objects show in listings.
- * Other damage shows only when an object is read, so each check also reads a few, in rotation, within a fixed budget.
+ * Checks that intact chunks lead from the newest base to the end of a timeline. Missing and empty objects show in
+ * listings. Other damage shows only when an object is read, so each check also reads a few, in rotation, within a fixed
+ * budget.
  */
 
 import { DamagedObjectError } from "../error.ts";
@@ -22,7 +23,7 @@ interface Read {
 export class Scrubber {
   readonly base: Manifest;
   readonly #timeline: Timeline;
-  /** What remains of this rotation, the next one last. */
+  /** The remaining reads of this rotation, in reverse order. */
   #reads: Read[] = [];
   #budgetSize = 0;
   #checkCount = 0;

@@ -5,23 +5,23 @@ import type { File } from "../../io/disk.ts";
 export interface MemberStatus {
   readonly clusterId: bigint;
   readonly memberId: bigint;
-  /** Changes whenever the member may have restarted, and so may have another data directory. */
+  /** An ID that changes whenever the member may have restarted, and so may have another data directory. */
   readonly connection: string;
   readonly isLeader: boolean;
   /** A quorum confirmed that the member has applied everything that was committed before the request. */
   readonly isCurrent: boolean;
-  /** Read no earlier than `appliedIndex`. */
+  /** The member's term. It must not be read before `appliedIndex`. */
   readonly term: number;
   readonly appliedIndex: number;
   readonly revision: number;
-  /** Undefined if the member could not list them. IDs are hexadecimal. */
+  /** The cluster's members, with hexadecimal IDs; undefined if the member could not list them. */
   readonly members?: { readonly peerUrls: readonly string[]; readonly memberIds: readonly string[] } | undefined;
   /** Bytes of the database file. */
   readonly databaseSize: number;
 }
 
 export interface BackupSource {
-  /** Waits up to `waitMs` for the confirmation behind `isCurrent`. */
+  /** Returns the member's status. It waits up to `waitMs` for a quorum to confirm `isCurrent`. */
   status(waitMs: number): Promise<MemberStatus>;
   /** Writes the member's current database to an empty file. */
   saveDatabase(file: File): Promise<void>;

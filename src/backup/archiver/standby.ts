@@ -1,4 +1,4 @@
-/** An archiver next to a follower watches the end of the archive, and takes over if that stands still. */
+/** A follower's archiver watches the end of the archive, and takes over if the archive stops advancing. */
 
 import type { Clock } from "../../io/clock.ts";
 import type { Entropy } from "../../io/entropy.ts";
@@ -6,7 +6,7 @@ import type { Archive } from "../archive.ts";
 import type { Seen } from "./observer.ts";
 import { TimelineEnd } from "./timeline_ends.ts";
 
-/** How much longer than expected the archive may stand still. */
+/** A standby takes over once the next chunk or heartbeat is overdue by this much. */
 export const TAKEOVER_MS = 60_000;
 const LOOK_MS = TAKEOVER_MS / 4;
 
@@ -21,7 +21,7 @@ export interface StandbyParts {
 
 export class Standby {
   readonly #parts: StandbyParts;
-  /** Up to a quarter longer than LOOK_MS. Two followers that take over at the same moment would both yield, again and again. */
+  /** LOOK_MS plus up to 25% of jitter. Two followers that took over at the same moment would both yield, repeatedly. */
   readonly #lookMs: number;
   readonly #end = new TimelineEnd();
   #uploadedCount = 0;
@@ -44,13 +44,13 @@ export class Standby {
       this.#stillMs = Math.min(this.#stillMs, nowMs);
       if (status.appliedIndex > this.#end.restorableIndex) this.#behindMs = Math.min(this.#behindMs, nowMs);
       run.holdIndex = this.#end.index;
-      // The end of a timeline with a higher index than the member's may be another log's.
+      // Keep the notes if the timeline is ahead of the member, since it may then belong to another log.
       if (this.#end.index <= status.appliedIndex) run.notes.dropTo(this.#end.index);
     }
     return this.#lookedMs - TAKEOVER_MS >= Math.min(this.#behindMs + intervalMs, this.#stillMs + heartbeatMs);
   }
 
-  /** Resets the waits that the archive's progress has ended. It takes a few requests, however large the archive is. */
+  /** Checks the archive, and resets the takeover timers if it has advanced. It takes a few requests at any size. */
   async #look(cluster: string): Promise<void> {
     const { timeline, uploadedCount } = await this.#parts.archive.newestTimeline(cluster);
     const { folder, lastName, restorableIndex } = this.#end;

@@ -6,14 +6,14 @@ import type { Timeline } from "../timeline.ts";
 
 export class TimelineEnd {
   folder = "";
-  /** Changes with every chunk and heartbeat. */
+  /** The name of the last log object, which changes with every chunk and heartbeat. */
   lastName = "";
-  /** The last entry. */
+  /** The index of the last archived entry. */
   index = 0;
   /** The entry of the newest restorable time. Chunks alone do not advance it: their archiver must also have observed the member. */
   restorableIndex = 0;
 
-  /** At most two requests, however large the timeline is, unless it is another one than before. */
+  /** Reads the timeline's new end. For the same timeline as before, it takes at most two requests. */
   async follow(timeline: Timeline): Promise<void> {
     if (timeline.name.folder !== this.folder) {
       const bases = (await timeline.list("base/")).flatMap(({ name }) => parseManifestName(name) ?? []);

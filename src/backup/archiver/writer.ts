@@ -25,7 +25,7 @@ import type { Timeline } from "../timeline.ts";
 
 /** Bytes of a WAL record besides the entry's data, approximately. */
 const RECORD_OVERHEAD = 40;
-/** Breaks that a heartbeat carries. Beyond that, the last one is extended. */
+/** Maximum breaks in a heartbeat. Further ones are merged into the last. */
 const IDLE_BREAKS_MAX = 50;
 
 /** The end of a timeline. */
@@ -37,17 +37,17 @@ export interface TimelineEnd {
   readonly position: ChainPosition;
   /** The end of the failover log, up to `position`. */
   readonly ranges: readonly TermRange[];
-  /** Reached by `position`. */
+  /** A revision that the cluster had reached at `position`. */
   readonly revision: number;
   readonly vouched: Vouched;
-  /** Those that no chunk has yet. */
+  /** The breaks that no chunk has recorded yet. */
   readonly breaks: readonly Break[];
   readonly heartbeat: Pick<HeartbeatName, "name" | "count"> | undefined;
   /** The log object with the greatest name; empty if there is none. */
   readonly lastName: string;
 }
 
-/** After an ObjectsError it can be used again: nothing is forgotten before it is stored. */
+/** Writes one timeline. It can be used again after an ObjectsError, since it drops nothing before that is stored. */
 export class Writer {
   readonly run: MemberRun;
   readonly #cursor: LogCursor;
@@ -57,9 +57,9 @@ export class Writer {
   #size = 0;
   /** The next entry was written by `--force-new-cluster`. */
   #isForced = false;
-  /** Other archivers' chunks up to this entry have been looked for. */
+  /** The index up to which the timeline has been checked for other archivers' chunks. */
   #checkedIndex: number;
-  /** Names that this writer has stored, or tried to, since then. */
+  /** The names of the objects that this writer has stored, or tried to store, since `#checkedIndex`. */
   readonly #own = new Set<string>();
 
   constructor(run: MemberRun, cursor: LogCursor, end: TimelineEnd) {
@@ -97,7 +97,7 @@ export class Writer {
     for (let isChecked = false;; isChecked = true) {
       await this.#read(applied);
       if (applied === undefined) notes.addCommitted(this.#readIndex);
-      // A member that has restarted appends to the same WAL, so only what that holds now is stored.
+      // Stop at the WAL's current end, because a member that has restarted keeps appending to the same WAL.
       if (!this.#isFull) lastIndex ??= this.#readIndex;
       const count = this.#dueCount(delayMs);
       if (count === 0) break;
@@ -105,7 +105,7 @@ export class Writer {
       const isStuck = applied === undefined && this.#end.vouched.note[0] < this.#end.position.index;
       if (!isChecked) await (isStuck ? this.requireEnd() : this.#requireNoOtherChunks());
       await this.#storeChunk(count);
-      // Under load there is always more. The caller has other duties, and comes back.
+      // Under load there are always more entries. Return, so that the caller can do its other work.
       if (lastIndex !== undefined && this.#end.position.index >= lastIndex) break;
     }
     if (this.#isForced && this.#entries.length === 0) {
@@ -180,7 +180,7 @@ export class Writer {
     const { notes } = this.run;
     const { position: { index }, base } = this.#end;
     const limit = notes.chunkLimit(index);
-    // The first base has no restorable time until the log reaches its note.
+    // Store at once if the log has not reached `base.current`: until then, the first base has no restorable time.
     const isUrgent = this.#isFull || limit < notes.lastIndex || index < base.current[0];
     if (!isUrgent && notes.ageAfter(index) < delayMs) return 0;
     const countMax = Math.min(limit - index, this.#entries.length, CHUNK_ENTRIES_MAX);
@@ -229,11 +229,11 @@ export class Writer {
     this.#end = { ...this.#end, ...change, lastName: object.name };
     this.run.holdIndex = this.#end.position.index;
     this.run.notes.dropTo(this.#end.position.index);
-    // A store that refuses deletions keeps it, which does no harm.
+    // If the object store refuses deletions, the old heartbeat stays, which does no harm.
     if (superseded !== undefined) await timeline.parts.objects.remove(superseded.name).catch(() => {});
   }
 
-  /** Another writer is another member's archiver, or a copy of this cluster. Only the links can tell which. */
+  /** Rejects if another writer has stored chunks. Only their links tell a peer's archiver from a cloned cluster's. */
   async #requireNoOtherChunks(): Promise<void> {
     const { timeline, position } = this.#end;
     const { chunks } = await timeline.logAfter(`${timeline.name.folder}/log/${indexText(this.#checkedIndex + 1)}`);
@@ -244,7 +244,7 @@ export class Writer {
       throw new Detour(isStuck ? "stuck" : "shared", `another archiver has stored ${other.name}`);
     }
     this.#checkedIndex = position.index;
-    // A chunk whose response was lost may reach beyond the end.
+    // Remember own chunks beyond the end: an upload may have succeeded although its response was lost.
     const later = chunks.filter(({ last }) => last > position.index).map(({ name }) => name);
     for (const name of this.#own) if (!later.includes(name)) this.#own.delete(name);
   }

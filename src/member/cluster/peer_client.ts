@@ -144,7 +144,7 @@ export class PeerClient {
     return readHashKv(await this.#ask(to, hashKvRequest(revision), this.#parts.requestTimeoutMs));
   }
 
-  /** Like `hashKv`, but always hashes the current rows, and uses no cached hash. etcd does not support the request. */
+  /** Like `hashKv`, but covers all readable rows (`Store.hashRows`). etcd does not support the request. */
   async hashRows(to: bigint, revision: number): Promise<KvHash | PeerHashError | "other_program"> {
     const response = await this.#ask(to, hashKvRequest(revision, ROWS_HASH_PATH), PEER_REPAIR_MS_MAX);
     return response?.status === 404 ? "other_program" : readHashKv(response);

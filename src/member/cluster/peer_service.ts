@@ -77,7 +77,7 @@ export interface PeerServiceParts
   readonly isAdministrator: (token: string | undefined) => Promise<boolean | undefined>;
   readonly promote: (id: bigint, token: string | undefined, settle: ReconfigurationSettle) => void;
   readonly hashKv: (revision: number, settle: KvHashSettle) => void;
-  /** Like `hashKv`, but always hashes the current rows, and uses no cached hash. */
+  /** Like `hashKv`, but covers all readable rows (`Store.hashRows`). */
   readonly hashRows: (revision: number, settle: KvHashSettle) => void;
   readonly position: () => Promise<StatePosition>;
   /** See FirstContact.report. */

@@ -30,7 +30,7 @@ import { overlap, spanReachesInto } from "./ranges.ts";
 import type { Tenant } from "./tenant.ts";
 import { commitmentWarnings, historyWarnings, reuseWarnings, unknownWarnings } from "./warnings.ts";
 
-/** Attempts at a change while other members change definitions too. Each lost attempt is another one's success. */
+/** Maximum attempts at a change that races with other members. Each failed attempt means that another one succeeded. */
 const ATTEMPTS_MAX = 64;
 
 export interface NamespaceAdministrationParts {
@@ -100,7 +100,7 @@ export class NamespaceAdministration {
     }
     const isReached = (one: { readonly prefix: Uint8Array }): boolean =>
       overlap(one.prefix, prefix) && spans.some((span) => spanReachesInto(span, one.prefix));
-    // The keys of no child are not within a prefix that names a child.
+    // If `prefix` names a child, the filter omits the namespace's `rest` tenant, which has no keys there.
     const own = directory.find(prefix)?.find(prefix);
     return directory.namespaces.filter(isReached).flatMap((namespace) => [...namespace.tenants()]).filter((tenant) =>
       (tenant === own || startsWith(tenant.prefix, prefix)) && isReached(tenant) && mayRead(tenant.prefix)
@@ -139,7 +139,9 @@ export class NamespaceAdministration {
     return this.#changed(name);
   }
 
-  /** `child`: its whole prefix, or its name. With `resets`, the limits that it had for itself are dropped first. */
+  /**
+   * Sets a child's own limits. `child` is its full prefix or its name. `resets` drops its previous own limits first.
+   */
   async updateChild(
     changer: Changer,
     name: Uint8Array,
@@ -203,8 +205,8 @@ export class NamespaceAdministration {
   }
 
   /**
-   * One ordinary transaction, on condition that no definition was written since the state that `decide` saw, and that
-   * its own was not deleted. So two members cannot create namespaces that overlap.
+   * Proposes the change as a transaction that succeeds only if no definition was written since `decide` saw the state,
+   * and the affected one was not deleted. So two members cannot create namespaces that overlap.
    */
   #tryChange(changer: Changer, decide: (directory: Directory) => Operation): Promise<boolean> {
     const { directory } = this.#parts.gate;
@@ -242,7 +244,7 @@ export class NamespaceAdministration {
   }
 }
 
-/** A namespace that is made read-only includes the children whose own read-only mode had been ended. */
+/** Removes a child's exemption from read-only mode, so that making a namespace read-only covers all its children. */
 function withoutWriteException(child: ChildDefinition): ChildDefinition {
   const { readOnly, ...limits } = child.limits;
   return readOnly === 0 ? { ...child, limits } : child;

@@ -2,18 +2,18 @@ import { assert } from "../../base/assert.ts";
 import { hasPrefix } from "./prefix_table.ts";
 import type { Tenant } from "./tenant.ts";
 
-/** Children that store nothing are kept for their request rate, until this many others have been used since. */
+/** Maximum children that store nothing but are kept for their request rate. The least recently used is evicted. */
 const IDLE_MAX = 10_000;
 
 /** The children of one namespace, found by the bytes of a key without allocating. */
 export class Children {
   #size = 0;
-  /** The least recently used first. */
+  /** The evictable children, least recently used first. */
   readonly #idle = new Set<Tenant>();
   readonly #chains = new Map<number, Tenant>();
-  /** Bytes that all children have in common. */
+  /** The length of the namespace's prefix, which the hash skips. */
   readonly #commonSize: number;
-  /** Secret, so that clients cannot choose names that collide. */
+  /** The hash seed is secret, so that clients cannot choose names that collide. */
   readonly #seed: number;
 
   constructor(commonSize: number, seed: number) {

@@ -1,4 +1,4 @@
-/** Kubernetes compacts every five minutes, up to the previous compaction. */
+/** The longest history assumed. Kubernetes compacts every five minutes, up to the time of its previous compaction. */
 const HISTORY_MS_MAX = 600_000;
 
 /** How much history tenants must expect to hold, judging by the compactions that this member has seen. */
@@ -14,7 +14,7 @@ export class CompactionPace {
     this.#seenMs = nowMs;
   }
 
-  /** Two intervals, in milliseconds. */
+  /** Returns the expected age of the oldest history: two compaction intervals, in milliseconds. */
   historyMs(nowMs: number): number {
     return Math.min(HISTORY_MS_MAX, 2 * Math.max(this.#intervalMs, nowMs - this.#seenMs));
   }

@@ -28,9 +28,9 @@ export const SLASH = 0x2f;
 type Fields = Readonly<Record<string, unknown>>;
 
 export interface ChildDefinition {
-  /** With its "/". */
+  /** The child's name, including its trailing "/". */
   readonly name: Uint8Array;
-  /** The others are the namespace's. */
+  /** The limits that override the namespace's. */
   readonly limits: Partial<Limits>;
   readonly unknownFields?: Fields;
 }
@@ -62,7 +62,7 @@ export function encodeDefinition({ prefix, isEach, limits, children, unknownFiel
   }));
 }
 
-/** What is wrong with a value of this size, whatever its bytes. */
+/** Returns an error message if a definition of this size is too large to parse. */
 export function sizeProblemOf(size: number): string | undefined {
   return size > DEFINITION_SIZE_MAX ? `the value is larger than ${DEFINITION_SIZE_MAX} bytes` : undefined;
 }
@@ -111,7 +111,7 @@ function isObject(value: unknown): boolean {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** A value of the wrong type becomes NaN. */
+/** Reads the limits from parsed JSON. A value of the wrong type becomes NaN, which `problemOf` rejects. */
 function storedLimits(stored: Readonly<Record<string, number | boolean | undefined>>): Partial<Limits> {
   return limitsFrom(({ field, kind }) => {
     const value = stored[field];
@@ -120,7 +120,7 @@ function storedLimits(stored: Readonly<Record<string, number | boolean | undefin
   });
 }
 
-/** What is wrong with a definition by itself. */
+/** Returns an error message if a definition is invalid in itself. Conflicts with other namespaces are not checked. */
 export function problemOf({ name, prefix, isEach, limits, children }: NamespaceDefinition): string | undefined {
   if (name.length === 0 || name.length > NAME_SIZE_MAX) return `the name must have 1 to ${NAME_SIZE_MAX} bytes`;
   if (prefix.length === 0 || prefix.length > PREFIX_SIZE_MAX) {
@@ -141,7 +141,7 @@ function isChildName(name: Uint8Array): boolean {
   return name.length > 0 && name.length <= CHILD_NAME_SIZE_MAX && name.indexOf(SLASH) === name.length - 1;
 }
 
-/** Not `keyText`, whose backslashes JSON would double, and whose form is free to change. */
+/** Percent-encodes bytes. `keyText` is unsuitable: JSON would double its backslashes, and its format may change. */
 function escapeBytes(bytes: Uint8Array): string {
   const escape = (byte: string): string => `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`;
   return latin1(bytes).replace(/[^ -~]|["%\\]/g, escape);
@@ -152,7 +152,7 @@ function unescapeBytes(text: string): Uint8Array {
   return bytesFromLatin1(latin1(utf8(text)).replace(/%([0-9a-f]{2})/gi, unescape));
 }
 
-/** A name or prefix in a message. Requests and hand-written keys may have any length. */
+/** Quotes a name or prefix for a message, truncated because requests and hand-written keys may have any length. */
 export function quoted(bytes: Uint8Array): string {
   return `"${keyText(bytes.subarray(0, NAME_SIZE_MAX))}${bytes.length > NAME_SIZE_MAX ? "..." : ""}"`;
 }

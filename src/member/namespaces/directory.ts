@@ -18,7 +18,7 @@ import { hasPrefix, PrefixTable } from "./prefix_table.ts";
 import { overlap } from "./ranges.ts";
 import type { Tenant } from "./tenant.ts";
 
-/** Definitions that are read. Every change of one rebuilds the lookup table within one turn. */
+/** Maximum definitions that are read. Each change of a definition rebuilds the whole lookup table in one turn. */
 export const NAMESPACES_MAX = 4096;
 
 export interface DirectoryParts {
@@ -32,9 +32,9 @@ export interface StoredDefinition {
   readonly name: Uint8Array;
   readonly createRevision: number;
   readonly modRevision: number;
-  /** A string says how it is damaged. */
+  /** The parsed definition, or an error message if it is invalid. */
   readonly definition: NamespaceDefinition | string;
-  /** Either it is in effect, or there is a reason why not. */
+  /** The namespace, if the definition is in effect. Otherwise `ignoredFor` gives the reason. */
   namespace: Namespace | undefined;
   ignoredFor: string | undefined;
 }
@@ -46,21 +46,21 @@ export class Directory implements RowObserver {
   isStale = false;
   readonly #parts: DirectoryParts;
   readonly #record = new RecordView();
-  /** By name in Latin-1, in the order of the names. */
+  /** The definitions, keyed and ordered by their names in Latin-1. */
   #stored = new Map<string, StoredDefinition>();
   #storedByRow = new Map<number, StoredDefinition>();
-  /** Ordered by prefix. */
+  /** The namespaces in effect, ordered by prefix. */
   #namespaces: Namespace[] = [];
   #table = new PrefixTable<Namespace>([]);
   #withReadOnly: Namespace[] = [];
   #uncounted: Namespace[] = [];
   #hasJob = false;
-  /** Definitions that are on disk, as any may be after a start. They take effect when they have been read. */
+  /** Loads definitions that are only on disk, as any may be after a start. They take effect once they are read. */
   readonly #window: ValueWindow;
   #requested = new Set<number>();
   readonly #onLoaded: () => void;
 
-  /** `onLoaded`: it has become stale without an entry. */
+  /** `onLoaded` is called when definitions have been read from the disk, so that a `reload` is due. */
   constructor(store: Store, parts: DirectoryParts, onLoaded: () => void) {
     this.#window = new ValueWindow(store, "scan");
     this.#onLoaded = onLoaded;
@@ -100,7 +100,7 @@ export class Directory implements RowObserver {
     return this.#window.wait;
   }
 
-  /** Another store has replaced this one. */
+  /** Stops observing the store, after another store has replaced it. */
   close(): void {
     this.store.observe(undefined);
     this.#window.close();
@@ -181,7 +181,7 @@ export class Directory implements RowObserver {
     return sizeProblemOf(this.#record.valueSize) === undefined;
   }
 
-  /** Undefined: its value is being read. */
+  /** Parses the definition in a row. Returns undefined while its value is being loaded from the disk. */
   #read(row: number): StoredDefinition | undefined {
     const record = this.#record;
     const needsDisk = this.#needsDisk(row);
@@ -219,7 +219,7 @@ export class Directory implements RowObserver {
     stored.ignoredFor = reason;
   }
 
-  /** A change of limits keeps the usage. */
+  /** Reuses the previous Namespace, and so its counted usage, if only the limits have changed. */
   #namespaceFor(definition: NamespaceDefinition, previous: Namespace | undefined): Namespace {
     if (previous?.definition === definition) return previous;
     if (previous?.definition.isEach === definition.isEach && equalBytes(previous.prefix, definition.prefix)) {
@@ -277,7 +277,7 @@ export class Directory implements RowObserver {
     namespace.count(bytes, keyStart, keyEnd, 0, 0, -sizeOf(record), -this.store.chargedSizeOf(row));
   }
 
-  /** The namespace that has to count a new row now. If its walk has yet to reach that, it will count all of the key. */
+  /** Returns the namespace that must count a new row now; undefined if its walk has yet to reach the row. */
   #written(bytes: Uint8Array, start: number, end: number, row: number): Namespace | undefined {
     const namespace = this.#table.find(bytes, start, end);
     if (namespace !== undefined) return namespace.hasCounted(bytes, start, end, row) ? namespace : undefined;
@@ -286,7 +286,7 @@ export class Directory implements RowObserver {
   }
 }
 
-/** What a record counts as usage. */
+/** Returns the bytes that a record counts against a tenant's limit: its key and its value. */
 export function sizeOf(record: RecordView): number {
   return record.keyEnd - record.keyStart + record.valueSize;
 }

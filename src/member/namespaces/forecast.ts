@@ -1,4 +1,7 @@
-/** What the gate would say to a series of writes, of which only the totals are known. Nothing is counted or held. */
+/**
+ * Predicts whether NamespaceGate would admit a series of writes, of which only the totals are known. Nothing is counted
+ * or held.
+ */
 import { startsWith } from "../../base/bytes.ts";
 import type { Directory } from "./directory.ts";
 import type { Namespace } from "./namespace.ts";
@@ -6,7 +9,7 @@ import { refusalText, tenantText } from "./refusal.ts";
 import type { Outlook, Shares } from "./shares.ts";
 import { type Growth, NO_GROWTH, type Tenant } from "./tenant.ts";
 
-/** What a row takes of the cluster's quota besides its key and value, about. */
+/** The approximate bytes that a row takes of the cluster's quota besides its key and value. */
 const ROW_OVERHEAD = 64;
 
 /** The totals of some changes to keys: see keelson.v1.PlanPart. */
@@ -39,12 +42,12 @@ export function putCountOf({ creates, updates }: Load): number {
   return creates + updates;
 }
 
-/** Bytes of the cluster's quota that it takes. */
+/** Returns the bytes that a load takes of the cluster's quota. */
 export function chargedSizeOf(load: Load): number {
   return load.putBytes + ROW_OVERHEAD * putCountOf(load);
 }
 
-/** The same for the disk, where a delete adds a tombstone. */
+/** Returns the bytes that a load takes on disk, where each delete adds a tombstone. */
 export function storedSizeOf(load: Load): number {
   return chargedSizeOf(load) + load.deletedKeyBytes + ROW_OVERHEAD * load.deletes;
 }
@@ -53,14 +56,17 @@ function historySizeOf({ replacedBytes, deletedBytes }: Load): number {
   return replacedBytes + deletedBytes;
 }
 
-/** What is written up to the last put. Deletes follow the puts, unless the puts do not fit without them. */
+/** Returns the part of a load that is written by its last put. Deletes come later, unless the puts need their space. */
 function upToLastPut(tenant: Tenant, load: Load): Load {
   const { addedBytes: size, creates: keyCount } = load;
   const growth = { ...NO_GROWTH, size, keyCount, grossSize: size, grossKeyCount: keyCount };
   return tenant.exceededBy(growth) === undefined ? { ...load, deletes: 0, deletedBytes: 0 } : load;
 }
 
-/** The namespaces within `prefix`, and the one with `each` whose children it selects. The prefixes are relative to it. */
+/**
+ * Returns the namespaces within `prefix`, or the enclosing `each` namespace if `prefix` can span several of its
+ * children. The returned prefixes are relative to `prefix`.
+ */
 export function scopesOf(directory: Directory, prefix: Uint8Array): { prefix: Uint8Array; each: boolean }[] {
   const around = directory.find(prefix);
   const selectsChildren = around?.isEach && around.tenantPrefix(prefix).length === around.prefix.length;
@@ -72,13 +78,16 @@ export function scopesOf(directory: Directory, prefix: Uint8Array): { prefix: Ui
   }));
 }
 
-/** Valid within one turn. `compactedSize` is what automatic compaction frees meanwhile; undefined if there is none. */
+/**
+ * Predicts the effect of planned writes on tenants. It is valid only within one turn. In its methods, `compactedSize`
+ * is the bytes that automatic compaction frees meanwhile, or undefined without such compaction.
+ */
 export class TenantForecast {
   readonly #directory: Directory;
   readonly #shares: Shares;
   readonly #nowMs: number;
   readonly #loads = new Map<Tenant, Load>();
-  /** Of all loads, also those of no tenant. */
+  /** The quota bytes of all loads, including those outside any tenant. */
   readonly #chargedSize: number;
 
   constructor(directory: Directory, shares: Shares, nowMs: number, loads: readonly KeyedLoad[]) {
@@ -97,7 +106,7 @@ export class TenantForecast {
   /** For each tenant whose own limits would refuse a write, a text that names the limit. */
   limitRefusals(isMaintenance: boolean): string[] {
     return [...this.#loads].flatMap(([tenant, load]) => {
-      // The gate is asked about the last byte and the last key that are added, with all else written before.
+      // Check the last byte and the last key that are added, as if everything else had been written already.
       const size = Math.min(1, load.addedBytes), keyCount = Math.min(1, load.creates);
       const last: Growth = { ...NO_GROWTH, size, keyCount, grossSize: size, grossKeyCount: keyCount };
       const net = {

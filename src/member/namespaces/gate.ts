@@ -24,12 +24,12 @@ export interface NamespaceGateParts extends DirectoryParts {
   readonly options: Pick<MemberOptions, "quotaAutoCompaction">;
 }
 
-/** What a tenant's usage needs besides its own counts. */
+/** The inputs for reporting a tenant's usage, besides its own counters. */
 export interface Measures {
   readonly nowMs: number;
   readonly shareOf: (tenant: Tenant) => number;
   readonly isShareExceeded: (tenant: Tenant) => boolean;
-  /** The leases of the accounts that a tenant is part of. */
+  /** Counts the leases in the shared accounts that include this tenant. See lease_owners.ts. */
   readonly sharedLeaseCountOf: (tenant: Tenant) => number;
 }
 
@@ -38,7 +38,7 @@ export class AdmittedWrite {
   readonly #shares: Shares;
   readonly #tenant: Tenant;
   readonly #growth: Growth;
-  /** What ends with it, such as the same write in another tenant. */
+  /** Ended together with this write. An example is the same transaction's part in another tenant. */
   readonly #next: Pick<AdmittedWrite, "end"> | undefined;
 
   constructor(shares: Shares, tenant: Tenant, growth: Growth, next: Pick<AdmittedWrite, "end"> | undefined) {
@@ -65,10 +65,10 @@ export class AdmittedWrite {
   }
 }
 
-/** Undefined: namespaces have nothing to do with the write. */
+/** The result of admitting a write. It is undefined if no namespace is involved. */
 export type WriteVerdict = AdmittedWrite | NamespaceRefusal | undefined;
 
-/** Puts are overestimated only while the free quota is this many times what is in flight. */
+/** A put's growth may be overestimated while the tenant's free quota is this many times its writes in flight. */
 const FAR_FACTOR = 64;
 const LEASE_GROWTH: Growth = { ...NO_GROWTH, cost: LEASE_COST };
 /** Time between two warnings that a tenant is refused for its share. */
@@ -77,9 +77,10 @@ const SHARE_WARNING_MS = 60_000;
 /**
  * Checks requests against the limits of namespaces, before the WAL, and assigns connections to tenants.
  *
- * A request that its caller has no permission for passes untouched, and is denied where it always is. So a caller can
- * neither observe nor use up another tenant's limits. A write cannot slip through a permission that this member has
- * yet to apply: its entry carries the old auth revision, and `StateFacade.identifyAgain` refuses to repeat it.
+ * A request that its caller has no permission for passes untouched, and is denied by the usual permission check. So a
+ * caller can neither observe nor use up another tenant's limits. A write cannot slip through a permission that this
+ * member has yet to apply: its entry carries the old auth revision, and `StateFacade.identifyAgain` refuses to repeat
+ * it.
  */
 export class NamespaceGate {
   readonly permissions: Permissions;
@@ -126,7 +127,7 @@ export class NamespaceGate {
     };
   }
 
-  /** Of the tenants that have shared leases, which may be all that they have. */
+  /** Returns the prefixes of the tenants that share leases. Such a tenant may store nothing else. */
   sharingPrefixes(): Uint8Array[] {
     return [...this.#leases.countShared().keys()].map(bytesFromLatin1);
   }
@@ -135,7 +136,7 @@ export class NamespaceGate {
     return new TenantForecast(this.directory, this.#shares, this.#parts.clock.monotonicMs(), loads);
   }
 
-  /** An entry was applied completely, or a snapshot was installed. */
+  /** Reloads the definitions if they have changed. Call it after an entry was applied or a snapshot installed. */
   refresh(): void {
     const { directory } = this;
     if (directory.isStale) this.#reload(directory);
@@ -155,7 +156,7 @@ export class NamespaceGate {
     const namespace = directory.find(key);
     if (namespace === undefined) return assign(call, undefined);
     let tenant = namespace.find(key);
-    // Most reads come from the tenant's own connections. Without a rate limit they can observe and use up nothing.
+    // Skip the permission check on the tenant's own connections if it has no rate limit to observe or use up.
     const isHarmless = tenant.limits.requestsPerSecond === 0 && tenantOf(call) === tenant;
     if (!isHarmless) {
       if (!this.permissions.may(caller, "read", key, rangeEnd)) return undefined;
@@ -164,14 +165,14 @@ export class NamespaceGate {
     }
     assign(call, tenant);
     if (call.part?.isRenewal) return undefined;
-    // A range follows only another range of its request, which was counted.
+    // A follow-up range is not counted, because an earlier range of the same request was.
     if (call.part?.isFollowUp || this.permissions.isMaintenance(caller, call)) return undefined;
     const nowMs = this.#nowMs(call), refusal = checkRate(tenant, nowMs);
     if (refusal === undefined) tenant.countRequest(nowMs);
     return refusal;
   }
 
-  /** The caller has been permitted to watch `key`. Returns the tenant for TenantWatchers, which must get it at once. */
+  /** Admits a watcher whose permission has been checked. Pass the returned tenant to TenantWatchers at once. */
   admitWatch(call: WaitingCall, key: Uint8Array): Tenant | NamespaceRefusal | undefined {
     const { directory } = this;
     if (!this.#isUsed) return undefined;
@@ -228,13 +229,13 @@ export class NamespaceGate {
     return this.directory.stored.size > 0 || this.#isUsed || (hasPuts && this.#keyspace.auth.isEnabled);
   }
 
-  /** Holds nothing, so the steps may be abandoned. */
+  /** Finds what a transaction may do to each tenant. It reserves nothing, so the steps may be abandoned. */
   *planTxn(caller: Caller, txn: TxnRequest, hasPuts: boolean): Steps<TxnPlan> {
     const keyspace = this.#keyspace;
     const accessRevision = keyspace.auth.revision;
     const plan = new TxnPlan(this.directory, (kind, key, end) => this.permissions.may(caller, kind, key, end), hasPuts);
     yield* plan.read(txn);
-    // A permission that was granted between two steps would let the transaction pass without being counted.
+    // Plan again if permissions changed between steps. A new grant would otherwise let the transaction pass uncounted.
     return plan.isPermitted || accessRevision === keyspace.auth.revision
       ? plan
       : yield* this.planTxn(caller, txn, hasPuts);
@@ -266,8 +267,8 @@ export class NamespaceGate {
   }
 
   /**
-   * The lease counts from here until it is revoked, or its grant has failed. A grant for the put of a key counts for that key's
-   * tenant, and takes the put's place in the rate, so that a refused put costs no entry.
+   * Admits a lease grant. The lease counts from now until it is revoked or the grant fails. A grant made for a put
+   * counts for the key's tenant, and is rate-limited in place of that put, so that a refused put costs no entry.
    */
   admitGrant(caller: Caller, call: WaitingCall, id: bigint): WriteVerdict {
     const { directory } = this;
@@ -289,7 +290,8 @@ export class NamespaceGate {
       : charged && directory.find(charged)?.obtain(charged);
     if (tenant === undefined) return undefined;
     if (!(tenant instanceof LeaseAccount)) assign(call, tenant);
-    // The key's present lease is revoked only after the put, and that can fail. So each lease may have one successor.
+    // The key's present lease is revoked only after the put, and that can fail. So a grant that replaces a lease may
+    // use twice the limit.
     const isSuccessor = isForPut && leases.has(this.#keyspace.lessor.leaseOf(key));
     const limit = tenant.limits.leases * (isSuccessor ? 2 : 1), nowMs = this.#nowMs(call);
     const refusal = limit > 0 && tenant.leaseCount >= limit
@@ -310,7 +312,7 @@ export class NamespaceGate {
     this.#directory?.close();
     this.#leases = new LeaseOwners();
     const directory = this.#directory = new Directory(this.#keyspace.store, this.#parts, () => {
-      // Otherwise the end of the entry, or of the installation, refreshes.
+      // In other phases, `refresh` is called when the current entry or snapshot install ends.
       if (this.#parts.replica.phase === "whole") this.refresh();
     });
     this.#reload(directory);
@@ -357,7 +359,7 @@ export class NamespaceGate {
     return refuse(tenant, "share");
   }
 
-  /** A caller who is no user at all gets etcd's error for that. */
+  /** Refuses a write of definitions by a user other than root. An unidentified caller gets etcd's own error later. */
   #checkReserved(caller: Caller): NamespaceRefusal | undefined {
     return this.permissions.checkAdmin(caller) === "permission_denied" ? RESERVED : undefined;
   }
@@ -377,12 +379,12 @@ function checkRate(tenant: Tenant, nowMs: number): NamespaceRefusal | undefined 
   return waitMs === 0 ? undefined : refuse(tenant, "requestsPerSecond", waitMs);
 }
 
-/** Whether the tenant's rate has counted the grant of this write's lease instead. */
+/** Whether this write follows a lease grant that was already counted against the tenant's rate limit in its place. */
 function followsGrant({ part }: WaitingCall): boolean {
   return part?.leaseKey !== undefined;
 }
 
-/** What this process asks of itself has no share. */
+/** Assigns a call's connection to a tenant. The process's internal calls have no BudgetShare, and are skipped. */
 function assign({ budget }: WaitingCall, tenant: Tenant | undefined): undefined {
   if (budget instanceof BudgetShare) budget.noteTenant(tenant);
   return undefined;

@@ -1,7 +1,8 @@
 /**
- * Finds what a lease counts for when it is granted, since a grant names no key. That follows from the caller's permissions:
- * a caller with one tenant is charged to it, and one with several to an account of those tenants (`lease_owners.ts`). Users
- * without a tenant have the account of the empty set, or taking a tenant's role away would let its user fill the quota.
+ * Decides which tenant a lease is charged to when it is granted, since a grant names no key. That follows from the
+ * caller's permissions: a caller with one tenant is charged to it, and one with several to an account of those tenants
+ * (`lease_owners.ts`). Users without a tenant have the account of the empty set, or taking a tenant's role away would
+ * let its user fill the quota.
  */
 import { bytesFromLatin1, latin1 } from "../../base/bytes.ts";
 import type { AuthStore, KeySpan } from "../../state/auth/mod.ts";
@@ -14,11 +15,11 @@ import { spanReachesInto } from "./ranges.ts";
 export class TenantSet {
   /** Each tenant's limit on leases, by its ID. */
   readonly limits: ReadonlyMap<string, number>;
-  /** The prefixes of the first tenants. */
+  /** The prefixes of the first NAMED_MAX tenants. */
   readonly prefixes: readonly Uint8Array[];
-  /** The same for equal sets. */
+  /** An ID that is equal for equal sets. */
   readonly id: string;
-  /** What the tenants may hold together; 0 if one of them has no limit. */
+  /** The sum of the tenants' lease limits; 0 if any of them has no limit. */
   readonly leasesMax: number;
 
   constructor(limits: ReadonlyMap<string, number>) {
@@ -30,17 +31,20 @@ export class TenantSet {
   }
 }
 
-/** Tenants that a refusal names. */
+/** The maximum number of tenants that an error message names. */
 const NAMED_MAX = 3;
 
 const NO_TENANTS = new TenantSet(new Map());
 
 export class Grantors {
   readonly #lowestLimits = new WeakMap<readonly Namespace[], number>();
-  /** By a user's spans, which are replaced when its permissions change, as the list of namespaces is when one does. */
+  /** Caches the tenants for a user's spans. A change of permissions or namespaces replaces the respective array. */
   readonly #known = new WeakMap<readonly KeySpan[], { namespaces: readonly Namespace[]; tenants: TenantSet }>();
 
-  /** A tenant's prefix, if the caller has only that one. `usual` is the prefix of the connection's tenant. */
+  /**
+   * Returns what to charge a lease to: one tenant's prefix, a set of tenants, or undefined for nothing. `usual` is the
+   * prefix of the connection's tenant.
+   */
   find(
     auth: AuthStore,
     directory: Directory,
@@ -53,7 +57,7 @@ export class Grantors {
     const sets = lists.map((spans) => this.#tenantsOf(directory, spans));
     const tenants = sets.length === 1 ? sets[0] : new TenantSet(new Map(sets.flatMap(({ limits }) => [...limits])));
     if (tenants.limits.size > 1) return tenants;
-    // Root, or a permission that spans tenants, names none of them. The requests of the connection do.
+    // Root's permission, or one that spans tenants, identifies no single tenant. So prefer the connection's tenant.
     const isUsualWritable = usual !== undefined && lists.flat().some((span) => spanReachesInto(span, usual));
     if (isUsualWritable) return usual;
     if (tenants.limits.size === 1) return tenants.prefixes[0];
@@ -62,9 +66,9 @@ export class Grantors {
   }
 
   /**
-   * The leases that a user may hold who may write no tenant, so that taking a role away does not lift a limit. `former` are the
-   * tenants for which some of its leases still count. A reader needs leases too, as for the session with which Go's client
-   * observes an election.
+   * Returns the lease limit of a user who may write no tenant, so that taking a role away does not lift a limit.
+   * `former` are the tenants for which some of its leases still count. A reader needs leases too, as for the session
+   * with which Go's client observes an election.
    */
   limitWithoutTenant(
     directory: Directory,

@@ -1,9 +1,10 @@
 /**
- * What each lease counts for. A lease has no owner in etcd's state, so each member counts those that were granted through it.
+ * Tracks the tenant that each lease is charged to. A lease has no owner in etcd's state, so each member counts those
+ * that were granted through it.
  *
- * A grant names no key. So the leases of callers who may write several tenants count for none of them, but for an account of that
- * very set of tenants. What a team leaks then fills the team's account, and not a folder that it shares with others. Moving a lease
- * to the tenant of its first key would undo that for leaked locks and registrations.
+ * A grant names no key. So the leases of callers who may write several tenants count for none of them, but for an
+ * account of that very set of tenants. Leases that a team leaks then fill the team's account, and not a folder that it
+ * shares with others. Moving a lease to the tenant of its first key would undo that for leaked locks and registrations.
  */
 import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
@@ -11,10 +12,12 @@ import { NO_LIMITS } from "../../base/namespace_limits.ts";
 import type { TenantSet } from "./grantors.ts";
 import { Tenant, type TenantOwner } from "./tenant.ts";
 
-/** A leak can reach millions of leases, and one Map of that size would stall the member whenever it grows. */
+/**
+ * Leases are spread over this many maps. A leak can reach millions, and growing one such Map would stall the member.
+ */
 const LEASE_MAP_COUNT = 64n;
 
-/** Has a limit and a share of the quota as a tenant does, but holds only leases. */
+/** The account of a set of tenants. Like a tenant it has a limit and a share of the quota, but it holds only leases. */
 export class LeaseAccount extends Tenant {
   readonly tenants: TenantSet;
 
@@ -49,7 +52,7 @@ export class LeaseOwners {
     return this.#accounts.values();
   }
 
-  /** As `Namespace.obtain`. */
+  /** Returns the account of a set of tenants, creating it if needed. Release it as after `Namespace.obtain`. */
   obtainAccount(tenants: TenantSet): LeaseAccount {
     const account = this.#accounts.get(tenants.id) ?? new LeaseAccount(this.#accountOwner, tenants);
     this.#accounts.set(tenants.id, account);
@@ -57,7 +60,7 @@ export class LeaseOwners {
     return account;
   }
 
-  /** By a tenant's ID: the leases of all accounts that it is part of. */
+  /** Returns, for each tenant ID, the number of leases in all accounts that include the tenant. */
   countShared(): Map<string, number> {
     const counts = new Map<string, number>();
     for (const { tenants, leaseCount } of this.accounts) {

@@ -1,12 +1,14 @@
 /**
- * Namespaces: key prefixes with limits, and with their own share of CPU time, memory and the cluster's quota.
+ * Namespaces: key prefixes with limits, and with their own share of CPU time, memory and the cluster's quota. A tenant
+ * is the unit that limits apply to: a namespace or, with `each`, one of its subfolders (a child).
  *
  * It knows nothing of transports, and takes no part in applying entries: it only observes the MVCC store.
  *
  * Invariants
  * 1. Definitions are ordinary keys. Everything else is derived from the store, on each member, and never stored.
  * 2. The namespaces in effect do not overlap, whatever the reserved prefix contains.
- * 3. Once a namespace's walk is done, its usage equals a recount of the store's rows after every change.
+ * 3. Once a namespace's walk over the existing rows is done, its usage equals a recount of the store's rows after every
+ *    change.
  * 4. A request without permission is neither counted nor refused here.
  * 5. A tenant never raises NOSPACE: a put is refused for its share first (`shares.ts`), and a delete adds no usage.
  *
@@ -16,7 +18,9 @@
  * Known limits: after a start, usage is too low until the walk is done. A start or a received snapshot resets the counts of
  * leases and watchers.
  *
- * Read: definition, tenant, namespace, directory, shares, grantors, lease_owners, gate, forecast, administration.
+ * Read: definition, tenant, namespace (children), directory (prefix_table, ranges), shares (growth_rate,
+ * compaction_pace), grantors, lease_owners, gate (permissions, txn_plan, refusal, tenant_watchers), forecast, report,
+ * administration (warnings).
  */
 
 export { type Changed, NamespaceAdministration, NamespaceError, type NamespaceProblem } from "./administration.ts";

@@ -6,7 +6,7 @@ import { CHILD_NAME_SIZE_MAX, type NamespaceDefinition, SLASH } from "./definiti
 import { reachesInto, staysWithin } from "./ranges.ts";
 import { Tenant, type TenantOwner } from "./tenant.ts";
 
-/** Children of one namespace that are tenants of their own. Further ones share `rest`. */
+/** Maximum children of one namespace that are tenants of their own. Further ones share `rest`. */
 export const CHILDREN_MAX = 10_000;
 const NO_CHILD = -1;
 
@@ -15,7 +15,7 @@ export class Namespace implements TenantOwner {
   readonly prefix: Uint8Array;
   /** The only tenant; with `each`, the tenant of the keys that belong to no child. */
   readonly rest: Tenant;
-  /** Counts the rows that existed before this object. Undefined once it has. */
+  /** Counts the rows that existed when this object was created. It is undefined once the count is complete. */
   #walk: RowWalk | undefined;
   #definition: NamespaceDefinition;
   readonly #children: Children | undefined;
@@ -48,7 +48,10 @@ export class Namespace implements TenantOwner {
     return this.#definition.isEach;
   }
 
-  /** Only the limits may differ. False: it names a child whose rows may be in `rest`, so a new count is needed. */
+  /**
+   * Applies a definition that differs only in its limits. Returns false, which calls for a recount, if the definition
+   * names a child whose rows may have been counted in `rest`.
+   */
   redefine(definition: NamespaceDefinition): boolean {
     const { limits } = definition, children = this.#children!;
     const named = definition.children.map((child) => ({ ...child, prefix: concatBytes([this.prefix, child.name]) }));
@@ -72,7 +75,7 @@ export class Namespace implements TenantOwner {
     return this.#walk !== undefined;
   }
 
-  /** See RowWalk.step. Only while `isCounting`. */
+  /** See RowWalk.step. Call it only while `isCounting`. */
   stepWalk(budget: number, visit: (row: number) => void): number {
     const left = this.#walk!.step(budget, visit);
     if (!this.#walk!.isDone) return left;
@@ -81,7 +84,7 @@ export class Namespace implements TenantOwner {
     return left;
   }
 
-  /** Whether a row of the key `bytes[start, end)` is not left for the walk to count. */
+  /** Whether the initial walk has passed this row of the key `bytes[start, end)`, or has finished. */
   hasCounted(bytes: Uint8Array, start: number, end: number, row: number): boolean {
     return this.#walk === undefined || !this.#walk.isAhead(bytes, start, end, row);
   }
@@ -126,7 +129,7 @@ export class Namespace implements TenantOwner {
     return [this.rest, ...this.#named].some(({ limits }) => limits.readOnly > 0);
   }
 
-  /** A read-only tenant that a range reaches into. Unlike other keys, its start may be anywhere. */
+  /** Returns a read-only tenant that a range overlaps. Unlike in other methods, `key` may lie outside the namespace. */
   readOnlyIn(key: Uint8Array, rangeEnd: Uint8Array): Tenant | undefined {
     if (!reachesInto(key, rangeEnd, this.prefix)) return undefined;
     const own = this.#named.find(({ prefix }) => staysWithin(key, rangeEnd, prefix));
@@ -163,7 +166,7 @@ export class Namespace implements TenantOwner {
     const found = children.find(bytes, start, childEnd);
     if (found !== undefined) return children.keep(found);
     if (children.usedCount >= CHILDREN_MAX || this.#overflowSize > 0) return this.rest;
-    // Not `slice`, which does not copy a Buffer.
+    // The constructor copies the bytes, which `slice` does not do for a Buffer.
     return children.add(new Tenant(this, new Uint8Array(bytes.subarray(start, childEnd)), this.#definition.limits));
   }
 

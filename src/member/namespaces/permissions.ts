@@ -14,7 +14,7 @@ export class Permissions {
     this.#keyspace = keyspace;
   }
 
-  /** False for a guest, whose reads must not use up a tenant's limits. Guests have limits of their own. */
+  /** Whether the caller may access a range. It is false for guests, who have their own limits and use no tenant's. */
   may(caller: Caller, kind: AccessKind, key: Uint8Array, rangeEnd: Uint8Array): boolean {
     if (!isRestricted(this.#keyspace.auth, caller)) return true;
     if (caller.refusal !== undefined) return false;
@@ -22,7 +22,7 @@ export class Permissions {
     return typeof requester !== "string" && this.#permits(requester, kind, key, rangeEnd);
   }
 
-  /** Whether the caller may attach a key to a lease, as far as one step over the lease's keys tells. */
+  /** Whether the caller may attach a key to a lease. Only the first batch of the lease's keys is checked. */
   mayAttach(caller: Caller, id: bigint): boolean {
     if (!isRestricted(this.#keyspace.auth, caller)) return true;
     const permits = (user: Requester): boolean => isPermittedSoFar(leaseAccess(this.#keyspace, user, id));

@@ -1,4 +1,4 @@
-/** Prefixes against ranges, which are in RangeRequest's terms. */
+/** Compares prefixes with key ranges, which are given as in a RangeRequest. */
 import { compareBytes, isFromKey, prefixEnd, startsWith } from "../../base/bytes.ts";
 import type { KeySpan } from "../../state/auth/mod.ts";
 

@@ -7,7 +7,7 @@ import type { RefusalCause, Tenant } from "./tenant.ts";
 export class NamespaceRefusal {
   /** "reserved": only root may write definitions. */
   readonly cause: RefusalCause | "reserved";
-  /** 'namespace "acme" is limited to 5 keys' */
+  /** The message, such as 'namespace "acme" is limited to 5 keys'. */
   readonly text: string;
   /** When to retry; 0 if waiting does not help. */
   readonly waitMs: number;
@@ -28,7 +28,7 @@ export const NO_TENANT_LEASES: NamespaceRefusal = new NamespaceRefusal(
   0,
 );
 
-/** Counts the refusal. */
+/** Creates a refusal, and counts it in the tenant's statistics. */
 export function refuse(tenant: Tenant, cause: RefusalCause, waitMs = 0): NamespaceRefusal {
   tenant.refusals[cause]++;
   return new NamespaceRefusal(cause, refusalText(tenant, cause), waitMs);

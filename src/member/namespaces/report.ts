@@ -5,9 +5,9 @@ import type { Directory } from "./directory.ts";
 import { committedSize } from "./shares.ts";
 import type { Tenant } from "./tenant.ts";
 
-/** Tenants that a report names. */
+/** The maximum number of tenants in a report. */
 export const REPORTED_TENANTS_MAX = 100;
-/** Those of them that are chosen for their size. */
+/** This many of the reported tenants are chosen for their size, and the rest for being near a limit. */
 const LARGEST_COUNT = 10;
 
 export interface TenantReport {
@@ -22,13 +22,13 @@ export interface TenantReport {
 export interface NamespaceReport {
   readonly namespaceCount: number;
   readonly ignoredCount: number;
-  /** Those in effect that have fields which this release does not know. */
+  /** The number of active namespaces with fields that this release does not know. */
   readonly partlyEnforcedCount: number;
   /** Tenants whose puts are refused until a compaction. */
   readonly historyFullCount: number;
   /** The sum of all tenants' quotas, as a part of the cluster's. */
   readonly committedRatio: number;
-  /** Those nearest to a quota first, then the largest. */
+  /** The reported tenants: those nearest to a quota first, then the largest. */
   readonly tenants: readonly TenantReport[];
 }
 
@@ -66,7 +66,7 @@ export function reportOf({ namespaces, stored }: Directory, quota: Quota): Names
   };
 }
 
-/** The first `count` items in an order. */
+/** Collects the `count` smallest items by a comparison function. */
 class Top<Item> {
   readonly #count: number;
   readonly #order: (a: Item, b: Item) => number;

@@ -1,16 +1,19 @@
 /**
- * Each tenant's share of the cluster's quota, which keeps one tenant from raising the alarm that stops all.
+ * Each tenant's share of the cluster's quota, which keeps one tenant from raising the alarm that stops all. A tenant's
+ * excess is what it stores beyond its share. The quota's usage decides which tenants are refused:
  *
  *     0        SHARE_RESERVE_RATIO   SHARE_START_RATIO      halfway              SHARE_END_RATIO   1
  *     | nobody | see below           | the largest excess,  | every tenant       | every tenant    | NOSPACE
  *     |        |                     | then smaller ones    | beyond its share   |                 |
  *
- * The shares add up to the space below the start, so at least one tenant has an excess once the cluster is past it.
+ * The shares add up to the space below SHARE_START_RATIO, so at least one tenant has an excess once the cluster is past
+ * it.
  *
  * A tenant may use the shares that others leave unused, and only a compaction takes that space back. So the space that the
  * others will need until then is reserved against history and leases:
  * - For a tenant whose history and leases alone exceed its share, that space counts as used.
- * - If too much has been lent to leave all tenants what they will need, the rest is divided in proportion to their shares.
+ * - If tenants have borrowed so much that not all expected growth fits, the remaining space is divided in proportion to
+ *   their shares.
  */
 import { AlarmType, type Keyspace } from "../../state/keyspace/mod.ts";
 import {
@@ -44,7 +47,7 @@ export class Division {
   readonly #claimFactor: number;
   readonly #equalPart: number;
 
-  /** `addedSize`: counts as used, but for no tenant's share. */
+  /** `addedSize` is planned growth, which counts as used space but changes no tenant's share. */
   constructor(
     namespaces: readonly Namespace[],
     accounts: Iterable<LeaseAccount>,
@@ -63,7 +66,7 @@ export class Division {
     const claimed = sum((tenant) => this.#claimOf(tenant));
     this.#claimFactor = claimed === 0 ? 1 : Math.min(1, claimableSize(this.#space) / claimed);
     this.#equalPart = (this.#space - claimed * this.#claimFactor) / this.#count;
-    // While a namespace is counted, its size grows without any write.
+    // Growth is not sampled while a namespace is being counted, since its size then grows without any write.
     const isCounting = namespaces.some((namespace) => namespace.isCounting);
     const needs: Need[] = [];
     for (const tenant of tenants) {
@@ -79,7 +82,7 @@ export class Division {
     if (this.reservedSize > free) this.level = levelOf(needs, free);
   }
 
-  /** Bytes; Infinity if the cluster has no quota. */
+  /** Returns a tenant's share in bytes, or Infinity if the cluster has no quota. */
   shareOf(tenant: Tenant): number {
     if (this.#space === Infinity) return Infinity;
     return Math.floor(Math.min(this.#space, this.#claimOf(tenant) * this.#claimFactor + this.#equalPart));
@@ -92,14 +95,14 @@ export class Division {
   }
 }
 
-/** What a tenant will add within its share. */
+/** A tenant's stored bytes, its share, and the growth (`size`) that is expected within that share. */
 interface Need {
   readonly stored: number;
   readonly share: number;
   readonly size: number;
 }
 
-/** Max-min fairness: the part of their shares up to which all needs together take `free` bytes. */
+/** Finds the fraction of their shares to which all tenants can grow within `free` bytes (max-min fairness). */
 function levelOf(needs: readonly Need[], free: number): number {
   let low = 0, high = 1;
   while (high - low > LEVEL_PRECISION) {
@@ -112,7 +115,7 @@ function levelOf(needs: readonly Need[], free: number): number {
   return high;
 }
 
-/** The cluster after writes that have not been made. Sizes are changes, and may be negative. */
+/** The predicted effect of planned writes. Sizes are differences, and may be negative. */
 export interface Outlook {
   readonly usedSize: number;
   readonly survey: Division;
@@ -120,7 +123,7 @@ export interface Outlook {
 }
 
 export class Shares {
-  /** Of all tenants' writes in flight. */
+  /** The quota cost of all tenants' writes in flight. */
   pendingCost = 0;
   readonly #keyspace: Keyspace;
   /** `--quota-auto-compaction` takes space back when it is needed, so none is reserved, and history counts for no share. */
@@ -159,18 +162,18 @@ export class Shares {
     return this.#compactsForSpace && this.#isPast(SHARE_START_RATIO, 0) && !this.#isPast(SHARE_END_RATIO, cost);
   }
 
-  /** Whether the tenant's writes are refused, but for the smallest. */
+  /** Whether the tenant's writes are refused for its share. Very small writes may still pass. */
   isExceeded(namespaces: readonly Namespace[], tenant: Tenant, nowMs: number): boolean {
     return this.refuses(namespaces, tenant, SURVEY_CHANGE_RATIO * this.#keyspace.quota.limit, nowMs);
   }
 
-  /** It takes a pass over all tenants. */
+  /** Computes the shares, which takes a pass over all tenants. */
   survey(namespaces: readonly Namespace[], nowMs: number, addedSize = 0): Division {
     const { used, limit } = this.#keyspace.quota;
     return new Division(namespaces, this.#accounts(), used, limit, nowMs, this.#pace.historyMs(nowMs), addedSize);
   }
 
-  /** Unlike `quota.used`, this never counts rows that a running compaction is about to remove. */
+  /** Whether usage plus `cost` exceeds this part of the quota. Rows that a running compaction removes do not count. */
   #isPast(ratio: number, cost: number): boolean {
     const { quota } = this.#keyspace;
     return !quota.hasRoomFor(this.pendingCost + cost + (1 - ratio) * quota.limit);

@@ -10,16 +10,16 @@ const RATE_WINDOW_MS = 5000;
 /** A limit of the definition, or the tenant's share of the cluster's quota. */
 export type RefusalCause = LimitName | "share";
 
-/** The most that a write can add to a tenant. Negative: the least that it frees. */
+/** An upper bound on what a write adds to a tenant. A negative value means that it frees at least that much. */
 export interface Growth {
   size: number;
   keyCount: number;
-  /** The same without credit for what it frees under other keys. */
+  /** Like `size` and `keyCount`, but without subtracting what the write frees under other keys. */
   grossSize: number;
   grossKeyCount: number;
-  /** Keys and values that its puts turn into history. */
+  /** Bytes of keys and values that the write's puts turn into history. */
   historySize: number;
-  /** As the cluster's quota estimates it. 0: it stores nothing. */
+  /** The write's cost as the cluster's quota estimates it; 0 if it stores nothing. */
   cost: number;
 }
 
@@ -40,15 +40,15 @@ export interface TenantOwner {
   readonly name: Uint8Array;
   readonly prefix: Uint8Array;
   readonly isEach: boolean;
-  /** The tenant may have become unused. */
+  /** Called when the tenant may have become unused, so that it can be evicted. */
   release(tenant: Tenant): void;
 }
 
-/** What one set of limits applies to: a namespace, or one child of a namespace with `each`. */
+/** The unit that one set of limits applies to: a namespace, or one child of a namespace with `each`. */
 export class Tenant {
   readonly owner: TenantOwner;
   readonly prefix: Uint8Array;
-  /** Names its account in the scheduler and the memory budget, on every thread. */
+  /** Names the tenant's account in the scheduler and the memory budget, on every thread. */
   readonly id: string;
   limits: Limits;
   /** The limits that the definition sets for this child alone. */
@@ -58,12 +58,12 @@ export class Tenant {
   liveSize = 0;
   historySize = 0;
   keyCount = 0;
-  /** Its rows, as the cluster's quota counts them. */
+  /** The size of the tenant's rows, as the cluster's quota counts it. */
   rowsSize = 0;
-  /** Those created through this member since it loaded its state. */
+  /** The current leases and watchers that were created through this member since it loaded its state. */
   leaseCount = 0;
   watcherCount = 0;
-  /** Of `storedSize`, sampled by each survey of the shares. */
+  /** The growth rate of `storedSize`, sampled whenever the shares are computed. */
   readonly growthRate: GrowthRate = new GrowthRate();
 
   /** Writes that this member has admitted and not completed, and the most that they add. */
@@ -85,7 +85,7 @@ export class Tenant {
   #windowStartMs = 0;
   #windowCount = 0;
   #previousCount = 0;
-  /** The limit, or the lowest usage since that was set below it. */
+  /** The limit or, for a tenant that exceeds its limit, the lowest usage since the limit was set. */
   #sizeCeiling = Infinity;
   #keyCeiling = Infinity;
 
@@ -96,27 +96,27 @@ export class Tenant {
     this.limits = limits;
   }
 
-  /** It has no rows. */
+  /** Whether the tenant has no rows. */
   get isEmpty(): boolean {
     return this.rowsSize === 0;
   }
 
-  /** Only its rate and its statistics are lost with it. */
+  /** Whether the tenant can be evicted, which would lose only its request rate and statistics. */
   get isUnused(): boolean {
     return this.storedSize + this.watcherCount + this.pendingCount === 0 && this.ownLimits === undefined;
   }
 
-  /** What counts against its share of the cluster's quota. */
+  /** The bytes that count against the tenant's share of the cluster's quota. */
   get storedSize(): number {
     return this.rowsSize + this.leaseCount * LEASE_COST;
   }
 
-  /** What a compaction and the end of its leases would free, at least. */
+  /** The minimum bytes that a compaction and the expiry of the tenant's leases would free. */
   get transientSize(): number {
     return this.historySize + this.leaseCount * LEASE_COST;
   }
 
-  /** Milliseconds until the next request is within the rate limit; 0: it is now. */
+  /** Milliseconds until the next request is within the rate limit; 0 if it may run now. */
   waitMs(nowMs: number): number {
     const rate = this.limits.requestsPerSecond;
     if (rate === 0) return 0;
@@ -151,8 +151,9 @@ export class Tenant {
   }
 
   /**
-   * The quota that a write would exceed. One that grows no key exceeds none. A transaction that frees as much as it adds
-   * is held to the ceiling: two of them may race to delete the same key, and without it could grow a tenant forever.
+   * Returns the limit that a write would exceed, if any. A write that grows no key always passes. A transaction that
+   * frees as much as it adds must still stay within the ceiling. Otherwise two of them that race to delete the same key
+   * could grow a tenant forever.
    */
   exceededBy(growth: Growth, ahead: Ahead = NO_GROWTH): "bytes" | "keys" | undefined {
     const { liveSize, keyCount, limits: { bytes, keys } } = this;
@@ -182,7 +183,7 @@ export class Tenant {
     return historyBytes > 0 && this.historySize + this.pendingHistorySize + addedSize >= historyBytes;
   }
 
-  /** `sign`: 1 when a write is admitted, -1 when it is completed. */
+  /** Counts a write in flight. `sign` is 1 when the write is admitted, and -1 when it completes. */
   addPending({ size, keyCount, historySize, cost }: Growth, sign: 1 | -1): void {
     this.pendingCount += sign;
     this.pendingSize += sign * Math.max(0, size);
@@ -192,7 +193,7 @@ export class Tenant {
     assert(this.pendingCount >= 0, "a write ends once");
   }
 
-  /** The limits have changed, or counting has ended. */
+  /** Call it when the limits have changed, or when the initial count of usage has ended. */
   resetCeilings(): void {
     this.#sizeCeiling = this.#keyCeiling = Infinity;
   }

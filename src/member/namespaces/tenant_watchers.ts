@@ -5,32 +5,32 @@ import type { Tenant } from "./tenant.ts";
 export class TenantWatchers {
   readonly #stream: WatchStream;
   readonly #tenants = new Map<bigint, Tenant>();
-  /** Of the stream, in namespaces or not, when it was last seen. */
+  /** The stream's last known number of watchers, including those outside namespaces. */
   #watcherCount = 0;
 
   constructor(stream: WatchStream) {
     this.#stream = stream;
   }
 
-  /** The stream has just created this watcher; undefined: it has rejected it. */
+  /** Counts a watcher that the stream has just created. `id` is undefined if the stream rejected the watcher. */
   add(id: bigint | undefined, tenant: Tenant | undefined): void {
     if (id === undefined) return tenant?.owner.release(tenant);
     this.#watcherCount++;
     if (tenant === undefined) return;
-    // The server may have canceled a watcher with the same ID.
+    // Release any earlier watcher with this ID, which the server may have canceled.
     tenant.watcherCount++;
     this.#release(id);
     this.#tenants.set(id, tenant);
   }
 
-  /** The stream is about to cancel this watcher. */
+  /** Releases a watcher. Call it just before the stream cancels the watcher. */
   delete(id: bigint): void {
     if (!this.#stream.has(id)) return;
     this.#watcherCount--;
     this.#release(id);
   }
 
-  /** Releases the watchers that the server has canceled, for a permission. A compacted one stays until its client cancels it. */
+  /** Releases watchers canceled for lack of permission. A compacted watcher counts until its client cancels it. */
   prune(): void {
     if (this.#watcherCount === this.#stream.watcherCount) return;
     this.#watcherCount = this.#stream.watcherCount;

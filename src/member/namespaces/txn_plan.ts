@@ -10,7 +10,7 @@ import type { AccessKind } from "./permissions.ts";
 import { reachesInto } from "./ranges.ts";
 import { type Growth, NO_GROWTH, type Tenant } from "./tenant.ts";
 
-/** Keys of a transaction's range deletes that are credited against its puts, and ranges that are searched for them. */
+/** A transaction's range deletes offset the size of its puts. At most this many keys and ranges are examined. */
 const CREDIT_ENTRIES_MAX = 4096;
 const CREDIT_RANGES_MAX = 16;
 
@@ -20,7 +20,7 @@ export interface Touch extends Growth {
   readonly key: Uint8Array;
 }
 
-/** By the tenant's prefix in Latin-1. */
+/** The parts of a transaction, keyed by the tenant's prefix in Latin-1. */
 type Touches = Map<string, Touch>;
 
 const record = new RecordView();
@@ -44,7 +44,7 @@ export function isDefinitionKey(key: Uint8Array): boolean {
   return startsWith(key, DEFINITIONS_PREFIX);
 }
 
-/** A range across the reserved prefix is harmless while that is empty. */
+/** Whether a delete may remove namespace definitions. It cannot while none are stored. */
 export function deletesDefinitions(directory: Directory, { key, rangeEnd }: DeleteRangeRequest): boolean {
   return directory.stored.size > 0 && reachesInto(key, rangeEnd, DEFINITIONS_PREFIX);
 }
@@ -52,20 +52,20 @@ export function deletesDefinitions(directory: Directory, { key, rangeEnd }: Dele
 export class TxnPlan {
   touches: readonly Touch[] = [];
   changesDefinitions = false;
-  /** A read-only tenant in which it may delete. */
+  /** A read-only tenant in which the transaction may delete. */
   readOnly: Tenant | undefined = undefined;
-  /** False: applying it will deny it. */
+  /** False if the caller lacks a permission, so that the transaction will be denied when it is applied. */
   isPermitted = true;
   readonly #directory: Directory;
   readonly #may: (kind: AccessKind, key: Uint8Array, rangeEnd: Uint8Array) => boolean;
   readonly #pace = new StepBudget();
   #frees = false;
   #doesMore = false;
-  /** Rows whose removal has been credited in the top-level branch at hand. */
+  /** Rows whose removal has already been subtracted in the current top-level branch. */
   readonly #credited = new Set<number>();
   #creditEntriesLeft = CREDIT_ENTRIES_MAX;
   #creditRangesLeft = CREDIT_RANGES_MAX;
-  /** There is growth that deletes could make up for. */
+  /** Whether the transaction has puts. Only then is it worth measuring what its deletes free. */
   readonly #hasPuts: boolean;
 
   constructor(
@@ -78,7 +78,9 @@ export class TxnPlan {
     this.#may = may;
   }
 
-  /** It deletes or shrinks keys, and otherwise only reads single keys, as Kubernetes' conditional deletes do. */
+  /**
+   * Whether the transaction deletes or shrinks keys, and otherwise reads only single keys, like Kubernetes' deletes.
+   */
   get onlyFrees(): boolean {
     return this.#frees && !this.#doesMore;
   }
@@ -87,7 +89,7 @@ export class TxnPlan {
     this.touches = [...(yield* this.#txn(request, true)).values()];
   }
 
-  /** For each tenant, the worse of the two branches. */
+  /** Returns, for each tenant, the larger growth of the two branches. */
   *#txn({ compare, success, failure }: TxnRequest, isTop: boolean): Steps<Touches> {
     const touches = yield* this.#branch(success);
     if (isTop) this.#credited.clear();
@@ -174,7 +176,7 @@ export class TxnPlan {
     const left = this.#creditEntriesLeft;
     const rows = this.#directory.store.liveRows(key, rangeEnd, left, left);
     this.#creditEntriesLeft -= rows.length;
-    // Tombstones take time too.
+    // Charge the whole scan limit, not only the rows found, since skipping tombstones takes time too.
     this.#pace.spend(left);
     return rows;
   }

@@ -7,7 +7,7 @@ import type { Namespace } from "./namespace.ts";
 import { reachesInto } from "./ranges.ts";
 import { committedSize } from "./shares.ts";
 
-/** Roles, and users of a role, that a warning names. */
+/** The maximum number of roles, users or fields that a warning names. */
 const NAMED_MAX = 5;
 
 export function commitmentWarnings(namespaces: readonly Namespace[], { quota }: Keyspace): string[] {
@@ -19,7 +19,7 @@ export function commitmentWarnings(namespaces: readonly Namespace[], { quota }: 
   ];
 }
 
-/** `--quota-auto-compaction` compacts for the cluster's resources, and not for a tenant's limit. */
+/** Warns of a history limit without retention, since `--quota-auto-compaction` never compacts for a tenant's limit. */
 export function historyWarnings(namespace: Namespace, hasRetention: boolean): string[] {
   if (hasRetention || ![namespace.rest, ...namespace.children()].some(({ limits }) => limits.historyBytes > 0)) {
     return [];
@@ -36,13 +36,13 @@ export function unknownWarnings({ definition }: Namespace): string[] {
     : [`this member keeps ${names} in the definition, but is too old to enforce that; upgrade it`];
 }
 
-/** What the next tenant of the prefix shares with the last one: its history, and users who can still access it. */
+/** Warns of what a new tenant of the prefix inherits: its history, and users who can still access it. */
 export function reuseWarnings(namespace: Namespace, keyspace: Keyspace): string[] {
   const prefix = keyText(namespace.prefix);
   const hasHistory = namespace.isCounting || [...namespace.tenants()].some(({ historySize }) => historySize > 0);
   const history = `users of ${prefix} can read its deleted and replaced values with --rev. If those are a former ` +
     `tenant's, discard the whole cluster's history: keelson compaction ${keyspace.store.revision}`;
-  // With `each`, every tenant has a role within the prefix.
+  // With `each`, roles within the prefix are expected, since every tenant has one.
   return [...hasHistory ? [history] : [], ...namespace.definition.isEach ? [] : roleWarnings(namespace, keyspace)];
 }
 

@@ -2,13 +2,13 @@ import type { Permission } from "../../state/auth/mod.ts";
 
 export interface DeclaredRole {
   readonly name: string;
-  /** At most one for each range. */
+  /** The role's permissions, at most one for each range. */
   readonly permissions: readonly Permission[];
 }
 
 export interface DeclaredUser {
   readonly name: string;
-  /** Undefined: a new user has none, and an existing user's is kept. */
+  /** If undefined, a new user gets no password, and an existing user keeps the current one. */
   readonly password: string | undefined;
   readonly roles: readonly string[];
 }

@@ -27,20 +27,20 @@ export interface ProvisionedMember {
 export interface ProvisioningReport {
   /** What this member changed. */
   readonly changes: string[];
-  /** What cannot be made as declared. */
+  /** Declarations that could not be applied. */
   readonly problems: string[];
-  /** Grants that declared users and roles have in addition. */
+  /** Undeclared grants that the declared users and roles have. */
   readonly extras: string[];
 }
 
-/** Another member took the same step first. */
+/** Errors which mean that another member took the same step first. */
 const ALREADY_DONE: readonly string[] = ["user_exists", "role_exists", "permission_not_granted"];
 
-/** Its methods reject if the cluster does not respond. Calling them again continues the work. */
+/** Applies declared users and roles. Methods reject if the cluster does not respond, and can be called again. */
 export class Provisioner {
   readonly #member: ProvisionedMember;
   readonly #caller: Caller = { proof: "none", credential: undefined, identify: () => this.#auth.ownRequester };
-  /** By user: a declared password, and a hash that is known to be of it. Finding that out again would cost a bcrypt. */
+  /** Caches each user's declared password with a hash known to match it, which saves a bcrypt run. */
   #hashes = new Map<string, { readonly password: string; readonly hashed: string }>();
   /** The users of the last pass, by name. */
   #declared = new Map<string, DeclaredUser>();
@@ -79,8 +79,8 @@ export class Provisioner {
   }
 
   /**
-   * Proposes nothing more once `outdated` is aborted. The first pass may take minutes, in which an administrator may remove a
-   * user from the declarations and delete it. One call at a time.
+   * Applies the declarations, but proposes nothing more once `outdated` is aborted. The first pass may take minutes, in
+   * which an administrator may remove a user from the declarations and delete it. Calls must not overlap.
    */
   async apply(declared: Declarations, outdated?: AbortSignal): Promise<ProvisioningReport> {
     const report: ProvisioningReport = { changes: [], problems: [], extras: [] };
@@ -97,7 +97,7 @@ export class Provisioner {
     }
   }
 
-  /** Never kept: a snapshot replaces it. */
+  /** The auth store is looked up each time, because a snapshot replaces it. */
   get #auth(): AuthStore {
     return this.#member.keyspace.auth;
   }
@@ -113,7 +113,7 @@ export class Provisioner {
     this.#declared = new Map(users.map((user) => [user.name, user]));
     this.#hashes = new Map([...this.#hashes].filter(([name]) => this.#declared.has(name)));
     for (const role of roles) await this.#applyRole(role, report);
-    // An edit must not wait while a member that has just started checks all other passwords.
+    // Edited users go first, so that they do not wait while a newly started member checks all other passwords.
     const { edited = [], same = [] } = Object.groupBy(
       users,
       (user) => isSame(user, before.get(user.name)) ? "same" : "edited",
@@ -137,7 +137,7 @@ export class Provisioner {
       const types = heldByRange.get(rangeId(permission))?.map((other) => other.type) ?? [];
       const isCovered = (other: number): boolean => other === type || type === PermissionType.READWRITE;
       if (types.includes(type) && types.every(isCovered)) continue;
-      // etcd may add the grant beside the old one instead of replacing it.
+      // Revoke first, because etcd may add the grant beside the old one instead of replacing it.
       if (types.length > 0 && failsToReduce(held(), permission)) {
         const revoke = { role: name, key, rangeEnd };
         await this.#propose(RaftOperation.AUTH_ROLE_REVOKE_PERMISSION, AuthRoleRevokePermissionRequestSchema, revoke);
@@ -199,7 +199,7 @@ export class Provisioner {
     return btoa(latin1(this.#auth.user(name)?.password ?? EMPTY_BYTES));
   }
 
-  /** The stored hash if it is that of this password. */
+  /** Returns the stored hash if it matches the password, and otherwise a new hash. */
   async #hash(name: string, password: string): Promise<string> {
     this.#outdated?.throwIfAborted();
     const known = this.#hashes.get(name);
@@ -210,7 +210,7 @@ export class Provisioner {
     return result.hashed;
   }
 
-  /** False: it was done already. */
+  /** Proposes one change. Resolves to false if another member has already made it. */
   #propose<Schema extends DescMessage>(
     operation: number,
     schema: Schema,
