@@ -16,7 +16,7 @@ import { buildTypes } from "./types.ts";
 const ROOT = join(import.meta.dirname, "../..");
 const OUTPUT = resolve(process.argv[2] ?? join(ROOT, "dist/client"));
 const SOURCES = join(ROOT, "src/client");
-/** Modules of the client, by what stands behind the package's name where they are imported. */
+/** The client's entry modules, by their subpath in the package's `exports`. */
 const ENTRIES: Readonly<Record<string, string>> = { ".": "mod", "./grpc": "grpc/mod", "./messages": "messages/mod" };
 const FILES = Object.values(ENTRIES).map((module) => join(SOURCES, `${module}.ts`));
 const DESCRIPTORS = "descriptors/descriptors";
@@ -33,13 +33,13 @@ async function buildModules(): Promise<void> {
   for (const file of outputs) await Bun.write(join(OUTPUT, file.path), withClassNames(await file.text()));
 }
 
-/** The bundler numbers some classes, and runtimes print their names: "EtcdError2". */
+/** Restores the names of classes that the bundler has numbered, since runtimes would print "EtcdError2". */
 function withClassNames(bundle: string): string {
   const named = '$&\n  static { Object.defineProperty(this, "name", { value: "$1" }); }';
   return bundle.replace(/^class ([A-Za-z]+)\d+ (?:extends \w+ )?\{/gm, named);
 }
 
-/** How `module` names a file at the root of its build. */
+/** Returns the relative import path from `module` to a file at the root of its build. */
 function pathFrom(module: string, file: string): string {
   return `./${posix.relative(posix.dirname(`/${module}`), `/${file}`)}`;
 }
@@ -85,7 +85,10 @@ async function buildDescriptors(commonJs: string): Promise<void> {
   await buildTypes("gen", ["descriptors"], [outdir, join(commonJs, "descriptors")]);
 }
 
-/** Bundlers ("module"), Bun and Deno can `require` an ES module, and Node.js can `import` CommonJS. package.json has the same. */
+/**
+ * Returns the conditional exports of a module. Bundlers ("module"), Bun and Deno can `require` an ES module, and
+ * Node.js can `import` CommonJS. The repository's package.json has the same conditions.
+ */
 function conditionsOf(module: string): object {
   const esm = `./${module}.js`, cjs = `./cjs/${module}.js`;
   // The descriptors are plain data, and follow their dependency, which has a build for each of `import` and `require`.
@@ -105,7 +108,8 @@ async function manifest(): Promise<object> {
     type: "module",
     sideEffects: false,
     engines: { node: ">=20.3" },
-    // Any version: npm would otherwise refuse to install the client into a project that uses version 1 for something else.
+    // Any version is accepted, because npm would otherwise refuse to install the client into a project that uses
+    // version 1 for something else.
     peerDependencies: { [PROTOBUF]: "*" },
     peerDependenciesMeta: { [PROTOBUF]: { optional: true } },
     exports: Object.fromEntries(entries.map(([name, module]) => [name, conditionsOf(module)])),
@@ -117,7 +121,7 @@ async function manifest(): Promise<object> {
   };
 }
 
-/** Bytes that a bundler makes of the package for a page, compressed. */
+/** Returns the gzipped size of the bundle for a page that imports only `connect`. */
 async function sizeOfPage(): Promise<number> {
   const entry = join(OUTPUT, "page.js");
   await writeFile(entry, 'import { connect } from "./mod.js"; globalThis.connect = connect;');

@@ -15,15 +15,15 @@ const TYPES: Readonly<Record<string, string>> = {
 };
 
 export interface ConsoleFile {
-  /** "index.html", or a name with a hash of its contents, so that it may be kept for ever. */
+  /** "index.html", or a name with a hash of its contents, so that it may be cached forever. */
   readonly name: string;
   readonly type: string;
   readonly gzip: Uint8Array;
 }
 
-/** Bytes, compressed. */
+/** Gzipped sizes in bytes. */
 export interface ConsoleSizes {
-  /** What a page has to load before it shows something. */
+  /** The size of the files that the browser loads before it shows anything. */
   readonly firstScreen: number;
   readonly total: number;
 }
@@ -65,7 +65,7 @@ export async function buildConsole(): Promise<BuiltConsole> {
   return { files, sizes: { firstScreen, total } };
 }
 
-/** The page, and what it and its scripts import without being asked to. */
+/** Returns index.html and all files that it imports statically, directly or indirectly. */
 function neededAtFirst(texts: ReadonlyMap<string, string>): Set<string> {
   const needed = new Set(["index.html"]);
   for (const name of needed) {

@@ -7,23 +7,25 @@ import { packFiles } from "../base/packed_files.ts";
 import { buildConsole, type ConsoleSizes } from "./console.ts";
 import { sealRuntime } from "./runtime.ts";
 
-/** How `bun build` transforms the code. */
+/** The options with which `bun build` transforms the code. */
 export const CODE_OPTIONS: readonly string[] = [
   // Identifiers are kept: stack traces and CPU profiles name functions by them.
   "--minify-syntax",
   "--minify-whitespace",
-  // Parsed and compiled here, not at each start and at each function's first call.
+  // With bytecode, the code is parsed and compiled at build time, not at each start or first call of a function.
   "--bytecode",
   "--format=esm",
   "--sourcemap",
 ];
 
 /**
- * Writes the executable `output` around `runtime`, the contents of Bun's own executable for the system it shall run on, which
- * are changed. Its bytes depend on the name of the file, but not on the folder.
+ * Builds the executable `output`. `runtime` holds Bun's own executable for the target system, and is modified in place.
+ * The output's bytes depend on its file name, but not on its folder.
  *
- * By default a compiled program loads `.env` and `bunfig.toml` from its working directory, and a preload named there runs
- * code: a server must not do that, so both are switched off. Variables that do the same are sealed in the runtime.
+ * By default a compiled program loads `.env` and `bunfig.toml` from its working directory, and a preload named there
+ * runs
+ * code: a server must not do that, so both are switched off. `sealRuntime` disables the environment variables that
+ * could do the same.
  *
  * Resolves to the sizes of the console in it.
  */
@@ -36,7 +38,7 @@ export async function buildExecutable(
   const sealed = `${output}.runtime`;
   sealRuntime(runtime);
   await writeFile(sealed, runtime, { mode: 0o755 });
-  // The server finds it by this name (server/console_page).
+  // The server finds the embedded console by this file name (server/console_page).
   const console = `${dirname(output)}/console.pack`;
   const { files, sizes } = await buildConsole();
   await writeFile(console, packFiles(files));
@@ -45,13 +47,13 @@ export async function buildExecutable(
     process.execPath,
     "build",
     "src/main.ts",
-    // A thread of its own starts from a file of its own.
+    // Each worker thread needs its own entry point.
     "src/io/system/password_worker.ts",
     "src/io/system/macos/flush_worker.ts",
     "src/server/fronts/front_thread.ts",
     "src/server/authentication/users_worker.ts",
     console,
-    // A thread's file is looked for below this folder (io/system/threads), wherever the console's is.
+    // io/system/threads expects workers' paths to be relative to src, wherever the console's file is.
     "--root=src",
     "--loader=.pack:file",
     "--asset-naming=[name].[ext]",
@@ -60,7 +62,7 @@ export async function buildExecutable(
     ...CODE_OPTIONS,
     // Each command loads only its own part: `keelson get` takes half of the CPU time.
     "--splitting",
-    // Packages would have the path of this checkout compiled in. The executable has no folders to find there.
+    // Otherwise dependencies would have this checkout's path compiled in, which is useless to the executable.
     '--define=__dirname="/"',
     "--no-compile-autoload-dotenv",
     "--no-compile-autoload-bunfig",

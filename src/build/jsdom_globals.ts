@@ -30,7 +30,10 @@ AbortSignal.prototype.throwIfAborted ??= function (this: AbortSignal): void {
   if (this.aborted) throw this.reason;
 };
 
-/** For the client alone, so that the other code under test gains no network access. A test's own global `fetch` comes first. */
+/**
+ * This `fetch` is visible only to the client, so that the other code under test gains no network access. A test's own
+ * global `fetch` comes first.
+ */
 export function fetch(url: string, init: RequestInit): Promise<Response> {
   if (globalThis.fetch !== undefined) return globalThis.fetch(url, init);
   const node = nodeGlobals();

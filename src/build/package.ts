@@ -78,7 +78,8 @@ async function buildTesting(): Promise<void> {
   await writeFile(join(TESTING, "mod.js"), await outputs[0].text());
   const commonJs = await makeCommonJsFolder(TESTING);
   const bundle = await bundleCommonJs(entry, {
-    // It finds the package's folder from the URL of the ES module. Under Jest, the global URL class may be jsdom's.
+    // The code finds the package's folder from the URL of the ES module. Under Jest, the global URL class may be
+    // jsdom's.
     banner: 'const { URL, pathToFileURL } = require("node:url"), moduleUrl = pathToFileURL(`${__dirname}/../mod.js`);',
     define: { "import.meta.url": "moduleUrl" },
   });

@@ -1,22 +1,23 @@
 /**
- * The runtime that `npm run build` puts into the executable. By some variables of the environment Bun runs other code than the
- * program's, or opens a debugger's port, and a compiled program has no switch against them. They may be there for another
- * program, in a developer's shell or in a container's image; a server must not obey them.
+ * Patches the Bun runtime that goes into the executable. Some environment variables make Bun run foreign code or open a
+ * debugger port, and a compiled program cannot turn that off. They may be set for another program, in a developer's
+ * shell or a container image, and a server must not obey them.
  *
- * So the names that the runtime asks for are changed in its file: no variable's name begins with "=".
+ * So the first character of each such name in the runtime's binary is replaced with "=", with which no variable's name
+ * can begin.
  */
 
-/** Names of variables, and the end of one. */
+/** The variables to disable. The last entry is only the suffix of a name. */
 const SEALED: readonly string[] = [
-  // Flags for Bun, such as --preload=FILE.
+  // This passes flags to Bun, such as --preload=FILE.
   "BUN_OPTIONS",
-  // Any compiled program is then Bun itself.
+  // This makes any compiled program act as Bun itself.
   "BUN_BE_BUN",
   "BUN_INSPECT",
   "BUN_INSPECT_CONNECT_TO",
   "BUN_INSPECT_PRELOAD",
-  // BUN_JSC_functionOverrides names a file with other bodies for functions. JSC_functionOverrides, which does the same, is a text
-  // of its own on macOS and Windows; on Linux both share one.
+  // BUN_JSC_functionOverrides and JSC_functionOverrides name a file that replaces function bodies. The suffix matches
+  // both: they are separate strings in the binary on macOS and Windows, and share one on Linux.
   "functionOverrides",
 ];
 
@@ -26,13 +27,13 @@ const SEALED: readonly string[] = [
  * BUN_ENABLE_CRASH_REPORTING still has precedence.
  */
 const OPT_OUTS: readonly { readonly fileMagic: string; readonly variable: string }[] = [
-  // macOS. Without this variable the runtime does not find curl, with which it uploads.
+  // On macOS, the runtime needs PATH anyway to find curl, with which it uploads.
   { fileMagic: "\xcf\xfa\xed\xfe", variable: "PATH\0" },
-  // Windows, where the name must keep its length.
+  // On Windows, the replacement must be as long as the original name.
   { fileMagic: "MZ", variable: "ProgramFiles" },
 ];
 
-/** Changes the contents of Bun's executable for any system. Throws where a name is missing, as perhaps after an update of Bun. */
+/** Patches Bun's executable for any system in place. Throws if a name is missing, as it may be after a Bun update. */
 export function sealRuntime(runtime: Buffer): void {
   for (const name of SEALED) overwriteName(runtime, name, "=");
   const optOut = OPT_OUTS.find(({ fileMagic }) => runtime.toString("latin1", 0, fileMagic.length) === fileMagic);

@@ -42,7 +42,7 @@ export async function buildTypes(
         await writeFile(target, `/// <reference lib="esnext.disposable" />\n${types}`);
       }
     }
-    // A project that uses them has neither our settings nor the types of Bun.
+    // Check that the declarations compile in a project that has neither our settings nor Bun's types.
     await compile(made, {
       compilerOptions: {
         strict: true,

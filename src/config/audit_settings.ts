@@ -2,7 +2,7 @@ import type { AuditSettings } from "../observability/mod.ts";
 import type { Settings } from "./flags/mod.ts";
 import { parseRotation } from "../observability/log/mod.ts";
 
-/** Undefined: there is no audit log. Throws an Error for a rotation that is none, and for settings without a log. */
+/** Returns undefined without `--audit-log`. Throws for an invalid rotation, or for `--audit-strict` without a log. */
 export function readAudit(settings: Settings): AuditSettings | undefined {
   const target = settings.string("audit-log");
   const isStrict = settings.boolean("audit-strict");

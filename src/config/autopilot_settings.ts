@@ -11,9 +11,9 @@ export interface PeerAddress {
 }
 
 export interface AutopilotSettings {
-  /** One entry: a DNS name for all members. Several: one for each. */
+  /** A single entry is one DNS name for all members. Otherwise each entry is one member. */
   readonly peers: readonly PeerAddress[];
-  /** `--cluster-address`. */
+  /** The value of `--cluster-address`. */
   readonly address: PeerAddress | undefined;
   readonly scheme: "http" | "https";
   /** The number of voters, or the path of a file that holds it. */
@@ -36,7 +36,7 @@ const COMPANIONS = [
   "restore-if-empty",
   "restore-from",
 ];
-/** Each says by itself which cluster the member belongs to. */
+/** These flags conflict with `--cluster-peers`, because each also determines the member's cluster. */
 const OTHER_WAYS = [
   "initial-cluster",
   "initial-cluster-state",
@@ -47,7 +47,7 @@ const OTHER_WAYS = [
   "join",
 ];
 
-/** Undefined: the operator manages the membership. Throws an Error for invalid or contradicting settings. */
+/** Returns undefined without `--cluster-peers`. Throws an Error for invalid or contradicting settings. */
 export function readAutopilot(settings: Settings): AutopilotSettings | undefined {
   const entries = settings.list("cluster-peers").map((entry) => entry.trim()).filter(Boolean);
   if (entries.length === 0) {
@@ -147,7 +147,7 @@ function parseAddress(flag: string, text: string, defaultPort: number): PeerAddr
   const host = (bracketed ?? plain).toLowerCase();
   const port = portText === undefined ? defaultPort : Number(portText);
   const isHost = isIpAddress(host) ? !/^[0.:]+$/.test(host) : /^[\w-]+(?:\.[\w-]+)*\.?$/.test(host);
-  // The client port is the one below.
+  // The port must be at least 2, because the default client port is the peer port minus one.
   if (isHost && (portText === undefined || (port >= 2 && port <= 65535))) return { host, port };
   throw new Error(
     `--${flag}: ${JSON.stringify(text)} is not a host with an optional peer port, such as db1 or db1:2380`,

@@ -12,11 +12,11 @@ const DURATIONS = ["backup-interval", "backup-base-interval", "backup-retention"
 
 export interface BackupSettings {
   readonly address: string;
-  /** For `backup run`. */
+  /** The arguments for the archiver's command, `backup run`. */
   readonly args: readonly string[];
 }
 
-/** Undefined: this member does not back itself up. Throws an Error for settings without a valid URL. */
+/** Returns undefined if this member does not back itself up. Throws an Error for settings without a valid URL. */
 export function readBackup(settings: Settings): BackupSettings | undefined {
   const address = readBackupUrl(settings, "backup-to");
   const names = [...DURATIONS, "backup-hold-bytes", "backup-key-file"];
@@ -31,17 +31,17 @@ export function readBackup(settings: Settings): BackupSettings | undefined {
   return { address, args: ["--to", address, ...args] };
 }
 
-/** Empty if the flag is. Throws an Error unless it is a backup's URL or a path. */
+/** Returns the flag's value as a URL, or "" if it is empty. Throws an Error unless it is a backup URL or a path. */
 export function readBackupUrl(settings: Settings, flag: "backup-to" | "restore-from"): string {
   const written = settings.string(flag);
-  // Any other relative path may be a bucket without its scheme.
+  // A relative path must begin with ./ or ../, since anything else may be a bucket name without its scheme.
   const address = isAbsolute(written) || /^\.\.?[/\\]/.test(written) ? pathToFileURL(written).href : written;
   const problem = address === "" ? undefined : backupUrlProblem(address);
   if (problem !== undefined) throw new Error(`--${flag}: ${problem.replace("\n", ". ")}`);
   return address;
 }
 
-/** Two lines: why no object store has this address, and what to write instead. Undefined if it is valid. */
+/** Returns two lines that say that the address is invalid and what to write instead, or undefined if it is valid. */
 export function backupUrlProblem(address: string): string | undefined {
   if (URL_PATTERN.test(address)) return undefined;
   const advice = /^azblob:.*\?/.test(address)
@@ -54,7 +54,10 @@ export function backupUrlProblem(address: string): string | undefined {
   return `${JSON.stringify(shown)} is not a backup URL\n${advice}`;
 }
 
-/** Rejects if no backup can ever be written. A directory that is missing, or on a mount that hangs, may still come. */
+/**
+ * Rejects if no backup can ever be written. A directory that is missing or on a hung mount is accepted, since it may
+ * become usable later.
+ */
 export async function checkBackupFiles({ address }: BackupSettings, keyFile: string): Promise<void> {
   const check = async (flag: string, isValid: () => Promise<boolean>, problem: string): Promise<void> => {
     const reason = await isValid().then((isValid) => isValid ? undefined : problem, (error: Error) => error.message);

@@ -1,4 +1,4 @@
-/** What clients may take of this member: the flags `--max-...` beside etcd's. */
+/** Reads the limits on clients' resource use from the `--max-*` flags that Keelson adds to etcd's. */
 
 import {
   type Budget,
@@ -10,7 +10,9 @@ import { REQUEST_SIZE_MAX } from "../base/limits.ts";
 import type { Logger } from "../io/log.ts";
 import type { Settings } from "./flags/mod.ts";
 
-/** What the result of one operation of a transaction may hold: a copy of its records, and the operation itself. */
+/**
+ * The memory that the result of one transaction operation may take: a copy of its records, and the operation itself.
+ */
 const OPERATION_RESULT_SIZE = 72 * 1024;
 
 export interface BudgetSettings {
@@ -48,7 +50,7 @@ export function readBudget(settings: Settings): BudgetSettings {
   };
 }
 
-/** `descriptorsMax`: connections that leave enough file descriptors for the member's own files. */
+/** Caps the connection limit at `descriptorsMax`, which leaves enough file descriptors for the member's own files. */
 export function withinDescriptors(
   { bytesMax, limits }: BudgetSettings,
   descriptorsMax: number,

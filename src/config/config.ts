@@ -1,7 +1,7 @@
 /**
- * The configuration of a member: what the settings mean together, checked in etcd's order and refused in its words.
+ * Builds a member's `Config` from its settings, and validates it in etcd's order and with etcd's error texts.
  *
- * A `Config` is complete, valid and frozen; nothing behind it looks at flags or variables again.
+ * A `Config` is complete, valid and frozen. The code that uses it never reads flags or variables again.
  */
 
 import { withCause } from "../base/text/pasted.ts";
@@ -13,7 +13,7 @@ import { secretProblem } from "./secret_settings.ts";
 
 export type { Config };
 
-/** The settings cannot be started with; the text says why, in etcd's words where etcd would refuse too. */
+/** An invalid configuration. The message is etcd's if etcd would refuse it too. */
 export class ConfigError extends Error {
   constructor(message: string) {
     super(message);
@@ -39,7 +39,7 @@ export function makeConfig(settings: Settings, defaultHost?: string): Config {
   }
 }
 
-/** In etcd's order; each gives etcd's text, or undefined where nothing is wrong. */
+/** The checks, in etcd's order. Each returns etcd's error text, or undefined if it passes. */
 const CHECKS: ((config: Config) => string | undefined)[] = [
   (config) => checkBindUrls(config.listenPeerUrls),
   (config) => checkBindUrls(config.listenClientUrls),
@@ -70,7 +70,7 @@ const CHECKS: ((config: Config) => string | undefined)[] = [
   },
   ({ advertiseClientUrls, listenClientUrls, initialCluster, name }) => {
     if (advertiseClientUrls.length > 0) return undefined;
-    // Each of these would otherwise be reported by a start of its own.
+    // Also mention a wrong --name, which the operator would otherwise learn of only at the next start.
     const isListed = initialCluster === "" || initialCluster.split(",").some((entry) => entry.startsWith(`${name}=`));
     const example = listenClientUrls[0]?.text.replace(/\/\/(?:0\.0\.0\.0|\[::\]):/, "//HOST:");
     return "--advertise-client-urls is required when --listen-client-urls is set explicitly: " +
@@ -91,7 +91,7 @@ const CHECKS: ((config: Config) => string | undefined)[] = [
       : undefined,
 ];
 
-/** The first thing that keeps a member from starting with `config`; undefined: nothing does. */
+/** Returns the first problem that prevents a start with `config`, or undefined if there is none. */
 function configProblem(config: Config): string | undefined {
   for (const check of CHECKS) {
     const problem = check(config);

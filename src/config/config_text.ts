@@ -5,11 +5,11 @@ const HEAD = `# The settings that result from these flags, variables or file. Us
 # Lines that begin with # are defaults.
 `;
 
-/** Column in which the origin stands. */
+/** The column at which the comment with a value's source begins. */
 const ORIGIN_COLUMN = 60;
 
 export function configText(settings: Settings): string {
-  /** The members of a group stand together, where the first of them does. */
+  /** The keys of a group are printed together, at the position of the group's first flag. */
   const groups = new Map<string, { lines: string[]; isSet: boolean }>();
   for (const flag of FLAGS) {
     const [head, member] = fileKey(flag.name) ?? [];
@@ -46,7 +46,7 @@ function line(flag: Flag, key: string, indent: string, settings: Settings): stri
   return `${`${indent}${key}: ${value}`.padEnd(ORIGIN_COLUMN)} # ${origin}\n`;
 }
 
-/** JSON is YAML. */
+/** Formats a value as JSON, which is valid YAML. */
 function valueText(flag: Flag, value: FlagValue): string {
   if (flag.kind === "duration") return String(Math.round((value as number) * 1e6));
   if (value instanceof Map) return JSON.stringify([...value].map(([name, isOn]) => `${name}=${isOn}`).join(","));

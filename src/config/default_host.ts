@@ -16,7 +16,7 @@ export async function findDefaultHost(): Promise<string | undefined> {
   return interfaceAddresses()[interfaceName]?.find((address) => address.family === "IPv4")?.address;
 }
 
-/** Empty where the system does not tell: systemd's RestrictAddressFamilies= may forbid the netlink socket. */
+/** Returns no addresses if the system refuses: systemd's RestrictAddressFamilies= may forbid the netlink socket. */
 export function interfaceAddresses(): ReturnType<typeof networkInterfaces> {
   try {
     return networkInterfaces();

@@ -26,7 +26,7 @@ const DEFAULT_PEER_URL = "http://localhost:2380";
 const DEFAULT_CLIENT_URL = "http://localhost:2379";
 const DEFAULT_NAME = "default";
 
-/** A field with the name of a flag replaces that flag's plain value. */
+/** Computes the derived fields. A field that is named like a flag replaces that flag's plain value in `Config`. */
 export function derive(flags: FlagConfig, settings: Settings, defaultHost: string | undefined) {
   const { name, secretFile, initialCluster, walDir } = flags;
   const withScheme = (url: string): string => secretFile === "" ? url : url.replace("http:", "https:");
@@ -47,7 +47,7 @@ export function derive(flags: FlagConfig, settings: Settings, defaultHost: strin
   const listenClientHttpUrls = listenUrls(settings, "listen-client-http-urls");
   const listenMetricsUrls = listenUrls(settings, "listen-metrics-urls");
   const autopilot = readAutopilot(settings);
-  // One list for both ports: a client may know a member by the name that its peers use.
+  // Both ports' certificates get the same hosts, since a client may know a member by the name that its peers use.
   const hosts = [
     ...initialAdvertisePeerUrls,
     ...advertiseClientUrls,
@@ -77,7 +77,7 @@ export function derive(flags: FlagConfig, settings: Settings, defaultHost: strin
     advertiseClientUrls,
     initialAdvertisePeerUrls,
     advertisesPeerUrls: settings.isSet("initial-advertise-peer-urls"),
-    /** Source address of peer connections. Undefined, or empty if no address fits: the system chooses. */
+    /** The source address of peer connections. The system chooses if it is undefined, or empty because none fits. */
     peerLocalAddress: featureGates.get("SetMemberLocalAddr") ? ownAddress(initialAdvertisePeerUrls) : undefined,
     initialCluster: (name !== DEFAULT_NAME || secretFile !== "") && isInitialClusterDefault
       ? initialAdvertisePeerUrls.map((url) => `${name}=${url.text}`).join(",")
@@ -108,7 +108,7 @@ export function derive(flags: FlagConfig, settings: Settings, defaultHost: strin
 
     /** "auto": console on a terminal, JSON elsewhere. */
     logFormat: (settings.isSet("log-format") && flags.logFormat) || "auto" as const,
-    // As in etcd, the debug log implies profiles.
+    // As in etcd, the debug log level also enables pprof.
     enablePprof: flags.enablePprof || settings.string("log-level") === "debug",
     tracing: readTracing(flags),
   };
@@ -116,7 +116,7 @@ export function derive(flags: FlagConfig, settings: Settings, defaultHost: strin
 
 /**
  * A listener on 0.0.0.0 serves IPv6 too, and a second one for an IPv6 address would find its port in use. Such a URL is
- * left out: lists that name both families were needed in earlier releases.
+ * left out: configurations written for earlier releases list both families.
  */
 function listenUrls(settings: Settings, name: string): MemberUrl[] {
   const urls = urlsOf(settings, name);
@@ -125,19 +125,19 @@ function listenUrls(settings: Settings, name: string): MemberUrl[] {
   return urls.filter((url) => !isCovered(url));
 }
 
-/** The first address in the URLs that other machines could know; empty where there is none. */
+/** Returns the first IP address in the URLs that is neither a loopback nor a wildcard address, or "". */
 function ownAddress(urls: readonly MemberUrl[]): string {
   return urls.find(({ host }) => isIP(host) !== 0 && !isLoopbackHost(host) && !isWildcardHost(host))?.host ?? "";
 }
 
-/** Advertised client URLs have no default once the operator has said where to listen (in a file they keep it). */
+/** `--advertise-client-urls` has no default if `--listen-client-urls` is set, except in a configuration file. */
 function advertisedClientUrls(settings: Settings): MemberUrl[] {
   const isFromFile = settings.all().some((setting) => setting.source === "file");
   const isLeftOut = settings.isSet("listen-client-urls") && !settings.isSet("advertise-client-urls");
   return isLeftOut && !isFromFile ? [] : urlsOf(settings, "advertise-client-urls");
 }
 
-/** Advertised default URLs of a member that listens on every address: its own address instead of "localhost". */
+/** Replaces "localhost" in a default advertised URL with the machine's address, if the member listens on 0.0.0.0. */
 function reachable(
   advertised: MemberUrl[],
   defaultUrl: string,

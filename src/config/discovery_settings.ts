@@ -15,7 +15,7 @@ export interface RegistrySettings {
   readonly keepaliveTimeoutMs: number;
   readonly hasTls: boolean;
   readonly skipsVerification: boolean;
-  /** Files; empty: none. */
+  /** File paths, which are empty if not set. */
   readonly certificateFile: string;
   readonly keyFile: string;
   readonly caFile: string;
@@ -26,7 +26,7 @@ export interface RegistrySettings {
 const CONFLICT = "multiple discovery or bootstrap flags are set. " +
   'Choose one of "initial-cluster", "discovery-endpoints" or "discovery-srv"';
 
-/** Undefined: `--initial-cluster` names the members. Throws an Error, in etcd's words, where that is not clear. */
+/** Returns undefined if discovery is not used. Throws an Error with etcd's text for conflicting or incomplete flags. */
 export function readDiscovery(settings: Settings): DiscoverySettings | undefined {
   const domain = settings.string("discovery-srv");
   const suffix = settings.string("discovery-srv-name");

@@ -3,7 +3,9 @@
 import type { InitialMember, PeerUrlComparison } from "../member/mod.ts";
 import { parseUrls } from "../cluster/membership/mod.ts";
 
-/** The members that "a=http://x,a=http://y,b=http://z" lists, their URLs sorted. Throws if one of these is wrong. */
+/**
+ * Parses a list such as "a=http://x,a=http://y,b=http://z", and sorts each member's URLs. Throws for an invalid URL.
+ */
 export function readInitialMembers(text: string): InitialMember[] {
   const urlsByName = new Map<string, string[]>();
   for (const part of text.split(",")) {
@@ -17,13 +19,13 @@ export function readInitialMembers(text: string): InitialMember[] {
   return [...urlsByName].map(([name, urls]) => ({ name, peerUrls: parseUrls(urls).map((url) => url.text) }));
 }
 
-/** Undefined, here and below: nothing is wrong. */
+/** Returns an error text if `name` is not listed. Like the checks below, it returns undefined if all is well. */
 export function nameProblem(name: string, members: readonly InitialMember[]): string | undefined {
   if (members.some((member) => member.name === name)) return undefined;
   return `couldn't find local name ${JSON.stringify(name)} in the initial cluster configuration`;
 }
 
-/** A new member is listed under the URLs that it advertises; a name and its address are the same. */
+/** Checks that a new member is listed under the URLs that it advertises. A host name matches its IP address. */
 export async function advertisedProblem(
   name: string,
   advertised: readonly string[],

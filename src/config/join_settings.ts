@@ -3,26 +3,26 @@ import type { Settings } from "./flags/mod.ts";
 export interface JoinSettings {
   /** Client URLs of members. */
   readonly endpoints: readonly string[];
-  /** False: it stays a learner. */
+  /** If false, the member stays a learner. */
   readonly isVoter: boolean;
-  /** Files, read when they are needed; empty: none. */
+  /** File paths, which are empty if not set. The files are read when they are needed. */
   readonly certificateFile: string;
   readonly keyFile: string;
   readonly caFile: string;
-  /** The cluster secret, which makes this member `root` there; empty: none. */
+  /** The path of the cluster secret, with which this member authenticates as `root`. Empty if not set. */
   readonly secretFile: string;
-  /** TLS is spoken also where an endpoint does not say so. */
+  /** Whether to use TLS for endpoints whose scheme does not decide it. */
   readonly hasTls: boolean;
-  /** Empty: none. */
+  /** The credentials for joining, which are empty if not set. */
   readonly user: string;
   readonly password: string;
   readonly token: string;
 }
 
-/** Other ways to a cluster. */
+/** These flags conflict with `--join`, because each also determines the member's cluster. */
 const OTHER_WAYS = ["initial-cluster", "discovery-srv", "discovery-endpoints"];
 
-/** Undefined: this member does not join a cluster by itself. Throws an Error for settings that exclude each other. */
+/** Returns undefined without `--join`. Throws an Error for settings that exclude each other. */
 export function readJoin(settings: Settings): JoinSettings | undefined {
   const text = (name: string) => settings.string(name);
   const endpoints = settings.list("join").map((endpoint) => endpoint.trim()).filter(Boolean);
@@ -41,7 +41,7 @@ export function readJoin(settings: Settings): JoinSettings | undefined {
     throw new Error("--join-user needs a password: write it as name:password, or set KEELSON_JOIN_PASSWORD");
   }
   const hasTls = ["join-cert", "join-key", "join-cacert", "secret-file"].some((name) => text(name) !== "");
-  // Where nothing else is said, the cluster takes this member's certificate, and has one from the same CA.
+  // By default the member presents its own certificate, and verifies the cluster with its own trusted CA.
   const shown = [["join-cert", "join-key"], ["client-cert-file", "client-key-file"], ["cert-file", "key-file"]]
     .map(([certificate, key]) => ({ certificateFile: text(certificate), keyFile: text(key) }))
     .find(({ certificateFile, keyFile }) => certificateFile !== "" || keyFile !== "");

@@ -1,4 +1,4 @@
-/** SIGHUP: log files are opened again, and settings that can change in a running server take the values of now. */
+/** Handles SIGHUP: reopens the log files, and reloads the settings that can change in a running server. */
 import { isDeepStrictEqual } from "node:util";
 import type { Config } from "./config.ts";
 import { FLAGS, type Note, type Settings } from "./flags/mod.ts";
@@ -7,7 +7,7 @@ import type { ProcessLogger } from "../observability/log/mod.ts";
 export interface Configured {
   readonly settings: Settings;
   readonly config: Config;
-  /** What was odd about the file and the environment. */
+  /** The log messages that arose from reading the file and the environment. */
   readonly notes: readonly Note[];
 }
 

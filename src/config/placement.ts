@@ -23,7 +23,7 @@ export class UnplacedError extends Error {
 export interface Machine {
   readonly hostName: string;
   readonly addresses: readonly string[];
-  /** Resolves to nothing where the name is unknown. */
+  /** Returns an empty list for an unknown host name. */
   readonly resolve: (host: string) => Promise<readonly string[]>;
 }
 
@@ -35,7 +35,10 @@ function thisMachine(): Machine {
   };
 }
 
-/** Sets the name, the data directory and the URLs that the operator has left open. Rejects with an Error that says why not. */
+/**
+ * Sets the name, the data directory and the URLs that the operator has left open. Rejects with an Error if that is
+ * impossible.
+ */
 export async function placeMember(settings: Settings, machineOf: () => Machine = thisMachine): Promise<void> {
   const autopilot = readAutopilot(settings);
   if (autopilot === undefined) return;
@@ -46,7 +49,7 @@ export async function placeMember(settings: Settings, machineOf: () => Machine =
   const clientScheme = hasClientTls(settings) ? "https" : "http";
   const isListed = peers.length > 1;
   const name = settings.isSet("name") ? settings.string("name") : nameOf(own, isListed, machine);
-  // A name that was found out may change with the machine, and the data must be found all the same.
+  // A detected name may change with the machine, so only a fixed name is used for the default data directory.
   const isNameFixed = settings.isSet("name") ||
     (address !== undefined && (isListed || isLoopbackHost(host)) && !settings.isSet("data-dir") && !keepsDefault(name));
   const clientPort = Number(urlsIn(settings, "listen-client-urls").find(({ port }) => port)?.port ?? own.port - 1);
@@ -63,7 +66,10 @@ export async function placeMember(settings: Settings, machineOf: () => Machine =
   }
 }
 
-/** A member that began in the default directory stays there. One with its own ignores what a plain `keelson` has left. */
+/**
+ * Whether the member keeps using default.etcd because it began there. A member that has a directory under its own name
+ * ignores a default.etcd that a plain `keelson` has left.
+ */
 function keepsDefault(name: string): boolean {
   if (!existsSync(`${name}.etcd`)) return existsSync(DEFAULT_DATA_DIRECTORY);
   if (!existsSync(`${DEFAULT_DATA_DIRECTORY}/autopilot.json`)) return false;
@@ -97,7 +103,7 @@ async function findOwn(peers: readonly PeerAddress[], machine: Machine): Promise
   const local = resolved.map((found) =>
     found.filter((each) => machine.addresses.includes(each) || isLoopbackHost(each))
   );
-  // A machine with IPv4 and IPv6 is listed twice under one name.
+  // A machine with IPv4 and IPv6 appears twice under one DNS name, so only one address family is considered.
   const family = local[0].filter((host) => host.includes(":") === local[0][0].includes(":"));
   const own = peers.length === 1
     ? family.map((host) => ({ host, port: peers[0].port }))
@@ -118,7 +124,7 @@ async function findOwn(peers: readonly PeerAddress[], machine: Machine): Promise
 
 /**
  * Members that share a machine each listen on their own address. A pod's name may resolve late or to its previous
- * address, and an address behind NAT is not the machine's: those listen on all.
+ * address, and an address behind NAT is not the machine's: such members listen on all addresses.
  */
 async function listenHost({ host }: PeerAddress, peers: readonly PeerAddress[], machine: Machine): Promise<string> {
   const [found] = await machine.resolve(host);
@@ -130,7 +136,10 @@ async function listenHost({ host }: PeerAddress, peers: readonly PeerAddress[], 
   return machine.addresses.includes(found) && (peers.length > 1 || isIpAddress(host)) ? found : "0.0.0.0";
 }
 
-/** Under one DNS name for all, addresses change, so an IP address names only members that share a machine. */
+/**
+ * Returns the default member name. Behind a single DNS name, IP addresses change, so the machine's host name is used
+ * instead. Loopback addresses are the exception, since those members share a machine.
+ */
 function nameOf({ host, port }: PeerAddress, isListed: boolean, { hostName }: Machine): string {
   if (!isListed && isIpAddress(host) && !isLoopbackHost(host)) return hostName;
   return port === 2380 ? host : `${host}-${port}`;

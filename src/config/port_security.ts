@@ -1,4 +1,4 @@
-/** TLS of the client port and of the peer port: what the flags ask for, and the certificates that a member makes for itself. */
+/** Reads the TLS settings of the client port and of the peer port from the flags. */
 
 import { openSslCiphers, type SecurityOptions } from "../transport/tls/mod.ts";
 import type { Settings } from "./flags/mod.ts";
@@ -13,7 +13,7 @@ export interface PortSecurity extends SecurityOptions {
   readonly cipherSuites: readonly string[];
 }
 
-/** `hosts` are those of the member's URLs. Throws an Error with etcd's text for a cipher suite that is none. */
+/** `hosts` are those of the member's URLs. Throws an Error with etcd's text for an unknown cipher suite. */
 export function readPortSecurity(settings: Settings, port: "client" | "peer", hosts: readonly string[]): PortSecurity {
   const prefix = port === "client" ? "" : "peer-";
   const maximum = settings.string("tls-max-version");
@@ -27,7 +27,8 @@ export function readPortSecurity(settings: Settings, port: "client" | "peer", ho
     commonName: settings.string("name"),
     hosts: [...hosts, ...extraHosts(settings), ...LOOPBACK_HOSTS],
   };
-  // A holder of the secret can sign for any address, so the check would only refuse members behind NAT or slow DNS.
+  // A holder of the secret can sign for any address, so checking peers' addresses would only refuse members behind NAT
+  // or slow DNS.
   const hasOnlySecret = file !== "" && caFile === "";
   return {
     ...file !== "" && { secret: identity },

@@ -16,16 +16,16 @@ import {
 import type { Settings } from "./flags/mod.ts";
 
 const PREFIX = "auth-oidc-";
-/** As for kube-apiserver: an empty variable of the environment would count as not given. */
+/** This value means "no prefix", as in kube-apiserver. An empty environment variable would count as unset. */
 const NO_PREFIX = "-";
 
 export interface ProviderSettings extends ProviderRules {
-  /** Where the keys are: a file, an https:// URL, or empty for what the issuer says. */
+  /** The location of the signing keys: a file, an https:// URL, or "" for the issuer's OIDC discovery. */
   readonly keys: string;
   readonly caFile: string;
 }
 
-/** Undefined: there is none. */
+/** Returns undefined if no OIDC issuer is configured. */
 export function readProvider(settings: Settings): ProviderSettings | undefined {
   const text = (name: string) => settings.string(PREFIX + name);
   const prefix = (name: string) => text(name) === NO_PREFIX ? "" : text(name);
@@ -42,7 +42,7 @@ export function readProvider(settings: Settings): ProviderSettings | undefined {
   };
 }
 
-/** What is wrong with the flags; undefined: nothing. */
+/** Returns what is wrong with the `--auth-oidc-*` flags, or undefined if they are valid. */
 export function providerProblem(settings: Settings): string | undefined {
   const provider = readProvider(settings);
   if (provider === undefined) {
@@ -80,7 +80,7 @@ function keyLoader({ issuer, keys, caFile }: ProviderSettings, log: Logger): () 
   return () => keys === "" ? discoverKeys(issuer, caBundle()) : getDocument(keys, caBundle());
 }
 
-/** As PEM; of this machine where no file is given. */
+/** Returns a getter for the current CA bundle in PEM. Without a path, it has the system's CAs. */
 function caBundleIn(path: string, log: Logger): () => string {
   if (path !== "") {
     const files = watchCaBundle(path, (_, error) => {

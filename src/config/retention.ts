@@ -1,4 +1,4 @@
-/** `--auto-compaction-retention` as its mode reads it. */
+/** Parses `--auto-compaction-retention` according to `--auto-compaction-mode`. */
 
 import { durationProblem, parseDuration } from "../base/text/duration.ts";
 import { parseInteger } from "../base/text/scalars.ts";
@@ -12,8 +12,8 @@ const PERIOD_MS_MIN = 10;
 
 /**
  * Reads the history that automatic compaction keeps; undefined if it is off. A number without a unit means hours, or
- * revisions. If revisions are expected, a duration counts as many as it has nanoseconds, as in etcd. Throws an Error,
- * with etcd's text if etcd would refuse it too.
+ * revisions. In revision mode, a duration of N nanoseconds means N revisions, as in etcd. Throws an Error, with etcd's
+ * text if etcd would refuse it too.
  */
 export function parseRetention(mode: "periodic" | "revision", text: string): CompactionRetention | undefined {
   const isNumber = text[0] !== "-" && typeof parseInteger(text, 10, "Int") === "bigint";

@@ -6,7 +6,9 @@ import { type MemberUrl, parseUrls } from "../cluster/membership/mod.ts";
 import { secretPathProblem } from "../transport/tls/mod.ts";
 import type { Settings } from "./flags/mod.ts";
 
-/** Each gives the member a certificate, as the secret does, or makes a certificate mean something else. */
+/**
+ * These flags conflict with `--secret-file`. Each supplies another certificate, or changes what a certificate means.
+ */
 const CONTRADICTIONS: readonly string[] = [
   ...["client-cert-file", "client-key-file", "auto-tls"].flatMap((name) => [name, `peer-${name}`]),
   "peer-cert-file",
@@ -17,7 +19,7 @@ const CONTRADICTIONS: readonly string[] = [
 
 const LISTENERS = { peer: ["listen-peer-urls"], client: ["listen-client-urls", "listen-client-http-urls"] } as const;
 
-/** Optionally under a wildcard label. */
+/** Matches a host name, which may begin with a wildcard label. */
 const HOST_NAME = /^(?:\*\.)?[\w-]+(?:\.[\w-]+)*\.?$/;
 
 /** The URLs of a flag. With a secret, the defaults are https. */

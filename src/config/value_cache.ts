@@ -4,18 +4,21 @@ import { formatSize } from "../base/text/size.ts";
 import { VALUE_CACHE_WARNING_RATIO } from "../base/thresholds.ts";
 import type { Logger } from "../io/log.ts";
 
-/** A member holds two caches while it installs a snapshot, and the rest is for keys, client buffers and the page cache. */
+/**
+ * The default is a quarter, because a member holds two caches while it installs a snapshot, and the rest is for keys,
+ * client buffers and the page cache.
+ */
 const DEFAULT_MEMORY_SHARE = 1 / 4;
 /** A smaller setting is probably a number of megabytes. */
 const PLAUSIBLE_SIZE_MIN = 1_000_000;
 
 export interface ValueCacheSettings {
-  /** 0: not set. */
+  /** 0 if the flag is not set. */
   readonly valueCacheBytes: number;
   readonly memoryMlock: boolean;
 }
 
-/** Bytes; Infinity if every value is to stay in memory. Logs the result. */
+/** Returns and logs the cache size in bytes. It is Infinity if every value is to stay in memory. */
 export function chooseValueCacheSize(
   { valueCacheBytes, memoryMlock }: ValueCacheSettings,
   memoryLimit: number,

@@ -9,7 +9,7 @@ export const WRITE_OUT: Flag = {
   completes: ["fields", "json", "protobuf", "simple", "table"],
 };
 
-/** What every command takes that talks to a member: etcdctl's names and defaults. */
+/** The flags of every command that talks to a member, with etcdctl's names and defaults. */
 export const CLIENT_FLAGS: readonly Flag[] = [
   {
     name: "endpoints",

@@ -7,10 +7,13 @@ import { tlsAdvice } from "./tls_advice.ts";
 
 export interface Problem {
   readonly text: string;
-  /** The text without the endpoint, if it begins with that. */
+  /** The rest of `text` after the endpoint. Set only if `text` begins with the endpoint. */
   readonly detail?: string;
   readonly remedy?: string;
-  /** A cleartext connection was closed. A TLS server does that, but so do a port without gRPC and a member in quarantine. */
+  /**
+   * The advice is a guess, because all that is known is that a cleartext connection was closed. A TLS server does that,
+   * but so do a port without gRPC and a member in quarantine.
+   */
   readonly isGuess?: boolean;
   /** Nothing listens on the port. */
   readonly isRefused?: boolean;
@@ -24,7 +27,7 @@ export function about(endpoint: string, detail: string): Problem {
   return { text: `${endpoint} ${detail}`, detail };
 }
 
-/** Undefined: the error is not a known failure of the connection. */
+/** Returns undefined if the error is not a known failure of the connection. */
 export function connectionProblem(error: EtcdError, endpoint: string, { tls }: ClientSettings): Problem | undefined {
   const codes: string[] = [];
   for (let cause: unknown = error; cause instanceof Error; cause = cause.cause) {

@@ -1,4 +1,4 @@
-/** After a request that got no response: the state of each endpoint, as far as it can be found out quickly and without a login. */
+/** Diagnoses a request that got no response, by quickly probing each endpoint without a login. */
 
 import { isEtcdText } from "../base/errors/texts.ts";
 import { EtcdError } from "../client/mod.ts";
@@ -28,13 +28,13 @@ const QUICK_REPORT = "/readyz?verbose&exclude=linearizable_read&format=json";
 
 interface EndpointState extends Problem {
   readonly state: "unreachable" | "leaderless" | "serving";
-  /** Only if they explain why it does not serve. */
+  /** The member's conditions. Set only if they explain why it does not serve. */
   readonly conditions?: readonly Condition[];
 }
 
 const RECOVERY_ADVICE = `If they are lost for good, ${RECOVER}.`;
 
-/** In the order of the endpoints. Only the best of them keep their remedies, since those are what matters. */
+/** Returns the state of each endpoint, in order. Only the healthiest keep their remedies, since those matter most. */
 export async function diagnose(settings: ClientSettings): Promise<EndpointState[]> {
   const states = await Promise.all(settings.endpoints.map((endpoint) => stateOf(endpoint, settings)));
   const best = ["serving", "leaderless", "unreachable"].find((wanted) => states.some(({ state }) => state === wanted));
@@ -50,10 +50,10 @@ async function stateOf(endpoint: string, settings: ClientSettings): Promise<Endp
     ...about(endpoint, "is up and has a leader, but did not respond in time."),
     remedy: "Try again with a longer --command-timeout.",
   };
-  // Requested now: a member that has not joined its cluster yet lets the call below wait, and responds only to this.
+  // Request /readyz in parallel. A member that has not joined its cluster responds to that, but lets the RPC wait.
   const report = readConditions(endpoint, settings).then(({ conditions }) => conditions);
   try {
-    // A member checks for a leader before it checks who asks. Any refusal but this one proves that it has one.
+    // A member checks for a leader before it authenticates the caller, so any refusal but NO_LEADER proves a leader.
     const options = { signal: AbortSignal.timeout(DIAGNOSIS_MS_MAX), requiresLeader: true };
     const { isLearner } = await caller.call(STATUS_ONCE, {}, options);
     return isLearner
@@ -97,7 +97,7 @@ async function isPeerPort(endpoint: string, settings: ClientSettings): Promise<b
   return "text" in page && jsonOf(page.text)?.OK === true;
 }
 
-/** Otherwise the client would retry until a leader is elected. */
+/** The Status RPC without retries. The client would otherwise retry until a leader is elected. */
 const STATUS_ONCE = { ...Maintenance.status, isRepeatable: false };
 
 /** Keelson names the missing members in its readiness report, which needs no login. A login would need a quorum. */
@@ -112,7 +112,10 @@ function leaderlessState(endpoint: string, conditions: readonly Condition[]): En
   };
 }
 
-/** Needs no login, and works before the member serves. Only one that serves, and is newer than 0.3.0, tells its ID. */
+/**
+ * Reads a member's conditions from /readyz, which needs no login and works before the member serves. Only a serving
+ * member that is newer than 0.3.0 also reports its ID.
+ */
 export async function readConditions(
   endpoint: string,
   settings: ClientSettings,
@@ -131,7 +134,7 @@ function waitingState(endpoint: string, conditions: readonly Condition[]): Endpo
     const problem = about(endpoint, `is ${state}, and serves no clients.`);
     return { state: "unreachable", ...problem, remedy: `Use another member, and ${first.remedy}.`, conditions };
   }
-  // Any other reason says itself what to do.
+  // The texts of these conditions already say what to do, so no remedy is added.
   if (first.code !== "STARTING" && first.code !== "QUORUM_LOST") {
     const state = isConflict(first) || find(obstacles, "WAL_MISSING", "OPENING")
       ? "does not serve"

@@ -13,7 +13,7 @@ import { CLIENT_FLAGS } from "./client_flags.ts";
 const PREFIX = "ETCDCTL_";
 export const SECRET_VARIABLE = "KEELSON_SECRET_FILE";
 
-/** `watch` reads these by itself. */
+/** These variables are not flags. The `watch` command reads them itself. */
 const OF_WATCH: ReadonlySet<string> = new Set(["ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"]);
 
 /** --dial-timeout is ETCDCTL_DIAL_TIMEOUT. --secret-file shares its variable with members. */

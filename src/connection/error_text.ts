@@ -1,6 +1,6 @@
 /**
- * Failed calls. The first line has the words in which etcdctl prints them; below stand, where that says little, which layer
- * failed, and what to do next.
+ * Builds the message for a failed call. The first line is what etcdctl prints. If that says little, further lines say
+ * which layer failed and what to do next.
  */
 
 import { isEtcdText } from "../base/errors/texts.ts";
@@ -35,7 +35,7 @@ export async function problemsOf(error: EtcdError, settings: ClientSettings): Pr
   return problem?.isGuess ? await diagnosed() : [{ text }, ...problem ? [problem] : []];
 }
 
-/** UNAVAILABLE is Unavailable in Go. */
+/** Returns Go's name for a status, such as "Unavailable" for UNAVAILABLE. */
 function goName(status: StatusName): string {
   return status.toLowerCase().replace(/(?:^|_)(.)/g, (_, letter: string) => letter.toUpperCase());
 }

@@ -1,25 +1,25 @@
-/** The text of a failed request. What makes it is loaded only when one fails. */
+/** Explains failed requests. The code that does so (error_text.ts) is loaded only when a request fails. */
 
 import type { EtcdError } from "../client/mod.ts";
 import type { Problem } from "./connection_problem.ts";
 import type { ClientSettings } from "./settings.ts";
 
-/** etcdctl's line; below it which layer failed at which endpoint, and what to do. It may probe the endpoints for that. */
+/** Returns etcdctl's error line, followed by the cause at each endpoint and a remedy. It may probe the endpoints. */
 export async function explain(error: EtcdError, settings: ClientSettings): Promise<string> {
   return (await import("./error_text.ts")).errorText(error, settings);
 }
 
-/** etcdctl's line alone. */
+/** Returns only the error line that etcdctl would print. */
 export async function headline(error: EtcdError): Promise<string> {
   return (await import("./error_text.ts")).firstLine(error);
 }
 
-/** The parts of that explanation. */
+/** Returns the same explanation as `explain`, as a list of problems. */
 export async function problemsOf(error: EtcdError, settings: ClientSettings): Promise<Problem[]> {
   return (await import("./error_text.ts")).problemsOf(error, settings);
 }
 
-/** The text with another first line; what explains it stays below. */
+/** Applies `change` to the first line of `text`, and keeps the other lines. */
 export function withFirstLine(text: string, change: (first: string) => string): string {
   const [first, ...rest] = text.split("\n");
   return [change(first), ...rest].join("\n");

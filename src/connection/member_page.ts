@@ -1,15 +1,17 @@
-/** Pages that a member serves beside its calls: /metrics says what no call does, and every response what time it is there. */
+/**
+ * Fetches a member's HTTP pages. /metrics has data that no RPC returns, and the Date header shows the member's clock.
+ */
 
 import { targetOf } from "../client/grpc/mod.ts";
 import type { ClientSettings } from "./settings.ts";
 
-/** Milliseconds and characters that a page of a member may take. */
+/** The timeout for fetching a page, and its maximum length in characters. */
 const MEMBER_PAGE_MS_MAX = 3000;
 const MEMBER_PAGE_SIZE_MAX = 16 * 1024 * 1024;
 
 export interface Page {
   readonly text: string;
-  /** The member's clock when it responded, to the second. Undefined: it does not say. */
+  /** The member's clock when it responded, to the second. Undefined without a Date header. */
   readonly dateMs: number | undefined;
 }
 
@@ -20,7 +22,7 @@ export interface Unread {
   readonly body?: string;
 }
 
-/** A metric without labels, of the first endpoint. */
+/** Reads a metric without labels from the first endpoint. */
 export async function readMetric(settings: ClientSettings, name: string): Promise<number | Unread> {
   const page = await readPage(settings, settings.endpoints[0], "/metrics");
   if ("problem" in page) return page;

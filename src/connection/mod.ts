@@ -1,5 +1,6 @@
 /**
- * How a command reaches members: by its flags and ETCDCTL_ variables, with the client of `src/client` over gRPC, and with
+ * How a command reaches members: by its flags and ETCDCTL_ variables, with the client of `src/client` over gRPC, and
+ * with
  * errors that say what to do.
  *
  * Knows nothing of what commands ask.
@@ -7,8 +8,8 @@
  * Invariants
  * 1. The first line of an error is etcdctl's; which layer failed, and the next step, stand below it.
  *
- * Read in this order: environment, endpoint, tls_settings, settings, open_caller, session, member_page; for failures explain, error_text,
- * connection_problem, tls_advice, diagnosis.
+ * Read in this order: client_flags, environment, endpoint, tls_settings, settings, open_caller, session, member_list,
+ * member_page, peer_metrics; for failures explain, error_text, remedies/, connection_problem, tls_advice, diagnosis.
  */
 
 export { speaksTls } from "./endpoint.ts";

@@ -8,12 +8,12 @@ import type { ClientSettings } from "./settings.ts";
 /** etcdctl's value, a little above what servers take. */
 const REQUEST_SIZE_MAX = 2 * 1024 * 1024;
 
-/** Throws a CommandError for what is no endpoint. */
+/** Throws a CommandError if there is no endpoint, or one is invalid. */
 export function openCaller(settings: ClientSettings): Caller {
   const { endpoints, login, tls } = settings;
   if (endpoints.length === 0) throw new CommandError(ExitCode.BAD_CONNECTION, "etcdclient: no available endpoints");
   const options = {
-    // Not a copy: the certificate from a secret is renewed in place.
+    // Inherit from `tls` instead of copying it, because the certificate from a secret is renewed in place.
     tls: settings.skipsVerification
       ? Object.create(tls ?? null, { skipsVerification: { value: true, enumerable: true } })
       : tls,

@@ -1,11 +1,11 @@
-/** What a member's metrics say of its peers. etcd and every release of Keelson have these series. */
+/** Reads a member's peer connections from its metrics. etcd and every release of Keelson have these series. */
 
 import type { Page } from "./member_page.ts";
 
 export interface PeerView {
-  /** Behind a proxy or a load balancer, this may be any member. */
+  /** The ID of the member that responded. Behind a proxy or a load balancer, this may be any member. */
   readonly id: bigint;
-  /** Including itself. */
+  /** The number of members that it knows, including itself. */
   readonly memberCount: number;
   readonly connections: { readonly connectedIds: readonly bigint[]; readonly uptimeMs: number | undefined };
 }

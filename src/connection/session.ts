@@ -1,4 +1,4 @@
-/** A command at work: its settings, its client, its form of output. */
+/** The context of a running command: its settings, its client and its output format. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Caller, type CallOptions, EtcdError } from "../client/mod.ts";
@@ -16,11 +16,11 @@ const ELECTION_MS_MAX = 3000;
 const SILENT_WAIT_MS_MAX = 1000;
 
 export interface SessionCallOptions extends CallOptions {
-  /** Asks again for as long as no member can have executed the request: the user has typed a lot. */
+  /** Retries without limit while no member can have executed the request, so that the user's typing is not lost. */
   readonly isPatient?: boolean;
 }
 
-/** Members respond for themselves, and serializable reads from what they have. */
+/** Maintenance RPCs and serializable reads need no leader, since a member serves them from its local state. */
 function needsLeader(method: Method<unknown, unknown>, request: unknown): boolean {
   const { serializable, linearizable } = request as { serializable?: boolean; linearizable?: boolean };
   const isMaintenance = Object.values(Maintenance).some(({ path }) => path === method.path);
@@ -40,7 +40,7 @@ export class Session {
     this.caller = openCaller(settings);
   }
 
-  /** With the time that `--command-timeout` allows. Throws a CommandError. */
+  /** Calls an RPC, by default within `--command-timeout`. Throws a CommandError. */
   async call<Request, Response>(
     method: Method<Request, Response>,
     request: Init<Request>,
@@ -66,7 +66,7 @@ export class Session {
     return action.finally(() => clearTimeout(timer));
   }
 
-  /** A cluster without a leader says so at once, and is asked again for as long as an election may take. */
+  /** A member without a leader refuses the call at once, so this retries for as long as an election may take. */
   async #call<Request, Response>(
     method: Method<Request, Response>,
     request: Init<Request>,
@@ -107,13 +107,13 @@ export class Session {
     this.#invocation.console.out(this.display.show(kind, shown));
   }
 
-  /** The same for one of several endpoints. */
+  /** Returns a session with the same settings that uses only this endpoint. */
   at(endpoint: string): Session {
     return new Session(this.#invocation, { ...this.settings, endpoints: [endpoint] }, this.display);
   }
 }
 
-/** Throws a CommandError for settings or a form of output that cannot be, or where the login fails. */
+/** Throws a CommandError if the settings or the output format are invalid, or if the login fails. */
 export async function openSession(invocation: Invocation, logsIn = true): Promise<Session> {
   const settings = await readSettings(invocation.flags, invocation.console);
   const session = new Session(invocation, settings, await displayOf(invocation.flags, invocation.console));

@@ -14,14 +14,14 @@ export interface ClientSettings {
    */
   readonly dialTimeoutMs: number;
   readonly commandTimeoutMs: number;
-  /** The command line or the environment says how long a command may take. */
+  /** Whether `--command-timeout` was set explicitly, by the flag or its variable. */
   readonly isCommandTimeoutSet: boolean;
   readonly keepaliveMs: number;
   readonly keepaliveTimeoutMs: number;
-  /** 0: the library's default. */
+  /** The size limits in bytes, or 0 for the defaults. */
   readonly requestSizeMax: number;
   readonly responseSizeMax: number;
-  /** Undefined: without TLS where the endpoint does not ask for it. */
+  /** If undefined, TLS is used only for endpoints whose scheme asks for it. */
   readonly tls: TlsSettings | undefined;
   readonly skipsVerification: boolean;
   readonly login: Login | undefined;
@@ -31,7 +31,7 @@ export type Login =
   | { readonly kind: "token"; readonly token: string }
   | { readonly kind: "password"; readonly name: string; readonly password: string };
 
-/** grpc-go asks no more often than this, whatever it is told: servers take more for a flood. */
+/** The minimum interval of keepalive pings, as in grpc-go. Servers treat more frequent pings as a flood. */
 const KEEPALIVE_MS_MIN = 10_000;
 
 /** Throws a CommandError with etcdctl's exit code. */
@@ -44,7 +44,7 @@ export async function readSettings(flags: FlagValues, console: Console): Promise
       "--secret-file and --cert cannot be used together: each says who the client is",
     );
   }
-  // A flag or its variable: both count as set, for etcdctl does not tell them apart either.
+  // From here on, a flag also counts as set if its variable is. etcdctl does not tell them apart either.
   await readEnvironment(flags, console);
   if (flags.boolean("debug")) printSettings(flags, secretFile, console);
   const discovered = await discoverEndpoints(flags, console);
@@ -78,7 +78,10 @@ export async function readSettings(flags: FlagValues, console: Console): Promise
   };
 }
 
-/** The path in --secret-file or its variable; empty: none. Warns of a misspelled variable, and if other users can read the file. */
+/**
+ * Returns the path in --secret-file or its variable, or "". Warns of a misspelled variable, and if other users can read
+ * the file.
+ */
 export async function readSecretFile(flags: FlagValues, console: Console): Promise<string> {
   const file = flags.isSet("secret-file") ? flags.string("secret-file") : console.environment[SECRET_VARIABLE] ?? "";
   if (file === "" && flags.isSet("secret-file")) {
@@ -112,7 +115,7 @@ async function discoverEndpoints(flags: FlagValues, console: Console): Promise<s
   });
 }
 
-/** A runtime trusts the CAs that it was built with, until it is told of the machine's. */
+/** Makes the runtime trust the system's CAs. By default it trusts only the CAs that it was built with. */
 async function trustThisMachine(): Promise<void> {
   const { setDefaultCACertificates } = await import("node:tls");
   const { systemCas } = await import("../transport/tls/mod.ts");
@@ -142,12 +145,12 @@ function readTls(flags: FlagValues): TlsSettings | undefined {
     }
     return value;
   };
-  // The owner of the domain's DNS could name any host: its certificate must be for the domain itself.
+  // SRV records could name any host, so the server's certificate must be valid for the discovery domain itself.
   const serverName = flags.boolean("insecure-discovery") ? "" : flags.string("discovery-srv");
   return tlsOf(path("cert"), path("key"), path("cacert"), serverName, flags.boolean("insecure-transport"));
 }
 
-/** `ask` is for a user whose password is not given. */
+/** `ask` prompts for the password if the user's password is not given. */
 export async function readLogin(
   user: string,
   password: string,

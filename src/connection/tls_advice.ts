@@ -4,7 +4,7 @@ const REJECTED = /BAD_CERTIFICATE|CERTIFICATE_UNKNOWN|UNKNOWN_CA|CERTIFICATE_EXP
 const UNKNOWN_CA =
   /SELF_SIGNED_CERT|UNABLE_TO_VERIFY|UNABLE_TO_GET_ISSUER|self.signed certificate|unable to (?:verify|get)|unknown authority/;
 
-/** What to do about a connection that TLS has kept from coming about, by the runtime's names for the reasons. */
+/** Advice for a failed TLS handshake, by the runtime's error codes and texts. */
 const ADVICE: readonly (readonly [RegExp, string])[] = [
   [/KEY_(?:VALUES|TYPE)_MISMATCH/, "the private key in --key does not match the certificate in --cert"],
   [/PEM routines|BAD_DECRYPT/, "--cert must hold a certificate, and --key its unencrypted private key, both in PEM"],
@@ -36,9 +36,11 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
   ],
 ];
 
-/** Undefined where TLS is not to blame. `isSecure`: the call went to a URL with TLS. */
+/**
+ * Returns advice for an error text, or undefined if TLS is not the cause. `isSecure` says whether the call used TLS.
+ */
 export function tlsAdvice(text: string, isSecure: boolean, secret?: TlsSettings["secret"]): string | undefined {
-  // Go's text for this also says "unknown authority".
+  // This is checked first, because Go's text for an insecure algorithm also contains "unknown authority".
   if (text.includes("insecure algorithm")) {
     return "the server's certificate chain has an insecure signature, such as SHA-1: reissue it with SHA-256";
   }
@@ -56,7 +58,7 @@ export function tlsAdvice(text: string, isSecure: boolean, secret?: TlsSettings[
     return "the connection was closed: a load balancer may have no member to forward it to, " +
       "or the member rejected the client certificate, and its log says why";
   }
-  // A TLS server may respond with an alert, which is no HTTP/2.
+  // A TLS server may respond to cleartext with an alert, which the client sees as an HTTP/2 protocol error.
   const isNonsense = /\bCANCEL\b|PROTOCOL_ERROR/.test(text);
   if (isSecure || !(isCutOff || isNonsense)) return undefined;
   return secret === undefined

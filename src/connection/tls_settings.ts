@@ -4,7 +4,7 @@ import { CommandError, ExitCode } from "../terminal/command_line/mod.ts";
 import { speaksTls } from "./endpoint.ts";
 
 export interface TlsSettings {
-  /** Where `ca` comes from a cluster secret. `isRoot`: `cert` does, too. */
+  /** Set if `ca` is derived from a cluster secret. `isRoot` is true if `cert` is derived from it too. */
   readonly secret?: { readonly file: string; readonly isRoot: boolean };
   readonly ca?: string;
   readonly cert?: string;
@@ -15,7 +15,10 @@ export interface TlsSettings {
   verify?(certificates: readonly Uint8Array[], host: string): Promise<void>;
 }
 
-/** Paths, empty for none. Undefined: nothing asks for TLS. Throws a CommandError. */
+/**
+ * Reads the PEM files at these paths, which may be empty. Returns undefined if no argument asks for TLS. Throws a
+ * CommandError.
+ */
 export function tlsOf(
   cert: string,
   key: string,
@@ -79,9 +82,11 @@ function readPem(path: string): string {
 }
 
 /**
- * For a client that holds the cluster secret: it trusts the derived CAs, and is `root` by certificate.
+ * Returns the TLS settings of a client that holds the cluster secret. It trusts the derived CAs, and is `root` by
+ * certificate.
  *
- * `ca`, `cert` and `key` of the result follow renewals and changes of the file, so read them for each connection. The CAs of
+ * `ca`, `cert` and `key` of the result follow renewals and changes of the file, so read them for each connection. The
+ * CAs of
  * `given` are trusted as well, and its certificate replaces root's. Throws a CommandError if the file cannot be used.
  */
 export async function secretTls(

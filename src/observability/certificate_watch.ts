@@ -1,4 +1,4 @@
-/** Tells operators in time which certificates end soon: in the log, and as a metric. */
+/** Warns operators of certificates that expire soon, in the server log and as a metric. */
 
 import { CERTIFICATE_WARNING_DAYS } from "../base/thresholds.ts";
 import type { Clock } from "../io/clock.ts";
@@ -9,10 +9,10 @@ import { gauge, type Metric } from "./prometheus/mod.ts";
 const DAY_MS = 86_400_000;
 
 export interface CertificateWatchParts {
-  /** Its timer is never canceled: pass a TaskGroup. */
+  /** The daily timer is never canceled, so pass a TaskGroup as the clock. */
   readonly clock: Clock;
   readonly log: Logger;
-  /** All certificates in force. Asked again each time, because files change. */
+  /** Returns the expiry of every certificate in use. It is called each time, because the files may change. */
   readonly expiries: () => readonly Expiry[];
 }
 

@@ -1,4 +1,4 @@
-/** What a member shows of the process that it runs in, and of its clients. */
+/** Collects the statistics that a member reports about its process and its clients. */
 
 import process from "node:process";
 import { residentSize } from "../io/system/mod.ts";

@@ -1,6 +1,6 @@
 /**
- * Traces for a collector, by OpenTelemetry's own packages. They are loaded only where traces are asked for: a span that is
- * taken costs as much as several requests, and one that is not costs a comparison.
+ * Exports traces to a collector with OpenTelemetry's packages, which are loaded only if tracing is enabled. A sampled
+ * span costs as much as several requests, while a call that is not sampled costs one comparison.
  */
 import type { Attributes, Context, SpanContext } from "@opentelemetry/api";
 import type { SpanExporter } from "@opentelemetry/sdk-trace-base";
@@ -10,24 +10,24 @@ import { Code, type Metadata, type Span, type Tracer } from "../transport/rpc/ca
 
 export interface TracingOptions {
   readonly isEnabled: boolean;
-  /** The collector's, for OTLP over gRPC. */
+  /** The collector's address, for OTLP over gRPC. */
   readonly address: string;
   readonly serviceName: string;
   readonly instanceId: string;
-  /** Calls taken of a million that come without a trace of their own. */
+  /** The sampling rate, per million, of calls that arrive without a parent trace. */
   readonly samplesPerMillion: number;
 }
 
 export interface Tracing {
   readonly tracer: Tracer;
-  /** Sends what is left, for at most a second. */
+  /** Exports the remaining spans, and waits at most a second for that. */
   stop(): Promise<void>;
 }
 
 const SAMPLES_MAX = 1_000_000;
 const STOP_MS = 1000;
 
-/** version, trace, parent and flags of the header `traceparent` (W3C Trace Context). */
+/** Matches the version, trace ID, parent ID and flags of a `traceparent` header (W3C Trace Context). */
 const TRACE_PARENT = /^[0-9a-f]{2}-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})/;
 const SAMPLED = 1;
 
@@ -48,7 +48,7 @@ export async function startTracing(
   const exporter = new OTLPTraceExporter({ url: `http://${tracing.address}` });
   const provider = new sdk.BasicTracerProvider({
     resource: resourceFromAttributes(attributes),
-    // What is not to be sampled never gets here.
+    // `begin` has already made the sampling decision, so the SDK keeps every span.
     sampler: new sdk.AlwaysOnSampler(),
     spanProcessors: [new sdk.BatchSpanProcessor(telling(exporter, tracing.address, log))],
   });
@@ -57,7 +57,7 @@ export async function startTracing(
 
   function begin(path: string, metadata: Metadata, startMs: number): Span | undefined {
     const parent = parentOf(metadata);
-    // As etcd: who began the trace decides, and of calls without one so many of a million are taken.
+    // As in etcd, a call with a parent trace follows the parent's decision. Others are sampled at the configured rate.
     const isSampled = parent === undefined
       ? Math.random() * SAMPLES_MAX < tracing.samplesPerMillion
       : (parent.traceFlags & SAMPLED) !== 0;
@@ -90,7 +90,7 @@ export async function startTracing(
   };
 }
 
-/** The same exporter, which says in the log when the collector begins to take nothing, and when it does again. */
+/** Wraps an exporter so that it logs when exports begin to fail, and when they succeed again. */
 function telling(exporter: SpanExporter, address: string, log: Logger): SpanExporter {
   let isFailing = false;
   return {

@@ -21,7 +21,7 @@ export function runInForeground(program, args, options = {}) {
     );
     process.exit(1);
   }
-  // Before the child starts: a signal sent as soon as it runs would otherwise end this process alone.
+  // The handlers are installed before the child starts. An early signal would otherwise end only this process.
   process.on("SIGTERM", () => child.kill("SIGTERM"));
   // A terminal signals the child itself, and a second signal would end a server without a clean shutdown.
   // On Windows these signals come only from a console.

@@ -10,13 +10,16 @@ type Signal = keyof typeof SIGNALS;
 /** Milliseconds before a full pipe is tried again. */
 const FULL_PIPE_WAIT_MS = 1;
 
-/** A pipe takes so many bytes at once or none of them (POSIX). */
+/** A pipe accepts a write of up to this size either completely or not at all (POSIX's PIPE_BUF). */
 const ATOMIC_SIZE_MAX = 4096;
 
-/** Output that a full pipe has not taken yet, though its owner has made it one that does not wait. */
+/** The pending write to standard output, if that is a non-blocking pipe which was full. */
 let unwritten: Promise<unknown> | undefined;
 
-/** Standard output of a tool: written at once, but for what `written` waits for. Returns whether the reader is still there. */
+/**
+ * Writes to standard output, synchronously unless a write is pending (see `written`). Returns whether the reader is
+ * still there.
+ */
 function output(text: string | Uint8Array): boolean {
   const bytes = typeof text === "string" ? utf8(text) : text;
   if (unwritten === undefined) return writeShort(bytes) ?? print(1, bytes);
@@ -24,14 +27,14 @@ function output(text: string | Uint8Array): boolean {
   return true;
 }
 
-/** To be waited for before the process ends. */
+/** Resolves when all output is written. Await it before the process exits. */
 export async function written(): Promise<void> {
   await unwritten;
 }
 
 /**
- * Bun has a way to write that is there from the start: loading node:fs takes a tenth of a whole `get`. It is only as good for
- * short output that goes to no file. Undefined: it has to be written the other way.
+ * Writes with `Bun.write`, because loading node:fs takes a tenth of the time of a whole `get`. This suits only short
+ * output that does not go to a file. Returns undefined if the caller must use `print` instead.
  */
 function writeShort(bytes: Uint8Array): boolean | undefined {
   if (!("Bun" in globalThis) || bytes.length > ATOMIC_SIZE_MAX || Bun.stdout.size !== Infinity) return undefined;
@@ -39,18 +42,18 @@ function writeShort(bytes: Uint8Array): boolean | undefined {
   const status = Bun.peek.status(writing);
   if (status === "pending") unwritten = writing.catch(() => {});
   if (status !== "rejected") return true;
-  // The other way tells why.
+  // The caller falls back on `print`, which reports the error.
   writing.catch(() => {});
   return undefined;
 }
 
-/** Written at once: the process may end right after. Returns whether the reader is still there. */
+/** Writes synchronously, so the process may exit right afterwards. Returns whether the reader is still there. */
 export function print(descriptor: 1 | 2, text: string | Uint8Array): boolean {
   const bytes = typeof text === "string" ? utf8(text) : text;
   const { writeSync } = process.getBuiltinModule("node:fs");
   for (let offset = 0; offset < bytes.length;) {
     try {
-      // A pipe may take a part of it.
+      // A pipe may accept only some of the bytes.
       offset += writeSync(descriptor, bytes, offset);
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
@@ -107,7 +110,7 @@ export function processConsole(
     log: () => log ??= openLog(),
     onInterrupt: (listener) => {
       if (listeners.size === 0) {
-        // `nohup` takes all three away from the terminal, and wants the process to outlive it.
+        // Under `nohup` no standard stream is a terminal, and SIGHUP must not end the process.
         signals = [0, 1, 2].some(isTerminal) ? ["SIGINT", "SIGTERM", "SIGHUP"] : ["SIGINT", "SIGTERM"];
         for (const signal of signals) process.on(signal, end);
       }

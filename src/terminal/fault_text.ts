@@ -1,4 +1,4 @@
-/** One line: what reads the output of a process takes the last one for the reason of its end. */
+/** Formats a fault as one line, because programs that read a process's output take its last line as the exit reason. */
 export function faultText(fault: unknown): string {
   return `a fault in this program: ${stackOf(fault) ?? String(fault)}`.replace(/(?<!\s)\s*\n\s*/g, " | ");
 }

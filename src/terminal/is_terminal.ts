@@ -1,5 +1,5 @@
 /**
- * As node:tty says it. Bun has the same function in a place that need not be loaded first: node:tty takes a quarter of the
+ * Works like `isatty` of node:tty. On Bun it uses a built-in binding, because loading node:tty takes a quarter of the
  * time of a whole `get`.
  */
 export function isTerminal(descriptor: number): boolean {

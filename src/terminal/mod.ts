@@ -4,7 +4,7 @@
  *
  * It knows no particular command.
  *
- * Read: console, secret_prompt, is_terminal, fault_text.
+ * Read: console, secret_prompt, is_terminal, raise_signal, fault_text.
  */
 
 export { print, processConsole, written } from "./console.ts";

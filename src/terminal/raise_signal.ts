@@ -1,4 +1,4 @@
-/** By POSIX's numbers. A shell reports the end by a signal as 128 plus its number. */
+/** The POSIX signal numbers. A shell reports an exit by a signal as 128 plus its number. */
 export const SIGNALS = { SIGHUP: 1, SIGINT: 2, SIGPIPE: 13, SIGTERM: 15 } as const;
 
 /** Sends a signal to this process. On Windows `kill` would skip its handlers, and end it with the exit code of a failure. */

@@ -1,4 +1,4 @@
-/** Passwords: typed without being shown, or the next line of standard input where that is no terminal. */
+/** Reads a password from a terminal without echo, or else from the next line of standard input. */
 
 import process from "node:process";
 import { hasRawBytes, rawBytes, rawText } from "../base/text/raw_text.ts";
@@ -11,7 +11,7 @@ import { raiseSignal } from "./raise_signal.ts";
  */
 export class SecretLine {
   text = "";
-  /** What followed the end of the line. */
+  /** The input that followed the end of the line. */
   rest = "";
 
   /** Returns whether the line is complete, or given up with Ctrl-C. */
@@ -67,7 +67,7 @@ export function askSecret(prompt: string, write: (text: string) => void): Promis
       if (line.rest !== "") stdin.unshift(rawBytes(line.rest));
       complete();
     };
-    // A terminal would stay as it is now, and show nothing that is typed into it.
+    // Restore the terminal before exiting, or it would stay in raw mode and echo nothing.
     const onSignal = (signal: "SIGTERM" | "SIGHUP") => {
       end();
       raiseSignal(signal);

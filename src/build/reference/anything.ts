@@ -1,9 +1,10 @@
 /**
- * Stands for a member where only names matter. What a metric is called, and which labels it has, is said where its value is
- * read; a table of names beside that could go stale, and a running member has no sample yet of what never happened.
+ * A universal stub, which replaces a member so that the names and labels of its metrics can be listed. They are
+ * declared where the values are read. A separate table could go stale, and a real member has no samples for events that
+ * have not happened.
  *
- * It is whatever it is taken for: any property of it is itself, it can be called, it counts as 1, and as a list it has two
- * entries that are itself.
+ * Every property of the stub is the stub, and so is the result of calling it. As a number it is 1, and as a list it
+ * contains itself twice.
  */
 const SELF: unknown = new Proxy(() => {}, {
   get: (_target, key) => {

@@ -2,7 +2,7 @@
 
 import { type Declaration, declarationsOf, type Declared } from "./declarations.ts";
 
-/** By heading: the module in src that declares a name, and the name. */
+/** The declarations under each heading of the page, as a module in src followed by names that it declares. */
 const ROOTS: Readonly<Record<string, readonly (readonly [module: string, ...names: string[]])[]>> = {
   "Connecting": [["client/mod", "connect"], ["client/grpc/mod", "connect"]],
   "The client": [["client/client", "Client"]],
@@ -22,9 +22,9 @@ const ROOTS: Readonly<Record<string, readonly (readonly [module: string, ...name
 /** The modules whose declarations the page needs. */
 export const CLIENT_MODULES: readonly string[] = [...new Set(Object.values(ROOTS).flat().map(([module]) => module))];
 
-/** A member that programs do not call by its name. */
+/** Matches the class members that the page omits, because programs do not call them by name. */
 const HIDDEN = /^(?:#private|private |constructor|\[)/;
-/** Lists that the page on errors explains. */
+/** These types are omitted, because the page on errors explains them. */
 const ELSEWHERE = ["EtcdText", "ErrorReason"];
 
 /** `files`: the texts of the declaration files, by module. */
@@ -44,7 +44,7 @@ export function clientPage(files: ReadonlyMap<string, string>): string {
   );
   const placed = new Set(sections.flatMap(({ declarations }) => declarations));
   for (const { declarations } of sections) {
-    // The list grows meanwhile.
+    // The loop also visits the types that it appends to the list.
     for (const declaration of declarations) {
       for (const type of usedBy(declaration, types)) {
         if (!placed.has(type)) declarations.push(type);

@@ -21,14 +21,14 @@ Each is also an environment variable: \`--endpoints\` is \`ETCDCTL_ENDPOINTS\`. 
 ${flagTable(CLIENT_FLAGS)}${subcommands.map((command) => chapter(command, PROGRAM, "##")).join("")}`;
 }
 
-/** A command, and those below it. */
+/** Returns the sections for a command and its subcommands. */
 function chapter(command: Command, parent: string, heading: string): string {
   if (command.isHidden) return "";
   const { summary, description, argumentsUsage, examples = [], flags = [], persistentFlags = [], subcommands = [] } =
     command;
   const name = `${parent} ${command.name}`;
   const usage = subcommands.length > 0 ? "" : `\n\n${code([name, argumentsUsage ?? ""].join(" ").trimEnd())}`;
-  // Examples of a group stand below its commands.
+  // A command with subcommands shows no examples, since each subcommand has its own.
   const shown = subcommands.length > 0
     ? ""
     : `\n\n\`\`\`console\n${examples.map((each) => `$ ${PROGRAM} ${each}\n`).join("")}\`\`\``;

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join, sep } from "node:path";
 
 const ROOT = join(import.meta.dirname, "../../..");
-/** Not the entry in `.bin`, which on Windows is a batch file. */
+/** The entry in `.bin` is not used, because on Windows it is a batch file. */
 const COMPILER = join(ROOT, "node_modules/typescript/bin/tsc");
 
 /** The declarations of `entries`, modules of src, and of all that they import, by module. `npm run check` checks the types. */

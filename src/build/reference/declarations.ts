@@ -1,7 +1,7 @@
 /** Reads the declaration files that the compiler writes. Their layout is fixed: one member per line, indented by four. */
 
 export interface Declared {
-  /** Without `export`, `declare` and the final semicolon. Of a class or an interface, only its first line. */
+  /** The source without `export`, `declare` and the final semicolon. A class or interface has only its first line. */
   readonly text: string;
   readonly comment: string;
 }

@@ -4,7 +4,7 @@ import { globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { CLIENT_MODULES } from "./client_page.ts";
 import { declarationFiles, referencePages } from "./mod.ts";
 
-/** By name; test/build/reference.test.ts compares them with those that are there. */
+/** Generates the pages, by file name. test/build/reference.test.ts compares them with the committed files. */
 export async function currentPages(): Promise<Map<string, string>> {
   const contracts = globSync("proto/**/*.proto").sort().map((path) => readFileSync(path, "utf8"));
   return referencePages(contracts, await declarationFiles(CLIENT_MODULES));

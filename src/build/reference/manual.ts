@@ -9,7 +9,7 @@ const { findTool } = await loadTools();
 
 /** A page of the manual's section 1: `man keelson`, and `man keelson-put` or `man keelson put`. */
 export interface ManualPage {
-  /** Of the file: "keelson-put.1". */
+  /** The file name, such as "keelson-put.1". */
   readonly name: string;
   readonly text: string;
 }
@@ -25,7 +25,7 @@ const EXIT_CODES: readonly (readonly [code: number, meaning: string])[] = [
   [ExitCode.BAD_ARGUMENTS, "The arguments were wrong, and nothing was done."],
 ];
 
-/** The same texts for the same sources: no date, no path, nothing of this machine. */
+/** Returns all man pages. They are reproducible: they contain no date, path or other detail of this machine. */
 export function manualPages(): ManualPage[] {
   const { subcommands = [], ...root } = findTool(PROGRAM, ["help"])!;
   const commands = subcommands.filter(({ isHidden }) => !isHidden);
@@ -38,7 +38,7 @@ function page(name: string, summary: string, body: string): ManualPage {
   return { name: `${name}.1`, text: head + title + body };
 }
 
-/** The program itself: what a member takes, and a line for each command. */
+/** Returns the main page, with a member's flags and one line for each command. */
 function overview({ summary, examples = [], subcommands = [] }: Command): ManualPage {
   let text = section("Synopsis") +
     `.B ${PROGRAM}\n[flags of a member]\n.br\n.B ${PROGRAM}\n<command> [arguments] [flags]\n` +
@@ -70,7 +70,7 @@ function overview({ summary, examples = [], subcommands = [] }: Command): Manual
   return page(PROGRAM, summary, text);
 }
 
-/** One command with everything below it. */
+/** Returns the page of one command and its subcommands. */
 function commandPage(command: Command): ManualPage {
   const name = `${PROGRAM} ${command.name}`;
   const text = section("Synopsis") + synopsis(command, name) + section("Examples") +
@@ -83,7 +83,7 @@ function commandPage(command: Command): ManualPage {
   return page(`${PROGRAM}-${command.name}`, lowerCase(command.summary), text);
 }
 
-/** A subcommand, on the page of its command. */
+/** Returns the section of a subcommand on its parent's page. */
 function part(command: Command, parent: string): string {
   const name = `${parent} ${command.name}`;
   return subsection(name) + synopsis(command, name) +

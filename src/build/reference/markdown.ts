@@ -1,4 +1,4 @@
-/** Text that is no code, in the cell of a table. */
+/** Escapes plain text for a Markdown table cell. */
 export function cell(text: string): string {
   return text.replaceAll("|", "\\|").replaceAll("<", "\\<").replaceAll("\n", " ");
 }

@@ -47,7 +47,7 @@ can ask the server for them.
   return text;
 }
 
-/** Paths of methods, and the comments above them. */
+/** Returns the path and the doc comment of each RPC in a .proto file. */
 function readMeanings(contract: string): [path: string, meaning: string][] {
   const name = /^package (.+);$/m.exec(contract)?.[1];
   return [...contract.matchAll(/^service (\w+) \{\n((?:(?: .*)?\n)*)/gm)].flatMap(([, service, body]) =>

@@ -1,6 +1,6 @@
-/** Text in the language of manual pages (man(7), as groff and mandoc read it). */
+/** Writes roff, the markup of man pages (man(7), as groff and mandoc read it). */
 
-/** A letter that is not itself there; hyphens and quotes would come out as other ones, which cannot be pasted. */
+/** Characters that roff would interpret. Hyphens and quotes would become typographic ones, which cannot be pasted. */
 const ESCAPES: Readonly<Record<string, string>> = {
   "\\": "\\e",
   "-": "\\-",
@@ -10,7 +10,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
   "~": "\\(ti",
 };
 
-/** Text as it is. */
+/** Escapes text so that roff shows it literally. */
 export function plain(text: string): string {
   return text.replace(/[\\\-'`^~]/g, (letter) => ESCAPES[letter]).replace(/^\./gm, "\\&.");
 }
@@ -27,12 +27,12 @@ export function paragraph(text: string): string {
   return `.PP\n${plain(text)}\n`;
 }
 
-/** A term, and below it what it means. */
+/** Formats a term with its indented definition. */
 export function entry(term: string, text: string): string {
   return `.TP\n.B ${plain(term)}\n${plain(text)}\n`;
 }
 
-/** Lines that stay lines. */
+/** Formats an indented block that keeps its line breaks. */
 export function verbatim(lines: readonly string[]): string {
   return `.PP\n.nf\n.RS 4\n${lines.map(plain).join("\n")}\n.RE\n.fi\n`;
 }

@@ -19,10 +19,10 @@ export async function compress(file: string): Promise<void> {
   await $`gzip --no-name ${file}`;
 }
 
-/** Packs the folder `name` of `parent` into `archive`, as Windows opens it. */
+/** Packs the folder `name` of `parent` into the ZIP file `archive`, for Windows. */
 export async function packZip(parent: string, name: string, archive: string, date: Date): Promise<void> {
   const names = (await readdir(join(parent, name))).sort().map((file) => `${name}/${file}`);
   for (const file of names) await utimes(join(parent, file), date, date);
-  // Times in such an archive are local ones.
+  // ZIP files store local times, so the time zone is fixed.
   await $`zip -q -X ${resolve(archive)} ${names}`.cwd(parent).env({ ...process.env, TZ: "UTC" });
 }

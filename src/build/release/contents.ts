@@ -1,4 +1,4 @@
-/** What is inside the executables that others have written: for the bill of materials, and for their licences. */
+/** Lists the third-party code in the executables, for the bill of materials and the licence texts. */
 
 import { existsSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
@@ -10,16 +10,16 @@ export interface Part {
   readonly version: string;
   /** An SPDX expression. */
   readonly licence: string;
-  /** Where it is installed. */
+  /** The package's folder in node_modules. */
   readonly folder: string;
 }
 
 const PACKAGE_FOLDER = /^.*node_modules\/(?:@[^/]+\/)?[^/]+(?=\/)/;
 const LICENCE_FILE = /^(?:licen[cs]e|copying|copyright|notice)/i;
-/** Of libraries in Bun that are under the LGPL, which asks for its text. */
+/** Bun contains libraries under the LGPL, which requires that its text is shipped with them. */
 const LICENCES_OF_RUNTIME = ["LGPL-2.0-only", "LGPL-2.1-only"];
 
-/** Asks the bundler: most packages of node_modules are there for development only. */
+/** Returns the packages that the bundler includes. Most packages in node_modules are only for development. */
 export async function findParts(): Promise<Part[]> {
   const server = await findPackages(["src/main.ts", "src/io/system/password_worker.ts"], "bun");
   const console = await findPackages(["src/console/index.html"], "browser");

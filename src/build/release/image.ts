@@ -9,7 +9,7 @@ import { chmod, copyFile, mkdir, readdir, readFile, rm, symlink, writeFile } fro
 import { join, resolve } from "node:path";
 import { compress, packFolder } from "./archive.ts";
 
-/** Debian's packages of glibc that any machine with Debian can download, whatever its CPU. */
+/** Debian's cross-compilation packages of glibc, which any Debian machine can download, whatever its CPU. */
 const GLIBC: Readonly<Record<string, { package: string; folder: string; loader: string }>> = {
   amd64: { package: "libc6-amd64-cross", folder: "usr/x86_64-linux-gnu/lib", loader: "ld-linux-x86-64.so.2" },
   arm64: { package: "libc6-arm64-cross", folder: "usr/aarch64-linux-gnu/lib", loader: "ld-linux-aarch64.so.1" },
@@ -18,7 +18,7 @@ const CA_PACKAGE = "ca-certificates";
 const LIBRARIES = ["libc.so.6", "libdl.so.2", "libm.so.6", "libpthread.so.0", "libresolv.so.2"];
 /** The user "nobody". */
 const USER = 65534;
-/** Charts and manifests for etcd call these. */
+/** The image links these names to the executable, because charts and manifests for etcd run them. */
 const OTHER_NAMES = ["etcd", "etcdctl", "etcdutl"];
 
 /** Without arguments the server listens on the container's client port. */
@@ -27,7 +27,7 @@ const DEFAULT_ARGS = ["--listen-client-urls=http://0.0.0.0:2379", "--advertise-c
 const ETCD_DIRECTORY = "/var/lib/etcd";
 const PATH = "PATH=/usr/local/bin";
 
-/** The images have the same files. One user cannot serve both: `runAsNonRoot` rejects root, and kubeadm's files need it. */
+/** The two images have the same files but different users: `runAsNonRoot` rejects root, and kubeadm's files need it. */
 const VARIANTS = [
   {
     suffix: "",
@@ -41,13 +41,13 @@ const VARIANTS = [
       WorkingDir: "/data",
     },
   },
-  // Configured like etcd's own image.
+  // This variant is configured like etcd's own image.
   { suffix: "-etcd", config: { User: "0", Env: [PATH], Cmd: ["/usr/local/bin/etcd"], WorkingDir: ETCD_DIRECTORY } },
 ];
 
 interface Layer {
   readonly compressed: Uint8Array;
-  /** Of the uncompressed tar file. */
+  /** The digest of the uncompressed tar file. */
   readonly digest: string;
 }
 
@@ -119,7 +119,8 @@ async function writeLayout(folder: string, image: Image): Promise<void> {
   const mediaType = "application/vnd.oci.image.manifest.v1+json";
   const manifest = await addJson(mediaType, { schemaVersion: 2, mediaType, config, layers: [layer] });
   const annotations = {
-    // containerd and Podman take the name from this one. The kubelet looks for "keelson:TAG" under the full name.
+    // containerd and Podman take the name from this annotation. The kubelet looks for "keelson:TAG" under the full
+    // name.
     "io.containerd.image.name": `docker.io/library/keelson:${tag}`,
     "org.opencontainers.image.ref.name": tag,
   };
@@ -150,7 +151,7 @@ async function fillRoot(folder: string, root: string): Promise<void> {
   await writeFile(join(root, "etc/passwd"), `root:x:0:0::/:/\nnobody:x:${USER}:${USER}::/:/\n`);
   await writeFile(join(root, "etc/group"), `root:x:0:\nnobody:x:${USER}:\n`);
   await writeFile(join(root, "etc/nsswitch.conf"), "hosts: files dns\n");
-  // Any user that the container runs as can write there.
+  // These folders must be writable by any user that the container runs as.
   for (const name of ["data", "tmp", ETCD_DIRECTORY, "var/etcd"]) {
     await mkdir(join(root, name), { recursive: true });
     await chmod(join(root, name), 0o1777);
@@ -168,7 +169,10 @@ async function addGlibc(work: string, root: string, architecture: string): Promi
   if (architecture === "amd64") await symlink("lib", join(root, "lib64"));
 }
 
-/** Mozilla's CAs, for object stores, identity providers and discovery. Never the build machine's own, which may be private. */
+/**
+ * Adds Mozilla's CAs, for object stores, identity providers and discovery. The build machine's own CAs are never used,
+ * since they may be private.
+ */
 async function addCaBundle(work: string, root: string): Promise<void> {
   const folder = join(work, CA_PACKAGE, "usr/share/ca-certificates/mozilla");
   const names = (await readdir(folder)).sort();

@@ -1,4 +1,4 @@
-/** What `npx @keelson/server` runs: the executable for this machine, out of the package that npm has installed for it. */
+/** The entry point of `npx @keelson/server`. It runs the executable from the package for this machine's platform. */
 
 import process from "node:process";
 import { fileURLToPath } from "node:url";
@@ -7,7 +7,7 @@ import { runInForeground } from "../../package/foreground.js";
 const system = `${process.platform === "win32" ? "windows" : process.platform}-${process.arch}`;
 const program = process.platform === "win32" ? "keelson.exe" : "keelson";
 
-/** Older versions of npm install the packages for both kinds of Linux. */
+/** Prefers the package for this system's libc, since older versions of npm install both the glibc and the musl one. */
 function findExecutable(): string | undefined {
   const { header } = process.report.getReport() as { header?: { glibcVersionRuntime?: string } };
   const names = [system, `${system}-musl`];
@@ -16,7 +16,7 @@ function findExecutable(): string | undefined {
     try {
       return fileURLToPath(import.meta.resolve(`@keelson/server-${name}/${program}`));
     } catch {
-      // It is not installed.
+      // This package is not installed, so try the next.
     }
   }
   return undefined;

@@ -1,6 +1,7 @@
 /**
- * Ad hoc signatures for macOS. Its kernel ends a program on arm64 that has none, and everywhere one whose pages are not those that
- * were signed. Bun leaves the x64 executable with the signature of the runtime alone. "Ad hoc" names no signer.
+ * Ad hoc signatures for macOS. The kernel kills an unsigned program on arm64, and on any CPU a program whose pages do
+ * not match its signature. Bun leaves the x64 executable with the signature of the runtime alone. "Ad hoc" names no
+ * signer.
  *
  *   executable   header, load commands ... __LINKEDIT [... signature]      numbers little-endian
  *   signature    FADE0CC0 size 1 | 0 offset | code directory               big-endian
@@ -16,7 +17,7 @@ const LC_CODE_SIGNATURE = 0x1d;
 
 export const SIGNATURE = 0xfade0cc0;
 export const DIRECTORY = 0xfade0c02;
-/** The first version that says which part is code. */
+/** The first version of the code directory that has the fields for the executable segment. */
 const DIRECTORY_VERSION = 0x20400;
 const DIRECTORY_SIZE = 88;
 const AD_HOC = 2;
@@ -26,19 +27,19 @@ const PAGE_SIZE_LOG2 = 12;
 const PAGE_SIZE = 1 << PAGE_SIZE_LOG2;
 const MAIN_EXECUTABLE = 1;
 const IDENTIFIER = "keelson\0";
-/** Of memory, on arm64; a multiple of that of x64. */
+/** The memory page size on arm64, which is a multiple of the page size on x64. */
 const SEGMENT_ALIGNMENT = 1 << 14;
 
-/** Where the parts of an executable stand that a signature is about. */
+/** The offsets and sizes of the parts of a Mach-O file that signing needs. */
 interface Layout {
-  /** Of the load command that names the signature. */
+  /** The offset of the LC_CODE_SIGNATURE load command. */
   readonly signatureCommand: number;
   readonly signatureAt: number;
   readonly signatureSize: number;
-  /** Of the load command of the last segment, which ends with the signature. */
+  /** The offset of the load command of __LINKEDIT, the last segment, which ends with the signature. */
   readonly lastSegmentCommand: number;
   readonly lastSegmentAt: number;
-  /** The segment with the code begins with the file. */
+  /** The size of the __TEXT segment, which starts at offset 0. */
   readonly codeSize: number;
 }
 
@@ -51,7 +52,7 @@ export function signForMac(executable: Buffer): Buffer {
   const directoryAt = 20;
   const signed = Buffer.concat([executable.subarray(0, signatureAt), Buffer.alloc(directoryAt + directorySize)]);
 
-  // The load commands are part of what is signed.
+  // The load commands are updated first, because the signature covers them.
   const lastSegmentSize = signed.length - lastSegmentAt;
   signed.writeUInt32LE(signed.length - signatureAt, signatureCommand + 12);
   signed.writeBigUInt64LE(

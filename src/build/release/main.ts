@@ -1,11 +1,11 @@
 /**
- * `npm run release`: what people download, for Linux, macOS and Windows, all made on one Linux machine: dist/release.
- * `npm run release -- --check` makes it a second time elsewhere, and says whether every byte is the same; with
- * `--only linux-x64` (or several, with commas) only what is for that system.
+ * `npm run release` builds the downloads for Linux, macOS and Windows in dist/release, all on one Linux machine.
+ * `npm run release -- --check` builds them again in another folder, and checks that every byte is the same.
+ * `--only linux-x64` limits the build to one system, or to several that are separated by commas.
  *
- * What it needs, what is in the files and how they were tried is in docs/install.md. In reading order: `runtimes` fetches Bun
- * for each system, `../executable` puts the program into it, `mac_signature` signs it, `contents` says what is inside, `archive`,
- * `packages`, `image` and `npm` wrap it, and `chart` packs the Helm chart.
+ * docs/install.md describes the prerequisites, the files and how they were tested. In reading order: `runtimes` fetches
+ * Bun for each system, `../executable` puts the program into it, `mac_signature` signs it, `contents` says what is
+ * inside, `archive`, `packages`, `image` and `npm` wrap it, and `chart` packs the Helm chart.
  */
 
 import { $ } from "bun";
@@ -82,7 +82,7 @@ async function makeRelease(output: string): Promise<void> {
   await writeChecksums(output);
 }
 
-/** Signed where KEELSON_SIGNING_KEY names the file of an SSH key. */
+/** Writes the checksum file, and signs it if KEELSON_SIGNING_KEY names the file of an SSH key. */
 async function writeChecksums(output: string): Promise<void> {
   const names = (await readdir(output)).sort();
   const sums = await $`sha256sum ${names}`.cwd(output).text();

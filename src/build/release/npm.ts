@@ -29,14 +29,14 @@ export async function makeNpmPackage(
     os: [os],
     cpu: [cpu],
     ...libc === undefined ? {} : { libc: [libc] },
-    // Yarn would else leave it in an archive, from which nothing can be started.
+    // Otherwise Yarn would keep the package in an archive, from which the executable cannot be run.
     preferUnplugged: true,
   }, async (contents) => {
     for (const name of await readdir(folder)) await copyFile(join(folder, name), join(contents, name));
   });
 }
 
-/** The one that people name. */
+/** Packs `@keelson/server`, the package that users install. It depends on the packages of all platforms. */
 export async function makeNpxPackage(output: string, version: string, date: Date): Promise<void> {
   const names = TARGETS.map(({ name }) => `${SCOPE}/server-${name}`);
   await pack(output, "server", version, date, {
@@ -56,7 +56,7 @@ export async function makeClientPackage(output: string, version: string, date: D
   });
 }
 
-/** For Node, which people who call `npx` have. */
+/** Bundles the launcher for Node.js, which every user of `npx` has. */
 export async function writeLauncher(path: string): Promise<void> {
   const { outputs } = await Bun.build({ entrypoints: [join(import.meta.dirname, "launcher.ts")], target: "node" });
   await writeFile(path, `#!/usr/bin/env node\n${await outputs[0]!.text()}`, { mode: 0o755 });

@@ -1,6 +1,6 @@
 /**
- * Packages for Debian, Ubuntu and their kin (.deb) and for Fedora, RHEL, SUSE and theirs (.rpm), with a service of systemd.
- * They are made by nfpm. Tools that build packages from a source tree strip executables, and a stripped one is plain Bun.
+ * Builds the .deb (Debian, Ubuntu) and .rpm (Fedora, RHEL, SUSE) packages, with a systemd service. They are made by
+ * nfpm. Tools that build packages from a source tree strip executables, and a stripped one is plain Bun.
  */
 
 import { $ } from "bun";
@@ -67,7 +67,7 @@ export async function makePackages(
     overrides: { deb: { depends: ["libc6", "passwd"] }, rpm: { depends: ["glibc", "shadow-utils"] } },
     rpm: { buildhost: "localhost" },
   };
-  // JSON is YAML, too.
+  // JSON is valid YAML.
   const file = join(work, "nfpm.yaml");
   await writeFile(file, JSON.stringify(settings));
   const env = { ...process.env, SOURCE_DATE_EPOCH: String(date.getTime() / 1000) };
@@ -81,7 +81,7 @@ function entry(source: string, destination: string, mode = 0o644): object {
   return { src: resolve(source), dst: destination, file_info: { mode } };
 }
 
-/** Go takes some minutes for it, once. */
+/** Builds nfpm with Go. That takes some minutes, so the result is cached. */
 async function buildNfpm(): Promise<string> {
   const folder = resolve(".cache/release", `nfpm-${NFPM}`);
   const path = join(folder, "nfpm");

@@ -6,13 +6,13 @@ import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 
 export interface Platform {
-  /** What files are called after, and how Bun calls the system. */
+  /** Bun's name for the target, which also appears in the release's file names. */
   readonly name: string;
-  /** The package of Bun. That for x64 also runs on CPUs without AVX2. */
+  /** The npm package of Bun for this target. The x64 packages also run on CPUs without AVX2. */
   readonly runtime: string;
   /** Debian's name of the architecture; undefined where neither packages nor an image are made. */
   readonly debian?: string;
-  /** By which npm knows the machines that its package is for. */
+  /** The package.json fields by which npm selects the package for a machine. */
   readonly npm: { readonly os: string; readonly cpu: string; readonly libc?: string };
 }
 
@@ -48,7 +48,7 @@ export async function fetchRuntime(name: string): Promise<Buffer> {
   return Buffer.from(await $`tar -xzOf ${file} package/bin/${program}`.arrayBuffer());
 }
 
-/** In the form of package-lock.json; undefined if there is no such file. */
+/** Returns a file's hash in the `integrity` format of package-lock.json, or undefined if the file is missing. */
 async function readIntegrity(file: string): Promise<string | undefined> {
   try {
     return `sha512-${createHash("sha512").update(await readFile(file)).digest("base64")}`;

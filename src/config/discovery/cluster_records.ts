@@ -6,7 +6,7 @@ import { discover, type Location, locationUrl, type LookUp } from "./service_rec
 export interface ClusterQuery {
   readonly domain: string;
   readonly suffix: string;
-  /** This member's name and peer URLs: by the latter it finds itself in the records, which have no names. */
+  /** This member's name and peer URLs. SRV records have no member names, so it finds itself by its URLs. */
   readonly name: string;
   readonly peerUrls: readonly MemberUrl[];
   readonly network: Pick<Network, "resolve">;
@@ -47,7 +47,10 @@ export async function clusterFromRecords(query: ClusterQuery): Promise<string> {
   );
 }
 
-/** Undefined: another member is there; "unknown": no member can be, as the host has no address. */
+/**
+ * Returns this member's peer URL that matches the record. Returns undefined if the record is another member's, and
+ * "unknown" if its host does not resolve.
+ */
 async function ownUrl(
   location: Location,
   own: ReadonlyMap<string, MemberUrl>,
@@ -62,7 +65,7 @@ async function ownUrl(
   }
 }
 
-/** The address behind a name, with the port. */
+/** Resolves a host, and returns its first address and the port as one string for comparisons. */
 async function placeOf(host: string, port: number, network: Pick<Network, "resolve">): Promise<string> {
   const [address] = await network.resolve(host);
   return `${address} ${port}`;

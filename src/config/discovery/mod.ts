@@ -1,10 +1,11 @@
 /**
- * Finds a cluster whose members are not listed: by the service records of a domain, for members and for clients, or by a registry
+ * Finds a cluster whose members are not listed: by the service records of a domain, for members and for clients, or by
+ * a registry
  * in another etcd, in which the members of a new cluster meet.
  *
  * Knows nothing of how a member starts: what it finds has the form of `--initial-cluster`.
  *
- * Read in this order: settings, service_records, cluster_records, registry, registry_client.
+ * Read in this order: service_records, cluster_records, registry, registry_client.
  */
 
 export { clusterFromRecords, type ClusterQuery } from "./cluster_records.ts";

@@ -1,6 +1,6 @@
 /**
- * Another etcd as the place where the members of a new cluster meet (etcd's "v3 discovery"). The operator has written the size of
- * the cluster there, under a token; each member adds itself and waits until there are so many.
+ * etcd's "v3 discovery": the members of a new cluster find each other through another etcd. The operator has written
+ * the cluster size there, under a token. Each member registers itself, and waits until that many have registered.
  */
 
 import { Backoff } from "../../base/backoff.ts";
@@ -12,13 +12,13 @@ import { type Clock, sleep } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import { readInitialMembers } from "../mod.ts";
 
-/** The pause between two attempts doubles so often, from 2 s on (etcd's value). */
+/** The pause between attempts starts at 2 s, and doubles up to 2 to this power in seconds (etcd's value). */
 const DISCOVERY_RETRY_EXPONENT_MAX = 8;
 
 export interface RegistryMember {
-  /** As `idText` writes it. */
+  /** The member ID in hexadecimal. */
   readonly id: string;
-  /** "name=http://10.0.0.1:2380": one for each peer URL. */
+  /** Comma-separated entries such as "name=http://10.0.0.1:2380", one for each peer URL. */
   readonly listing: string;
 }
 
@@ -30,7 +30,7 @@ export interface RegistryParts {
   readonly log: Logger;
 }
 
-/** Keys of a cluster (frozen: members of etcd meet there, too). */
+/** Returns the registry's keys for a cluster (frozen: etcd's members use them too). */
 function keysOf(token: string) {
   const prefix = `/_etcd/registry/${token}`;
   return { size: `${prefix}/_config/size`, members: `${prefix}/members` };
@@ -44,7 +44,7 @@ interface Registration {
 
 interface Registered {
   readonly size: number;
-  /** Those that came first first. */
+  /** The members in order of registration. */
   readonly members: readonly Registration[];
   readonly revision: bigint;
 }
@@ -96,7 +96,7 @@ async function read({ client, token, requestTimeoutMs, log }: RegistryParts): Pr
   return { size, members: members.sort(byAge), revision: header!.revision };
 }
 
-/** Undefined for what is none. */
+/** Returns undefined for a value that is not a registration. */
 function registrationOf({ key, value, create_revision }: KeyValue, log: Logger): Registration | undefined {
   const found = { key: utf8Text(key).trim(), listing: utf8Text(value).trim(), createRevision: create_revision };
   const fields = { memberKey: found.key, memberInfo: found.listing };
@@ -133,7 +133,7 @@ async function waitForAll(parts: RegistryParts, registered: Registered): Promise
   return { ...registered, members: [...members.values()].sort(byAge) };
 }
 
-/** Of members that came at the same time there may be too many: the first ones count. */
+/** Concurrent registrations may exceed the cluster size, so only the earliest ones count. */
 function listingOf({ size, members }: Registered): string {
   const listing = members.slice(0, size).map((member) => member.listing).join(",");
   try {
@@ -144,7 +144,7 @@ function listingOf({ size, members }: Registered): string {
   return listing;
 }
 
-/** Until it succeeds: the registry may be restarting. */
+/** Retries `action` until it succeeds or throws a RegistryError, since the registry may be restarting. */
 async function trying<Result>(parts: RegistryParts, reason: string, action: () => Promise<Result>): Promise<Result> {
   for (const backoff = new Backoff(2000, 1000 * 2 ** DISCOVERY_RETRY_EXPONENT_MAX);;) {
     try {

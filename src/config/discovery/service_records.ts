@@ -17,7 +17,7 @@ export interface Location {
   readonly scheme: "https" | "http";
   readonly host: string;
   readonly port: number;
-  /** As in the record. */
+  /** The priority and the weight of the SRV record. */
   readonly priority: number;
   readonly weight: number;
 }
@@ -25,18 +25,18 @@ export interface Location {
 export interface DiscoveryQuery {
   readonly service: "etcd-client" | "etcd-server";
   readonly domain: string;
-  /** Behind the service's name, so that one domain may have several clusters; empty: none. */
+  /** An optional suffix of the service name, which lets one domain have several clusters. */
   readonly suffix: string;
 }
 
-/** Rejects with a system error's `code`. */
+/** Looks up the SRV records of a name. Rejects with a system error that has a `code`. */
 export type LookUp = (name: string) => Promise<readonly ServiceRecord[]>;
 
 export function locationUrl({ scheme, host, port }: Location): string {
   return `${scheme}://${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
 
-/** Those with TLS first. Rejects with an Error that names both requests if neither has a response. */
+/** Returns the locations in the SRV records, TLS ones first. Rejects if the lookups with and without TLS both fail. */
 export async function discover(query: DiscoveryQuery, lookUp: LookUp = resolveSrv): Promise<readonly Location[]> {
   const schemes = ["https", "http"] as const;
   const responses = await Promise.allSettled(schemes.map((scheme) => lookUp(recordName(query, scheme))));
@@ -55,12 +55,12 @@ function recordName({ service, domain, suffix }: DiscoveryQuery, scheme: Locatio
   return `_${service}${scheme === "https" ? "-ssl" : ""}${suffix === "" ? "" : `-${suffix}`}._tcp.${domain}`;
 }
 
-/** Records hold complete names, which end with a dot. Certificates do not. */
+/** Strips the final dot of the record's fully qualified name, since names in certificates have none. */
 function locationOf({ name, port, priority, weight }: ServiceRecord, scheme: Location["scheme"]): Location {
   return { scheme, host: name.replace(/\.$/, ""), port, priority, weight };
 }
 
-/** By priority; among equals by lot, so that each comes first as often as its weight says. */
+/** Sorts records by priority, and shuffles those of equal priority according to their weights. */
 function inOrder(records: readonly ServiceRecord[]): ServiceRecord[] {
   return records
     .map((record) => ({ record, draw: record.weight === 0 ? Infinity : -Math.log(1 - Math.random()) / record.weight }))

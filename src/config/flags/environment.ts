@@ -14,12 +14,13 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 const PREFIX = "ETCD_";
 const OWN_PREFIX = "KEELSON_";
 
-/** In the log, in the place of a secret. */
+/** The placeholder that is logged instead of a secret. */
 export const HIDDEN = "(hidden)";
 
 /**
- * Own flags that are an error without another one. Those of --join stay an error as variables too: with KEELSON_JOIN
- * forgotten, the member would start a cluster of its own.
+ * Keelson's flags that require another flag. If they are set as variables without it, they are ignored with a warning.
+ * The --join-* variables are not listed, and so stay an error: with KEELSON_JOIN forgotten, the member would start a
+ * cluster of its own.
  */
 const NEEDS: readonly (readonly [pattern: RegExp, needed: string])[] = [
   [/^backup-/, "backup-to"],
@@ -30,10 +31,10 @@ const NEEDS: readonly (readonly [pattern: RegExp, needed: string])[] = [
 /** Variables of Bitnami's image that are no flags; server/authentication reads them. */
 const ROOT_PASSWORD_VARIABLES: readonly string[] = ["ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE"];
 
-/** Set by the image, and by Kubernetes for each Service whose name begins with "keelson". */
+/** Matches variables that are not settings: the image's, and those that Kubernetes sets for a Service "keelson*". */
 const OF_THE_PLATFORM = /^KEELSON_(?:IMAGE_ARGS$|IMAGE_VOLUME$|(?:\w+_)?(?:SERVICE_(?:HOST$|PORT)|PORT(?:$|_\d+_\w)))/;
 
-/** Own flags that also have an `ETCD_` variable, since they were released with it. Frozen. */
+/** Keelson's own flags that also have an `ETCD_` variable, since they were released with it. Frozen. */
 const RELEASED_UNDER_ETCD: ReadonlySet<string> = new Set(
   `
   quota-alarm-auto-disarm front-threads max-connections max-calls max-requests-per-second max-buffered-bytes
@@ -118,7 +119,7 @@ export function readEnvironment(environment: Environment, settings: Settings): N
   return [...notes, ...checkUnknown(environment, settings)];
 }
 
-/** For a member whose `settings` come from a file. Throws as `readEnvironment` does for a near miss. */
+/** Warns of `KEELSON_` variables that a configuration file overrides. Throws for a misspelled security variable. */
 export function reportIgnoredEnvironment(environment: Environment, settings: Settings): Note[] {
   const ignored = allVariables().filter(({ variable }) => variable.startsWith(OWN_PREFIX) && environment[variable]);
   const unknown = checkUnknown(environment, settings);

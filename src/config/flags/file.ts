@@ -15,7 +15,7 @@ import type { Settings } from "./settings.ts";
 import { findFlag, FLAGS } from "./table.ts";
 import { YamlValue } from "./yaml.ts";
 
-/** In a file, etcd takes these values for the default. */
+/** In a configuration file, etcd treats these values as "use the default". */
 const AS_DEFAULT: Readonly<Record<string, string>> = {
   "initial-cluster-state": "",
   "auth-token": "",
@@ -27,7 +27,7 @@ const IGNORED_BY_ETCD = /^(?:v2-deprecation$|raft-|socket-reuse-|discovery-(?:di
 
 /** Puts the file's values into `settings`. Throws an Error that says which key is wrong and what it should be. */
 export function readFileSettings(text: string, settings: Settings): Note[] {
-  // YAML takes such a character for a letter, so its effect may show in another line, or only as an unknown key.
+  // YAML treats an invisible character as a letter, so its effect may show in another line, or only as an unknown key.
   const invisible = text.replace(/^\ufeff/, "").split(/\r\n?|\n/)
     .map((line, at) => invisibleCharacterIn(`line ${at + 1}`, line.replace(/(?:^|[ \t])#.*/, ""))).find(Boolean);
   try {
@@ -45,7 +45,7 @@ function readDocument(text: string, settings: Settings): Note[] {
   const { unknown, nearMisses, notes } = reading;
   const miss = nearMisses.find(({ flagNames }) => !flagNames.some((name) => settings.isSet(name)));
   if (miss !== undefined) throw nearMissError(miss.written, miss.meant);
-  // One line for all: of many equal lines the log keeps only some.
+  // All unknown keys go into one log line, because the log drops some repetitions of a message.
   if (unknown.length > 0) {
     notes.push({ level: "warn", message: "unrecognized keys in the configuration file", fields: { keys: unknown } });
   }
@@ -60,7 +60,7 @@ interface Reading {
   readonly notes: Note[];
 }
 
-/** `path` is that of a group, or empty for the whole file. Keys have no case, as in etcd. */
+/** `path` is the path of a group of keys, or empty for the whole file. Keys are case-insensitive, as in etcd. */
 function readMapping(mapping: YamlValue, path: string, reading: Reading): void {
   const entries = mapping.entries();
   if (entries === undefined) throw new Error(`${path || "the file"} must be a mapping of keys to values`);
@@ -102,7 +102,7 @@ function withNamesNear(key: string, names: readonly string[]): string {
   return near.length === 0 ? key : `${key} (${near.join(" or ")}?)`;
 }
 
-/** False: files have no such key. */
+/** Reads one key into the settings. Returns false if configuration files have no such key. */
 function readKey(key: string, flagName: string, value: YamlValue, { settings, notes }: Reading): boolean {
   const retired = findRetiredFlag(flagName);
   const flag = findFlag(flagName) ?? retired?.flag;
@@ -152,6 +152,6 @@ function textOf(flag: Flag, key: string, value: YamlValue): string {
   const unquoted = isInteger ? value.withoutQuotes.integer : kind === "bool" ? value.withoutQuotes.boolean : undefined;
   if (unquoted !== undefined) throw new Error(`${key}: ${value} is a string because it is quoted: remove the quotes`);
   const form = isInteger || kind === "bool" ? formOf(flag) ?? "an integer" : "a string";
-  // Typographic quotes are none to YAML.
+  // YAML does not recognize typographic quotes, so point them out.
   throw new Error(withCause(`${key} must be ${form}, not ${value}`, strayQuotesIn("the value", value.text ?? "")));
 }

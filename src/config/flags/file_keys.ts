@@ -10,7 +10,7 @@ const DISCOVERY_CLIENT = {
   "keepalive-timeout": "discovery-keepalive-timeout",
 };
 
-/** Keys of the groups, by the flags they stand for. */
+/** The nested groups of a configuration file. Each maps its keys to the flags that they set. */
 export const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "client-transport-security": {
     "cert-file": "cert-file",
@@ -68,7 +68,10 @@ export const OTHER_GROUPS: typeof GROUPS = {
   },
 };
 
-/** Flags that etcd knows on the command line only. Its sample file names the last one, with a value that it refuses there. */
+/**
+ * Flags that etcd knows on the command line only. etcd's sample file sets discovery-fallback to a value that the flag
+ * would refuse.
+ */
 export const NOT_IN_FILES = new Set(["config-file", "version", "discovery-fallback"]);
 
 /** Where a file holds the setting of a flag: a key, or a group and a key of it. Undefined where files do not have it. */

@@ -1,4 +1,4 @@
-/** What a row of the table declares, and how the text of each kind of flag is read. */
+/** The declaration of a flag in table.ts, and the parsers for each kind of flag. */
 
 import type * as v from "valibot";
 import { parseOrigin } from "../../base/text/header_values.ts";
@@ -28,7 +28,7 @@ export type FlagKind =
   | "size"
   /** Comma-separated URLs, as a sorted set. */
   | "urls"
-  /** As `urls`, or "own", or "*". */
+  /** Comma-separated CORS origins, or "own", "localhost" or "*". */
   | "origins"
   /** Comma-separated texts, as a sorted set. */
   | "set"
@@ -47,15 +47,15 @@ export type FlagValue = string | boolean | number | readonly string[] | Readonly
 export interface Flag {
   readonly name: string;
   readonly kind: FlagKind;
-  /** As etcd writes it. */
+  /** The default value in command-line syntax, as etcd writes it. */
   readonly defaultText: string;
-  /** etcd's default, where ours is another. */
+  /** etcd's default, if it differs from Keelson's. */
   readonly etcdDefault?: string;
   readonly group: string;
   readonly help: string;
-  /** With the kind "uint": words that are accepted besides numbers. */
+  /** The allowed values. For the kind "uint", these are the words that are accepted besides numbers. */
   readonly choices?: readonly string[];
-  /** What an integer counts. It may then also be written with a unit, such as 2s or 8GB. */
+  /** The unit of a plain integer. If this is set, the value may also be written with a unit, such as 2s or 8GB. */
   readonly unit?: Unit;
   /** etcd has no such flag. */
   readonly isOwn?: boolean;
@@ -92,7 +92,6 @@ export function group<Row extends Flag>(title: string, rows: readonly Row[]): Ro
   return rows.map((row) => ({ ...row, group: title }));
 }
 
-/** The value without any setting. */
 export function defaultValue(flag: Flag): FlagValue {
   const isEmptyList = flag.defaultText === "" && (flag.kind === "urls" || flag.kind === "set");
   return isEmptyList ? [] : readValue(flag, flag.defaultText);
@@ -166,7 +165,7 @@ function readKind(flag: Flag, text: string): FlagValue {
   }
 }
 
-/** etcd reads this one kind without hiding strconv's own words. */
+/** For uint32 flags only, etcd's error includes the full text of Go's strconv. */
 function readUint32(text: string): number {
   try {
     return readUnsigned(text, 32);
@@ -182,7 +181,10 @@ function readSize(text: string): number {
   return size;
 }
 
-/** Origins, and the words that stand for several. Any other entry is accepted or refused as in etcd, which reads a URL. */
+/**
+ * Parses CORS origins and the keywords "*", "own" and "localhost". Any other entry is accepted or refused as in etcd,
+ * which reads a URL.
+ */
 export function readOrigins(text: string): string[] {
   const entries = text.split(",").map((entry) => entry.trim());
   return entries.flatMap((entry) =>

@@ -1,13 +1,15 @@
 /**
  * The settings of an operator: command line, environment and configuration file, in etcd's names and syntax.
  *
- * Knows nothing of what the settings mean together (that is `config.ts`), nor of logs: what it has to say it returns.
+ * Knows nothing of what the settings mean together (that is `config.ts`), nor of logs: it returns its messages as
+ * `Note`s.
  *
  * Invariants
  * 1. The table holds every flag of etcd 3.7.1, and our own. Those of older versions are in `retired`.
  * 2. A configuration file replaces flags and environment altogether.
  *
- * Read in this order: values, flag, table, flag_config, settings, retired, parse, environment, yaml, file, help.
+ * Read in this order: values, flag, table, flag_config, settings, retired, parse, note, near_miss, environment, yaml,
+ * file_keys, file, help.
  */
 
 export {

@@ -6,14 +6,14 @@
 import { isTypo } from "../../base/text/typo.ts";
 import { FLAGS } from "./table.ts";
 
-/** Shorter names are one letter away from ordinary words. */
+/** Typos are detected only in names of at least this length. Shorter names are one letter away from ordinary words. */
 const TYPO_LENGTH_MIN = 7;
 
 export const SECURITY_FLAGS: readonly string[] = FLAGS
   .filter(({ name, group }) => ["Security", "Authentication", "Audit"].includes(group) || name === "backup-key-file")
   .map(({ name }) => name);
 
-/** Without regard to case and separators. */
+/** Whether `written` is `name` or a typo of it, ignoring case and separators. */
 export function isNearMiss(written: string, name: string): boolean {
   const a = lettersOf(written), b = lettersOf(name);
   return a === b || (b.replace(/^etcd|^keelson/, "").length >= TYPO_LENGTH_MIN && isTypo(a, b));

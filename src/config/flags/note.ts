@@ -1,6 +1,6 @@
 import type { LogFields } from "../../io/log.ts";
 
-/** A line for the log, from before there is one: where it goes is itself a setting. */
+/** A message that is logged later. The log is not open while settings are read, since its destination is a setting. */
 export interface Note {
   readonly level: "info" | "warn";
   readonly message: string;

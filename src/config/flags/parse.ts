@@ -11,10 +11,10 @@ export type ParseResult =
   | { readonly kind: "parsed"; readonly rest: readonly string[] }
   /** `-h` or `--help` was given. */
   | { readonly kind: "help" }
-  /** Go's text. */
+  /** The arguments are invalid. The message is the one that Go's `flag` package gives. */
   | { readonly kind: "error"; readonly message: string; readonly unknownFlag?: string };
 
-/** The arguments as they may be logged. */
+/** Returns the arguments with the values of secret flags hidden, for logging. */
 export function withoutSecrets(args: readonly string[]): string[] {
   return args.map((argument, at) => {
     const inOne = /^--?([^=]+)=/.exec(argument);
@@ -69,7 +69,7 @@ export function parseArguments(args: readonly string[], settings: Settings): Par
     }
   }
   const rest = args.slice(index);
-  // Such a character joins two arguments, so the one that is left over may be a later one.
+  // A pasted invisible character can join two arguments, and leave a later one over. So all arguments are checked.
   const cause = rest.length === 0 ? undefined : pastingMistakeInArguments(args);
   if (cause === undefined) return { kind: "parsed", rest };
   return { kind: "error", message: withCause(`${JSON.stringify(rest[0])} is not a valid flag`, cause) };

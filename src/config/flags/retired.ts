@@ -9,15 +9,15 @@ import type { Settings, Source } from "./settings.ts";
 import { findFlag } from "./table.ts";
 
 export interface RetiredFlag {
-  /** Its value is read as that of this flag, whose name is the retired one. */
+  /** The retired flag's name, and how its value is parsed. */
   readonly flag: Flag;
   /** The flag that has replaced it. */
   readonly successor?: Flag;
   /** The feature gate that has replaced it. */
   readonly gate?: string;
-  /** What has become of a flag without a successor. */
+  /** The explanation that is shown for a flag without a successor. */
   readonly removal?: string;
-  /** Whether a value asks for something so different that a start without it would do harm. */
+  /** Whether ignoring this value would be harmful. On the command line, such a value is refused. */
   isEssential?(text: string): boolean;
 }
 
@@ -42,7 +42,7 @@ const GRADUATED = [
   "watch-progress-notify-interval",
 ];
 
-/** A gate that needs another comes after it. */
+/** The feature gate that replaces each flag. A gate that depends on another is listed after it. */
 const GATES: Readonly<Record<string, string>> = {
   "experimental-compact-hash-check-enabled": "CompactHashCheck",
   "experimental-enable-lease-checkpoint": "LeaseCheckpoint",
@@ -68,7 +68,7 @@ function renamed(name: string, successorName: string): RetiredFlag {
 
 export const RETIRED_FLAGS: readonly RetiredFlag[] = [
   ...GRADUATED.map((name) => renamed(`experimental-${name}`, name)),
-  // The spelling in configuration files.
+  // Configuration files spell this flag differently.
   renamed("experimental-snapshot-catch-up-entries", "snapshot-catchup-entries"),
   ...Object.entries(GATES).map(([name, gate]) => ({ flag: flagOf(name, "bool"), gate })),
   { flag: flagOf("enable-v2", "bool"), removal: NO_V2_API },
@@ -109,7 +109,7 @@ export function replaceRetiredFlags(settings: Settings): Note[] {
   return notes;
 }
 
-/** False if --feature-gates names the gate itself, or if the gate cannot work alone. */
+/** Sets a gate. Returns false instead if --feature-gates names it, or if a gate that it depends on is off. */
 function setGate(settings: Settings, gate: string, isOn: boolean, source: Source): boolean {
   const named = settings.value("feature-gates") as ReadonlyMap<string, boolean>;
   if (named.has(gate) || (gate === "LeaseCheckpointPersist" && !settings.gates().get("LeaseCheckpoint"))) return false;

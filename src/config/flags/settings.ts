@@ -13,7 +13,7 @@ export type Source = "flag" | "environment" | "file" | "derived";
 export interface Setting {
   readonly flag: Flag;
   readonly value: FlagValue;
-  /** As it was written. */
+  /** The value as the operator wrote it. */
   readonly text: string;
   readonly source: Source;
 }
@@ -26,7 +26,7 @@ export class Settings {
     this.setValue(flag, readValue(flag, text), text, source);
   }
 
-  /** For a value that a configuration file holds in another form than a flag does. */
+  /** Sets a value that is already parsed, as when a configuration file has it in another form than the flag. */
   setValue(flag: Flag, value: FlagValue, text: string, source: Source): void {
     if (hasRawBytes(text)) throw new Error(NOT_UTF8);
     this.#settings.set(flag.name, { flag, value, text, source });
@@ -43,12 +43,15 @@ export class Settings {
     return this.#settings.has(name);
   }
 
-  /** In the order in which they were first set. */
+  /** Returns all explicit settings, in the order in which they were first set. */
   all(): Setting[] {
     return [...this.#settings.values()];
   }
 
-  /** What looks wrong in values that were accepted, as etcd accepts them. A secret may contain anything. */
+  /**
+   * Describes likely copy-and-paste mistakes in values that are accepted, as in etcd. Secrets are not checked, since
+   * they may contain anything.
+   */
   pastingMistakes(): string[] {
     return this.all().filter(({ flag }) => !flag.isSecret)
       .flatMap(({ flag, text }) => pastingMistakeIn(`the value of --${flag.name}`, text) ?? []);

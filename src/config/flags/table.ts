@@ -14,10 +14,13 @@ import { etcd, type Flag, group, own } from "./flag.ts";
 /** etcd's minimum for the timeouts of peer connections. */
 export const RAFT_TIMEOUT_MS_MIN = 5000;
 
-/** A compaction step takes about 1 ms, so requests keep two thirds of the CPU, and a gigabyte is gone in about 5 s. */
+/**
+ * The default pause between compaction steps. A step takes about 1 ms, so requests keep two thirds of the CPU, and a
+ * gigabyte is gone in about 5 s.
+ */
 export const COMPACTION_PAUSE_MS = 2;
 
-/** Go's logger has two more levels that end the process; they write nothing that "fatal" does not. */
+/** etcd's logger has two more levels, "dpanic" and "panic". Here they are the same as "fatal". */
 const LOG_LEVELS: ReadonlyMap<string, LogLevel> = new Map(Object.entries(
   {
     "": "info",
@@ -556,7 +559,7 @@ const ROWS = [
 
 export type Row = (typeof ROWS)[number];
 
-/** In the order of `--help`; legacy flags, which it does not show, come last with an empty group. */
+/** All flags, in the order of `--help`; legacy flags, which it does not show, come last with an empty group. */
 export const FLAGS: readonly Flag[] = [
   ...ROWS,
   ...LEGACY.map((name) => etcd(name, "ignored", "", "Ignored, as by etcd.")),

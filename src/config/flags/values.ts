@@ -46,14 +46,14 @@ function clamp(value: bigint): number {
   return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number(value), Number.MAX_SAFE_INTEGER));
 }
 
-/** Milliseconds. */
+/** Returns the duration in milliseconds. */
 export function readDuration(text: string): number {
   const milliseconds = parseDuration(text);
   if (milliseconds === undefined) throw new ValueError("parse error");
   return milliseconds;
 }
 
-/** Comma-separated, without repetitions, sorted: etcd keeps such lists as sets. */
+/** Parses a comma-separated list, sorted and without duplicates, since etcd keeps such lists as sets. */
 export function readStringSet(text: string): string[] {
   return [...new Set(text.split(","))].sort();
 }
@@ -78,7 +78,7 @@ const FEATURE_GATES: Readonly<Record<string, boolean>> = {
   TxnModeWriteWithSharedBuffer: true,
 };
 
-/** "A=true,B=false" as the gates named, the last mention of one deciding. */
+/** Parses a list such as "A=true,B=false". If a gate is named twice, the last value wins. */
 export function readFeatureGates(text: string): Map<string, boolean> {
   const gates = new Map<string, boolean>();
   for (const part of text.split(",")) {
@@ -100,7 +100,7 @@ export function readFeatureGates(text: string): Map<string, boolean> {
   return gates;
 }
 
-/** The state of all gates after those that set whole groups of others. */
+/** Returns the state of every gate: its own setting, or else that of AllAlpha or AllBeta, or else its default. */
 export function effectiveGates(named: ReadonlyMap<string, boolean>): Map<string, boolean> {
   const effective = new Map(Object.entries(FEATURE_GATES));
   for (const name of effective.keys()) {

@@ -5,7 +5,7 @@
 
 import { type Document, isAlias, isMap, isScalar, isSeq, parseAllDocuments, Scalar } from "yaml";
 
-/** Merges within merges. More would be a mapping that merges itself. */
+/** The maximum nesting of `<<` merges. It stops a mapping that merges itself. */
 const MERGE_DEPTH_MAX = 8;
 
 const TRUE = /^(?:y|Y|yes|Yes|YES|true|True|TRUE|on|On|ON)$/;
@@ -47,7 +47,7 @@ export class YamlValue {
     return TRUE.test(source) ? true : FALSE.test(source) ? false : undefined;
   }
 
-  /** Also a float without a fraction, such as 8e9. */
+  /** A float without a fraction, such as 8e9, also counts as an integer. */
   get integer(): bigint | undefined {
     const [, sign, digits] = /^([-+]?)([\d.].*)$/.exec(this.#unquoted?.replaceAll("_", "") ?? "") ?? [];
     if (digits === undefined) return undefined;
@@ -69,7 +69,7 @@ export class YamlValue {
     return isSeq(this.#node) ? this.#node.items.map((item) => new YamlValue(this.#document, item)) : undefined;
   }
 
-  /** With merges resolved. As in etcd, a merge also overrides the keys before it. */
+  /** Returns a mapping's entries with `<<` merges resolved. As in etcd, a merge also overrides the keys before it. */
   entries(depth: number = 0): Map<string, YamlValue> | undefined {
     if (!isMap(this.#node)) return undefined;
     if (depth > MERGE_DEPTH_MAX) throw new Error("a mapping merges itself, or merges are nested too deeply");
@@ -89,7 +89,7 @@ export class YamlValue {
     return entries;
   }
 
-  /** For error messages. */
+  /** Describes the node for error messages. */
   toString(): string {
     if (isScalar(this.#node)) return JSON.stringify(this.#node.value);
     return isSeq(this.#node) ? "a list" : "a mapping";

@@ -1,4 +1,4 @@
-/** The audit log's file: rotated as the process's own log is, and without anything here waiting for the disk. */
+/** The audit log's file. It is rotated like the server log, but written asynchronously. */
 
 import { constants, existsSync, writeSync } from "node:fs";
 import { type FileHandle, mkdir, open, rename, stat } from "node:fs/promises";
@@ -7,7 +7,7 @@ import type { Clock } from "../../io/clock.ts";
 import { newBackupPath, type Rotation, tidyBackups } from "../log/mod.ts";
 import type { AuditOutput } from "./trail.ts";
 
-/** Milliseconds between looks whether the file is still where it was. */
+/** How often to check whether another program has moved or removed the file. */
 const AUDIT_FILE_LOOK_MS = 1000;
 
 const NEWLINE = 10;
@@ -25,7 +25,7 @@ export class AuditFile implements AuditOutput {
   #handle: FileHandle;
   #size: number;
   #lookedAtMs: number;
-  /** Bytes of the lines given last that are in the file. */
+  /** How many bytes of the current `append` are already in the file, so that a retry can continue there. */
   #written = 0;
   #tidying: Promise<void> = Promise.resolve();
 
@@ -46,8 +46,8 @@ export class AuditFile implements AuditOutput {
   }
 
   /**
-   * Writes whole lines. Where it rejects (a full disk), a part of them may have been written: a caller that calls again with the
-   * same lines continues after it.
+   * Writes whole lines. If it rejects, as on a full disk, a part of them may have been written. A retry with the same
+   * lines continues after that part.
    */
   async append(lines: Uint8Array): Promise<void> {
     await this.#followPath(lines);
@@ -65,7 +65,7 @@ export class AuditFile implements AuditOutput {
     this.#written = 0;
   }
 
-  /** At the very end of the process, when nothing can be waited for. */
+  /** Writes synchronously, for a process that is exiting. */
   appendNow(lines: Uint8Array): void {
     writeSync(this.#handle.fd, lines);
   }
@@ -75,7 +75,7 @@ export class AuditFile implements AuditOutput {
     await this.#handle.close();
   }
 
-  /** Opens a new file where another program has moved or removed ours; a line that was cut there begins again. */
+  /** Opens a new file if another program has moved or removed this one. A partly written line is then written again. */
   async #followPath(lines: Uint8Array): Promise<void> {
     const { clock, path } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -83,7 +83,7 @@ export class AuditFile implements AuditOutput {
     this.#lookedAtMs = nowMs;
     const [ours, found] = await Promise.all([this.#handle.stat(), stat(path).catch(() => undefined)]);
     if (found?.ino === ours.ino && found.dev === ours.dev) {
-      // Another program may have emptied it.
+      // Another program may have truncated the file.
       this.#size = found.size;
       return;
     }
@@ -96,7 +96,7 @@ export class AuditFile implements AuditOutput {
     try {
       await rename(path, newBackupPath(path, clock.wallMs(), rotation.hasLocalTime));
     } catch {
-      // Rather a large file than none. It is tried again when it has grown by as much.
+      // Keep writing to the large file. Rotation is retried once it has grown by the size limit again.
       this.#size = 0;
       return;
     }

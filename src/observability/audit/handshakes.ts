@@ -2,7 +2,7 @@ import { AUDIT_NAME_SIZE_MAX } from "../../api/mod.ts";
 import type { AuditLog } from "../../io/audit.ts";
 import type { RefusedHandshake } from "../../transport/tls/mod.ts";
 
-/** Records whose TLS handshake was refused. */
+/** Records a refused TLS handshake in the audit log. */
 export function auditHandshake(log: AuditLog, { endpoint, remoteAddress, commonName, error }: RefusedHandshake): void {
   const name = commonName === "" ? "" : `"name":${text(commonName)},`;
   log.write(

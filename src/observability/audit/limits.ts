@@ -1,6 +1,6 @@
 /** Limits shared by several files of this folder. */
 
-/** Milliseconds after which an output that has failed is tried again... */
+/** The pause before a failed write is retried. */
 export const AUDIT_RETRY_MS = 1000;
-/** ... and a pipe that is full. */
+/** The pause before a write to a full pipe is retried. */
 export const AUDIT_PIPE_RETRY_MS = 10;

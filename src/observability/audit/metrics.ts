@@ -1,7 +1,7 @@
 import { counter, gauge, type Metric } from "../prometheus/mod.ts";
 import type { AuditTrail } from "./trail.ts";
 
-/** Nothing where there is no audit log. */
+/** Returns no metrics if there is no audit log. */
 export function auditMetrics(trail: AuditTrail | undefined): Metric[] {
   if (trail === undefined) return [];
   const { writtenCount, lostCount, isFailing } = trail;

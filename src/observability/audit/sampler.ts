@@ -2,19 +2,21 @@ import { Buffer } from "node:buffer";
 import type { Rotation } from "../log/mod.ts";
 
 const LINES_PER_SECOND_MAX = 20;
-/** The part of one file that a kind of line may fill at that rate. */
+/** The fraction of one file that one kind of sampled line may fill in a burst. */
 const BURST_FRACTION = 1 / 10;
-/** The part of the old files that it may fill in a year. There are three kinds. */
+/** The fraction of the retained files that one kind of sampled line may fill in a year. There are three kinds. */
 const YEARLY_FRACTION = 1 / 5;
 const YEAR_MS = 365 * 86_400_000;
-/** What a line has beside its fields. */
+/** The bytes that a line has besides its fields: the timestamp, braces and line break. */
 const FRAME_SIZE = 40;
 
 export type Retention = Pick<Rotation, "sizeMax" | "backupsMax">;
 
 /**
- * Chooses which lines of one kind are written. A rate of lines would not be enough: 20 a second, each with long keys, rotate
- * the default files away within two hours. So the lines also draw on a credit of bytes, which follows from what is kept.
+ * Chooses which lines of one kind are written. A rate of lines would not be enough: 20 a second, each with long keys,
+ * rotate
+ * the default files away within two hours. So the lines also draw on a credit of bytes, which is derived from the size
+ * of the retained files.
  */
 export class Sampler {
   readonly #creditMax: number;
@@ -29,7 +31,7 @@ export class Sampler {
     this.#creditPerMs = YEARLY_FRACTION * sizeMax * backupsMax / YEAR_MS;
   }
 
-  /** The fields to write, with the number of lines that were left out before them. Undefined: this one is left out. */
+  /** Returns the fields to write, with the number of lines skipped before them, or undefined to skip this line. */
   take(fields: string, nowMs: number): string | undefined {
     const elapsedMs = nowMs - this.#secondStartMs;
     if (elapsedMs >= 1000) {

@@ -13,7 +13,7 @@ export interface AuditSettings {
   readonly isStrict: boolean;
 }
 
-/** Rejects with an Error that names the place, where nothing can be written to it. */
+/** Rejects with an Error that names the target if it cannot be opened for writing. */
 export async function openAuditTrail(settings: AuditSettings, clock: Clock, log: Logger): Promise<AuditTrail> {
   const { target, isStrict, rotation: retention } = settings;
   try {

@@ -1,4 +1,4 @@
-/** Standard output, a named pipe or a device as the place of the audit log: its reader may be slow, or stop. */
+/** Writes the audit log to standard output, a named pipe or a device, whose reader may be slow or stop reading. */
 
 import { closeSync, constants, fstatSync, openSync, write, writeSync } from "node:fs";
 import process from "node:process";
@@ -20,7 +20,7 @@ const writeSome = promisify(write) as (
 export class StreamOutput implements AuditOutput {
   readonly #descriptor: number;
   readonly #clock: Clock;
-  /** Bytes of the lines given last that were taken. */
+  /** How many bytes of the current `append` are already written, so that a retry can continue there. */
   #written = 0;
 
   private constructor(descriptor: number, clock: Clock) {
@@ -28,16 +28,17 @@ export class StreamOutput implements AuditOutput {
     this.#clock = clock;
   }
 
-  /** Where its reader does not read, a write must not keep a thread waiting that the log of the member needs. */
+  /** Opens the path in non-blocking mode. A stalled reader would otherwise block an I/O thread that the WAL needs. */
   static open(path: string, clock: Clock): StreamOutput {
     return new StreamOutput(openSync(path, O_WRONLY | O_NONBLOCK), clock);
   }
 
   static standardOutput(clock: Clock): StreamOutput {
     const found = fstatSync(STDOUT);
-    // A file is written through the descriptor that others have too: they share its end. Windows has no other way.
+    // A file is written through the inherited descriptor, so that all writers share one offset. Windows cannot reopen
+    // standard output at all.
     if (found.isFile() || process.platform === "win32") return new StreamOutput(STDOUT, clock);
-    // A socket (systemd's journal) cannot be opened again. The runtime makes it non-blocking when it is looked at.
+    // A socket (systemd's journal) cannot be opened again. Accessing `process.stdout` makes it non-blocking.
     if (found.isSocket()) return new StreamOutput(process.stdout.fd, clock);
     return StreamOutput.open("/dev/stdout", clock);
   }

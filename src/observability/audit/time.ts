@@ -1,9 +1,9 @@
-/** Times of the audit log: UTC with milliseconds, as all members write them. */
+/** Formats the audit log's timestamps, which on every member are in UTC with milliseconds. */
 export class TimeText {
   #secondStartMs = 0;
   #second = "";
 
-  /** What does not change within a second is kept: there may be tens of thousands of lines in one. */
+  /** The text up to the seconds is cached, since one second may have tens of thousands of lines. */
   of(wallMs: number): string {
     const ms = Math.floor(wallMs);
     if (ms - this.#secondStartMs >= 1000 || ms < this.#secondStartMs) {

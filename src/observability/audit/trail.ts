@@ -6,17 +6,17 @@ import type { Logger } from "../../io/log.ts";
 import { type Retention, Sampler } from "./sampler.ts";
 import { TimeText } from "./time.ts";
 
-/** Bytes of a block of lines, which is one write... */
+/** The size of a block of lines, which is written in one call. */
 const AUDIT_BLOCK_SIZE = 64 * 1024;
-/** ... and blocks that may wait for it; of more, lines are lost and counted, or with --audit-strict calls refused. */
+/** The maximum number of queued blocks. Beyond it, lines are dropped and counted, or --audit-strict refuses calls. */
 export const AUDIT_BLOCKS_MAX = 256;
 /** Milliseconds in which lines are gathered for a write. */
 const AUDIT_GATHER_MS = 20;
 
-/** Where the lines go. One call of `append` at a time; where it rejects, the next one brings the same lines again. */
+/** The destination of the lines. Calls of `append` do not overlap, and a failed one is retried with the same lines. */
 export interface AuditOutput {
   append(lines: Uint8Array): Promise<void>;
-  /** For the end of the process: waits for nothing, and may throw. */
+  /** Writes synchronously, for a process that is exiting. It may throw. */
   appendNow(lines: Uint8Array): void;
   close(): Promise<void>;
 }
@@ -33,7 +33,7 @@ export interface AuditTrailOptions {
 
 const UNLIMITED: Retention = { sizeMax: Infinity, backupsMax: Infinity };
 
-/** Lines that are written at once. */
+/** A buffer of lines that are written together. */
 class Block {
   readonly #bytes: Buffer;
   #size = 0;
@@ -51,7 +51,7 @@ class Block {
     return this.#bytes.length === AUDIT_BLOCK_SIZE;
   }
 
-  /** False: the line does not fit. */
+  /** Returns false if the line does not fit. */
   tryAdd(line: string): boolean {
     // A character takes up to three bytes.
     if (this.#bytes.length - this.#size < 3 * line.length) return false;
@@ -66,8 +66,8 @@ class Block {
 }
 
 /**
- * Lines on their way to a file or a pipe. They wait here while it takes none, up to a limit; those beyond are lost, counted,
- * and owned up to in the log itself.
+ * Queues the audit log's lines for a file or a pipe. If the queue exceeds its limit, further lines are dropped and
+ * counted, and the audit log later records how many were lost.
  */
 export class AuditTrail implements AuditLog {
   /** Lines that were written, and lost, since the start. */
@@ -78,11 +78,11 @@ export class AuditTrail implements AuditLog {
   readonly #options: AuditTrailOptions;
   readonly #time = new TimeText();
   readonly #samplers: Partial<Record<SampledKind, Sampler>> = {};
-  /** The first of them is being written; lines are added to the last one, if that is another. */
+  /** The queue of blocks. The first is written next, and lines are added to the last unless it is being written. */
   readonly #blocks: Block[] = [];
-  /** One that was written, to be used again: fresh memory costs more than what is done with it. */
+  /** A written block that is kept for reuse, because allocating a block costs more than filling it. */
   #spare: Block | undefined;
-  /** Lines lost since the log last said so. */
+  /** The number of lost lines that the audit log has not reported yet. */
   #unsaidCount = 0;
   #isScheduled = false;
   #writing: Promise<void> | undefined;
@@ -104,7 +104,7 @@ export class AuditTrail implements AuditLog {
   }
 
   #add(fields: string): void {
-    // Nothing comes between the lines that are lost and the word of them.
+    // After a loss, keep dropping until the loss can be reported, so that the report marks the position of the gap.
     const isLosing = this.#unsaidCount > 0 && this.#blocks.length >= AUDIT_BLOCKS_MAX;
     if (this.#unsaidCount > 0 && !isLosing) this.#sayLost();
     if (isLosing || !this.#tryAdd(fields)) {
@@ -114,7 +114,7 @@ export class AuditTrail implements AuditLog {
     this.#schedule();
   }
 
-  /** Writes what waits, for at most `deadlineMs`. */
+  /** Writes the queued lines, and waits at most `deadlineMs` for that. */
   async stop(deadlineMs: number): Promise<void> {
     this.#isStopping = true;
     const { clock, log, output } = this.#options;
@@ -125,9 +125,9 @@ export class AuditTrail implements AuditLog {
     else await Promise.race([output.close(), late]);
   }
 
-  /** For a process that ends at once: the last lines before a fault are the ones that matter. */
+  /** Writes the queued lines synchronously when the process exits, since the last lines before a fault matter most. */
   writeNow(): void {
-    // What is being written may be in the file already.
+    // Skip the block that is being written, since it may be in the file already.
     for (const { lines } of this.#blocks.splice(0).slice(this.#writing === undefined ? 0 : 1)) {
       try {
         this.#options.output.appendNow(lines);
@@ -142,7 +142,7 @@ export class AuditTrail implements AuditLog {
     const last = this.#blocks.length - 1;
     const isBeingWritten = last === 0 && this.#writing !== undefined;
     if (last >= 0 && !isBeingWritten && this.#blocks[last].tryAdd(line)) return true;
-    // With --audit-strict what waits is bounded by the calls that had begun when the output failed.
+    // With --audit-strict no line is dropped. New calls are refused, so only calls in progress can add to the queue.
     if (!this.#options.isStrict && this.#blocks.length >= AUDIT_BLOCKS_MAX) return false;
     let block = this.#spare;
     this.#spare = undefined;
@@ -187,7 +187,7 @@ export class AuditTrail implements AuditLog {
     }
   }
 
-  /** Tries until the output has taken the lines. False: the server stops. */
+  /** Retries until the output has accepted the lines. Returns false if it gives up because the server stops. */
   async #append(lines: Uint8Array): Promise<boolean> {
     const { output, clock, log } = this.#options;
     for (;;) {

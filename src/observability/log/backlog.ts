@@ -19,7 +19,7 @@ export type DroppedLine = (count: number) => string;
 
 interface Queued {
   readonly bytes: Uint8Array;
-  /** The lines that are lost with it: one, or all that it reports. */
+  /** How many lines are lost if this one is dropped: 1, or for a report of dropped lines their count. */
   readonly lineCount: number;
   readonly isReport: boolean;
 }
@@ -56,7 +56,7 @@ export class Backlog {
     this.#flush();
   }
 
-  /** Gives the reader a last, short chance. Blocks, so it is only for a process that is about to exit. */
+  /** Waits briefly for the reader to take the queued lines. It blocks, so it is only for a process that is exiting. */
   readonly finish = (): void => {
     const endMs = performance.now() + EXIT_WAIT_MS;
     while (this.#size > 0 && !this.#flush() && performance.now() < endMs) {
@@ -77,7 +77,7 @@ export class Backlog {
     this.#size += bytes.length;
   }
 
-  /** Returns whether nothing is left. */
+  /** Writes as much as the output accepts. Returns whether the queue is empty. */
   #flush(): boolean {
     try {
       for (let line = this.#lines.peek(); line !== undefined; line = this.#lines.peek()) {

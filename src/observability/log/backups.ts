@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { extname } from "node:path";
 import { COMPRESSED, type Rotation } from "./rotation.ts";
 
-/** A name that no file has. */
+/** Returns an unused path for a rotated file. */
 export function newBackupPath(path: string, nowMs: number, hasLocalTime: boolean): string {
   for (let timeMs = nowMs;; timeMs++) {
     const offsetMs = hasLocalTime ? -new Date(timeMs).getTimezoneOffset() * 60_000 : 0;
@@ -18,8 +18,8 @@ export function newBackupPath(path: string, nowMs: number, hasLocalTime: boolean
 }
 
 /**
- * Removes and compresses old files as `rotation` says. What does so is loaded now: a command that only prints a line would
- * else load compression, too.
+ * Removes and compresses old files as `rotation` says. The code is imported on demand, so that a command that only logs
+ * a line does not load compression.
  */
 export async function tidyBackups(path: string, rotation: Rotation, nowMs: number): Promise<void> {
   await (await import("./tidy_backups.ts")).tidyBackups(path, rotation, nowMs);

@@ -8,7 +8,7 @@ export interface LogRecord {
   readonly level: LogLevel;
   /** Milliseconds since the Unix epoch, with a fraction. */
   readonly wallMs: number;
-  /** Name of the part that speaks ("raft"); empty for the server itself. */
+  /** The name of the component that logs, such as "raft". Empty for the server itself. */
   readonly logger: string;
   /** "server/serve.ts:42"; empty if unknown. */
   readonly caller: string;
@@ -16,7 +16,7 @@ export interface LogRecord {
   readonly fields: LogFields | undefined;
 }
 
-/** Without the line's end. */
+/** Formats a record as one line, without the line break. */
 export type LogFormat = (record: LogRecord) => string;
 
 /** The keys and their order are frozen: tools read them. */
@@ -75,7 +75,7 @@ function withoutControls(text: string): string {
   return text.replace(/\p{Cc}/gu, " ");
 }
 
-/** "2026-11-22T18:34:57.675978Z", or with "+0100" in the place of "Z": local time, as etcd writes it. */
+/** Formats the local time as etcd does: "2026-11-22T18:34:57.675978Z", or with an offset such as "+0100" for "Z". */
 export function timestamp(wallMs: number): string {
   const date = new Date(wallMs);
   const offsetMinutes = utcOffsetMinutes(date);

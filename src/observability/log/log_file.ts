@@ -18,7 +18,7 @@ export class LogFile {
   constructor(path: string, rotation: Rotation | undefined) {
     this.#path = path;
     this.#rotation = rotation;
-    // Where etcd rotates a file, only its owner may read it.
+    // As in etcd, a file with rotation is readable only by its owner.
     this.#mode = rotation === undefined ? 0o644 : 0o600;
     this.#descriptor = openSync(path, "a", this.#mode);
     this.#writer = new StreamWriter(this.#descriptor);
@@ -29,7 +29,7 @@ export class LogFile {
     return this.#descriptor;
   }
 
-  /** As `StreamWriter.write`. Rotates first if the bytes do not fit. */
+  /** Writes like `StreamWriter.write`, but first rotates the file if the bytes would exceed its size limit. */
   write(bytes: Uint8Array): number {
     if (this.#rotation !== undefined && this.#size > 0 && this.#size + bytes.length > this.#rotation.sizeMax) {
       this.#rotate(this.#rotation);
@@ -39,7 +39,7 @@ export class LogFile {
     return written;
   }
 
-  /** For programs that rotate logs themselves: they rename the file, and then send SIGHUP. Throws the system's error. */
+  /** Reopens the path. External rotation tools rename the file, and then send SIGHUP. Throws the system's error. */
   reopen(): void {
     // Without O_NONBLOCK this would wait for a named pipe to have a reader.
     const { O_WRONLY, O_APPEND, O_CREAT, O_NONBLOCK } = constants;
@@ -51,7 +51,7 @@ export class LogFile {
     this.#size = fstatSync(descriptor).size;
   }
 
-  /** Resolves once the old files are as few and as small as was asked for. */
+  /** Resolves once the removal and compression of rotated files have finished. */
   async close(): Promise<void> {
     this.#writer.close();
     closeSync(this.#descriptor);
@@ -64,7 +64,7 @@ export class LogFile {
       renameSync(this.#path, newBackupPath(this.#path, nowMs, rotation.hasLocalTime));
       this.reopen();
     } catch {
-      // The file that is open continues. It may grow by as much again before the next try.
+      // Keep writing to the open file. Rotation is retried once it has grown by the size limit again.
       this.#size = 0;
       return;
     }

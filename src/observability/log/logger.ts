@@ -6,18 +6,18 @@ import { JournalOutput, openOutput, type Output } from "./output.ts";
 import type { Rotation } from "./rotation.ts";
 import { Sampler } from "./sampler.ts";
 
-/** Warnings and errors of one message that are written at once, and the interval of further ones. */
+/** A repeated warning or error is written this many times in a burst, and after that once per interval. */
 export const REPEATS_BURST = 30;
 export const REPEATS_INTERVAL_MS = 5000;
 
 export interface LogOptions {
-  /** Least level that is written. */
+  /** The minimum level that is written. */
   readonly level: LogLevel;
   /** "auto" is the readable form on a terminal and JSON elsewhere. */
   readonly format: "auto" | "json" | "console";
   /** etcd's names ("default", "stderr", "stdout") or paths; "/dev/null" among them discards everything. */
   readonly outputs: readonly string[];
-  /** For files among the outputs; undefined: they grow for ever, or another program rotates them. */
+  /** The rotation of file outputs. If undefined, they grow without limit unless another program rotates them. */
   readonly rotation?: Rotation;
   /** Needed where JOURNAL is among the outputs. */
   readonly journal?: SendToJournal;
@@ -27,19 +27,19 @@ export interface LogOptions {
   readonly startsQuietly?: boolean;
 }
 
-/** The log of the process: as `Logger`, with what only the command needs. */
+/** The server log: a `Logger`, plus the controls that only the process's top level needs. */
 export interface ProcessLogger extends Logger {
-  /** Lines that an output has not taken, since the start. */
+  /** The number of lines dropped since the start, because an output did not accept them. */
   readonly droppedCount: number;
   /** Says why the process ends; ending it is the caller's part. */
   fatal(message: string, fields?: LogFields): void;
-  /** From now on. Loggers with names follow. */
+  /** Changes the minimum level, also for all named loggers. */
   setLevel(level: LogLevel): void;
   /** See `LogOptions.startsQuietly`. */
   endQuietStart(): void;
-  /** Opens files again that another program has moved away. One that cannot be opened continues as it is, and the log says so. */
+  /** Reopens the log files after an external rotation. If that fails, it logs an error and keeps the old file. */
   reopen(): void;
-  /** Resolves once rotated files are as few and as small as was asked for. */
+  /** Resolves once the removal and compression of rotated files have finished. */
   close(): Promise<void>;
 }
 
@@ -190,7 +190,7 @@ function droppedRecord(next: LogRecord, count: number): LogRecord {
 /** Frames of the stack above the caller's: the error's own line, `#write`, and the method for the level. */
 const FRAMES_BEFORE_CALLER = 3;
 
-/** "server/serve.ts:42" of "    at serve (src/server/serve.ts:42:7)". Empty if there is no such frame. */
+/** Extracts "server/serve.ts:42" from the frame "at serve (src/server/serve.ts:42:7)", or "" if there is none. */
 export function callerOf(stack: string | undefined): string {
   const frame = stack?.split("\n", FRAMES_BEFORE_CALLER + 1)[FRAMES_BEFORE_CALLER] ?? "";
   const match = /(?<![^/\s()])((?:[^/\s()]+\/)?[^/\s()]+:\d+):\d+\)?$/.exec(frame);
@@ -204,7 +204,7 @@ class WallClock {
   nowMs(): number {
     const now = performance.now() + this.#offsetMs;
     const wall = Date.now();
-    // The wall clock was set, or the two have drifted apart.
+    // The wall clock was set, or has drifted from the monotonic clock.
     if (now < wall - 1 || now > wall + 2) {
       this.#offsetMs += wall - now;
       return wall;

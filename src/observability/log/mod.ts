@@ -8,7 +8,8 @@
  * 2. Logging never waits for a reader. A line is written before the call returns, queued, or counted as dropped.
  * 3. No message fills the log: see `Sampler`.
  *
- * Read in this order: encode, format, sampler, rotation, backups, tidy_backups, log_file, backlog, output, logger.
+ * Read in this order: encode, time_zone, format, sampler, rotation, backups, tidy_backups, log_file, backlog, output,
+ * logger.
  *
  * Differences from etcd:
  * - A stalled log reader loses lines beyond 1 MiB; in etcd it blocks requests.

@@ -10,11 +10,11 @@ import type { Rotation } from "./rotation.ts";
 
 export interface Output {
   readonly isTerminal: boolean;
-  /** Lines that the output has not taken, since the start. */
+  /** The number of lines dropped since the start, because the output did not accept them. */
   readonly droppedCount: number;
   /** Never waits for a reader. `line` includes its line break. */
   write(line: string, level: LogLevel, droppedLine: DroppedLine): void;
-  /** Opens a file that another program has moved away. Throws the system's error. */
+  /** Reopens the file's path, after another program has moved the file away. Throws the system's error. */
   reopen(): void;
   close(): Promise<void>;
 }
@@ -67,7 +67,10 @@ class DescriptorOutput implements Output {
 /** The levels of syslog. */
 const PRIORITIES: Record<LogLevel, number> = { debug: 7, info: 6, warn: 4, error: 3, fatal: 2 };
 
-/** systemd's journal, which keeps the level beside the line. What it does not take goes to standard error, as in etcd. */
+/**
+ * systemd's journal, which keeps the level beside the line. Lines that it does not accept go to standard error, as in
+ * etcd.
+ */
 export class JournalOutput implements Output {
   readonly isTerminal = false;
   readonly #send: SendToJournal;

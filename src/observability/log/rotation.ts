@@ -1,6 +1,6 @@
 /** How log files are rotated: the JSON of `--log-rotation-config-json`. */
 
-/** What stands behind the name of an old file once it is compressed. */
+/** The suffix of a rotated file that has been compressed. */
 export const COMPRESSED = ".gz";
 
 export interface Rotation {
@@ -17,7 +17,7 @@ export interface Rotation {
 
 const MEGABYTE = 1024 * 1024;
 const DAY_MS = 86_400_000;
-/** Where `maxsize` is 0 or left out. */
+/** The size limit if `maxsize` is 0 or omitted. */
 const DEFAULT_MEGABYTES = 100;
 
 const KINDS = { maxsize: "int", maxage: "int", maxbackups: "int", localtime: "bool", compress: "bool" } as const;

@@ -1,7 +1,10 @@
-/** Lines of one level and message written in one second; of those beyond, one in LOG_SAMPLE_THEREAFTER is (zap's values, as etcd sets them). */
+/**
+ * In each second, the first LOG_SAMPLE_FIRST lines with the same level and message are written, and then one in every
+ * LOG_SAMPLE_THEREAFTER (zap's values, as etcd sets them).
+ */
 const LOG_SAMPLE_FIRST = 100;
 const LOG_SAMPLE_THEREAFTER = 100;
-/** Messages whose lines are counted; when full, all counts start again, so that at worst more is written. */
+/** The maximum number of messages that are counted. At the limit all counts are reset, so at worst more is written. */
 export const LOG_SAMPLE_MESSAGES_MAX = 4096;
 
 /** Keeps one message from filling the log: of its lines within a second the first are written, then one in many. */

@@ -1,4 +1,4 @@
-/** What becomes of old files after a rotation. */
+/** Removes and compresses old log files after a rotation. */
 import { createReadStream, createWriteStream } from "node:fs";
 import { readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, extname, join } from "node:path";
@@ -17,7 +17,7 @@ export async function tidyBackups(path: string, rotation: Rotation, nowMs: numbe
       if (position >= backupsMax || nowMs - backup.timeMs > ageMaxMs) await rm(backup.path, { force: true });
       else if (isCompressed && !backup.path.endsWith(COMPRESSED)) await compress(backup.path);
     } catch {
-      // The directory may be full or closed to this process: the log itself continues.
+      // The disk may be full, or the directory not writable. Logging continues regardless.
     }
   }
 }

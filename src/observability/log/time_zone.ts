@@ -8,7 +8,7 @@ export function utcOffsetMinutes(date: Date): number {
   return process.env.TZ === undefined && (isSystemInUtc ??= readIsUtc()) ? 0 : -date.getTimezoneOffset();
 }
 
-/** False where that is not certain. */
+/** Whether the system's time zone is known to be UTC. */
 function readIsUtc(): boolean {
   if (process.platform !== "linux") return false;
   try {

@@ -1,4 +1,4 @@
-/** Statistics of calls and pages, under the names that etcd and the libraries below it give them. */
+/** The metrics of RPCs and HTTP endpoints, under the names that etcd and its libraries give them. */
 
 import type { ApiMetrics } from "../../api/mod.ts";
 import type { OperationsMetrics } from "../../http/mod.ts";
@@ -25,7 +25,7 @@ const KINDS: Readonly<Record<Method["kind"], string>> = {
   bidi_streaming: "bidi_stream",
 };
 
-/** Every method is there from the start, so that the first call makes a rate. */
+/** Every method has samples from the start, so that `rate()` sees its first call. */
 export function callMetrics(methods: readonly Method[]): Metric[] {
   const started: Sample[] = [];
   const handled: Sample[] = [];

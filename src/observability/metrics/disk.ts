@@ -1,10 +1,10 @@
-/** etcd's values of the disk: the log, the database, and snapshots on their way to and from them. */
+/** etcd's disk metrics: the WAL, the database and snapshots. */
 
 import { exponentialBounds, Histogram } from "../../base/histogram.ts";
 import type { Member } from "../../member/mod.ts";
 import { gauge, histogram, type Metric } from "../prometheus/mod.ts";
 
-/** Steps of etcd's that do not exist here. Its buckets are kept, so that queries over both kinds of members work. */
+/** An empty histogram for steps that only etcd has. It has etcd's buckets, so that queries over mixed clusters work. */
 const NEVER = new Histogram(exponentialBounds(0.001, 2, 14));
 
 export function diskMetrics({ statistics, databaseSizes }: Member): Metric[] {

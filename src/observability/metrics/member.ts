@@ -1,4 +1,4 @@
-/** etcd's values of one member: its part in the cluster, and its requests. */
+/** etcd's metrics of a member's role in the cluster, and of its requests. */
 
 import { ETCD_VERSION } from "../../base/version.ts";
 import { type Member, type OperationTimes, READ_ONLY_TXN, shortVersion } from "../../member/mod.ts";
@@ -6,7 +6,7 @@ import { idText } from "../../cluster/membership/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import { counter, gauge, histogram, type HistogramSample, type Labels, type Metric } from "../prometheus/mod.ts";
 
-/** "DELETE_RANGE" is etcd's "DeleteRange". */
+/** etcd's label value for each operation, such as "DeleteRange" for DELETE_RANGE. */
 const OPERATION_NAMES: ReadonlyMap<number, string> = new Map([
   ...Object.entries(RaftOperation).map(([name, operation]) =>
     [operation, name.toLowerCase().replace(/(?:^|_)(.)/g, (_, first: string) => first.toUpperCase())] as const

@@ -1,11 +1,12 @@
 /**
- * The page of /metrics: every metric of etcd 3.7.1 under its name, type, labels and buckets, and our own as `keelson_*`.
+ * The page of /metrics: every metric of etcd 3.7.1 under its name, type, labels and buckets, and our own as
+ * `keelson_*`.
  * docs/monitoring.md says which of etcd's mean something else here.
  *
- * 1. What is counted is a plain number where it is counted; the page reads all of them in one turn and costs nothing
- *    between two scrapes.
- * 2. What labels tell apart is bounded (base/limits): no client can make series without end.
- * 3. What never happened has no sample where etcd has none.
+ * 1. Counters are plain numbers in the modules that count. The page reads them all in one event-loop iteration, and
+ *    costs nothing between scrapes.
+ * 2. The number of label values is limited, so no client can create series without end.
+ * 3. An event that has never happened has no sample if etcd would have none.
  *
  * Read: page (writing it in steps), member, store, disk, assumed, peers, calls, process, own, values, namespaces.
  *
@@ -35,7 +36,7 @@ export { conditionMetrics } from "./own.ts";
 export { MetricsPage } from "./page.ts";
 export { ProcessMetrics } from "./process.ts";
 
-/** Everything that counts something. */
+/** The objects from which the metrics are read. */
 export interface MetricsSources {
   readonly member: Member;
   readonly peers: PeerStatistics;

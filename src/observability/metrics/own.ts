@@ -1,4 +1,4 @@
-/** Statistics that etcd has not, or has no need of. */
+/** Keelson's own metrics, which etcd does not have. */
 
 import process from "node:process";
 import { type Condition } from "../../base/conditions/condition.ts";
@@ -157,7 +157,7 @@ function budgetMetrics(budget: Budget): Metric[] {
   ];
 }
 
-/** "bun 1.4.5" */
+/** Returns the runtime and its version, such as "bun 1.4.5". */
 function runtimeName(): string {
   const { bun, deno, node } = process.versions as Readonly<Record<string, string | undefined>>;
   return bun !== undefined ? `bun ${bun}` : deno !== undefined ? `deno ${deno}` : `node ${node}`;

@@ -1,4 +1,4 @@
-/** etcd's values of the way between members. What never happened has no sample, as in etcd. */
+/** etcd's metrics of peer traffic. As in etcd, an event that has never happened has no sample. */
 
 import { type ClusterMember, idText } from "../../cluster/membership/mod.ts";
 import type { PeerMetrics, PeerStatistics } from "../../cluster/peer/mod.ts";
@@ -74,7 +74,7 @@ const HISTOGRAMS: [figure: HistogramName, name: string, label: "To" | "From", he
 export function peerMetrics({ memberId, members, statistics }: PeerMetricsParts): Metric[] {
   const peers = [...statistics.entries()];
   const pair = (id: bigint): Labels => ({ Local: idText(memberId), Remote: idText(id) });
-  // As in etcd, this member knows itself, too.
+  // As in etcd, the known peers include this member itself.
   const known: Sample[] = members.map(({ id }) => ({ labels: pair(id), value: 1 }));
   const metrics: Metric[] = [
     gauge("etcd_network_known_peers", "The current number of known peers.", known),

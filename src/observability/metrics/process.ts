@@ -1,4 +1,4 @@
-/** Statistics of the process, as Prometheus' libraries name them in every language. Linux tells them under /proc. */
+/** The standard process metrics of Prometheus' client libraries. On Linux they are read from /proc. */
 
 import { readFileSync, statSync } from "node:fs";
 import { readdir } from "node:fs/promises";
@@ -6,11 +6,11 @@ import process from "node:process";
 import { descriptorLimit, residentSize } from "../../io/system/mod.ts";
 import { counter, gauge, type Metric } from "../prometheus/mod.ts";
 
-/** Linux counts time in hundredths of a second for programs, on every machine. */
+/** Linux reports times in /proc in hundredths of a second (USER_HZ), on every machine. */
 const TICKS_PER_SECOND = 100;
-/** What Go's library says of memory without a limit: the largest number of 64 bits. */
+/** The value that Go's client library reports for unlimited memory: the largest 64-bit number. */
 const UNBOUNDED = 2 ** 64;
-/** Milliseconds after which descriptors are counted again where that means reading a directory. */
+/** How long the count of file descriptors is cached, on kernels where counting means listing /proc/self/fd. */
 const DESCRIPTORS_AGE_MS = 10_000;
 
 export class ProcessMetrics {
@@ -51,7 +51,10 @@ export class ProcessMetrics {
     ];
   }
 
-  /** Newer kernels say the number as the size of the directory; on others a recent count has to do. 0: unknown. */
+  /**
+   * Returns the number of open file descriptors, or 0 if it is unknown. Newer kernels report it as the size of
+   * /proc/self/fd. On older ones, this returns a recent count.
+   */
   #descriptors(): number {
     try {
       const { size } = statSync("/proc/self/fd");
@@ -69,7 +72,7 @@ export class ProcessMetrics {
 }
 
 function startSeconds(): number {
-  // The kernel knows when the process began, which may have been another program then.
+  // Prefer the kernel's start time of the process, which is not reset by an exec.
   const bootSeconds = Number(/^btime (\d+)$/m.exec(readProc("stat"))?.[1]);
   const ticks = statFields()[19];
   return Number.isNaN(bootSeconds) || ticks === undefined
@@ -91,7 +94,7 @@ function memoryMetrics(): Metric[] {
   ];
 }
 
-/** Of all processes that share this one's network, as Go's library tells them. */
+/** Reports the traffic of the whole network namespace, as Go's client library does. */
 function networkMetrics(): Metric[] {
   const [names, values] = readProc("self/net/netstat").split("\n").filter((line) => line.startsWith("IpExt:"))
     .map((line) => line.split(" "));
@@ -111,7 +114,7 @@ function networkMetrics(): Metric[] {
   ];
 }
 
-/** The fields of /proc/self/stat behind the name of the program, which may hold blanks and brackets. */
+/** The fields of /proc/self/stat after the name of the program, which may hold blanks and brackets. */
 function statFields(): string[] {
   const text = readProc("self/stat");
   return text.slice(text.lastIndexOf(")") + 2).split(" ");

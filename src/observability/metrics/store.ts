@@ -1,4 +1,4 @@
-/** etcd's values of the data: keys, leases, watchers, compactions, and the space that they take. */
+/** etcd's metrics of the data: keys, leases, watchers, compactions, and the space that they take. */
 
 import type { Member } from "../../member/mod.ts";
 import { idText } from "../../cluster/membership/mod.ts";
@@ -143,7 +143,9 @@ function compactionMetrics({ statistics }: Member): Metric[] {
   ];
 }
 
-/** etcd still tells of the store of its second API, in which nothing happens, and of its proxy, which is another process. */
+/**
+ * An etcd member exports metrics of its unused v2 store, and of its proxy, which is another process. They are all 0.
+ */
 const FORMER_STORE: readonly Metric[] = [
   counter(
     "etcd_debugging_store_reads_total",

@@ -36,12 +36,12 @@ export function histogram(name: string, help: string, value: Histogram | readonl
   return { name, help, type: "histogram", value };
 }
 
-/** Characters of a piece: about a hundred lines, and a tenth of a millisecond. */
+/** The length of one piece of output: about a hundred lines, which take a tenth of a millisecond to write. */
 const PIECE_LENGTH = 8192;
 
 /**
- * Writes the metrics in pieces, so that others can run in between. A histogram is whole in one piece, since it keeps
- * counting. A metric without samples is left out, as Prometheus' own library leaves it out.
+ * Writes the metrics in pieces, so that other work can run in between. A histogram is never split, since its counts
+ * could change between pieces. A metric without samples is left out, as Prometheus' own library leaves it out.
  */
 export function* metricsPieces(metrics: readonly Metric[]): Generator<string, void> {
   let text = "";
@@ -95,13 +95,13 @@ function escaped(text: string): string {
 }
 
 /**
- * As Go writes numbers: with an exponent from a million on, and below a ten-thousandth. The limits of buckets are labels,
- * and another text would be another series.
+ * Formats a number as Go does, with an exponent from a million on and below a ten-thousandth. The exact text matters
+ * because bucket bounds are labels, and a different text would be a different series.
  */
 function numberText(value: number): string {
   const size = Math.abs(value);
   if (value === 0 || (size >= 1e-4 && size < 1e6)) return String(value);
   if (size === Infinity) return value > 0 ? "+Inf" : "-Inf";
-  // "1.5e+6" here is "1.5e+06" there.
+  // Go writes at least two exponent digits: "1.5e+06" instead of "1.5e+6".
   return value.toExponential().replace(/e([+-])(\d)$/, "e$10$2");
 }

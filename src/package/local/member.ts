@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 
 /** Milliseconds that a member may take to serve clients. Generous, because test machines are often overloaded. */
 const START_MS_MAX = 60_000;
-/** etcd's log message. A successful request would not prove that it was this process that responded. */
+/** Readiness is detected by this log message of etcd's. A successful request could have reached another process. */
 const READY = "ready to serve client requests";
 const LOG_FLAGS = ["--log-level", "info", "--log-format", "json", "--log-outputs", "stderr"];
 /** Lines kept of output that is not the server log, such as a usage error. */
@@ -14,7 +14,7 @@ export interface LocalMemberOptions {
   /** The program and leading arguments that run `keelson`. */
   readonly command: readonly string[];
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** The member removes it if this process ends first. */
+  /** The member removes this directory if its parent process ends first. */
   readonly directory: string;
   readonly flags: readonly string[];
 }
@@ -45,22 +45,25 @@ export class LocalMember {
     return this.#exited;
   }
 
-  /** Why it has exited, as far as its output says. */
+  /** Why the member has exited, as far as its output says. */
   get exitReason(): string {
     return this.#plainLines.length > 0 ? this.#plainLines.join("\n") : this.#failure;
   }
 
-  /** Resolves when it serves clients, which takes a quorum. Rejects with an Error if it exits first, or takes too long. */
+  /**
+   * Resolves when the member serves clients, which takes a quorum. Rejects with an Error if it exits first, or takes
+   * too long.
+   */
   start(): Promise<void> {
     const { command: [program, ...args], environment, directory, flags } = this.#options;
     const child = spawn(program, [...args, "__member", "--", directory, ...flags, ...LOG_FLAGS], {
       // The member exits when its standard input closes.
       stdio: ["pipe", "ignore", "pipe"],
-      // ETCD_ variables are meant for other members.
+      // The caller's ETCD_ variables and secret are meant for other members, so they are not passed on.
       env: Object.fromEntries(
         Object.entries(environment).filter(([name]) => !/^(?:ETCD_|KEELSON_(?:SECRET_FILE|TLS_SAN)$)/.test(name)),
       ),
-      // Ctrl-C is for this process, which then stops its members.
+      // Detach the member so that Ctrl-C reaches only this process, which then stops its members.
       detached: true,
       windowsHide: true,
     });

@@ -67,7 +67,7 @@ function handleOf(member: LocalMember, name: string, url: string): TestMember {
   };
 }
 
-/** All are held until the last one is found, so that they differ. */
+/** Finds free ports. Each stays bound until all are found, so that no port is returned twice. */
 async function freePorts(count: number): Promise<number[]> {
   const servers = Array.from({ length: count }, () => createServer());
   try {

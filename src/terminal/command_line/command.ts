@@ -7,7 +7,7 @@ export const ExitCode = {
   SUCCESS: 0,
   ERROR: 1,
   BAD_CONNECTION: 2,
-  /** Of `txn` and `watch`. */
+  /** `txn` or `watch` could not parse its input. */
   INVALID_INPUT: 3,
   BAD_FEATURE: 4,
   INTERRUPTED: 5,
@@ -31,7 +31,7 @@ export type CommandLog = Logger & { fatal(message: string, fields?: LogFields): 
 export interface Console {
   /** The name of the tool: "etcdctl", "etcdutl" or "keelson". */
   readonly program: string;
-  /** Written before it returns. If the reader is gone, the process is asked to end. */
+  /** Writes to standard output. If the reader is gone, the process is asked to end. */
   out(text: string | Uint8Array): void;
   error(text: string): void;
   /** Standard input, opened when first asked for. */
@@ -40,16 +40,16 @@ export interface Console {
   askSecret(prompt: string): Promise<string>;
   /** Standard error is a terminal. */
   readonly isTerminal: boolean;
-  /** Standard output is one: people read it, not programs. */
+  /** Standard output is a terminal, so a person reads it and not a program. */
   readonly isOutputTerminal: boolean;
-  /** Standard input is one: the user has to be told what to type. */
+  /** Standard input is a terminal, so the user has to be told what to type. */
   readonly isInputTerminal: boolean;
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** The log of the command, loaded and opened when first asked for. */
   log(): Promise<CommandLog>;
   /**
-   * `listener` runs when the process is asked to end (SIGINT, SIGTERM, a closed terminal, a closed pipe), instead of that, with
-   * the exit code by which shells know such an end. Returns what takes it back.
+   * Runs `listener` instead of exiting on SIGINT, SIGTERM, a closed terminal or a closed pipe. It gets the exit code
+   * that a shell would report for that signal. Returns a function that removes the listener.
    */
   onInterrupt(listener: (exitCode: number) => void): () => void;
 }
@@ -64,7 +64,7 @@ export interface Command {
   readonly name: string;
   /** The arguments in the usage line: "<filename>". */
   readonly argumentsUsage?: string;
-  /** What its arguments are, one after the other; the last stands for all that follow. */
+  /** The shell completion for each positional argument. The last entry also applies to all later arguments. */
   readonly completes?: readonly Completed[];
   /** From this index on, its arguments are keys or values, and need not be UTF-8. It reads them with `rawBytes`. */
   readonly bytesFrom?: number;
@@ -75,18 +75,18 @@ export interface Command {
   readonly description?: string;
   /** The heading under which the help of its parent lists it. */
   readonly group?: string;
-  /** For programs only: not listed, not suggested. */
+  /** A hidden command is meant for programs, and is neither listed nor suggested. */
   readonly isHidden?: boolean;
   readonly flags?: readonly Flag[];
-  /** For this command and all below it. */
+  /** Flags that apply to this command and all its subcommands. */
   readonly persistentFlags?: readonly Flag[];
   readonly requiredFlags?: readonly string[];
-  /** Exactly so many, checked before it runs. Undefined: `run` looks at them itself. */
+  /** The exact number of positional arguments. If undefined, `run` checks them itself. */
   readonly argumentCount?: number;
-  /** The only ones that it takes. */
+  /** The only values that are accepted as positional arguments. */
   readonly validArguments?: readonly string[];
   readonly subcommands?: readonly Command[];
-  /** What to say about words that people take for subcommands. */
+  /** Advice for words that users mistake for subcommands, by word. */
   readonly guesses?: Readonly<Record<string, string>>;
   /** Text under the list of commands. */
   readonly note?: string;

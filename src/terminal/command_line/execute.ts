@@ -5,12 +5,14 @@ import { NOT_UTF8 } from "./flag.ts";
 import { findCommand, firstPlain, flagsOf, type Found, parseFlags, UnknownFlagError, UsageError } from "./parse.ts";
 import { synonymsOf } from "./synonyms.ts";
 
-/** Names that are shown for an unknown one are at most so many edits away from it (cobra's value). */
+/** The maximum edit distance between an unknown name and a name that is suggested for it (cobra's value). */
 const SUGGESTION_DISTANCE_MAX = 2;
-/** What other programs call their address. By spelling, these are closest to unrelated flags such as --cors. */
+/**
+ * Flags with which other programs take an address. By spelling, these are closest to unrelated flags such as --cors.
+ */
 const ADDRESS_FLAGS: readonly string[] = ["port", "host", "bind", "addr", "address", "url"];
 
-/** Runs what `args` name below `root` and returns the exit code, with everything printed. */
+/** Runs the subcommand of `root` that `args` name, prints any error, and returns the exit code. */
 export async function execute(root: Command, args: readonly string[], console: Console): Promise<number> {
   const isHelp = args[0] === "help";
   const found = findCommand(root, args.slice(isHelp ? 1 : 0));
@@ -47,7 +49,7 @@ async function help({ path, args }: Found, console: Console): Promise<number> {
 async function run({ path, args }: Found, console: Console): Promise<number> {
   const command = path[path.length - 1];
   const flags = flagsOf(path);
-  // A root without work of its own is left only for a command that it has not; that goes before what its flags are.
+  // If no subcommand has matched, report the unknown command before any error in its flags.
   const unknown = path.length === 1 && command.run === undefined ? args[firstPlain(args, flags)] : undefined;
   if (unknown !== undefined) throw unknownCommand(path, unknown);
   const plain = parseFlags(args, flags);
@@ -91,7 +93,7 @@ function unknownCommand(path: readonly Command[], typed: string): UsageError {
   return new UsageError(`unknown command ${JSON.stringify(typed)} for "${name}"${suggestions}`);
 }
 
-/** What an unknown flag may stand for, as a line, or nothing. */
+/** Returns a line that suggests a replacement for an unknown flag, or "". */
 export function flagAdvice(name: string, known: readonly string[]): string {
   if (name === "lease-grant-timeout") {
     return "etcd has no such flag either: a lease expires after its own TTL, which `lease grant TTL` sets.\n";
@@ -109,9 +111,9 @@ export function flagAdvice(name: string, known: readonly string[]): string {
   return near.length === 0 ? "" : `Did you mean ${near.join(" or ")}?\n`;
 }
 
-/** Those of `names` that `typed` may stand for. */
+/** Returns the `names` that `typed` may be a prefix or a misspelling of. */
 export function namesNear(typed: string, names: readonly string[]): string[] {
-  // Many names begin with one letter, or are as short.
+  // A single letter would match too many names.
   if (typed.length < 2) return [];
   const isNear = (name: string) =>
     Math.abs(name.length - typed.length) <= SUGGESTION_DISTANCE_MAX &&
@@ -119,7 +121,7 @@ export function namesNear(typed: string, names: readonly string[]): string[] {
   return names.filter((name) => name.startsWith(typed) || isNear(name));
 }
 
-/** Letters to insert, remove or replace to get from one text to the other (Levenshtein). */
+/** Returns the Levenshtein distance between two strings. */
 function distance(from: string, to: string): number {
   let row = Array.from({ length: to.length + 1 }, (_, index) => index);
   for (let i = 1; i <= from.length; i++) {

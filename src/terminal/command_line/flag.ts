@@ -10,7 +10,7 @@ export type FlagKind = "bool" | "duration" | "int" | "int64" | "uint64" | "strin
 /** Integers are exact; durations are milliseconds. */
 export type FlagValue = boolean | number | bigint | string | readonly string[];
 
-/** What a shell may offer for a value: names that a member is asked for, files, or one of these texts. */
+/** The shell completion of a value: names that are fetched from a member, file names, or a fixed list. */
 export type Completed = "file" | "key" | "lease" | "member" | "namespace" | "role" | "user" | readonly string[];
 
 export interface Flag {
@@ -25,11 +25,11 @@ export interface Flag {
   readonly takesBytes?: boolean;
   /** Not shown in the usage of a command. */
   readonly isHidden?: boolean;
-  /** etcd's tools lack it, so the error for a bad size or TTL omits Go's text. */
+  /** etcd's tools lack this flag, so the error for a bad size or TTL omits Go's text. */
   readonly isOwn?: boolean;
 }
 
-/** Go's text for a value that is none. */
+/** An invalid flag value, with Go's error text. */
 export class FlagError extends Error {
   constructor(message: string) {
     super(message);
@@ -64,7 +64,10 @@ export function readFlagValue(flag: Flag, text: string): FlagValue {
   }
 }
 
-/** Go's strconv with base 0: decimal, or 0x, 0o, 0b or 0 in front. A flag whose name says size or TTL also takes a unit. */
+/**
+ * Parses an integer like Go's strconv with base 0: decimal, or with the prefix 0x, 0o, 0b or 0. A flag whose name says
+ * size or TTL also takes a unit.
+ */
 function readInteger({ name, isOwn }: Flag, type: "Int" | "Uint", text: string): bigint {
   const value = parseInteger(text, 0, type);
   if (typeof value === "bigint") return value;

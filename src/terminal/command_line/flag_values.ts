@@ -12,7 +12,7 @@ export class FlagValues {
     for (const flag of flags) this.#flags.set(flag.name, flag);
   }
 
-  /** By name, sorted. */
+  /** Returns all flags, sorted by name. */
   flags(): Flag[] {
     return [...this.#flags.values()].sort((a, b) => a.name < b.name ? -1 : 1);
   }
@@ -53,7 +53,7 @@ export class FlagValues {
     return this.value(name) as bigint;
   }
 
-  /** Milliseconds. */
+  /** Returns the duration in milliseconds. */
   duration(name: string): number {
     return this.value(name) as number;
   }

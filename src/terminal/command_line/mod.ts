@@ -5,10 +5,10 @@
  * Knows nothing of what the commands do. (The server's own flags follow another package of Go's: see `config/flags`.)
  *
  * Invariants
- * 1. Help goes to standard output with exit code 0; what was wrong goes to standard error, with the usage below it.
+ * 1. Help goes to standard output with exit code 0; a usage error goes to standard error, with a pointer to the help.
  * 2. Every way out of a command is an exit code; nothing in here ends the process.
  *
- * Read in this order: flag, flag_values, command, parse, usage, execute.
+ * Read in this order: units, flag, flag_values, command, parse, usage, synonyms, execute.
  */
 
 export {

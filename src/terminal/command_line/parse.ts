@@ -1,6 +1,6 @@
 /**
  * A command line, read as Go's cobra and pflag packages read it: flags may stand anywhere, also before the subcommand
- * they belong to; a subcommand may be shortened as far as it stays the only one with that beginning.
+ * they belong to; a subcommand may be shortened to any unambiguous prefix.
  */
 
 import type { Command } from "./command.ts";
@@ -25,7 +25,7 @@ export class UnknownFlagError extends UsageError {
 }
 
 export interface Found {
-  /** From the root to the command itself. */
+  /** The chain of commands from the root to the one that was found. */
   readonly path: readonly Command[];
   /** The arguments without the names of the commands. */
   readonly args: readonly string[];
@@ -55,7 +55,7 @@ export function firstPlain(args: readonly string[], flags: FlagValues): number {
     const argument = args[index];
     if (argument === "--") return -1;
     if (argument.startsWith("--")) {
-      // A flag of a later command is not known yet; it is taken to have a value, as cobra does.
+      // A flag of a subcommand is not known yet; it is taken to have a value, as cobra does.
       if (!argument.includes("=") && flags.find(argument.slice(2))?.kind !== "bool") index++;
     } else if (argument.length === 2 && argument[0] === "-") {
       if (flags.findShorthand(argument[1])?.kind !== "bool") index++;
@@ -100,7 +100,7 @@ export function parseFlags(args: readonly string[], flags: FlagValues): string[]
   return plain;
 }
 
-/** "--name", "--name value" or "--name=value" at `index`. Returns the index of the last argument it took. */
+/** Parses "--name", "--name value" or "--name=value" at `index`. Returns the index of the last argument it took. */
 function parseLong(args: readonly string[], index: number, flags: FlagValues): number {
   const body = args[index].slice(2);
   if (body[0] === "-" || body[0] === "=") throw new UsageError(`bad flag syntax: ${args[index]}`);
@@ -119,7 +119,10 @@ function parseLong(args: readonly string[], index: number, flags: FlagValues): n
   return index;
 }
 
-/** "-w", "-w value", "-wvalue", "-w=value", or several booleans in one. Returns the index of the last argument it took. */
+/**
+ * Parses "-w", "-w value", "-wvalue", "-w=value", or several booleans in one. Returns the index of the last argument it
+ * took.
+ */
 function parseShort(args: readonly string[], index: number, flags: FlagValues): number {
   const letters = args[index].slice(1);
   for (let at = 0; at < letters.length; at++) {
@@ -148,7 +151,7 @@ function setFlag(flags: FlagValues, flag: Flag, text: string): void {
   } catch (error) {
     if (!(error instanceof FlagError)) throw error;
     const name = flag.shorthand === undefined ? `--${flag.name}` : `-${flag.shorthand}, --${flag.name}`;
-    // The value may be a password.
+    // The message omits the value, which may be a password.
     if (error.message === NOT_UTF8) throw new UsageError(`invalid argument for "${name}" flag: ${NOT_UTF8}`);
     throw new UsageError(`invalid argument ${JSON.stringify(text)} for "${name}" flag: ${error.message}`);
   }

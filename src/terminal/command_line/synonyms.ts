@@ -12,7 +12,7 @@ const SYNONYMS: readonly (readonly string[])[] = [
   ["console", "ui", "web", "dashboard"],
 ];
 
-/** Those of `names` that mean what `typed` means. */
+/** Returns the `names` that are synonyms of `typed`. */
 export function synonymsOf(typed: string, names: readonly string[]): string[] {
   return SYNONYMS.find((words) => words.includes(typed))?.filter((word) => names.includes(word)) ?? [];
 }

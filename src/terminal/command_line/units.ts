@@ -3,7 +3,7 @@
 import { parseDuration } from "../../base/text/duration.ts";
 import { parseSize } from "../../base/text/size.ts";
 
-/** What a plain integer counts. */
+/** The unit of an integer that is written without one. */
 export type Unit = "ms" | "s" | "bytes" | "MiB";
 
 export const DURATION_FORM = "a duration such as 500ms, 2s, 1h30m or 7d";

@@ -5,7 +5,7 @@ import type { Command } from "./command.ts";
 import type { Flag } from "./flag.ts";
 
 const LINE_WIDTH = 80;
-/** What a flag is for begins at this column at the latest, or on a line of its own. */
+/** A flag's description begins at this column at the latest. After a longer name, it begins on the next line. */
 const USAGE_COLUMN_MAX = 36;
 
 /** The text of `--help`. Paragraphs that begin with a space stay as they are. */
@@ -18,7 +18,7 @@ export function helpText(path: readonly Command[]): string {
   return [...examples.length === 0 ? [] : [examples.join("")], ...about, usageText(path)].join("\n");
 }
 
-/** The usage text below an error of the command line. */
+/** Returns the part of the help with the usage line, the subcommands and the flags. */
 export function usageText(path: readonly Command[]): string {
   const root = path[0];
   const command = path[path.length - 1];
@@ -57,17 +57,17 @@ function subcommandsText({ subcommands }: Command): string {
   }).join("");
 }
 
-/** "-w, --write-out string" */
+/** Returns a flag's names and type, such as "-w, --write-out string". */
 export function flagHead({ name, shorthand, kind }: Flag): string {
   return `${shorthand === undefined ? "" : `-${shorthand}, `}--${name} ${KIND_NAMES[kind]}`.trimEnd();
 }
 
-/** What it is for, and its default. */
+/** Returns a flag's description and default. */
 export function flagUsage(flag: Flag): string {
   return flag.usage + defaultText(flag);
 }
 
-/** One line a flag where that fits: names and kind, what it is for, its default. */
+/** Lists the visible flags, each with its names, type, description and default. */
 export function flagsText(flags: readonly Flag[]): string {
   const shown = flags.filter((flag) => !flag.isHidden).sort((a, b) => a.name < b.name ? -1 : 1);
   return rowsText(shown.map((flag) => {
@@ -75,11 +75,11 @@ export function flagsText(flags: readonly Flag[]): string {
   }));
 }
 
-/** Names in a column, and beside or below each what it means. */
+/** Lays out names in one column, and their descriptions beside or below them. */
 export function rowsText(rows: readonly (readonly [name: string, meaning: string])[]): string {
   const width = Math.min(USAGE_COLUMN_MAX - 3, Math.max(0, ...rows.map(([name]) => name.length)));
   return rows.map(([name, meaning]) => {
-    // A default stays on one line with the word before it.
+    // A no-break space keeps "(default" and its value on one line.
     const text = meaning.replace("(default ", "(default\u00a0");
     return name.length > width
       ? `${name}\n${wrapped(" ".repeat(width + 3), text)}`
@@ -87,7 +87,7 @@ export function rowsText(rows: readonly (readonly [name: string, meaning: string
   }).join("").replaceAll("\u00a0", " ");
 }
 
-/** `text` behind `head`, and below itself where the line ends. */
+/** Appends `text` to `head`, wrapped with a hanging indent as wide as `head`. */
 function wrapped(head: string, text: string): string {
   let lines = "", line = head;
   for (const word of text.split(" ")) {

@@ -6,11 +6,11 @@ import { SIMPLE } from "./simple.ts";
 /** Prints responses in the form that `--write-out` asks for. */
 export interface Display {
   readonly format: string;
-  /** What goes to standard output. Throws a CommandError for what this form cannot show. */
+  /** Returns the bytes for standard output. Throws a CommandError if this format cannot show the response. */
   show<K extends Kind>(kind: K, shown: Responses[K]): Uint8Array;
 }
 
-/** Loaded when asked for: most commands print `simple`. */
+/** The other formats are loaded on demand, since most commands print `simple`. */
 const FORMATS: Readonly<Record<string, () => Format | Promise<Format>>> = {
   simple: () => SIMPLE,
   fields: async () => (await import("./fields.ts")).FIELDS,
@@ -19,13 +19,13 @@ const FORMATS: Readonly<Record<string, () => Format | Promise<Format>>> = {
   protobuf: async () => (await import("./other_formats.ts")).PROTOBUF,
 };
 
-/** Throws a CommandError for a form that there is not. */
+/** Throws a CommandError for an unknown format. */
 export async function displayOf(flags: FlagValues, { program, isOutputTerminal }: Console): Promise<Display> {
   const name = flags.string("write-out");
   if (!Object.hasOwn(FORMATS, name)) throw new CommandError(ExitCode.BAD_FEATURE, "unsupported output format");
   const format = await FORMATS[name]();
   const isHex = flags.boolean("hex");
-  // etcdctl's users get the bytes: its output may be read through a terminal that a container was given.
+  // Under the name etcdctl, values are never decoded, since a script may read them through a container's terminal.
   const isDecoded = isOutputTerminal && program === "keelson" && !isHex;
   const options = { isHex, ...isDecoded ? { decode: (await import("./readable.ts")).readableValue } : {} };
   const { harmless } = isOutputTerminal ? await import("./harmless.ts") : { harmless: undefined };

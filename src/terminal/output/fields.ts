@@ -158,7 +158,7 @@ export const FIELDS: Format = {
   done: ({ response: { header } }, options) => text(headerLines(header, options)),
   roleGet: ({ response: { header, perm } }, options) => [
     ...text(headerLines(header, options)),
-    // The first of them has two spaces, in etcdctl as well.
+    // The PermType line has two spaces after its colon, as in etcdctl.
     ...perm.flatMap(({ permType, key, range_end }) => [
       `"PermType" :  ${PERMISSIONS[permType]}\n`,
       ...text([["Key", quoted(key)], ["RangeEnd", quoted(range_end)]]),

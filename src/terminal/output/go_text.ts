@@ -16,7 +16,7 @@ const ESCAPES = new Map(Object.entries({
 }));
 const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u;
 
-/** %q of bytes that may be no text. */
+/** Quotes bytes like Go's %q. They need not be valid UTF-8. */
 export function quoted(bytes: Uint8Array): string {
   let text = "";
   for (let offset = 0; offset < bytes.length;) {
@@ -36,7 +36,7 @@ export function quotedText(text: string): string {
   return quoted(rawBytes(text));
 }
 
-/** Undefined: the byte begins no character of UTF-8. */
+/** Returns the UTF-8 character at `offset`, or undefined if no valid character begins there. */
 export function characterAt(bytes: Uint8Array, offset: number): string | undefined {
   const first = bytes[offset];
   if (first < 0x80) return String.fromCharCode(first);
@@ -53,7 +53,7 @@ function escaped(code: number): string {
   return code < 0x10000 ? `\\u${code.toString(16).padStart(4, "0")}` : `\\U${code.toString(16).padStart(8, "0")}`;
 }
 
-/** A text in JSON, safe inside HTML. */
+/** Encodes a JSON string with Go's escapes for HTML. */
 export function jsonText(text: string): string {
   return JSON.stringify(text).replace(
     /[<>&\u2028\u2029]/g,
@@ -61,7 +61,7 @@ export function jsonText(text: string): string {
   );
 }
 
-/** %016x of a lease's id. */
+/** Formats a lease ID like Go's %016x. */
 export function leaseIdText(id: bigint): string {
   return BigInt.asUintN(64, id).toString(16).padStart(16, "0");
 }

@@ -1,13 +1,16 @@
-/** Text for a terminal: keys and values may hold sequences that move the cursor, change its title or type commands. */
+/**
+ * Escapes text for a terminal: keys and values may hold sequences that move the cursor, change its title or type
+ * commands.
+ */
 
 import { characterAt } from "./go_text.ts";
 
-/** Control characters but tabs and line breaks, and those that turn the direction of what follows. */
+/** Matches bidirectional controls, and all control characters except tabs and line feeds. */
 const ACTIVE = /(?![\t\n])\p{Cc}|\p{Bidi_Control}/gu;
 
 const strictDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** What would act is written as its code, and so are bytes that are no UTF-8. */
+/** Replaces control characters and invalid UTF-8 with escape codes. */
 export function harmless(bytes: Uint8Array): string {
   let text: string;
   try {

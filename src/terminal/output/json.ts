@@ -1,4 +1,4 @@
-/** `--write-out=json`: messages as Go writes them, numbers of 64 bits included, and what is zero left out. */
+/** `--write-out=json`: writes messages as Go does, with exact 64-bit numbers and without zero values. */
 
 import { base64 } from "../../base/bytes.ts";
 import * as messages from "../../client/messages/mod.ts";
@@ -6,7 +6,7 @@ import type { Schema } from "../../client/messages/mod.ts";
 import { jsonText } from "./go_text.ts";
 import type { Format, Kind, Responses } from "./responses.ts";
 
-/** The members of an object, not yet in braces. */
+/** Returns a message's fields as JSON `"name":value` strings. */
 function members(schema: Schema<unknown>, message: unknown): string[] {
   const written: string[] = [];
   for (const [name, field] of schema.fields) {
@@ -42,7 +42,7 @@ function plain<K extends Kind>(schema: Schema<unknown>) {
   return (shown: Responses[K]): string[] => [`${json(schema, (shown as { response: unknown }).response)}\n`];
 }
 
-/** Go's client has structures of its own for leases, with the header's fields among theirs. */
+/** Go's client has its own structs for lease responses, which embed the header's fields at the top level. */
 function withHeader(header: messages.ResponseHeader | undefined, ...own: string[]): string[] {
   const shown = header === undefined ? [] : members(messages.ResponseHeader, header);
   return [`{${[...shown, ...own].join(",")}}\n`];
@@ -64,7 +64,7 @@ function txnJson({ header, succeeded, responses }: messages.TxnResponse): string
   }}`;
 }
 
-/** With --hex ids are hexadecimal texts, in responses about members only. */
+/** With --hex, IDs are hexadecimal strings, but only in responses about members. */
 function hexMembers(header: messages.ResponseHeader | undefined, own: string[]): string[] {
   const { cluster_id = 0n, member_id = 0n, revision = 0n, raft_term = 0n } = header ?? {};
   const fields = [

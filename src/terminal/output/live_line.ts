@@ -5,10 +5,10 @@ const PROGRESS_INTERVAL_MS = 100;
 
 /** Goes to the start of the line and clears it. */
 const CLEAR = "\r\x1b[K";
-/** A line that wraps could not be drawn over: what is too long for a narrow terminal is left out. */
+/** These turn line wrapping off and on. A wrapped line could not be redrawn, so a narrow terminal cuts it off. */
 const NO_WRAP = "\x1b[?7l", WRAP = "\x1b[?7h";
 
-/** A line on the terminal that is redrawn while work is in progress; nothing elsewhere. */
+/** A status line that is redrawn while work is in progress. It prints nothing unless standard error is a terminal. */
 export class LiveLine {
   readonly #console: Console;
   #shownMs = -Infinity;
@@ -17,7 +17,7 @@ export class LiveLine {
     this.#console = console;
   }
 
-  /** At most every PROGRESS_INTERVAL_MS. */
+  /** Redraws the line, at most once per PROGRESS_INTERVAL_MS. */
   show(text: () => string): void {
     const nowMs = performance.now();
     if (!this.#console.isTerminal || nowMs - this.#shownMs < PROGRESS_INTERVAL_MS) return;
@@ -25,7 +25,7 @@ export class LiveLine {
     this.#console.error(`${CLEAR}${NO_WRAP}${text()}${WRAP}`);
   }
 
-  /** Takes the line away, before anything else is written. */
+  /** Erases the line. Call it before writing anything else. */
   clear(): void {
     if (this.#shownMs > 0) this.#console.error(CLEAR);
     this.#shownMs = -Infinity;

@@ -19,7 +19,7 @@ function encoded<Message>(schema: Schema<Message>) {
   return ({ response }: { readonly response: Message }): Pieces => [schema.encode(response as Init<Message>)];
 }
 
-/** Of responses about leases etcdctl writes the header alone, and not as a field of theirs. */
+/** For most lease responses, etcdctl writes only the bare ResponseHeader message. */
 const headerAlone = ({ response }: { readonly response: { readonly header: ResponseHeader | undefined } }): Pieces => [
   messages.ResponseHeader.encode(response.header ?? {}),
 ];
@@ -29,7 +29,7 @@ export const PROTOBUF: Format = {
   put: encoded(messages.PutResponse),
   del: encoded(messages.DeleteRangeResponse),
   txn: encoded(messages.TxnResponse),
-  // Without what Go's client does not keep.
+  // The fields that Go's client drops are omitted.
   watch: ({ response: { header, events, compact_revision, canceled, created } }) => [
     messages.WatchResponse.encode({ header, events, compact_revision, canceled, created }),
   ],

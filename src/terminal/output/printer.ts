@@ -19,13 +19,13 @@ export interface HashKv {
   readonly compactRevision: bigint;
 }
 
-/** One form of output: each returns what goes to standard output, or throws a CommandError. */
+/** One output format. Each method returns the text for standard output, or throws a CommandError. */
 export interface Printer {
   status(status: SnapshotStatus): string;
   hashKv(hash: HashKv): string;
 }
 
-/** The form that `--write-out` asks for. Throws a CommandError for one that there is not. */
+/** Returns the printer for `--write-out`. Throws a CommandError for an unknown format. */
 export function printerOf(flags: FlagValues): Printer {
   const printer = PRINTERS.get(flags.string("write-out"));
   if (printer === undefined) throw new CommandError(ExitCode.BAD_FEATURE, "unsupported output format");

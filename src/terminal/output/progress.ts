@@ -4,7 +4,7 @@ import { LiveLine } from "./live_line.ts";
 
 const BAR_WIDTH = 30;
 
-/** A line on the terminal that says how far something is, how fast it goes and how long it will take; nothing elsewhere. */
+/** A progress bar with the transfer rate and the remaining time. It is shown only on a terminal. */
 export class TransferProgress {
   readonly #line: LiveLine;
   readonly #what: string;
@@ -19,13 +19,13 @@ export class TransferProgress {
     this.#line.show(() => progressText(this.#what, done, total, performance.now() - this.#beganMs));
   }
 
-  /** Takes the line away, before anything else is written. */
+  /** Erases the bar. Call it before writing anything else. */
   clear(): void {
     this.#line.clear();
   }
 }
 
-/** "saving [=====>    ] 51% 210 MB of 410 MB, 180 MB/s, 1s left" */
+/** Returns a line such as "saving [=====>    ] 51% 210 MB of 410 MB, 180 MB/s, 1s left". */
 export function progressText(what: string, done: number, total: number, elapsedMs: number): string {
   const share = total === 0 ? 1 : Math.min(1, done / total);
   const filled = Math.round(share * BAR_WIDTH);

@@ -1,16 +1,16 @@
-/** Values as people read them on a terminal: JSON indented, Kubernetes objects as YAML, what is no text as a dump. */
+/** Formats values for a terminal: JSON is indented, Kubernetes objects become YAML, and binary data a hex dump. */
 
 import { hexRows } from "../../base/text/hex_dump.ts";
 import { indentedJson } from "../../base/text/json_text.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { kubernetesText } from "../../client/kubernetes/mod.ts";
 
-/** Bytes of a value that is no text of which a terminal shows a dump. */
+/** The maximum number of bytes in the hex dump of a binary value. */
 const VALUE_SHOWN_SIZE_MAX = 512;
 
 const strictDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Texts that are no JSON come back as they are. */
+/** Text that is not JSON is returned unchanged. */
 export function readableValue(value: Uint8Array): string | Uint8Array {
   const object = kubernetesText(value);
   if (object !== undefined) return object;
@@ -24,7 +24,7 @@ export function readableValue(value: Uint8Array): string | Uint8Array {
   return /^\s*[[{]/.test(text) ? indentedJson(text) ?? value : value;
 }
 
-/** The first VALUE_SHOWN_SIZE_MAX bytes. */
+/** Returns a hex dump of the first VALUE_SHOWN_SIZE_MAX bytes. */
 function dump(bytes: Uint8Array): string {
   const rows = hexRows(bytes.subarray(0, VALUE_SHOWN_SIZE_MAX));
   const rest = bytes.length - VALUE_SHOWN_SIZE_MAX;

@@ -22,12 +22,12 @@ import type {
   WatchResponse,
 } from "../../client/messages/mod.ts";
 
-/** How one endpoint is. */
+/** The result of one endpoint's health check. */
 export interface Health {
   readonly endpoint: string;
   readonly isHealthy: boolean;
   readonly took: string;
-  /** Empty: nothing is wrong. */
+  /** Empty if there was no error. */
   readonly error: string;
 }
 
@@ -36,7 +36,7 @@ export interface AtEndpoint<Response> {
   readonly response: Response;
 }
 
-/** What commands print: a response of the server, with what the sentence about it needs beside. */
+/** The input for each kind of output: the server's response, and any other values that the printed text needs. */
 export interface Responses {
   get: { readonly response: RangeResponse; readonly isValueOnly?: boolean };
   put: { readonly response: PutResponse };
@@ -63,7 +63,7 @@ export interface Responses {
   moveLeader: { readonly response: HeaderResponse; readonly from: bigint; readonly to: bigint };
   downgrade: { readonly response: DowngradeResponse; readonly action: string };
 
-  /** Of users and roles: nothing to show but a sentence. */
+  /** The result of a change to a user or a role, which is shown as just a sentence. */
   done: { readonly response: HeaderResponse; readonly sentence: string; readonly hasFields: boolean };
   userGet: { readonly response: AuthUserGetResponse; readonly name: string };
   userList: { readonly response: AuthUserListResponse };
@@ -74,7 +74,7 @@ export interface Responses {
 
 export type Kind = keyof Responses;
 
-/** Keys and values may be no text. */
+/** Pieces of output. Keys and values stay bytes, since they need not be UTF-8. */
 export type Pieces = readonly (string | Uint8Array)[];
 
 export interface FormatOptions {
@@ -83,5 +83,5 @@ export interface FormatOptions {
   readonly decode?: (value: Uint8Array) => string | Uint8Array;
 }
 
-/** One form of output: what it can show. */
+/** An output format, with a function for each kind of response that it supports. */
 export type Format = { readonly [K in Kind]?: (shown: Responses[K], options: FormatOptions) => Pieces };

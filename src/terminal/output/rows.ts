@@ -2,7 +2,7 @@ import { formatSize } from "../../base/text/size.ts";
 import type { HashKVResponse, MemberListResponse, StatusResponse } from "../../client/messages/mod.ts";
 import type { AtEndpoint, Health } from "./responses.ts";
 
-/** What `simple` joins with commas and `table` draws. */
+/** Tabular output, which the `simple` format joins with commas and the `table` format draws. */
 export interface Rows {
   readonly header: readonly string[];
   readonly rows: readonly (readonly string[])[];

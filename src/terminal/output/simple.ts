@@ -1,4 +1,4 @@
-/** `--write-out=simple`: lines for people, and for the scripts that have learned them by heart. */
+/** `--write-out=simple`: lines for people. Scripts also depend on their exact text. */
 
 import { bytesFromLatin1, latin1, utf8Text } from "../../base/bytes.ts";
 import { escaped } from "../../base/text/key_text.ts";
@@ -15,7 +15,7 @@ const READ = 0, WRITE = 1;
 function entry({ key, value }: KeyValue, { isHex, decode }: FormatOptions, isValueOnly = false): Pieces {
   const shownValue = isHex ? escaped(value) : decode?.(value) ?? value;
   if (isValueOnly) return [shownValue, "\n"];
-  // People take each line for a key or a value.
+  // On a terminal, line breaks in a key are escaped, since readers take each line for a key or a value.
   const shownKey = isHex ? escaped(key) : decode === undefined ? key : oneLine(key);
   return [shownKey, "\n", shownValue, "\n"];
 }
@@ -24,7 +24,7 @@ function oneLine(key: Uint8Array): Uint8Array {
   return key.includes(0x0a) ? bytesFromLatin1(latin1(key).replaceAll("\n", "\\x0a")) : key;
 }
 
-/** Go's %16x: without zeros in front. */
+/** Formats an ID like Go's %16x, padded with spaces instead of zeros. */
 function memberId(id: bigint | undefined): string {
   return (id ?? 0n).toString(16).padStart(16);
 }
@@ -80,7 +80,7 @@ export const SIMPLE: Format = {
   ],
   memberList: ({ response }) => commaRows(memberRows(response)),
 
-  // Those that are ill are told of on standard error.
+  // Unhealthy endpoints are reported separately, on standard error.
   endpointHealth: (list) =>
     list.filter(({ error }) => error === "").map(({ endpoint, took }) =>
       `${endpoint} is healthy: successfully committed proposal: took = ${took}\n`

@@ -1,4 +1,4 @@
-/** A table in the form in which the tools of etcd draw it: everything to the right, the header in capitals, centred. */
+/** Draws a table as etcd's tools do: cells are right-aligned, and the header is centred and in capitals. */
 export function tableText(header: readonly string[], rows: readonly (readonly string[])[]): string {
   const titles = header.map((title) => title.toUpperCase());
   const widths = titles.map((title, column) =>
@@ -16,7 +16,7 @@ export function tableText(header: readonly string[], rows: readonly (readonly st
   ].map((text) => `${text}\n`).join("");
 }
 
-/** The odd space goes to the right. */
+/** If the padding is uneven, the extra space goes to the right. */
 function centred(text: string, width: number): string {
   const missing = width - displayWidth(text);
   const left = Math.floor(missing / 2);
