@@ -80,7 +80,10 @@ export class Archive {
     return isNew;
   }
 
-  /** Reads the new pointers to timelines, and returns the last number. A short listing only makes the search begin earlier. */
+  /**
+   * Reads the new pointers to timelines, and returns the last number. A short listing only makes the search begin
+   * earlier.
+   */
   async #readPointers(): Promise<number> {
     const { objects } = this.parts;
     let count = this.#pointerCount ??

@@ -45,7 +45,10 @@ export function currentRecordings(
   );
 }
 
-/** Orders clusters by time. Clusters that followed each other, as after a restore, need no `--cluster`; concurrent ones do. */
+/**
+ * Orders clusters by time. Clusters that followed each other, as after a restore, need no `--cluster`; concurrent ones
+ * do.
+ */
 function inSuccession(recordings: readonly Recording[]): Recording[] {
   const clusters = [...Map.groupBy(recordings, ({ timeline }) => timeline.name.cluster)]
     .map(([cluster, own]) => ({ cluster, own, ...lifetime(own) }))

@@ -84,7 +84,10 @@ const NO_PROGRESS: LoadProgress = {
 export interface LoadParts {
   readonly disk: Disk;
   readonly log: Logger;
-  /** The name of each temporary file while it is created. It must be unpredictable: all users may write to its directory. */
+  /**
+   * The name of each temporary file while it is created. It must be unpredictable: all users may write to its
+   * directory.
+   */
   readonly temporaryPath: string;
   /** See SpillPlace. */
   readonly spillSize?: number;

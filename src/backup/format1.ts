@@ -1,9 +1,10 @@
 /**
  * Format 1 identified a log by the cluster ID alone. If a cluster was restored under its old ID, its folder holds
- * bases, and sometimes chunks, of two incarnations. Such objects have no links, so terms, revisions and times are the evidence.
+ * bases, and sometimes chunks, of two incarnations. Such objects have no links, so terms, revisions and times are the
+ * evidence.
  *
- * It also does not record when the archiver was down, so a restore to a time may be inexact, and warns with the range
- * of possible revisions.
+ * Format 1 also does not record when the archiver was down, so a restore to a time may be inexact, and warns with the
+ * range of possible revisions.
  */
 
 import { BackupError, unlessDamaged } from "./error.ts";
@@ -76,7 +77,9 @@ function exactNotes(notes: readonly Note[], size: number, count: number): readon
   return size >= CHUNK_SIZE / 4 || count >= CHUNK_ENTRIES_MAX ? notes.slice(0, -1) : notes;
 }
 
-/** Compares a replay with the revisions that the archiver noted. They drift apart if a log is applied to a foreign base. */
+/**
+ * Compares a replay with the revisions that the archiver noted. They drift apart if a log is applied to a foreign base.
+ */
 export class RevisionCheck {
   #notes = new Map<number, number>();
   #disagreements = 0;

@@ -14,9 +14,9 @@
  *     <cluster>/                                     format 1, never written any more
  *         base/<index>/..., log/<first>-<last>.log, verified/<index>.json
  *
- * A pointer is {"name":…,"size":…}. Except for pointers, two writers never choose one name for different contents, so no data
- * depends on conditional writes. Log objects sort by their last entry,
- * so listing what follows an entry costs the same however large the archive is.
+ * A pointer is {"name":…,"size":…}. Except for pointers, two writers never choose one name for different contents, so
+ * no data depends on conditional writes. Log objects sort by their last entry, so listing what follows an entry costs
+ * the same however large the archive is.
  */
 
 export const ARCHIVE_NAME = "archive.json";
@@ -120,7 +120,9 @@ export function isManifestName(name: string): boolean {
   return name.endsWith(`/${MANIFEST_NAME}`);
 }
 
-/** The fewest chunks that continue from entry `index`, judging by their names. `chunks` are sorted by their first entry. */
+/**
+ * The fewest chunks that continue from entry `index`, judging by their names. `chunks` are sorted by their first entry.
+ */
 export function pathFrom(chunks: readonly ChunkName[], index: number): ChunkName[] {
   const path: ChunkName[] = [];
   let best: ChunkName | undefined;

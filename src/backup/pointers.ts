@@ -41,7 +41,10 @@ export async function basesFrom(objects: Objects, manifest: string): Promise<str
   return [...names];
 }
 
-/** The chunk that has entry `index`. A damaged pointer gives a chunk that does not exist, so the entry counts as missing. */
+/**
+ * The chunk that has entry `index`. A damaged pointer gives a chunk that does not exist, so the entry counts as
+ * missing.
+ */
 export async function pointedChunk(objects: Objects, folder: string, index: number): Promise<ChunkName | undefined> {
   const target = await readPointer(objects, entryPointerName(folder, index));
   if (target === undefined) return undefined;
@@ -57,8 +60,9 @@ export async function pointedChunk(objects: Objects, folder: string, index: numb
 }
 
 /**
- * Makes the pointers from entry `index` on lead to the end of `chunk`. Two archivers may cut the same entries into different chunks.
- * The entry after the shorter chunk then points to the longer one, so that a reader reaches the end from either.
+ * Makes the pointers from entry `index` on lead to the end of `chunk`. Two archivers may cut the same entries into
+ * different chunks. The entry after the shorter chunk then points to the longer one, so that a reader reaches the end
+ * from either.
  */
 export async function pointTo(objects: Objects, folder: string, index: number, chunk: ChunkName): Promise<void> {
   while (!await storePointer(objects, entryPointerName(folder, index), chunk)) {

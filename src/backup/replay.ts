@@ -1,8 +1,8 @@
 /**
  * Reconstructs a past state: loads a base, and applies the log after it with the same code that members run.
  *
- * The state of a revision is that after the entry that created it. The state of a time is that after the last entry that
- * was noted as applied by then: never a later one. A target that cannot be reached exactly is refused.
+ * The state of a revision is that after the entry that created it. The state of a time is that after the last entry
+ * that was noted as applied by then: never a later one. A target that cannot be reached exactly is refused.
  */
 
 import { assert } from "../base/assert.ts";

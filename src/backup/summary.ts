@@ -1,4 +1,7 @@
-/** The identity and the end of each timeline, at the cost of a few requests each. A member checks its own data against them. */
+/**
+ * The identity and the end of each timeline, at the cost of a few requests each. A member checks its own data against
+ * them.
+ */
 
 import type { ArchivedTimeline } from "../cluster/autopilot/mod.ts";
 import { endRangesAt, type Incarnation } from "../cluster/membership/mod.ts";

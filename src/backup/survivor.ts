@@ -2,9 +2,9 @@
  * Combines the data of a cluster's last surviving member with the cluster's archive.
  *
  * First the archive must prove to be the survivor's log: it may be that of a cluster with the same ID, from before a
- * restore. Then, where the survivor's uncommitted entries differ from the archive, the archive is right, because it has only
- * committed ones. What the survivor has beyond the archive is kept if it continues from the same entry: clients may have
- * been told that those writes succeeded.
+ * restore. Then, where the survivor's uncommitted entries differ from the archive, the archive is right, because it has
+ * only committed ones. What the survivor has beyond the archive is kept if it continues from the same entry: clients
+ * may have been told that those writes succeeded.
  */
 
 import type { OfflineState } from "../member/mod.ts";

@@ -42,7 +42,7 @@ export function parseMoment(text: string, nowMs: number): number {
   throw new BackupError(`${JSON.stringify(text)} is in the future: it is now ${timeText(nowMs)}. Check the time zone.`);
 }
 
-/** As `timeText`, with milliseconds where there are any. */
+/** Like `timeText`, but includes the milliseconds unless they are zero. */
 export function exactTimeText(ms: number): string {
   return ms % 1000 === 0 ? timeText(ms) : timeText(ms).replace("Z", `.${String(ms % 1000).padStart(3, "0")}Z`);
 }

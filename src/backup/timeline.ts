@@ -99,7 +99,10 @@ export class Timeline {
     return found;
   }
 
-  /** The manifest with which the timeline began, which may have expired. Undefined if no pointer proves that the timeline exists. */
+  /**
+   * The manifest with which the timeline began, which may have expired. Undefined if no pointer proves that the
+   * timeline exists.
+   */
   firstBase(): Promise<StoredObject | undefined> {
     return readPointer(this.parts.objects, entryPointerName(this.name.folder, 0));
   }

@@ -1,8 +1,8 @@
 /**
  * Connects the subsystems of a member, lowest first. Each assembles its own objects (`assemble.ts` in its folder).
  *
- * A subsystem receives those below it as values. Every call that goes upwards is a closure in this file, so the cycles of
- * the running program can be read here. None of those closures is called before all subsystems exist.
+ * A subsystem receives those below it as values. Every call that goes upwards is a closure in this file, so the cycles
+ * of the running program can be read here. None of those closures is called before all subsystems exist.
  */
 
 import type { Applier } from "../state/apply/mod.ts";

@@ -86,8 +86,8 @@ export class Member implements MemberDatabase {
   }
 
   /**
-   * Opens or creates the data directory and replays the log. Without a transport it returns once this member leads and has
-   * published itself; with one, once it takes part in its cluster: `whenReady` says when it has published itself.
+   * Opens or creates the data directory and replays the log. Without a transport it returns once this member leads and
+   * has published itself; with one, once it takes part in its cluster: `whenReady` says when it has published itself.
    */
   static async start(options: MemberOptions): Promise<Member> {
     const membership = newMembership(options);
@@ -244,7 +244,9 @@ export class Member implements MemberDatabase {
     return this.#parts.integrity.lineage.record.hasAgreed;
   }
 
-  /** Calls `listener` each time that this member stops serving clients: it enters quarantine, or falls behind for space. */
+  /**
+   * Calls `listener` each time that this member stops serving clients: it enters quarantine, or falls behind for space.
+   */
   onOutOfService(listener: () => void): void {
     this.#outOfServiceListeners.push(listener);
   }

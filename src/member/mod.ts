@@ -16,13 +16,15 @@
  * 7. A received database is durable before Raft is given its snapshot. While the database is loading, nothing is
  *    applied, and the old state serves the reads that need no newer one. The new state then takes over in one turn.
  * 8. A leader's lease proposals depend on its own clock, so they are never forwarded to another leader.
- * 9. Data that is known to differ from the majority's is never disclosed: to no client, no backup, no member that asks for a hash
- *    or a database. It counts as right again only once it was compared with a majority of the others, and is durable.
+ * 9. Data that is known to differ from the majority's is never disclosed: to no client, no backup, no member that asks
+ *    for a hash or a database. It counts as right again only once it was compared with a majority of the others, and is
+ *    durable.
  * 10. A write is proposed again only if its earlier attempt is known to have had no effect, so none is applied twice.
  *
  * Absent: how messages travel (peer).
  *
- * Begin with assemble.ts, which connects the folders, and lifecycle.ts, which starts and stops them. Each folder has a mod.ts.
+ * Begin with assemble.ts, which connects the folders, and lifecycle.ts, which starts and stops them. Each folder has a
+ * mod.ts.
  */
 export {
   type AccessOptions,

@@ -4,8 +4,8 @@
  * Every member of a cluster may have an archiver, and the leader's does the work. Two that work at once store the same
  * committed entries, so they need no lock. If the leader has no archiver, another one takes over after a while.
  *
- * An archiver remembers nothing outside the archive. It continues the newest timeline if the member's WAL is provably the
- * same log, and the timeline is intact. In every other case it begins a new timeline, with a base of its own.
+ * An archiver remembers nothing outside the archive. It continues the newest timeline if the member's WAL is provably
+ * the same log, and the timeline is intact. In every other case it begins a new timeline, with a base of its own.
  */
 
 import { hex } from "../../base/bytes.ts";
@@ -38,7 +38,7 @@ import { Standby } from "./standby.ts";
 import { type ArchiveParts, Timeline } from "../timeline.ts";
 import { Writer } from "./writer.ts";
 
-/** The archive is checked, and an idle cluster gets a heartbeat, after this many intervals, or a minute if that is less. */
+/** The archive is checked, and an idle cluster gets a heartbeat, after this many intervals or at most a minute. */
 const CHECK_INTERVALS = 6;
 const CHECK_MS = 60_000;
 /** The interval between listings of all bases and verifications, which the metrics need. */
@@ -77,7 +77,7 @@ export class Archiver {
   readonly #clockOffsetMs: number;
   #standby: Standby;
   #isOnDuty = false;
-  /** Another archiver is stuck. This one stays on duty, and stores its next chunk at once, so that the other one yields. */
+  /** Set if another archiver is stuck. This one then stores its next chunk at once, so that the other yields. */
   #isOvertaking = false;
   /** The newest restorable time, and since when this archiver has failed to advance it, on the monotonic clock. */
   #restorable = { ms: 0, sinceMs: Infinity };
@@ -139,10 +139,7 @@ export class Archiver {
     return (this.#writer ?? this.#previous)?.end.position.index ?? 0;
   }
 
-  /**
-   * Polls the member without touching the object store. Call it every second while a round is running or waiting to be
-   * retried.
-   */
+  /** Polls the member without using the object store. Call it every second while a round runs or awaits a retry. */
   async observe(): Promise<void> {
     this.#reviewLag();
     await this.#observer.observe();
@@ -158,9 +155,8 @@ export class Archiver {
   }
 
   /**
-   * Stores everything that the member has committed, whether it leads or not, and whether it still runs or not: it may
-   * have acknowledged writes that no other archiver will see. Returns whether the member responded. Rejects if entries
-   * remain.
+   * Stores everything that the member has committed, even if it is a follower or has exited: it may have acknowledged
+   * writes that no other archiver will see. Returns whether the member responded. Rejects if entries remain.
    */
   async finish(): Promise<boolean> {
     let hasResponded = false;

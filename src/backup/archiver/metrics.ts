@@ -8,7 +8,9 @@ export interface ArchiverMetrics {
   readonly firstMs: number;
   /** The newest moment that can be restored. */
   readonly restorableMs: number;
-  /** Age of the oldest applied entry that is not stored, or for how long the newest restorable time has been overdue. */
+  /**
+   * Age of the oldest applied entry that is not stored, or for how long the newest restorable time has been overdue.
+   */
   readonly lagMs: number;
   readonly lagSize: number;
   readonly baseMs: number;

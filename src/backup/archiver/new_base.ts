@@ -77,7 +77,7 @@ export async function completeBase({ log }: BaseParts, timeline: Timeline, manif
   log.info("stored a base", { "revision": manifest.revision, "entry": manifest.index, "size": manifest.size });
 }
 
-/** As `completeBase`, with the pointers that lead from `previous` to the new base, and from that into the log. */
+/** Like `completeBase`, but also stores the pointers from `previous` to the new base, and from there into the log. */
 export async function completeLaterBase(
   parts: BaseParts,
   timeline: Timeline,
@@ -88,7 +88,8 @@ export async function completeLaterBase(
   // A reader begins at the entry after the base, which may be in the middle of a chunk.
   const [chunk] = pathFrom((await timeline.log(previous.index)).chunks, manifest.index);
   if (chunk !== undefined) await pointTo(objects, timeline.name.folder, manifest.index + 1, chunk);
-  // This pointer comes first, so that a crash cannot leave a base outside the chain. Readers skip a manifest that is missing.
+  // This pointer comes first, so that a crash cannot leave a base outside the chain. Readers skip a manifest that is
+  // missing.
   const names = await basesFrom(objects, previous.name);
   if (!names.includes(manifest.name)) await storePointer(objects, basePointerName(names.at(-1)!), manifest);
   await completeBase(parts, timeline, manifest);

@@ -1,6 +1,6 @@
 /**
- * When entries were applied. etcd's entries carry no time, so the archiver polls the member and notes what it sees. A time
- * can be restored only if it lies between two observations that are close together, or that saw the same entry.
+ * When entries were applied. etcd's entries carry no time, so the archiver polls the member and notes what it sees. A
+ * time can be restored only if it lies between two observations that are close together, or that saw the same entry.
  */
 
 import type { Clock } from "../../io/clock.ts";
@@ -33,8 +33,8 @@ export interface Vouched {
   /** The count of clock jumps at the observation; undefined if another process made it. */
   readonly epoch: number | undefined;
   /**
-   * The note of the last stored entry, if that lies beyond `note`. A restore sees the stored times of those entries, which may be
-   * far later than this process has observed, so the observations of them must not count.
+   * The note of the last stored entry, if that lies beyond `note`. A restore sees the stored times of those entries,
+   * which may be far later than this process has observed, so the observations of them must not count.
    */
   readonly stored?: Note;
 }

@@ -55,9 +55,9 @@ interface Expiry {
 }
 
 /**
- * A timeline expires when it ended before the cutoff and a successor began before the cutoff. The first condition spares
- * a copy of the cluster that is still running. The second spares the last backup of a cluster that was down for a long time
- * and is then re-created empty. Other clusters are left alone, unless this one was restored from them.
+ * A timeline expires when it ended before the cutoff and a successor began before the cutoff. The first condition
+ * spares a copy of the cluster that is still running. The second spares the last backup of a cluster that was down for
+ * a long time and is then re-created empty. Other clusters are left alone, unless this one was restored from them.
  */
 async function expireTimelines(expiry: Expiry, cluster: string, hasOldSuccessor: boolean): Promise<void> {
   const { archive, live, cutoffMs, visited } = expiry;

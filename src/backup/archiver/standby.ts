@@ -26,7 +26,10 @@ export class Standby {
   readonly #end = new TimelineEnd();
   #uploadedCount = 0;
   #lookedMs = -Infinity;
-  /** Since when the archive has not changed, and since when it has lacked entries without making a later time restorable. */
+  /**
+   * Since when the archive has not changed, and since when it has lacked entries without making a later time
+   * restorable.
+   */
   #stillMs = Infinity;
   #behindMs = Infinity;
 

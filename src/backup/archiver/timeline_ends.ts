@@ -1,4 +1,6 @@
-/** Watches timelines that other archivers write. It compares names and indexes, so no clock of another machine matters. */
+/**
+ * Watches timelines that other archivers write. It compares names and indexes, so no clock of another machine matters.
+ */
 
 import { unlessDamaged } from "../error.ts";
 import { parseManifestName } from "../names.ts";
@@ -10,7 +12,10 @@ export class TimelineEnd {
   lastName = "";
   /** The index of the last archived entry. */
   index = 0;
-  /** The entry of the newest restorable time. Chunks alone do not advance it: their archiver must also have observed the member. */
+  /**
+   * The entry of the newest restorable time. Chunks alone do not advance it: their archiver must also have observed the
+   * member.
+   */
   restorableIndex = 0;
 
   /** Reads the timeline's new end. For the same timeline as before, it takes at most two requests. */

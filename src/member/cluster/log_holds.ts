@@ -1,11 +1,13 @@
 import type { Clock, Timer } from "../../io/clock.ts";
 
 /**
- * The least time for which the log is held after a snapshot has arrived (etcd's delay), and the time without progress after
- * which its receiver is given up.
+ * The least time for which the log is held after a snapshot has arrived (etcd's delay), and the time without progress
+ * after which its receiver is given up.
  */
 export const SNAPSHOT_RELEASE_DELAY_MS = 30_000;
-/** A leader is not told when an installation ends. It allows for one that takes this many times as long as the transfer. */
+/**
+ * A leader is not told when an installation ends. It allows for one that takes this many times as long as the transfer.
+ */
 const INSTALLATION_FACTOR = 4;
 /** The interval between checks of a receiver's progress. It has caught up when it lags by less than this. */
 const LOOK_MS = 1000;
@@ -62,7 +64,10 @@ export class LogHolds {
     this.#receivers.set(id, { ...hold, sinceMs: this.#parts.clock.monotonicMs() });
   }
 
-  /** The snapshot has arrived. After the time for its installation, the hold lasts while the receiver lags and makes progress. */
+  /**
+   * The snapshot has arrived. After the time for its installation, the hold lasts while the receiver lags and makes
+   * progress.
+   */
   onArrived(id: bigint): void {
     const { clock, commitIndex, matchOf } = this.#parts;
     const receiver = this.#receivers.get(id);

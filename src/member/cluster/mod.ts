@@ -6,10 +6,10 @@
  *
  * `Reconfiguration` checks the quorum again when it proposes, since the previous change may have used up the margin.
  *
- * A snapshot is sent from a checkpoint's file, never from a copy of the state; between Keelson members, as zstd frames. The
- * receiver computes checksums as bytes arrive, and syncs the file before Raft hears of it. It cannot scan the file earlier,
- * because the root page arrives last. `LogHolds` keeps the entries after the snapshot until the receiver has caught up; under
- * steady writes it would otherwise need one snapshot after another.
+ * A snapshot is sent from a checkpoint's file, never from a copy of the state; between Keelson members, as zstd frames.
+ * The receiver computes checksums as bytes arrive, and syncs the file before Raft hears of it. It cannot scan the file
+ * earlier, because the root page arrives last. `LogHolds` keeps the entries after the snapshot until the receiver has
+ * caught up; under steady writes it would otherwise need one snapshot after another.
  *
  * Read: reconfiguration (reconfiguration_checks, learners_limit, promotions), own_membership, versions, peers
  * (proposal_checks, snapshot_context, snapshot_sender, log_holds, snapshot_receiver), peer_client and peer_service

@@ -1,6 +1,6 @@
 /**
- * Hashes between members: GET /members/hashkv, with bodies in the JSON that Go makes of HashKVRequest and HashKVResponse
- * (frozen):
+ * Hashes between members: GET /members/hashkv, with bodies in the JSON that Go makes of HashKVRequest and
+ * HashKVResponse (frozen):
  *
  *     {"revision":3}
  *     {"header":{"revision":4},"hash":535221974,"compact_revision":-1,"hash_revision":3}

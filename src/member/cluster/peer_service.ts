@@ -1,4 +1,6 @@
-/** Responds to requests on the peer port outside of raft, with etcd's statuses, types and bodies, to the byte (frozen). */
+/**
+ * Responds to requests on the peer port outside of raft, with etcd's statuses, types and bodies, to the byte (frozen).
+ */
 import {
   create,
   type DescMessage,

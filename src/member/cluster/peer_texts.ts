@@ -27,7 +27,10 @@ export const DAY_QUERY = "?day";
 export const ROWS_HASH_PATH = "/keelson/v1/hash";
 export const REPAIR_PATH = "/keelson/v1/repair";
 export const DATABASE_PATH = "/keelson/v1/database";
-/** A member's Position, and its OriginReport. The body of the latter request is empty, or the id of a member to ask in return. */
+/**
+ * A member's Position, and its OriginReport. The body of the latter request is empty, or the id of a member to ask in
+ * return.
+ */
 export const POSITION_PATH = "/keelson/v1/position";
 export const ORIGIN_PATH = "/keelson/v1/origin";
 

@@ -48,7 +48,7 @@ export interface ReconfigurationChecksParts extends Pick<Core, "memberId" | "mem
   readonly askConnections: (id: bigint) => Promise<Connections | undefined>;
 }
 
-/** What the other voters have said of their connections, by member ID. */
+/** The connections that the other voters have reported, by member ID. */
 export type LinkSurvey = ReadonlyMap<bigint, Connections | undefined>;
 
 /** A learner can be promoted once it has this fraction of the leader's log (etcd's value). */

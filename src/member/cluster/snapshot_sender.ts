@@ -52,8 +52,8 @@ export class SnapshotSender {
     if (this.#tasks.isStopped || this.#sendCount >= SNAPSHOT_SENDS_MAX) return report(to, false);
     this.#sendCount++;
     this.#delayedReports.get(to)?.cancel();
-    // The file may be newer than the snapshot that raft names, but raft continues after its own index until the receiver
-    // has responded. If that entry were gone, it would send another snapshot as soon as this one has arrived.
+    // The file may be newer than the snapshot that raft names, but raft continues after its own index until the
+    // receiver has responded. If that entry were gone, it would send another snapshot as soon as this one has arrived.
     const { index } = message.snapshot!;
     holds.hold(to, { index, snapshotSize: 0 });
     this.#send(message, ({ size }) => holds.hold(to, { index, snapshotSize: size })).then((sentIndex) => {

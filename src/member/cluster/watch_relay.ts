@@ -1,4 +1,7 @@
-/** Behind a load balancer, a client's change of its watch stream may reach another member than the one that holds the stream. */
+/**
+ * Behind a load balancer, a client's change of its watch stream may reach another member than the one that holds the
+ * stream.
+ */
 
 import type { PeerRequest, PeerResponse } from "../../cluster/peer/mod.ts";
 import { PROTOBUF_TYPE, textResponse, WATCH_CHANGE_PATH } from "./peer_texts.ts";

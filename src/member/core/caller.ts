@@ -9,7 +9,7 @@ import type { Call } from "../../transport/rpc/call/mod.ts";
 export interface Caller {
   /** The kind of credential. */
   readonly proof: Proof;
-  /** The same value for the same token or certificate; undefined for none. */
+  /** Identifies the token or certificate, so that equal credentials compare equal; undefined if there is none. */
   readonly credential: unknown;
   /** Only for OIDC: the names of the person and of its groups, whether or not there are such users. */
   readonly usernames?: readonly string[];
@@ -62,7 +62,10 @@ export function permittedSpans(auth: AuthStore, caller: Caller, kind: "read" | "
   return lists.length > 0 ? lists.flat() : found[0] as AuthError;
 }
 
-/** A value that changes whenever the caller may have lost a permission. A long read is checked again if it differs at its end. */
+/**
+ * A value that changes whenever the caller may have lost a permission. A long read is checked again if it differs at
+ * its end.
+ */
 export function accessVersion(auth: AuthStore, caller: Caller): unknown {
   if (!isRestricted(auth, caller)) return 0;
   // Any change of users or roles invalidates a JWT, as in etcd.

@@ -1,7 +1,10 @@
 import { RingBuffer } from "../../base/ring_buffer.ts";
 import { type Message, MessageType } from "../../cluster/raft/mod.ts";
 
-/** Messages from other members, and their bytes, that wait for the next turn; more are dropped, as if they had been lost. */
+/**
+ * Messages from other members, and their bytes, that wait for the next turn; more are dropped, as if they had been
+ * lost.
+ */
 export const INBOX_MESSAGES_MAX = 4096;
 export const INBOX_SIZE_MAX = 64 * 1024 * 1024;
 

@@ -64,7 +64,9 @@ export interface AccessOptions {
   readonly keepsWatches?: boolean;
   /** Callers without a credential may read and watch what this role may read. Default: none may. */
   readonly guestRole?: string;
-  /** While authentication is disabled, only a certificate that names a user gives more than `guestRole`. Default: false. */
+  /**
+   * While authentication is disabled, only a certificate that names a user gives more than `guestRole`. Default: false.
+   */
   readonly confinesGuests?: boolean;
 }
 
@@ -95,7 +97,9 @@ export interface MemberOptions extends AccessOptions {
    * start. Default: this member begins a cluster of its own.
    */
   readonly origin?: () => Promise<ClusterOrigin>;
-  /** Awaited once the data is open, before any peer is contacted and any election is held. A rejection ends the start. */
+  /**
+   * Awaited once the data is open, before any peer is contacted and any election is held. A rejection ends the start.
+   */
   readonly admit?: (data: OpenedData) => Promise<void>;
   /** Whether this member gives up uncommitted entries and all other members, and continues alone. */
   readonly forcesNewCluster?: boolean;
@@ -140,7 +144,10 @@ export interface MemberOptions extends AccessOptions {
 
   /** Bytes that may be stored: 0, the default, for 2 GiB, negative for no limit. */
   readonly quotaBackendBytes?: number;
-  /** This member's NOSPACE alarm is cleared once there is space again. Default: false, as only an operator clears etcd's. */
+  /**
+   * This member's NOSPACE alarm is cleared once there is space again. Default: false, as only an operator clears
+   * etcd's.
+   */
   readonly quotaAlarmAutoDisarm?: boolean;
   /** The oldest history is compacted before it fills the quota, the disk or the memory. Default: false. */
   readonly quotaAutoCompaction?: boolean;

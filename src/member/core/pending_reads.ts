@@ -80,8 +80,8 @@ export class PendingReads {
   }
 
   /**
-   * Begins a round where one is due, or asks again where the response is overdue. The reads of a round whose leader has been
-   * replaced join the next one. (etcd fails them with "leader changed".)
+   * Begins a round where one is due, or asks again where the response is overdue. The reads of a round whose leader has
+   * been replaced join the next one. (etcd fails them with "leader changed".)
    */
   ask(nowMs: number, leader: bigint): void {
     if (this.#round !== undefined && this.#round.leader !== leader) {

@@ -17,7 +17,7 @@ export interface BackupMetrics {
   readonly verifiedMs: number;
 }
 
-/** What the autopilot beside a member has done, or refused to do. The text includes the reason. */
+/** An action that this member's autopilot has taken or refused. The text includes the reason. */
 export interface AutopilotEvent {
   readonly timeMs: number;
   readonly text: string;
@@ -40,7 +40,7 @@ export interface ProcessStatistics {
   readonly certificateEndMs: number;
   /** The round-trip times to each peer. Default: not measured. */
   readonly peerLatencies?: readonly { readonly memberId: bigint; readonly seconds: Histogram }[];
-  /** Undefined: this member has no archiver. */
+  /** Undefined if this member has no archiver. */
   readonly backup?: BackupMetrics;
   /** The autopilot's events, oldest first; undefined if this member has no autopilot. */
   readonly autopilotEvents?: readonly AutopilotEvent[];

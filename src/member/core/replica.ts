@@ -19,9 +19,9 @@ export interface ReplicaParts {
 /**
  * - "whole": the state is the one after `applied`.
  * - "applying": the next entry is being applied, in steps.
- * - "broken": an entry could not be applied, because it needs a value that is lost. Until another state is installed, only
- *   membership changes are applied. So the member keeps voting and its log leaves memory, but the keyspace is older than
- *   `applied`, and must be neither served nor saved.
+ * - "broken": an entry could not be applied, because it needs a value that is lost. Until another state is installed,
+ *   only membership changes are applied. So the member keeps voting and its log leaves memory, but the keyspace is
+ *   older than `applied`, and must be neither served nor saved.
  * - "installing": a snapshot from the leader is about to take the place of the state.
  */
 export type ReplicaPhase = "whole" | "applying" | "broken" | "installing";
@@ -73,7 +73,10 @@ export class Replica {
     return this.#appliedIndex;
   }
 
-  /** The revision at which the newest complete state can be read: 0, the head of the store, unless an entry is half applied. */
+  /**
+   * The revision at which the newest complete state can be read: 0, the head of the store, unless an entry is half
+   * applied.
+   */
   get headRevision(): number {
     return this.#phase === "whole" ? 0 : this.keyspace.store.revision;
   }
@@ -137,8 +140,8 @@ export class Replica {
   }
 
   /**
-   * The leader's snapshot will take the place of this state; an entry that is half applied stays so. From here on there is
-   * no way back: either `install` follows, or the end of the process.
+   * The leader's snapshot will take the place of this state; an entry that is half applied stays so. From here on there
+   * is no way back: either `install` follows, or the end of the process.
    */
   beginInstalling(): void {
     assert(this.#phase !== "installing", "snapshots are installed one after the other");

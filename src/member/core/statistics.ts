@@ -56,7 +56,7 @@ export class Statistics implements WalObserver {
 
   /** The latency of durable WAL writes. */
   readonly walWriteSeconds = new Histogram(DISK_SECONDS);
-  /** One operation writes and syncs, so this is the same histogram. Without fsync it stays empty, as etcd's does. */
+  /** The WAL writes and syncs in one call, so this is `walWriteSeconds`. Without fsync it is empty, as etcd's is. */
   readonly walSyncSeconds: Histogram;
   walWrittenSize = 0;
   /** The latency of writes and syncs of the database file. */

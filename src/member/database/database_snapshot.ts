@@ -5,7 +5,8 @@ import type { ConfState } from "../../cluster/raft/mod.ts";
 export interface MemberDatabase {
   /**
    * Makes a checkpoint that covers every entry applied before this call (none is made if the newest one does) and opens
-   * it. If the disk has no space for that, the snapshot comes from memory, and must be read in order. Rejects with an Error that says what failed: the member keeps serving, and a later call may succeed.
+   * it. If the disk has no space for that, the snapshot comes from memory, and must be read in order. Rejects with an
+   * Error that says what failed: the member keeps serving, and a later call may succeed.
    */
   openSnapshot(): Promise<DatabaseSnapshot>;
   /** Rewrites the database file to free its unused space. Reads and writes continue meanwhile. Rejects as above. */
@@ -24,7 +25,10 @@ export interface DatabaseSnapshot {
   readonly index: number;
   /** The schema version, such as "3.7.0". It is empty if the file records none, which means 3.5. */
   readonly storageVersion: string;
-  /** Fills `target` from `position` on; returns the count, less than asked for only at the end. Rejects if the file is damaged. */
+  /**
+   * Fills `target` from `position` on; returns the count, less than asked for only at the end. Rejects if the file is
+   * damaged.
+   */
   read(target: Uint8Array, position: number): Promise<number>;
   /** Runs CPU-heavy work on what was read. If requests need the thread, returns the pause to take before more of it. */
   readonly paced: (work: () => void) => Promise<void> | undefined;

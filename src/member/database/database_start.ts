@@ -47,8 +47,8 @@ const EMPTY_META: DatabaseMeta = {
 const REMEDY = "restore the data directory from a snapshot, or remove this member and add it again with an empty one";
 
 /**
- * Writes the database of a member that has no entry yet, so that from now on etcd and its tools can open it. Rejects with
- * DataDirectoryError if there is one with a state in it, since its log is missing then.
+ * Writes the database of a member that has no entry yet, so that from now on etcd and its tools can open it. Rejects
+ * with DataDirectoryError if there is one with a state in it, since its log is missing then.
  */
 export async function createDatabase(
   options: MemberOptions,

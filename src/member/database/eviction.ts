@@ -1,4 +1,7 @@
-/** Lets the store read evictable values from the database file, and keeps its cache within the limit (see mvcc/values/value_cache). */
+/**
+ * Lets the store read evictable values from the database file, and keeps its cache within the limit (see
+ * mvcc/values/value_cache).
+ */
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import {
   CompactedError,
@@ -64,7 +67,9 @@ export class Eviction {
   /** Stores that a snapshot or a repair has replaced, ordered by the time of the next attempt to close them. */
   readonly #replaced: { readonly tryToClose: () => boolean; readonly lookMs: number }[] = [];
   #isRunning = false;
-  /** The store's revision at the last tick and at the one before. Synced watchers have had the events up to the latter. */
+  /**
+   * The store's revision at the last tick and at the one before. Synced watchers have had the events up to the latter.
+   */
   #tickRevision = 0;
   #deliveredRevision = 0;
 

@@ -2,7 +2,8 @@
  * Keeps the index file up to date, after each write of the database: it appends the new rows where it can, and else
  * writes all rows. A failure is a warning, because the file is only a cache.
  *
- * A rewrite gets its index before the new file takes the old one's place, so a restart finds a matching index at any time.
+ * A rewrite gets its index before the new file takes the old one's place, so a restart finds a matching index at any
+ * time.
  *
  * A whole index omits the rows that the state's compaction removes, even if the database still has them. The next start
  * would remove them anyway.

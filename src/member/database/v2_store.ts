@@ -7,7 +7,7 @@
  *   /0/version                       3.7.0
  *   /1                               always there, and empty
  *
- * Its event history and counters are left out: readers begin with empty ones.
+ * The v2 store's event history and counters are left out, so readers begin with empty ones.
  */
 
 import { utf8 } from "../../base/bytes.ts";

@@ -1,6 +1,7 @@
 /**
- * etcd's JWT is valid at one auth revision. After a restore the cluster passes that revision a second time, with other users and
- * passwords. So our tokens also name the incarnation of the cluster and the password for which they were issued.
+ * etcd's JWT is valid at one auth revision. After a restore the cluster passes that revision a second time, with other
+ * users and passwords. So our tokens also name the incarnation of the cluster and the password for which they were
+ * issued.
  *
  * Limit: members that etcd founded, or that joined by `member add`, know no marks. They detect a restore only by the
  * cluster ID.

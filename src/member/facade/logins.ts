@@ -71,8 +71,9 @@ export class Logins {
   }
 
   /**
-   * The hash that a password is stored as, in base64 as etcd has it in the WAL. If it is the current password of `username`,
-   * the current hash is kept: by that every member sees that the password has not changed, and the user's watches continue.
+   * The hash that a password is stored as, in base64 as etcd has it in the WAL. If it is the current password of
+   * `username`, the current hash is kept: by that every member sees that the password has not changed, and the user's
+   * watches continue.
    */
   async hash(
     password: string,

@@ -51,7 +51,9 @@ export class MaintenanceWrites {
     return quota.used + cost < MAINTENANCE_QUOTA_RATIO * quota.limit;
   }
 
-  /** As StateFacade.propose, for a transaction. Beyond the quota, the response says only whether it wrote anything. */
+  /**
+   * Like StateFacade.propose, for a transaction. Beyond the quota, the response says only whether it wrote anything.
+   */
   propose(
     caller: Caller,
     operation: number,

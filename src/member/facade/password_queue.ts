@@ -12,9 +12,9 @@ export interface PasswordClient {
 type Waiter = (isDue: boolean) => void;
 
 /**
- * Limits how many passwords are hashed at once. The others wait: client addresses take turns, and so do the connections of one
- * address, which may be a proxy. The queue needs no limit of its own, since each waiter is an open call that counts in its
- * client's budget.
+ * Limits how many passwords are hashed at once. The others wait: client addresses take turns, and so do the connections
+ * of one address, which may be a proxy. The queue needs no limit of its own, since each waiter is an open call that
+ * counts in its client's budget.
  */
 export class PasswordQueue {
   /** The waiters by address and connection, in round-robin order. No nested map or set is empty. */

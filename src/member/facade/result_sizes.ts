@@ -1,8 +1,9 @@
 /**
- * Estimates of the memory that the result of a request will hold. An entry cannot wait for memory while it is applied, so a
- * write waits for this much before it is proposed.
+ * Estimates of the memory that the result of a request will hold. An entry cannot wait for memory while it is applied,
+ * so a write waits for this much before it is proposed.
  *
- * Only keys that the caller may read count. Otherwise a wait or a refusal for memory would tell it which other keys exist.
+ * Only keys that the caller may read count. Otherwise a wait or a refusal for memory would tell it which other keys
+ * exist.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";

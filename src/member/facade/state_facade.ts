@@ -140,7 +140,9 @@ export class StateFacade {
     this.#watchRights = new WatchRights(parts);
   }
 
-  /** Writes the header of a response as field 1, with the store's current revision where `revision` is 0, as etcd does. */
+  /**
+   * Writes the header of a response as field 1, with the store's current revision where `revision` is 0, as etcd does.
+   */
   writeHeader(writer: WireWriter, revision: number): void {
     this.#parts.headers.write(writer, revision || this.#keyspace.store.revision);
   }
@@ -150,7 +152,10 @@ export class StateFacade {
     return this.#callers.callerOf(call, guest);
   }
 
-  /** Whether the token is that of an administrator, or undefined if that is not known. Without authentication every caller is one. */
+  /**
+   * Whether the token is that of an administrator, or undefined if that is not known. Without authentication every
+   * caller is one.
+   */
   async isAdministrator(token: string | undefined): Promise<boolean | undefined> {
     if (!this.access.isEnabled) return true;
     const metadata = metadataFromPairs(token === undefined ? [] : [["token", token]]);
@@ -160,7 +165,9 @@ export class StateFacade {
 
   // --- keys
 
-  /** Reads a range: at once where `request` is serializable, else when the state is as new as every acknowledged write. */
+  /**
+   * Reads a range: at once where `request` is serializable, else when the state is as new as every acknowledged write.
+   */
   range(caller: Caller, call: WaitingCall, request: RangeRequest, settle: RangeSettle): void {
     this.#reads.range(caller, call, request, settle);
   }
@@ -176,15 +183,18 @@ export class StateFacade {
     this.#reads.rangePart(caller, call, request, options, settle);
   }
 
-  /** Executes a transaction that only reads, all of it at one revision. `request` has to own its bytes, and `held` is for the result. */
+  /**
+   * Executes a transaction that only reads, all of it at one revision. `request` has to own its bytes, and `held` is
+   * for the result.
+   */
   readTxn(caller: Caller, call: WaitingCall, request: TxnRequest, held: Reservation, settle: TxnSettle): void {
     this.#reads.txn(caller, call, request, held, settle);
   }
 
   /**
-   * Replicates an operation (a RaftOperation and its request in wire form, which is copied) and settles with its outcome.
-   * `reservation` counts what a response with records holds: the caller ends it, also after an error, when the entry may be
-   * half applied.
+   * Replicates an operation (a RaftOperation and its request in wire form, which is copied) and settles with its
+   * outcome. `reservation` counts what a response with records holds: the caller ends it, also after an error, when the
+   * entry may be half applied.
    */
   propose(
     caller: Caller,
@@ -202,9 +212,9 @@ export class StateFacade {
   }
 
   /**
-   * The requester for a new attempt at a write, after users or roles have changed since it was `admitted`. The write does not pass
-   * admission again, so it is refused if that could now decide otherwise: if its caller may have lost a permission, or has gained
-   * one while there are namespaces, whose limits do not count a write that lacks permission.
+   * The requester for a new attempt at a write, after users or roles have changed since it was `admitted`. The write
+   * does not pass admission again, so it is refused if that could now decide otherwise: if its caller may have lost a
+   * permission, or has gained one while there are namespaces, whose limits do not count a write that lacks permission.
    */
   identifyAgain(caller: Caller, operation: number, body: Uint8Array, admitted: Requester): Requester | AuthError {
     const requester = this.#identify(caller, operation, body), { auth } = this.#keyspace;

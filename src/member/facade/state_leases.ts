@@ -44,9 +44,9 @@ export class StateLeases {
   }
 
   /**
-   * Renews a lease; `settle` gets its TTL in seconds, or 0 when there is no such lease. A lease that has expired but is not
-   * yet revoked is waited for, so that no client is told of a renewal that a revocation undoes. Only the leader can renew. With
-   * access control, the caller must be allowed to write all keys attached to it.
+   * Renews a lease; `settle` gets its TTL in seconds, or 0 when there is no such lease. A lease that has expired but is
+   * not yet revoked is waited for, so that no client is told of a renewal that a revocation undoes. Only the leader can
+   * renew. With access control, the caller must be allowed to write all keys attached to it.
    */
   renew(caller: Caller, id: bigint, settle: LeaseRenewalSettle, call?: Patience): void {
     const { duties } = this.#parts;
@@ -100,7 +100,10 @@ export class StateLeases {
     };
   }
 
-  /** Checks the caller's permission, and then begins a list of all leases. On the leader, those that expire first come first. */
+  /**
+   * Checks the caller's permission, and then begins a list of all leases. On the leader, those that expire first come
+   * first.
+   */
   *list(caller: Caller): Steps<LeaseListing | AuthError> {
     const { keyspace } = this.#parts.replica;
     const check = () => this.#listAccess(caller);

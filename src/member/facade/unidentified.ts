@@ -8,8 +8,8 @@ export interface UnidentifiedParts extends Pick<Core, "replica"> {
 /**
  * A caller that is not a user: it presents no credential, a certificate without a name, or a token that is not valid.
  *
- * All such callers count against the guests' limits and against no tenant's, propose no entry, and are only sampled in the
- * audit log. They differ in the error that they get, and in that those without a token may read the public keys.
+ * All such callers count against the guests' limits and against no tenant's, propose no entry, and are only sampled in
+ * the audit log. They differ in the error that they get, and in that those without a token may read the public keys.
  */
 export class UnidentifiedCaller implements Caller {
   readonly proof: Proof;

@@ -5,8 +5,8 @@ import { type AccessOptions, type Caller, type Core, isRestricted } from "../cor
 import type { Timer } from "../../io/clock.ts";
 
 /**
- * How long a watcher waits for its permission to come back. Provisioning tools revoke and grant again, or delete a user and
- * add it again, and no common client resumes a watcher that was cancelled.
+ * How long a watcher waits for its permission to come back. Provisioning tools revoke and grant again, or delete a user
+ * and add it again, and no common client resumes a watcher that was cancelled.
  */
 export const WATCH_SUSPENSION_MS = 60_000;
 
@@ -50,8 +50,9 @@ interface Open {
 }
 
 /**
- * Checks the permission to watch: when a watcher is created, and again after a change that concerns its user. Until then its
- * stream sends nothing, because events from after the change may already be queued. Other streams, and writes, do not wait.
+ * Checks the permission to watch: when a watcher is created, and again after a change that concerns its user. Until
+ * then its stream sends nothing, because events from after the change may already be queued. Other streams, and writes,
+ * do not wait.
  *
  * - A watcher without permission is suspended. It resumes without a gap if the permission comes back in time, and is
  *   cancelled otherwise.

@@ -6,8 +6,8 @@
  *
  * Invariants
  * 1. Nothing outside of the caller's spans is named, counted or measured; they are looked up again after each pause.
- * 2. Work that grows with the data is done in steps. No step keeps a store, a row or a view for the next one: a snapshot
- *    may replace the state in between.
+ * 2. Work that grows with the data is done in steps. No step keeps a store, a row or a view for the next one: a
+ *    snapshot may replace the state in between.
  *
  * Read: spans, reader, folder, changes, search (needle), space, inspection.
  */

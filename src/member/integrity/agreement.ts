@@ -11,8 +11,8 @@ const PROBE_PAUSE_MS_MAX = 5000;
 const COMPARISON_PAUSE_MS_MAX = 3_600_000;
 
 /**
- * Compares this member's data with that of its peers until it has matched once in the life of its data directory. Only then
- * may it repair itself: a member that differs from the start may be the only one with the right data.
+ * Compares this member's data with that of its peers until it has matched once in the life of its data directory. Only
+ * then may it repair itself: a member that differs from the start may be the only one with the right data.
  */
 export async function agreeWithPeers(parts: IntegrityParts, majority: Majority, quarantine: Quarantine): Promise<void> {
   const { tasks, log, lineage, linearizableRead, wholeState } = parts;

@@ -1,7 +1,7 @@
 /**
- * etcd's comparisons of the members' hashes: at the start, periodically, and at compactions. A member that differs from a quorum
- * at a compaction is told to examine itself (quarantine.ts). Any other difference raises CORRUPT for the member that is wrong,
- * or for all if that cannot be told. The log messages are etcd's.
+ * etcd's comparisons of the members' hashes: at the start, periodically, and at compactions. A member that differs from
+ * a quorum at a compaction is told to examine itself (quarantine.ts). Any other difference raises CORRUPT for the
+ * member that is wrong, or for all if that cannot be told. The log messages are etcd's.
  */
 import { formatDuration } from "../../base/text/duration.ts";
 import { idText, quorumOf } from "../../cluster/membership/mod.ts";
@@ -153,8 +153,8 @@ export class CorruptionChecks {
   }
 
   /**
-   * The leader looks for members that count revisions differently, which costs no hashing. Their compactions may fail, or leave
-   * hashes that cannot be compared.
+   * The leader looks for members that count revisions differently, which costs no hashing. Their compactions may fail,
+   * or leave hashes that cannot be compared.
    */
   async checkPositions(): Promise<void> {
     const { tasks, log, memberId, peerIds, wholeState, ask } = this.#parts;

@@ -21,8 +21,8 @@ export interface DamageParts extends IntegrityParts {
 /**
  * Tracks and heals damage in the database file, whichever read has found it.
  *
- * A rewrite heals the file unless a value is lost: it copies only what the state needs, from memory where it can, and verifies
- * the rest. A lost value is a case for `Quarantine`.
+ * A rewrite heals the file unless a value is lost: it copies only what the state needs, from memory where it can, and
+ * verifies the rest. A lost value is a case for `Quarantine`.
  */
 export class Damage {
   readonly #parts: DamageParts;
@@ -81,8 +81,8 @@ export class Damage {
   }
 
   /**
-   * Reads these values again. Returns what is wrong with the first one that is still lost, or undefined if none is: a read
-   * error may pass, and a compaction may have removed the revision.
+   * Reads these values again. Returns what is wrong with the first one that is still lost, or undefined if none is: a
+   * read error may pass, and a compaction may have removed the revision.
    */
   async stillLost(values: readonly LostValue[]): Promise<string | undefined> {
     const { keyspace, directory: { database } } = this.#parts;
@@ -162,7 +162,9 @@ function rowOf(store: Store, main: number, sub: number): number | undefined {
   return isOfRevision() ? row : undefined;
 }
 
-/** The rows that begin in [start, end), and the last one before. In a file that etcd wrote, positions are in no order. */
+/**
+ * The rows that begin in [start, end), and the last one before. In a file that etcd wrote, positions are in no order.
+ */
 function rowsBetween(locations: ValueLocations, start: number, end: number): number[] {
   const rows: number[] = [];
   let before = -1;

@@ -51,8 +51,8 @@ export interface Facts {
 }
 
 /**
- * What a rebuilt state must equal. "own": this member's state is right, but some of its values cannot be read. Their
- * checksums are still known, so one peer is enough, and the others may be down or damaged themselves.
+ * The state that a rebuilt state must equal. It is "own" if this member's state is right, but some of its values cannot
+ * be read. Their checksums are still known, so one peer is enough, and the others may be down or damaged themselves.
  */
 export type Reference = "majority" | "own";
 
@@ -70,7 +70,10 @@ export function holdOf(facts: Pick<Facts, "record" | "hasAgreed" | "repairsItsel
   return facts.repairsItself ? undefined : "repair_disabled";
 }
 
-/** Call it without a finding first. A verification hashes all data, so it is asked for only where it can change the action. */
+/**
+ * Call it without a finding first. A verification hashes all data, so it is asked for only where it can change the
+ * action.
+ */
 export function decide(facts: Facts, finding?: Finding): Action {
   assert(facts.state !== "serving", "only a member in quarantine is repaired");
   const hold = holdOf(facts);
@@ -83,8 +86,8 @@ export function decide(facts: Facts, finding?: Finding): Action {
   if (finding.kind === "same") return { kind: "serve" };
   if (finding.kind === "lost") return decideOnLoss(facts, hold, finding.reason, finding.canJudge);
   if (finding.kind === "different" && hold !== undefined) return { kind: "stay", hold };
-  // Wrong data counts revisions wrongly, so it may never again be at a revision that the others can compare. It is rebuilt
-  // all the same: the rebuilt data has to agree with the majority before it replaces anything.
+  // Wrong data counts revisions wrongly, so it may never again be at a revision that the others can compare. It is
+  // rebuilt all the same: the rebuilt data has to agree with the majority before it replaces anything.
   if (finding.kind === "disputed" || (finding.kind === "unknown" && (hold || finding.members.length === 0))) {
     return { kind: "retry", reason: finding.reason };
   }

@@ -1,12 +1,12 @@
 /**
  * Prevents replication between members that started from different states.
  *
- * Members that were restored from different snapshots, or of which only some were restored, have identical Raft logs. Raft
- * would join them into one cluster whose members return different data, and a later snapshot from the leader would overwrite
- * the restored data. So would a disk from an earlier restore or founding with the same command line. An initial member
- * therefore describes its initial state (its origin) before it joins Raft, and exchanges no Raft message with another initial
- * member until that one has reported the same origin, and marks that do not contradict its own (membership/incarnation.ts).
- * Members that are added later refuse no peer.
+ * Members that were restored from different snapshots, or of which only some were restored, have identical Raft logs.
+ * Raft would join them into one cluster whose members return different data, and a later snapshot from the leader would
+ * overwrite the restored data. So would a disk from an earlier restore or founding with the same command line. An
+ * initial member therefore describes its initial state (its origin) before it joins Raft, and exchanges no Raft message
+ * with another initial member until that one has reported the same origin, and marks that do not contradict its own
+ * (membership/incarnation.ts). Members that are added later refuse no peer.
  */
 import { Repeats } from "../../base/repeats.ts";
 import {
@@ -41,7 +41,9 @@ export class FirstContact {
     this.#parts = parts;
   }
 
-  /** Records the origin of a member that has not joined yet. Call it before peers are contacted. Rejects with DiskError. */
+  /**
+   * Records the origin of a member that has not joined yet. Call it before peers are contacted. Rejects with DiskError.
+   */
   async prepare(): Promise<void> {
     const { tasks, lineage, peerIds, hasJoined } = this.#parts;
     if (!hasJoined()) {

@@ -1,13 +1,14 @@
 /**
  * Protects Raft from disks that have gone back in time, with or without `--cluster-peers`.
  *
- * **Forks.** Raft would join two forked logs wherever their indexes and terms happen to match. So a peer's failover log is
- * fetched and compared before Raft sees its first message of a connection, of a term, or of an election. Meanwhile its messages
- * wait. A peer that has no failover log (etcd, release 0.2.0), or that does not respond in time, is left to Raft.
+ * **Forks.** Raft would join two forked logs wherever their indexes and terms happen to match. So a peer's failover log
+ * is fetched and compared before Raft sees its first message of a connection, of a term, or of an election. Meanwhile
+ * its messages wait. A peer that has no failover log (etcd, release 0.2.0), or that does not respond in time, is left
+ * to Raft.
  *
- * A candidate that is merely behind forks only when it leads, which is after that comparison. Its first append then begins
- * below this member's commit index, and Raft would acknowledge that index unchecked. So such an append is dropped, and the
- * logs are compared again, until the leader has shown that it holds what this member has committed.
+ * A candidate that is merely behind forks only when it leads, which is after that comparison. Its first append then
+ * begins below this member's commit index, and Raft would acknowledge that index unchecked. So such an append is
+ * dropped, and the logs are compared again, until the leader has shown that it holds what this member has committed.
  *
  * A snapshot replaces all data, so it brings its sender's failover log along, and is refused if that has forked. A
  * sender without one may be on either side of a fork, so its snapshot is refused while any peer has forked.
@@ -148,8 +149,8 @@ export class ForkGuard {
   }
 
   /**
-   * Rejects if this peer's database must not replace this member's. `report` has come with it, because the sender may have an
-   * address that this member's log does not have yet. It is undefined from etcd and release 0.2.0.
+   * Rejects if this peer's database must not replace this member's. `report` has come with it, because the sender may
+   * have an address that this member's log does not have yet. It is undefined from etcd and release 0.2.0.
    */
   async checkSnapshot(id: bigint, report: Partial<OriginReport> = {}): Promise<void> {
     const { options: { electionTicks, tickMs }, data, log, peerIds, tasks } = this.#parts;
@@ -176,8 +177,8 @@ export class ForkGuard {
   }
 
   /**
-   * Resolves to false if the news of this member's removal may come from a forked cluster. A member that exits on it loses
-   * nothing, but one with an autopilot would set its data aside.
+   * Resolves to false if the news of this member's removal may come from a forked cluster. A member that exits on it
+   * loses nothing, but one with an autopilot would set its data aside.
    */
   async believesRemoval(): Promise<boolean> {
     const { options, data, peerIds, isActive } = this.#parts;

@@ -30,8 +30,9 @@ interface Sightings {
 /**
  * Compares a state with those of all other members, by hashes of all revisions up to the state's newest.
  *
- * The quorum must consist of other members alone, since a state that was copied from one of them agrees with that one whatever
- * it holds. So with three members all have to respond before one is declared wrong, and before it serves again.
+ * The quorum must consist of other members alone, since a state that was copied from one of them agrees with that one
+ * whatever it holds. So with three members all have to respond before one is declared wrong, and before it serves
+ * again.
  */
 export class Majority {
   readonly #parts: MajorityParts;
@@ -87,7 +88,8 @@ export class Majority {
     if (foreign !== undefined) {
       return { kind: "disputed", reason: `member ${idText(foreign)} runs a program that cannot take part in a repair` };
     }
-    // A member that counts revisions differently may never be comparable, or may agree up to the revision that was hashed.
+    // A member that counts revisions differently may never be comparable, or may agree up to the revision that was
+    // hashed.
     const responding = others.filter((_, i) => responses[i] !== undefined);
     const contradicting = await this.#contradicting(responding, seen);
     const hashes = responses.map((response, i) => {

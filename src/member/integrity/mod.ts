@@ -1,6 +1,6 @@
 /**
- * Corruption detection and self-repair: hashes of the state, their comparison between members, the scrub of the database
- * file, quarantine and rebuild.
+ * Corruption detection and self-repair: hashes of the state, their comparison between members, the scrub of the
+ * database file, quarantine and rebuild.
  *
  * It knows nothing of how requests reach a peer.
  *
@@ -10,8 +10,8 @@
  *  2. A member's data is replaced in only three cases. If it once matched a quorum of other members and now differs, or
  *     if an entry could not be applied, it is replaced by a quorum's data. If it cannot be read, it is replaced by data
  *     with the same checksums.
- *  3. A quarantine ends only by a comparison with other members, or when the values that were lost can be read or are gone,
- *     and never while the state is broken.
+ *  3. A quarantine ends only by a comparison with other members, or when the values that were lost can be read or are
+ *     gone, and never while the state is broken.
  *  4. A database that was found to differ is kept until an operator deletes it.
  *
  * `Quarantine` holds the state, and executes what the pure `decide` returns. In every state but the first, the member
@@ -26,8 +26,9 @@
  *   rebuilt    the database is rewritten                                          serving
  *   any other  a `Hold` forbids the repair, or an attempt fails                   unchanged
  *
- * Comparisons begin at the start, at compactions and at differing positions (corruption.ts), and once for each data directory
- * (agreement.ts). The scrub and any failed read report to `Damage`, which rewrites the file unless a value is lost.
+ * Comparisons begin at the start, at compactions and at differing positions (corruption.ts), and once for each data
+ * directory (agreement.ts). The scrub and any failed read report to `Damage`, which rewrites the file unless a value is
+ * lost.
  *
  * Differences from etcd:
  * - A compaction's hash equals etcd's, but is computed from stored checksums, without reading the values. Damage on the

@@ -15,10 +15,16 @@ export interface KvHash extends KeyValueHash {
 /** Why a peer reported no hash; undefined: it did not respond. */
 export type PeerHashError = Exclude<KvHashError, "unreadable"> | "cluster_id_mismatch" | undefined;
 
-/** A member's response to the report that its data differs. "refused": it cannot repair itself; "unknown": report it again. */
+/**
+ * A member's response to the report that its data differs. "refused": it cannot repair itself; "unknown": report it
+ * again.
+ */
 export type RepairResponse = "accepted" | "refused" | "unknown";
 
-/** What a member reports about its start and its log. On the peer port, and in a snapshot, it is this object as JSON (frozen). */
+/**
+ * What a member reports about its start and its log. On the peer port, and in a snapshot, it is this object as JSON
+ * (frozen).
+ */
 export interface OriginReport {
   /** See LineageRecord. */
   readonly origin: string;

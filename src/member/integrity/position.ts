@@ -1,6 +1,7 @@
 /**
- * The revision and the compact revision are functions of the applied index, and never fall. Comparing these three numbers
- * exposes members that count revisions differently, which may never reach a revision at which their hashes can be compared.
+ * The revision and the compact revision are functions of the applied index, and never fall. Comparing these three
+ * numbers exposes members that count revisions differently, which may never reach a revision at which their hashes can
+ * be compared.
  */
 import type { Store } from "../../state/mvcc/mod.ts";
 

@@ -155,7 +155,8 @@ export class Quarantine {
           log.error("this member's data is damaged, and also differs from another member's; the majority must decide");
           await this.#file.update({ lost: undefined });
         }
-        // The sender may have diverged meanwhile, so the next attempt asks another. A second mismatch is this machine's fault.
+        // The sender may have diverged meanwhile, so the next attempt asks another. A second mismatch is this machine's
+        // fault.
         if (error instanceof MajorityMismatchError && ++mismatchCount > 1) {
           await this.#file.update({ previousMs: this.#file.record.foundMs });
         }
@@ -211,7 +212,8 @@ export class Quarantine {
       const reason = await damage.stillLost(lost) ?? (replica.isBroken ? this.#breakage : undefined);
       const canJudge = await majority.canJudge();
       if (reason !== undefined) return { kind: "lost", reason, canJudge };
-      // Bad memory may have changed other values too, which were then written with matching checksums. Only peers can tell.
+      // Bad memory may have changed other values too, which were then written with matching checksums. Only peers can
+      // tell.
       if (!canJudge || (await majority.judge(wholeState)).kind !== "different") return { kind: "same" };
       await this.#file.update({ lost: undefined });
       throw new Error("the lost values are back or gone, but this member's data differs from that of the majority");

@@ -4,8 +4,8 @@
  *
  *     {"foundMs":1766602707000,"previousMs":0,"isOver":false,"copy":1}
  *
- * A quarantine for damage adds `"lost":[{"main":7,"sub":0,"checksum":3735928559}]`. Databases that were found to differ are
- * kept as `db.diverged`, `db.diverged.2` and so on. Only an operator deletes them.
+ * A quarantine for damage adds `"lost":[{"main":7,"sub":0,"checksum":3735928559}]`. Databases that were found to differ
+ * are kept as `db.diverged`, `db.diverged.2` and so on. Only an operator deletes them.
  */
 import type { Disk } from "../../io/disk.ts";
 import type { Core } from "../core/mod.ts";
@@ -58,7 +58,9 @@ export class QuarantineFile {
     if (snapshots.hadAtStart(NAME)) this.record = await readQuarantine(disk, snapshots.path);
   }
 
-  /** Changes the record at once, and writes it after earlier writes. A failure is only logged: the state stays right. */
+  /**
+   * Changes the record at once, and writes it after earlier writes. A failure is only logged: the state stays right.
+   */
   update(change: Partial<QuarantineRecord>): Promise<void> {
     const { options: { disk }, directory: { snapshots }, log } = this.#parts;
     this.record = { ...this.record, ...change };
@@ -77,8 +79,8 @@ export class QuarantineFile {
   }
 
   /**
-   * Hard-links the database, and returns true if that was done now. The name is recorded first, so that a restart makes no
-   * second copy. A file system without hard links is no reason to stay in quarantine.
+   * Hard-links the database, and returns true if that was done now. The name is recorded first, so that a restart makes
+   * no second copy. A file system without hard links is no reason to stay in quarantine.
    */
   async keepCopy(): Promise<boolean> {
     const { options: { disk }, directory, log } = this.#parts;

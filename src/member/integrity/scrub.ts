@@ -4,7 +4,9 @@ import { BoltDatabase, BoltError, CHUNK_SIZE } from "../../storage/bolt/mod.ts";
 import type { Core, MemberOptions } from "../core/mod.ts";
 import { type Damage, verifyRows } from "./damage.ts";
 
-/** The first pass begins this long after the start, when the member has caught up and its clients have filled the cache. */
+/**
+ * The first pass begins this long after the start, when the member has caught up and its clients have filled the cache.
+ */
 const FIRST_PASS_DELAY_MS = 30_000;
 /** Bytes per read, a multiple of CHUNK_SIZE. */
 const SCRUB_READ_SIZE = 1024 * 1024;
@@ -17,11 +19,11 @@ export interface ScrubParts extends Core {
 }
 
 /**
- * Reads the whole database file slowly, in the background, to find damage before a client or a restart does. It bypasses the
- * value cache and the page cache.
+ * Reads the whole database file slowly, in the background, to find damage before a client or a restart does. It
+ * bypasses the value cache and the page cache.
  *
- * A pass begins at a random position and wraps around. So a member that always restarts before a pass ends still checks every
- * part of the file in time, and needs no record of where it was.
+ * A pass begins at a random position and wraps around. So a member that always restarts before a pass ends still checks
+ * every part of the file in time, and needs no record of where it was.
  */
 export async function scrubDatabase(parts: ScrubParts): Promise<void> {
   const { clock, log, statistics, directory: { database }, damage, settings: { intervalMs } } = parts;
@@ -104,7 +106,10 @@ async function checkMetas({ tasks, directory: { database }, damage }: ScrubParts
   }
 }
 
-/** Returns why the bytes could not be read. The file is held only meanwhile, or a replaced one would keep its disk space. */
+/**
+ * Returns why the bytes could not be read. The file is held only meanwhile, or a replaced one would keep its disk
+ * space.
+ */
 async function read(parts: ScrubParts, target: Uint8Array, position: number): Promise<string | undefined> {
   const held = parts.directory.database.hold();
   try {

@@ -1,6 +1,6 @@
 /**
- * Maintenance.Hash: one checksum over everything a member stores, as etcd computes it over its database: CRC-32C of each
- * bucket's name followed by its keys and values, buckets and keys in byte order. What changes without any request
+ * Maintenance.Hash: one checksum over everything a member stores, as etcd computes it over its database: CRC-32C of
+ * each bucket's name followed by its keys and values, buckets and keys in byte order. What changes without any request
  * (consistent index, term, storage version) is left out. A compaction in progress counts as complete.
  */
 import { utf8Text } from "../../base/bytes.ts";
@@ -34,7 +34,9 @@ export function hashWhole({ replica, raft, statistics, runJob, nowMs }: Core, se
 const PIECE_SIZE = 64 * 1024;
 const KEY_SIZE_MAX = 32768;
 
-/** Returns the checksum as an unsigned 32-bit number. If reads are "waiting", it is undefined for an unreadable value. */
+/**
+ * Returns the checksum as an unsigned 32-bit number. If reads are "waiting", it is undefined for an unreadable value.
+ */
 export function* hashState(parts: HashedState, reads: "waiting" | "blocking" = "blocking"): Steps<number | undefined> {
   const { store } = parts.keyspace;
   // Index and term are left out of the hash.

@@ -34,7 +34,8 @@ export class MajorityMismatchError extends Error {}
  * Builds this member's state again, from the database of another member and from this member's own log, which is sound.
  *
  *   1. the database arrives under a name of its own, `<index>.snap.db`
- *   2. it is read into a second state, which follows the log to where this member is, and is compared with its `Reference`
+ *   2. it is read into a second state, which follows the log to where this member is, and is compared with its
+ *      `Reference`
  *   3. the second state takes the place of the first within one turn, in which both are after the same entry
  *   4. `Quarantine` rewrites the database from it
  *
@@ -55,8 +56,8 @@ export class StateRebuild {
   }
 
   /**
-   * Steps 1 to 3, from the first of `sources` that sends its database. If it rejects, this member's state is unchanged. A state
-   * that is broken, or breaks meanwhile, is no reference: `onOwnBroken` is awaited, and the majority decides.
+   * Steps 1 to 3, from the first of `sources` that sends its database. If it rejects, this member's state is unchanged.
+   * A state that is broken, or breaks meanwhile, is no reference: `onOwnBroken` is awaited, and the majority decides.
    */
   async run(sources: readonly bigint[], reference: Reference, onOwnBroken: () => Promise<void>): Promise<void> {
     const { nowMs, log, directory, replica, checkpointer, onInstalled } = this.#parts;

@@ -20,7 +20,9 @@ export interface LeadershipSubsystem {
   readonly diskWatch: DiskWatch;
   /** Transfers leadership to the voter that has been reachable longest. A failure is only logged. */
   readonly handOver: () => Promise<void>;
-  /** Transfers leadership to the voter with the most complete log: any other might first need this member's database. */
+  /**
+   * Transfers leadership to the voter with the most complete log: any other might first need this member's database.
+   */
   readonly handOverToMostCurrent: () => Promise<void>;
 }
 

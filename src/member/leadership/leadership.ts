@@ -32,7 +32,9 @@ export class Leadership {
   #sinceMs = -Infinity;
   /** The last term in which this member, as the leader, applied the term's first entry; 0 if there is none. */
   #ledTerm = 0;
-  /** Where the log ended when this member was left as the only voter: others may have acknowledged entries up to there. */
+  /**
+   * Where the log ended when this member was left as the only voter: others may have acknowledged entries up to there.
+   */
   #aloneFromIndex = 0;
   /** Monotonic milliseconds of the last tick. */
   #lastTickMs = -Infinity;

@@ -4,8 +4,8 @@
  *
  * It knows nothing of elections themselves (raft).
  *
- * - Followers can elect a successor early, so a leader acknowledges a lease renewal only within half an election timeout of a
- *   confirmation by a quorum (`Leadership.isConfirmed`).
+ * - Followers can elect a successor early, so a leader acknowledges a lease renewal only within half an election
+ *   timeout of a confirmation by a quorum (`Leadership.isConfirmed`).
  * - When the leader's address refuses connections, followers shorten the election timeout (`Raft.reportGone`).
  * - A successor is a voter that has space, if there is one.
  * - A stalled disk does not stop heartbeats, so `DiskWatch` transfers the leadership after half an election timeout.

@@ -27,12 +27,12 @@ const KINDS: readonly Kind[] = ["renewal", "query"];
 /**
  * Carries lease requests to the leader, on a bounded number of connections. Queries never delay renewals.
  *
- * They travel in batches: all that arrive while one batch is on its way share the next. A batch never waits for one of its
- * leases. What the leader cannot serve at once, such as an expired lease, is sent again singly by etcd's protocol, and so is
- * everything if the leader is etcd or 0.3.0. No request joins one that was sent before it arrived.
+ * Requests travel in batches: all that arrive while one batch is on its way share the next. A batch never waits for one
+ * of its leases. What the leader cannot serve at once, such as an expired lease, is sent again singly by etcd's
+ * protocol, and so is everything if the leader is etcd or 0.3.0. No request joins one that was sent before it arrived.
  *
- * A request is repeated if the leader changes, or gives no response for an election timeout, since its connection may be dead.
- * The first attempt continues, so a slow leader causes no new TLS handshakes.
+ * A request is repeated if the leader changes, or gives no response for an election timeout, since its connection may
+ * be dead. The first attempt continues, so a slow leader causes no new TLS handshakes.
  */
 export class LeaseForwarder {
   readonly #parts: ForwarderParts;
@@ -94,7 +94,10 @@ export class LeaseForwarder {
     for (const request of this.#takeAll()) this.#serveHere(request);
   }
 
-  /** A member without a leader gives up after the request timeout whatever the deadline, so that its client tries another. */
+  /**
+   * A member without a leader gives up after the request timeout whatever the deadline, so that its client tries
+   * another.
+   */
   #hasExpired({ call, sinceMs }: LeaseRequest, nowMs: number): boolean {
     const { raft, timeoutMs, electionTimeoutMs } = this.#parts;
     if (raft.leader !== NO_MEMBER && isPatient(call)) return false;

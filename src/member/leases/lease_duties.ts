@@ -41,7 +41,10 @@ const LEASE_INTERVAL_MS = 500;
 const BATCH_POLL_MS = 2;
 
 interface Renewal extends LeaseRequest {
-  /** The state has held the lease, or passed a linearizable read, since the request arrived: "not found" is then reliable. */
+  /**
+   * The state has held the lease, or passed a linearizable read, since the request arrived: "not found" is then
+   * reliable.
+   */
   readonly isCurrent?: boolean;
 }
 

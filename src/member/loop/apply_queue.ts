@@ -91,8 +91,8 @@ export class ApplyQueue {
   }
 
   /**
-   * The next entry changes the membership, and a restart might not know that it is committed. Such an entry waits: a member
-   * that forgot the change would ask removed members for their votes.
+   * The next entry changes the membership, and a restart might not know that it is committed. Such an entry waits: a
+   * member that forgot the change would ask removed members for their votes.
    */
   get isCommitAwaited(): boolean {
     if (this.#running !== undefined) return false;

@@ -37,7 +37,9 @@ export interface LoopParts
 /** Ticks without a write, an applied entry or a job after which a member is idle. */
 const IDLE_TICKS = 50;
 
-/** The member's loop: see `#work` for what one turn does. Everything that arrives during a write goes into the next one. */
+/**
+ * The member's loop: see `#work` for what one turn does. Everything that arrives during a write goes into the next one.
+ */
 export class Loop {
   readonly jobs: Jobs;
   readonly log: LogWriter;

@@ -86,7 +86,9 @@ export class Proposer {
     return { term, isFenced, windowSize: isLeader ? Infinity : FORWARD_WINDOW_SIZE, propose };
   }
 
-  /** A term has one leader. So a member that was sent a fenced proposal, and has a leader in that term, is that leader. */
+  /**
+   * A term has one leader. So a member that was sent a fenced proposal, and has a leader in that term, is that leader.
+   */
   readonly #proposeForwarded = (data: Uint8Array, fence: number): void => {
     this.#parts.raft.propose(data, EntryType.NORMAL, fence);
   };

@@ -79,8 +79,8 @@ export class RaftMessages {
   }
 
   /**
-   * A follower acknowledges its log again whenever an append brings only the commit index. With one write at a time that is
-   * a quarter of all messages, so repetitions are dropped. One per tick is sent, in case the first was lost.
+   * A follower acknowledges its log again whenever an append brings only the commit index. With one write at a time
+   * that is a quarter of all messages, so repetitions are dropped. One per tick is sent, in case the first was lost.
    */
   sendWhenDurable(messages: readonly Message[]): void {
     for (const message of messages) {
@@ -107,8 +107,8 @@ export class RaftMessages {
 }
 
 /**
- * A member that returns from a pause finds many heartbeats, and the leader would send the same large append for each response.
- * The last response also confirms the reads that earlier heartbeats were sent for.
+ * A member that returns from a pause finds many heartbeats, and the leader would send the same large append for each
+ * response. The last response also confirms the reads that earlier heartbeats were sent for.
  */
 function withOneHeartbeatResponse(messages: readonly Message[]): readonly Message[] {
   if (messages.length === 1) return messages;

@@ -18,7 +18,9 @@ import {
   type Source,
 } from "../core/mod.ts";
 
-/** Committed entries that wait to be applied; with more, new proposals are rejected with "too many requests" (as etcd). */
+/**
+ * Committed entries that wait to be applied; with more, new proposals are rejected with "too many requests" (as etcd).
+ */
 const UNAPPLIED_ENTRIES_MAX = 5000;
 /** Bytes of proposals that a member keeps outside its log; beyond it new ones are rejected with "too many requests". */
 export const PROPOSALS_SIZE_MAX = 256 * 1024 * 1024;
@@ -101,9 +103,10 @@ export class Requests {
   };
 
   /**
-   * Ends the waits that have lasted for the request timeout. A call with a later deadline continues only on evidence that waiting
-   * helps: a read while entries are being applied, and a proposal while it may be among those that are not applied yet.
-   * Otherwise this member may be cut off or stalled, or the proposal lost, and the error lets the client try another member.
+   * Ends the waits that have lasted for the request timeout. A call with a later deadline continues only on evidence
+   * that waiting helps: a read while entries are being applied, and a proposal while it may be among those that are not
+   * applied yet. Otherwise this member may be cut off or stalled, or the proposal lost, and the error lets the client
+   * try another member.
    */
   expire(nowMs: number): void {
     const { raft, replica: { appliedIndex }, proposals, reads, leadership, timeoutMs } = this.#parts;
@@ -116,7 +119,9 @@ export class Requests {
     reads.expire(nowMs, timeoutMs, (call) => isAdvancing && isPatient(call));
   }
 
-  /** A process that was paused gets one election timeout to find the leader and catch up, before its overdue calls fail. */
+  /**
+   * A process that was paused gets one election timeout to find the leader and catch up, before its overdue calls fail.
+   */
   #isRecovering(nowMs: number): boolean {
     const { electionTimeoutMs } = this.#parts;
     if (nowMs - this.#expiredMs > electionTimeoutMs) this.#graceEndMs ??= nowMs + electionTimeoutMs;

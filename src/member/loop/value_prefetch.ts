@@ -7,8 +7,8 @@ import type { Replica } from "../core/mod.ts";
 const PREFETCHED_SIZE_MAX = 16 << 20;
 
 /**
- * Reads the values that entries will need, from the moment they are appended. The reads of a batch then overlap each other
- * and the WAL's sync; one at a time, each would add its latency to all later entries.
+ * Reads the values that entries will need, from the moment they are appended. The reads of a batch then overlap each
+ * other and the WAL's sync; one at a time, each would add its latency to all later entries.
  */
 export class ValuePrefetch {
   readonly #replica: Replica;

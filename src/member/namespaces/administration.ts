@@ -68,7 +68,10 @@ export interface Changed {
 
 type Operation = MessageInitShape<typeof RequestOpSchema>;
 
-/** Reads and changes definitions. Except for `visibleTo` and `catchUp`, the caller must be root. Every method rejects with a NamespaceError. */
+/**
+ * Reads and changes definitions. Except for `visibleTo` and `catchUp`, the caller must be root. Every method rejects
+ * with a NamespaceError.
+ */
 export class NamespaceAdministration {
   readonly #parts: NamespaceAdministrationParts;
   /** This member makes one change at a time, or its own changes would invalidate each other. */

@@ -291,7 +291,7 @@ export function sizeOf(record: RecordView): number {
   return record.keyEnd - record.keyStart + record.valueSize;
 }
 
-/** Where `prefix` belongs among ordered namespaces. */
+/** Returns the index at which `prefix` would be inserted among ordered namespaces. */
 function positionOf(namespaces: readonly Namespace[], prefix: Uint8Array): number {
   let low = 0;
   let high = namespaces.length;

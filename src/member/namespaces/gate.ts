@@ -107,7 +107,7 @@ export class NamespaceGate {
     return directory?.store === this.#keyspace.store ? directory : this.#open();
   }
 
-  /** What the tenants' writes in flight may take of the cluster's quota; undefined if there is no namespace. */
+  /** The estimated quota cost of the tenants' writes in flight; undefined if there is no namespace. */
   get pendingCost(): number | undefined {
     return this.#directory?.namespaces.length ? this.#shares.pendingCost : undefined;
   }

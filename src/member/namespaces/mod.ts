@@ -15,8 +15,8 @@
  * Root can still limit or roll back a tenant under NOSPACE: `MaintenanceWrites` clears the alarm and raises it again
  * around one transaction.
  *
- * Known limits: after a start, usage is too low until the walk is done. A start or a received snapshot resets the counts of
- * leases and watchers.
+ * Known limits: after a start, usage is too low until the walk is done. A start or a received snapshot resets the
+ * counts of leases and watchers.
  *
  * Read: definition, tenant, namespace (children), directory (prefix_table, ranges), shares (growth_rate,
  * compaction_pace), grantors, lease_owners, gate (permissions, txn_plan, refusal, tenant_watchers), forecast, report,

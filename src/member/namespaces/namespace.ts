@@ -116,7 +116,7 @@ export class Namespace implements TenantOwner {
     return (end === NO_CHILD ? undefined : this.#children!.find(key, 0, end)) ?? this.rest;
   }
 
-  /** As `find`, but adds the child. Call `release` afterwards. */
+  /** Like `find`, but creates the child if needed. Call `release` afterwards. */
   obtain(key: Uint8Array): Tenant {
     return this.#obtain(key, 0, this.#childEnd(key, 0, key.length));
   }

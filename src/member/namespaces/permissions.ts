@@ -1,4 +1,4 @@
-/** What callers may do, as far as namespaces need to know it. */
+/** The permission checks that namespaces need. */
 import { MAINTENANCE_METADATA } from "../../base/namespace_limits.ts";
 import { isPermittedSoFar, leaseAccess } from "../../state/apply/mod.ts";
 import type { AuthError, KeySpan, Requester } from "../../state/auth/mod.ts";

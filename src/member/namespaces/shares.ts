@@ -9,8 +9,8 @@
  * The shares add up to the space below SHARE_START_RATIO, so at least one tenant has an excess once the cluster is past
  * it.
  *
- * A tenant may use the shares that others leave unused, and only a compaction takes that space back. So the space that the
- * others will need until then is reserved against history and leases:
+ * A tenant may use the shares that others leave unused, and only a compaction takes that space back. So the space that
+ * the others will need until then is reserved against history and leases:
  * - For a tenant whose history and leases alone exceed its share, that space counts as used.
  * - If tenants have borrowed so much that not all expected growth fits, the remaining space is divided in proportion to
  *   their shares.
@@ -38,9 +38,11 @@ const SURVEY_MS_MAX = 1000;
 export class Division {
   /** The most by which a tenant exceeds its share. */
   readonly excessMax: number = 0;
-  /** What tenants will add within their shares, at their recent rates, until they hold `historyMs` of history. */
+  /** Bytes that tenants will add within their shares, at their recent rates, until they hold `historyMs` of history. */
   readonly reservedSize: number = 0;
-  /** The part of its share up to which a tenant may add history and leases. Infinity if there is space for all needs. */
+  /**
+   * The part of its share up to which a tenant may add history and leases. Infinity if there is space for all needs.
+   */
   readonly level: number = Infinity;
   readonly #space: number;
   readonly #count: number;
@@ -126,7 +128,9 @@ export class Shares {
   /** The quota cost of all tenants' writes in flight. */
   pendingCost = 0;
   readonly #keyspace: Keyspace;
-  /** `--quota-auto-compaction` takes space back when it is needed, so none is reserved, and history counts for no share. */
+  /**
+   * `--quota-auto-compaction` takes space back when it is needed, so none is reserved, and history counts for no share.
+   */
   readonly #compactsForSpace: boolean;
   readonly #accounts: () => Iterable<LeaseAccount>;
   readonly #pace = new CompactionPace();
@@ -157,7 +161,10 @@ export class Shares {
     return excess >= refusedExcess(survey.excessMax, (quota.used + this.pendingCost + ahead + reserved) / quota.limit);
   }
 
-  /** Whether shares are enforced now, but a write of this cost passes if it adds only history: a compaction will free that. */
+  /**
+   * Whether shares are enforced now, but a write of this cost passes if it adds only history: a compaction will free
+   * that.
+   */
   compactsFor(cost: number): boolean {
     return this.#compactsForSpace && this.#isPast(SHARE_START_RATIO, 0) && !this.#isPast(SHARE_END_RATIO, cost);
   }

@@ -32,7 +32,7 @@ export const NO_GROWTH: Readonly<Growth> = {
   cost: 0,
 };
 
-/** What other writes will have added before the one that is checked. */
+/** The growth from other writes that precede the one being checked. */
 export type Ahead = Pick<Growth, "size" | "keyCount" | "historySize">;
 
 /** What a tenant needs of its namespace. */
@@ -74,7 +74,7 @@ export class Tenant {
   pendingCost = 0;
   requestCount = 0;
   readonly refusals: Record<RefusalCause, number> = { ...NO_LIMITS, share: 0 };
-  /** For Children: the next child with the same hash, and whether this one may be evicted. */
+  /** `Children` uses these: the next child with the same hash, and whether this one may be evicted. */
   next: Tenant | undefined = undefined;
   isIdle = false;
 

@@ -1,4 +1,4 @@
-/** What an operator has to know after changing a namespace, in the same words for every client. */
+/** Builds the warnings that an operator gets after changing a namespace, so that all clients show the same text. */
 import { keyText, shellWord } from "../../base/text/key_text.ts";
 import { formatSize } from "../../base/text/size.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";

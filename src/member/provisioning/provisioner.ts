@@ -25,7 +25,7 @@ export interface ProvisionedMember {
 }
 
 export interface ProvisioningReport {
-  /** What this member changed. */
+  /** The changes that this member made. */
   readonly changes: string[];
   /** Declarations that could not be applied. */
   readonly problems: string[];
@@ -153,8 +153,8 @@ export class Provisioner {
   }
 
   /**
-   * A user without a password gets an empty hash, which matches no password, rather than etcd's `no_password` option: that
-   * option can never be changed, and root cannot be deleted and added again.
+   * A user without a password gets an empty hash, which matches no password, rather than etcd's `no_password` option:
+   * that option can never be changed, and root cannot be deleted and added again.
    */
   async #applyAccount({ name, password }: DeclaredUser, { changes, problems }: ProvisioningReport): Promise<void> {
     if (password !== undefined && this.#auth.user(name)?.options?.noPassword === true) {

@@ -32,8 +32,8 @@ const NOTES_PER_INTERVAL = 10;
 
 /**
  * Keeps a period of history. The revision is noted ten times an interval, which is the period or an hour, whichever is
- * less; once an interval, the store is compacted to the revision of a period ago. Until the notes reach back that far, the
- * stored revision times tell it.
+ * less; once an interval, the store is compacted to the revision of a period ago. Until the notes reach back that far,
+ * the stored revision times tell it.
  */
 class PeriodicCompaction implements AutoCompaction {
   readonly #parts: AutoCompactionParts;

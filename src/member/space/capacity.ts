@@ -310,9 +310,9 @@ export class Capacity {
   }
 
   /**
-   * As in etcd, a compaction keeps the tombstones of its own revision. If that is the newest one and puts are refused, no
-   * later compaction could free them. So small writes pass until there is a new revision, and that one is compacted too,
-   * unless it is another delete: that may be a mistake, and the operator can compact it.
+   * As in etcd, a compaction keeps the tombstones of its own revision. If that is the newest one and puts are refused,
+   * no later compaction could free them. So small writes pass until there is a new revision, and that one is compacted
+   * too, unless it is another delete: that may be a mistake, and the operator can compact it.
    */
   #finishCompaction(): void {
     const { tasks, keyspace: { store } } = this.#parts, { revision, compactRevision } = store;

@@ -15,8 +15,8 @@ export interface CompactionPacing {
 }
 
 /**
- * The deletions of one compaction. A step ends after about a millisecond of work, whatever the sizes of keys and values, and
- * a pause follows in which requests have the CPU to themselves.
+ * The deletions of one compaction. A step ends after about a millisecond of work, whatever the sizes of keys and
+ * values, and a pause follows in which requests have the CPU to themselves.
  */
 export function pacedCompaction(job: CompactionJob, pacing: CompactionPacing): Job {
   const { clock, batchLimit, sleepMs, wake, onStep } = pacing;

@@ -1,4 +1,6 @@
-/** `--quota-auto-compaction`: compacts the oldest history, in batches, for whichever of quota, disk and memory needs it. */
+/**
+ * `--quota-auto-compaction`: compacts the oldest history, in batches, for whichever of quota, disk and memory needs it.
+ */
 
 import { assert } from "../../base/assert.ts";
 import { formatSize } from "../../base/text/size.ts";
@@ -9,7 +11,9 @@ import type { PeerCapacity } from "./peer_capacity.ts";
 
 /** History younger than this is never compacted for the disk or memory of only a minority of members. */
 const PROTECTED_HISTORY_MS = 300_000;
-/** A follower leaves a compaction to the leader for this long, and an attempt that freed nothing is not repeated sooner. */
+/**
+ * A follower leaves a compaction to the leader for this long, and an attempt that freed nothing is not repeated sooner.
+ */
 const RECLAIM_PAUSE_MS = 500;
 /** Surveys that find nothing take at most this share of the time. */
 const SURVEY_TIME_SHARE = 1 / 20;

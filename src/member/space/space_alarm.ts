@@ -34,8 +34,9 @@ export class SpaceAlarm {
   }
 
   /**
-   * Raises the alarm and calls `done` when that is decided: a client that is refused for lack of space learns it after the alarm
-   * is raised, as from etcd. Requests that come meanwhile share one proposal, and need none once it is raised.
+   * Raises the alarm and calls `done` when that is decided: a client that is refused for lack of space learns it after
+   * the alarm is raised, as from etcd. Requests that come meanwhile share one proposal, and need none once it is
+   * raised.
    */
   raise(done: () => void): void {
     if (this.isRaised) return done();

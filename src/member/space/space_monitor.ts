@@ -51,8 +51,8 @@ export class SpaceMonitor {
   }
 
   /**
-   * The prefixes that held the most bytes at the last warning; empty when nothing is warned of. Metrics and health show them to
-   * any client, so where keys are private only the log names keys.
+   * The prefixes that held the most bytes at the last warning; empty when nothing is warned of. Metrics and health show
+   * them to any client, so where keys are private only the log names keys.
    */
   get largestPrefixes(): readonly PrefixSize[] {
     const { keyspace, options } = this.#parts;

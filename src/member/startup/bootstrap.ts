@@ -202,8 +202,8 @@ async function begin(
 }
 
 /**
- * Writes the entries that every log of a new cluster begins with: its members, each by a conf change. They are committed
- * by being durable, since every member begins with the same ones.
+ * Writes the entries that every log of a new cluster begins with: its members, each by a conf change. They are
+ * committed by being durable, since every member begins with the same ones.
  */
 async function beginCluster(
   options: MemberOptions,
@@ -262,9 +262,9 @@ async function restart(
 }
 
 /**
- * A crash can leave the record of a received snapshot without the hard state that commits it. Entries could commit it later,
- * and the next start would then need its database and its segment, which nothing keeps. Readers take the last committed record,
- * as etcd does, so the one that this start has used is written again.
+ * A crash can leave the record of a received snapshot without the hard state that commits it. Entries could commit it
+ * later, and the next start would then need its database and its segment, which nothing keeps. Readers take the last
+ * committed record, as etcd does, so the one that this start has used is written again.
  */
 async function supersedeUncommitted({ wal, snapshots }: OpenedWal, start: WalSnapshot): Promise<void> {
   if (snapshots.at(-1)!.index !== start.index) await wal.saveSnapshot(start);

@@ -3,8 +3,8 @@
  *
  *     {"owner":"<cluster>/<member>","ranges":[{"term":2,"first":4,"last":40,"digest":"9f3a"}],"lastWrite":{"term":2,"index":38}}
  *
- * Everything in it is derived from the member's own log. The file only remembers what the WAL no longer shows, so one that is
- * missing, damaged or out of date leaves a gap and nothing worse.
+ * Everything in it is derived from the member's own log. The file only remembers what the WAL no longer shows, so one
+ * that is missing, damaged or out of date leaves a gap and nothing worse.
  */
 import {
   endOf,

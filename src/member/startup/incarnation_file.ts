@@ -1,6 +1,6 @@
 /**
- * `member/history`: an IncarnationRecord as one line of JSON. etcd ignores the file. A directory without it, or with a damaged
- * one, is known by its cluster ID alone.
+ * `member/history`: an IncarnationRecord as one line of JSON. etcd ignores the file. A directory without it, or with a
+ * damaged one, is known by its cluster ID alone.
  *
  * A member whose data conflicts with its cluster's is on hold. An operator resolves that by creating the empty file
  * `member/resolve-keep` or `member/resolve-discard`. The member acts on it and removes it, so it may be running

@@ -4,8 +4,9 @@
  *
  * It knows nothing of flags or discovery.
  *
- * A new member first asks its peers who they are, so that it never founds a cluster that exists, and a wiped disk never returns
- * under its old identity. It starts with an empty database, not an empty file, so etcd can open the directory at any time.
+ * A new member first asks its peers who they are, so that it never founds a cluster that exists, and a wiped disk never
+ * returns under its old identity. It starts with an empty database, not an empty file, so etcd can open the directory
+ * at any time.
  *
  * Read: bootstrap (force_new_cluster, bootstrap_defragment), incarnation_file, failover_file, opened_data,
  * joining (peer_urls), initial_election, publication.

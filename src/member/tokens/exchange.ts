@@ -1,8 +1,9 @@
 /**
- * Members fetch the changes of each other's token tables. The request is a Cursor in JSON, and the response a page (frozen).
+ * Members fetch the changes of each other's token tables. The request is a Cursor in JSON, and the response a page
+ * (frozen).
  *
- * Rows carry remaining times, which the receiver counts from the start of its request. So the members' wall clocks need not
- * agree, and a row that travels in a circle gains no time.
+ * Rows carry remaining times, which the receiver counts from the start of its request. So the members' wall clocks need
+ * not agree, and a row that travels in a circle gains no time.
  */
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import { parseObject } from "../../base/text/json_text.ts";

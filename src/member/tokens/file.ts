@@ -1,8 +1,8 @@
 /**
  * `member/tokens`: pages (page.ts), each with the wall-clock time at which it was written. etcd ignores the file.
  *
- * It is a cache. Appends are not synced, and a damaged page is skipped. What it lacks comes from the WAL or from a peer, or
- * else the client logs in again.
+ * The file is a cache. Appends are not synced, and a damaged page is skipped. What it lacks comes from the WAL or from
+ * a peer, or else the client logs in again.
  */
 import { assert } from "../../base/assert.ts";
 import type { Incarnation } from "../../cluster/membership/mod.ts";
@@ -66,8 +66,9 @@ export class TokenFile {
   }
 
   /**
-   * Brings the file up to date, which must precede a checkpoint. A start does not replay the entries that the database holds.
-   * So it would miss their logins, and could not tell whether their logouts and changes of users have ended a token.
+   * Brings the file up to date, which must precede a checkpoint. A start does not replay the entries that the database
+   * holds. So it would miss their logins, and could not tell whether their logouts and changes of users have ended a
+   * token.
    */
   async saveAll(): Promise<void> {
     const { table } = this.#parts;

@@ -1,6 +1,6 @@
 /**
- * Ends simple tokens. A logout is an entry of the log, and returns only when every member either has applied it, or must catch
- * up before it proposes another write for a simple token (see TRUSTED_TOKENS_MS).
+ * Ends simple tokens. A logout is an entry of the log, and returns only when every member either has applied it, or
+ * must catch up before it proposes another write for a simple token (see TRUSTED_TOKENS_MS).
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { within } from "../../io/clock.ts";

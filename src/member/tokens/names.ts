@@ -1,6 +1,6 @@
 /**
- * A simple token is `SECRET.INDEX`: 16 random letters, and the index of the entry before its login. Its row in the token table has
- * one of two keys (frozen), since the proposer of a login does not know the index:
+ * A simple token is `SECRET.INDEX`: 16 random letters, and the index of the entry before its login. Its row in the
+ * token table has one of two keys (frozen), since the proposer of a login does not know the index:
  *
  *     digest(SECRET).INDEX      if the entry has only the digest of the secret
  *     digest(SECRET.INDEX)      if it has the secret, for etcd and earlier releases

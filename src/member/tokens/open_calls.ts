@@ -17,7 +17,10 @@ export interface Closable {
   readonly isClosed: boolean;
 }
 
-/** The open calls that have shown a simple token, by the index of its login. A logout thus finds its calls among thousands. */
+/**
+ * The open calls that have shown a simple token, by the index of its login. A logout thus finds its calls among
+ * thousands.
+ */
 export class OpenCalls {
   readonly #byLogin = new Map<number, Map<Closable, TokenUse>>();
   #count = 0;

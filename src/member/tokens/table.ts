@@ -84,7 +84,9 @@ export class TokenTable implements TokenListener {
   #firstPosition = 0;
   /** Rows whose expiry has risen since their last publication. */
   #renewed: Row[] = [];
-  /** The indexes of the latest logouts by the keys of their tokens, and the index of the last one that was dropped here. */
+  /**
+   * The indexes of the latest logouts by the keys of their tokens, and the index of the last one that was dropped here.
+   */
   readonly #logouts = new Map<string, number>();
   #forgottenLogoutIndex = 0;
 

@@ -16,7 +16,9 @@ import type { TokenTable } from "./table.ts";
 
 /** The interval between fetches from each peer, and between appends to the file. A very short TTL shortens it. */
 const INTERVAL_MS = 1000;
-/** The table is out of date after this long without the peers' changes. A start or a snapshot waits no longer for them. */
+/**
+ * The table is out of date after this long without the peers' changes. A start or a snapshot waits no longer for them.
+ */
 const CURRENT_MS = 3 * INTERVAL_MS;
 /** The fetch interval while calls wait. It is short, so that a client with a short deadline learns to log in again. */
 const AWAITED_INTERVAL_MS = 100;
@@ -51,7 +53,10 @@ export class SimpleTokens {
   readonly #waiters = new Map<string, Waiter[]>();
   #waiterCount = 0;
   #isFetchingForWaiters = false;
-  /** When this member last applied a login that seemed too old. Its token may be in use elsewhere, or a clock may be wrong. */
+  /**
+   * When this member last applied a login that seemed too old. Its token may be in use elsewhere, or a clock may be
+   * wrong.
+   */
   #lateLoginMs = -Infinity;
   /** Open streams have been checked against the skipped logouts up to this index. */
   #checkedLogoutIndex: number;
@@ -185,8 +190,8 @@ export class SimpleTokens {
   }
 
   /**
-   * A forced cluster may have lost the entries that revoked a token, and its log still has the logins. Setting each password to
-   * its current hash revokes the tokens in that log, so also at members that join later.
+   * A forced cluster may have lost the entries that revoked a token, and its log still has the logins. Setting each
+   * password to its current hash revokes the tokens in that log, so also at members that join later.
    */
   async #revokeAll(): Promise<void> {
     const { keyspace: { auth }, table, proposeAsRoot, log } = this.#parts, schema = AuthUserChangePasswordRequestSchema;

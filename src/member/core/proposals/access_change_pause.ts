@@ -1,20 +1,25 @@
 /**
- * Keeps a series of changes to users and roles from starving other writes, and keeps their attempts from flooding the log.
+ * Keeps a series of changes to users and roles from starving other writes, and keeps their attempts from flooding the
+ * log.
  *
- * A write that was refused for its old auth revision succeeds only if its next attempt reaches the log before the next change. A
- * script that provisions users would win that race every time. All members apply the same refused entries, so they all pause
- * their changes at about the same time, without a message between them.
+ * A write that was refused for its old auth revision succeeds only if its next attempt reaches the log before the next
+ * change. A script that provisions users would win that race every time. All members apply the same refused entries, so
+ * they all pause their changes at about the same time, without a message between them.
  */
 import { type Proposal, raisesAuthRevision } from "./proposal.ts";
 
-/** Heartbeat intervals from a refused entry to the pause. A short series of changes ends before it, and is not delayed. */
+/**
+ * Heartbeat intervals from a refused entry to the pause. A short series of changes ends before it, and is not delayed.
+ */
 const DELAY_TICKS = 5;
 /**
  * The pause lasts two round trips: one for the attempt in flight to fail, and one for the next attempt to reach the
  * leader. A heartbeat interval covers a round trip.
  */
 const PAUSE_TICKS = 2;
-/** A write that was refused more often than this waits before each further attempt, for a part of a heartbeat interval. */
+/**
+ * A write that was refused more often than this waits before each further attempt, for a part of a heartbeat interval.
+ */
 export const PROMPT_REPEATS_MAX = 2;
 const BACKOFF_TICKS = 1 / 4;
 

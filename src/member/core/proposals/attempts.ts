@@ -19,7 +19,10 @@ export class Attempts {
   #skipped = 0;
   /** Attempts up to this one may have been lost on their way, so newer writes do not wait for them. */
   #interrupted = 0;
-  /** Attempts up to this one were lost on their way, and a later one was applied. Repeating one would reverse their order. */
+  /**
+   * Attempts up to this one were lost on their way, and a later one was applied. Repeating one would reverse their
+   * order.
+   */
   #overtaken = 0;
   /** The attempts that newer writes wait for, and the circumstances in which they were selected. */
   #awaited: Proposal[] = [];

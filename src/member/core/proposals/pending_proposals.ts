@@ -3,15 +3,16 @@
  *
  * A write is proposed again only if its earlier attempt is known to have had no effect:
  *
- * 1. **It was lost with its leader.** A fenced proposal can be appended only in the term in which it was made, and the terms in a
- *    log never decrease. So once this member has applied an entry of a later term without having seen the proposal, the proposal
- *    will never be applied. That conclusion fails if this member has skipped entries, or if the proposal had no fence because the
- *    leader was etcd or an earlier release. The outcome is then reported as unknown.
- * 2. **Users or roles changed on its way.** Every member refuses an entry whose auth revision is old. The caller is then
- *    identified again, and the write becomes a new request.
+ * 1. **It was lost with its leader.** A fenced proposal can be appended only in the term in which it was made, and the
+ *    terms in a log never decrease. So once this member has applied an entry of a later term without having seen the
+ *    proposal, the proposal will never be applied. That conclusion fails if this member has skipped entries, or if the
+ *    proposal had no fence because the leader was etcd or an earlier release. The outcome is then reported as unknown.
+ * 2. **Users or roles changed on its way.** Every member refuses an entry whose auth revision is old. The caller is
+ *    then identified again, and the write becomes a new request.
  *
- * Writes leave the queue in the order of their arrival, so one that has to wait holds back those behind it. The administration of
- * users and roles waits often, and holds back only its own kind: a write of keys right behind a change would be refused anyway.
+ * Writes leave the queue in the order of their arrival, so one that has to wait holds back those behind it. The
+ * administration of users and roles waits often, and holds back only its own kind: a write of keys right behind a
+ * change would be refused anyway.
  */
 import { IdMap } from "../../../base/id_map.ts";
 import { failed, type Outcome } from "../../../state/apply/mod.ts";
@@ -41,8 +42,9 @@ import {
 } from "./proposal.ts";
 
 /**
- * A member proposes a write for a simple token only if it has applied all that was committed this long before the write arrived.
- * Otherwise it might have missed a logout that has already returned. All members must agree on this time (frozen).
+ * A member proposes a write for a simple token only if it has applied all that was committed this long before the write
+ * arrived. Otherwise it might have missed a logout that has already returned. All members must agree on this time
+ * (frozen).
  */
 export const TRUSTED_TOKENS_MS = 2000;
 /**
@@ -123,7 +125,10 @@ export class PendingProposals {
     return this.#queue.length > 0;
   }
 
-  /** Encodes and queues an operation. `body` is copied. `checkedTerm` is the term of this member's leader, or 0 without one. */
+  /**
+   * Encodes and queues an operation. `body` is copied. `checkedTerm` is the term of this member's leader, or 0 without
+   * one.
+   */
   add(operation: number, body: Uint8Array, settle: Settle, source: Source, checkedTerm: number): void {
     if (this.#isStopped) return settle(undefined, "stopped");
     const { ids, options, nowMs } = this.#parts, id = ids.next(), sinceMs = nowMs();
@@ -195,7 +200,8 @@ export class PendingProposals {
     if (proposal === undefined) return;
     const { keyspace, statistics, timeoutMs } = this.#parts;
     if (isRefused && isOutdated(proposal, keyspace.auth.revision)) {
-      // A write that keeps losing against changes gets this definite error, before a timeout would leave its outcome unknown.
+      // A write that keeps losing against changes gets this definite error, before a timeout would leave its outcome
+      // unknown.
       const isStarved = ++proposal.refusalCount > PROMPT_REPEATS_MAX && nowMs - proposal.sinceMs > timeoutMs / 2;
       if (!isStarved) return this.#repeat(proposal);
     }
@@ -295,8 +301,8 @@ export class PendingProposals {
   }
 
   /**
-   * A leader can drop a proposal without a report. If it confirms a read an election timeout later, and the attempts have still not
-   * been applied, the queue stops waiting for them.
+   * A leader can drop a proposal without a report. If it confirms a read an election timeout later, and the attempts
+   * have still not been applied, the queue stops waiting for them.
    */
   #limitWait(nowMs: number): void {
     const { tickMs, electionTicks } = this.#parts.options,
@@ -342,7 +348,9 @@ export class PendingProposals {
     return true;
   }
 
-  /** Makes a queued proposal a new request with the current auth revision. Returns why its caller is refused, if it is. */
+  /**
+   * Makes a queued proposal a new request with the current auth revision. Returns why its caller is refused, if it is.
+   */
   #renew(proposal: Proposal): AuthError | undefined {
     const { ids, identifyAgain } = this.#parts, { operation, source } = proposal;
     const { body } = decodeRaftRequest(proposal.data);

@@ -55,7 +55,7 @@ export type Stage = "queued" | "fenced" | "unfenced" | "applied" | "settled";
 export interface Proposal {
   /** The sequence of its request ID. */
   id: number;
-  /** Its first `id`, which gives the order of arrival. */
+  /** The proposal's first `id`, which gives the order of arrival. */
   readonly order: number;
   readonly operation: number;
   readonly settle: Settle;
@@ -100,7 +100,10 @@ export function isOutdated(proposal: Proposal, authRevision: number): boolean {
   return proposal.authRevision < authRevision && hasUser(proposal);
 }
 
-/** Why the caller's simple token is no longer valid. A logout does not raise the auth revision, so applying would not notice it. */
+/**
+ * Why the caller's simple token is no longer valid. A logout does not raise the auth revision, so applying would not
+ * notice it.
+ */
 export function tokenRefusalOf({ source: { caller } }: Proposal): AuthError | undefined {
   const user = caller?.proof === "simple token" ? caller.identify() : undefined;
   return typeof user === "string" ? user : undefined;

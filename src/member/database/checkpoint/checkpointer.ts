@@ -245,8 +245,8 @@ export class Checkpointer {
   }
 
   /**
-   * Writes the database when the member has stopped, so that the file has all that was applied. Call it after `stop`, when
-   * no entry is half applied and none will be. Gives up at `endMs`: the next start has the WAL.
+   * Writes the database when the member has stopped, so that the file has all that was applied. Call it after `stop`,
+   * when no entry is half applied and none will be. Gives up at `endMs`: the next start has the WAL.
    */
   async saveLast(endMs: number): Promise<void> {
     const { options: { log }, replica, file } = this.#parts;
@@ -346,7 +346,8 @@ export class Checkpointer {
     if (this.#requests.length === 0) return;
     const { file, directory: { database }, replica: { keyspace: { quota } } } = this.#parts;
     this.#requests = this.#requests.filter(({ cause, index, startCount, resolve }) => {
-      // A snapshot above the quota would raise NOSPACE on etcd, so the next checkpoint gets the chance to shrink the file.
+      // A snapshot above the quota would raise NOSPACE on etcd, so the next checkpoint gets the chance to shrink the
+      // file.
       const isDone = cause === "defragmentation" ? this.#rewritten.number > startCount : database.state !== undefined &&
         file.state.index >= index && (database.size < quota.limit || this.#doneNumber > startCount);
       if (isDone) resolve();

@@ -2,11 +2,11 @@
  * Tracks which state the database file holds, and writes a newer one by appending or rewriting.
  *
  * The file can be appended to only while the store still has every revision that the file lacks. So a compaction beyond
- * the newest revision in the file waits, and brings about a checkpoint. Without that, a member with few writes and regular
- * compactions rewrites the whole database each time. Only frequent compactions of a small file do not wait.
+ * the newest revision in the file waits, and brings about a checkpoint. Without that, a member with few writes and
+ * regular compactions rewrites the whole database each time. Only frequent compactions of a small file do not wait.
  *
- * A rewrite of gigabytes takes minutes. Checkpoints keep appending to the old file meanwhile, so that new values can leave
- * memory and the WAL can be released. The new file catches up with them before it takes the old one's place.
+ * A rewrite of gigabytes takes minutes. Checkpoints keep appending to the old file meanwhile, so that new values can
+ * leave memory and the WAL can be released. The new file catches up with them before it takes the old one's place.
  */
 
 import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
@@ -155,8 +155,9 @@ export class CheckpointFile {
 
   /**
    * Writes a new file with the state of `first`. If the old file is appended to meanwhile, `catchUp` is called for a
-   * newer capture, whose pin the caller releases. `onRound` sees each state of the new file before it has the database's
-   * name; once it resolves, nothing may be appended until `catchUp`. Returns the capture that the new file holds.
+   * newer capture, whose pin the caller releases. `onRound` sees each state of the new file before it has the
+   * database's name; once it resolves, nothing may be appended until `catchUp`. Returns the capture that the new file
+   * holds.
    */
   async rewrite(
     first: Capture,

@@ -1,9 +1,9 @@
 /**
- * When a checkpoint is due. With `isRewriteDue` these rules limit write amplification at any size of the data: the WAL once,
- * each revision once by appending, and the small buckets only after the WAL has grown by as much.
+ * When a checkpoint is due. With `isRewriteDue` these rules limit write amplification at any size of the data: the WAL
+ * once, each revision once by appending, and the small buckets only after the WAL has grown by as much.
  *
- * A refresh updates the file although no checkpoint is due. Operators copy `member/snap/db` without the WAL and expect it
- * to be as current as etcd's. And a restart applies only the entries that the file lacks.
+ * A refresh updates the file although no checkpoint is due. Operators copy `member/snap/db` without the WAL and expect
+ * it to be as current as etcd's. And a restart applies only the entries that the file lacks.
  */
 
 import { backlogSizeMax, type MemberOptions, type Replica } from "../../core/mod.ts";

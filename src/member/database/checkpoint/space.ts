@@ -1,6 +1,6 @@
 /**
- * The space that the database has on its disk. The member's own writes do not change that capacity, so it is measured only
- * between checkpoints, and the capacity model has it at every moment in between.
+ * The space that the database has on its disk. The member's own writes do not change that capacity, so it is measured
+ * only between checkpoints, and the capacity model has it at every moment in between.
  */
 
 import { freeSpace } from "../../../storage/free_space.ts";
@@ -75,7 +75,8 @@ export class DatabaseSpace {
   #capacity(freeSize: number): number {
     const { database, index } = this.#parts.directory;
     const capacity = freeSize + database.size + index.size;
-    // It is not known how much of a replaced file has been freed so far. The last measurement decides within that range.
+    // It is not known how much of a replaced file has been freed so far. The last measurement decides within that
+    // range.
     return Math.max(capacity, Math.min(this.#measured.capacity, capacity + database.replacedSize));
   }
 }

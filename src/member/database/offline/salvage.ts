@@ -23,8 +23,9 @@ export interface StoredRevision {
 }
 
 /**
- * Removes the revisions that cannot be read or are suspect, from a store that no member runs. No revision may be missing
- * between others, or an older value would return. So the keys are deleted in a new revision, and all history is compacted.
+ * Removes the revisions that cannot be read or are suspect, from a store that no member runs. No revision may be
+ * missing between others, or an older value would return. So the keys are deleted in a new revision, and all history is
+ * compacted.
  */
 export function dropDamaged(store: Store, isSuspect: IsSuspect): DroppedValue[] {
   const dropped: DroppedValue[] = [];

@@ -1,7 +1,7 @@
 /**
- * The state of a cluster without a member: a database, and log entries that are applied to it one after the other. Keys and
- * small values are in memory. Large values are read from files when they are needed (value_file.ts), so every method may
- * throw DiskError.
+ * The state of a cluster without a member: a database, and log entries that are applied to it one after the other. Keys
+ * and small values are in memory. Large values are read from files when they are needed (value_file.ts), so every
+ * method may throw DiskError.
  */
 
 import { utf8Text } from "../../../base/bytes.ts";
@@ -32,7 +32,7 @@ export interface StateDigest {
   readonly access: number;
 }
 
-/** The value is arbitrary. It affects only the check of a lease's TTL, which happens before a request is logged. */
+/** The default election timeout. Here it determines only the minimum TTL of a lease. */
 const ELECTION_MS = 1000;
 
 export class OfflineState {
@@ -63,9 +63,9 @@ export class OfflineState {
   }
 
   /**
-   * The database's file must stay open as long as the state is used. Without `spill`, the values of entries that are applied
-   * stay in memory. With `index`, large values are not read until they are needed.
-   * Rejects with BoltError and DataDirectoryError where the database cannot be used.
+   * The database's file must stay open as long as the state is used. Without `spill`, the values of entries that are
+   * applied stay in memory. With `index`, large values are not read until they are needed. Rejects with BoltError and
+   * DataDirectoryError where the database cannot be used.
    */
   static async load(database: BoltDatabase, log: Logger, spill?: SpillPlace, index?: IndexFile): Promise<OfflineState> {
     const valueFile = new OfflineValueFile(database, spill);
@@ -79,7 +79,7 @@ export class OfflineState {
     return state;
   }
 
-  /** As `load`. Once it resolves, the state owns the database's file. */
+  /** Like `load`. Once it resolves, the state owns the database's file. */
   static async adopt(database: BoltDatabase, log: Logger, spill?: SpillPlace): Promise<OfflineState> {
     const state = await OfflineState.load(database, log, spill);
     state.#ownedFile = database.file;

@@ -1,6 +1,7 @@
 /**
- * Where an `OfflineState` keeps its evictable values: those of its database stay in that file, and those of later entries are
- * spilled to a temporary one. To the store both are one value file, in which the spill file follows the database.
+ * Where an `OfflineState` keeps its evictable values: those of its database stay in that file, and those of later
+ * entries are spilled to a temporary one. To the store both are one value file, in which the spill file follows the
+ * database.
  */
 
 import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
@@ -76,7 +77,10 @@ export class OfflineValueFile implements ValueFile {
     return this.#place !== undefined && store.unwrittenSize >= (this.#place.size ?? SPILL_SIZE);
   }
 
-  /** Writes the evictable values after `revision`, the newest one that the files have, and evicts. Rejects with DiskError. */
+  /**
+   * Writes the evictable values after `revision`, the newest one that the files have, and evicts. Rejects with
+   * DiskError.
+   */
   async spill(store: Store, revision: number): Promise<void> {
     const { disk, path } = this.#place!;
     const file = this.#spill ??= await openNameless(disk, path);
@@ -114,8 +118,8 @@ export class OfflineValueFile implements ValueFile {
 }
 
 /**
- * Creates a temporary file with space for `size` bytes, and removes its name: it holds every secret of the cluster, and must
- * not outlive a process that is killed. A file or link that exists already is refused. Rejects with DiskError.
+ * Creates a temporary file with space for `size` bytes, and removes its name: it holds every secret of the cluster, and
+ * must not outlive a process that is killed. A file or link that exists already is refused. Rejects with DiskError.
  */
 export async function openNameless(disk: Disk, path: string, size = 0): Promise<File> {
   const file = await disk.open(path, { write: true, create: true, exclusive: true });
