@@ -1,6 +1,8 @@
 /**
  * The store itself: revisions, reading rows, and the entry points of ranges, writes, loads, compaction, hashes and
- * restore. The file is long because it is the folder's whole interface; the work is done by the parts that it calls.
+ * restore.
+ *
+ * The file is long because it is the folder's whole interface; the work is done by the parts that it calls.
  */
 
 import { assert } from "../../base/assert.ts";
