@@ -1,6 +1,7 @@
 /**
- * The client port and the metrics port: one address for native gRPC, Connect, gRPC-Web, etcd's JSON gateway and the pages for
- * operators. It knows no service and no store: methods, descriptors and the member's status are given to it.
+ * The client port and the metrics port: one address for native gRPC, Connect, gRPC-Web, etcd's JSON gateway, `/kv`, the
+ * console and the operations endpoints. It implements no service and reads no store: methods, descriptors and the
+ * member's status are given to it. Some code does name particular RPCs, as for `/kv`, console logins and watches.
  *
  * Every request but native gRPC takes one path, and the folders follow it:
  *
@@ -10,15 +11,16 @@
  *     routes/     each protocol's routes, and how its messages look
  *     call/       read, call and respond, for unary calls and for streams
  *
- * 1. Nothing is served before `start` but the reason for the wait, though sockets are open and their errors known before.
- * 2. Connections are bounded, so that clients never take the file descriptors that the log needs.
- * 3. A client may be slow, silent or gone: its header block has a size and a time, its body a size, its call a cancellation.
+ * 1. Sockets are opened early, so that their errors appear early. Until `start`, only probes get a response.
+ * 2. Connections are limited, so that clients cannot take the file descriptors that the WAL needs.
+ * 3. A request's headers have a size limit and a timeout, its body has a size limit, and its call is canceled if the
+ *    client leaves.
  * 4. A request is executed only once its whole body has been read. In a stream, that holds for each message.
  *
  * TLS ends below the listener, in the network: everything here sees decrypted bytes, and what the handshake established.
  *
- * Read `server/` in this order: connection_limit, listener, listeners, engines, early_connections, client_server,
- * operations_server, and for front threads relayed and held_stream.
+ * Read `server/` in this order: connection_limit, listener, listeners, engines, early_connections, unused_certificates,
+ * client_server, operations_server, and for front threads relayed and held_stream.
  *
  * Differences from etcd:
  * - A JSON request may contain at most 100,000 JSON values, or 40 times `--max-txn-ops` if that is more.

@@ -1,13 +1,13 @@
 /**
- * Who may call from where: `--cors` and `--host-whitelist`.
+ * Checks the origin and host of a request: `--cors` and `--host-whitelist`.
  *
- * A browser sends what any page asks it to, also to a server that only its own machine can reach. Keeping the response from
- * that page, as CORS does, comes too late for a request that writes. So a page must be known before it is served:
+ * Any web page can make a browser send requests, even to a server that only the browser's machine can reach. CORS only
+ * hides the response, which is too late for a write. So two headers are checked before a request is served:
  *
- * - by its `Origin`, which a browser adds to every request that could write, and programs do not send;
- * - by the `Host` it calls: a page can let a name of its own stand for 127.0.0.1, and then calls its own origin, as far as
- *   the browser can tell (DNS rebinding, CVE-2018-5702). Only browsers are held to this by default: health checks, sidecars
- *   and local reverse proxies call over loopback by any name.
+ * - `Origin`, which a browser adds to every request that could write, and which other programs do not send.
+ * - `Host`, because a page can point its own DNS name at 127.0.0.1, so that its requests look same-origin (DNS
+ *   rebinding, CVE-2018-5702). By default only browsers get this check: health checks, sidecars and local reverse
+ *   proxies call over loopback by any name.
  */
 
 import { isIP } from "node:net";
@@ -20,22 +20,25 @@ import { ownError, type RpcError } from "../../transport/rpc/call/mod.ts";
 import type { HttpRequest } from "../exchange/mod.ts";
 import { goQuoted } from "../routes/mod.ts";
 
-/** In both lists: only what follows from this server's own names. */
+/** The entry of `--cors` or `--host-whitelist` that stands for this server's own origins or names. */
 const OWN = "own";
 const ALL = "*";
-/** In the list of origins: every page that is served from loopback, on any port. */
+/** The entry of `--cors` that allows every page served from loopback, on any port. */
 const LOCALHOST = "localhost";
 const LOCAL_ORIGIN = /^https?:\/\/(?:(?:[\w-]+\.)*localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d+)?$/i;
 
 export interface AccessOptions {
-  /** Origins whose pages may call beside the server's own; with "*": all. A host may begin with "*.", for its subdomains. */
+  /**
+   * The origins that are allowed besides the server's own. "*" allows all, and a host of "*.NAME" allows its
+   * subdomains.
+   */
   readonly cors: readonly string[];
   /**
-   * Host names that requests in cleartext may name; with "*": all. "own": any name, except that a browser on
-   * loopback may name only addresses, "localhost" and `ownHosts`.
+   * The hosts that cleartext requests may name. "*" allows all. "own" also allows any name, except that a browser on
+   * loopback may use only IP addresses, "localhost" and `ownHosts`.
    */
   readonly hostWhitelist: readonly string[];
-  /** Names by which this server is advertised, and the machine's own. */
+  /** This server's advertised host names, and the machine's host name. */
   readonly ownHosts: readonly string[];
 }
 
@@ -45,11 +48,11 @@ type RequestOrigin = Pick<HttpRequest, "host" | "peer" | "isSecure" | "isBrowser
 export class AccessControl {
   /** Entries of `--cors` with a "*" that matches no origin. */
   readonly unusablePatterns: readonly string[];
-  /** Those that `--cors` names one by one. */
+  /** The origins that `--cors` lists explicitly. */
   readonly #origins: ReadonlySet<string>;
   readonly #allowsAllOrigins: boolean;
   readonly #patterns: readonly RegExp[];
-  /** Those that `--host-whitelist` names one by one, in lower case. */
+  /** The hosts that `--host-whitelist` lists explicitly, in lower case. */
   readonly #hosts: ReadonlySet<string>;
   readonly #allowsAllHosts: boolean;
   readonly #hasOwnHosts: boolean;
@@ -69,14 +72,14 @@ export class AccessControl {
     this.#ownHosts = new Set(["localhost", ...ownHosts.map((name) => name.toLowerCase())]);
   }
 
-  /** Whether the name by which `caller` found this server may be one of its names. */
+  /** Whether a request's Host header passes the check against DNS rebinding. */
   allowsHost({ host, peer, isSecure, isBrowser }: RequestOrigin): boolean {
     if (isSecure || this.#allowsAllHosts || this.#isListedHost(host)) return true;
     if (!this.#hasOwnHosts) return false;
     return !isBrowser || host === "" || this.#isOwnHost(host) || !isLoopbackHost(hostOfPeer(peer) ?? "");
   }
 
-  /** The text with which etcd refuses a host. The list it proposes allows what is allowed now, too. */
+  /** etcd's error text for an unknown host. The flag value that it suggests keeps "own" if that is in effect. */
   misdirectedText(hostHeader: string): string {
     const host = goQuoted(utf8((this.#hasOwnHosts ? `${OWN},` : "") + hostNameOf(hostHeader)));
     return `
@@ -91,20 +94,20 @@ This requirement has been added to help prevent "DNS Rebinding" attacks (CVE-201
 `;
   }
 
-  /** Whether a page at `origin` may call; undefined if no page sends the request. */
+  /** Whether requests from `origin` are allowed. A request without an Origin header always is. */
   allowsOrigin(origin: string | undefined, { host, isSecure }: Pick<RequestOrigin, "host" | "isSecure">): boolean {
     if (origin === undefined || this.#allowsAllOrigins || this.#isNamed(origin)) return true;
     if (this.#patterns.some((pattern) => pattern.test(origin))) return true;
-    // A proxy may have ended TLS, so this connection does not tell which scheme the browser called. An http:// page is therefore
-    // not accepted: anyone on the visitor's network can forge one, and it could then call the https:// site.
+    // Behind a proxy that terminates TLS, the browser's scheme is unknown. Only the https:// origin is accepted,
+    // because an attacker on the visitor's network could forge an http:// page and use it to call the https:// site.
     if (this.#isListedHost(host) && origin.toLowerCase() === parseOrigin(`https://${host}`)) return true;
-    // A page under a foreign name of this server does not count as the server's own, whatever the address.
+    // A same-origin request is allowed only under one of this server's own names, whatever the client's address.
     return origin.toLowerCase() === `${isSecure ? "https" : "http"}://${host.toLowerCase()}` && this.#isOwnHost(host);
   }
 
   /** The headers that let a page at `origin`, which is allowed, read a response. */
   originFields(origin: string | undefined): HttpField[] {
-    // Such a page acts with its visitor's cookies and certificates, so a pattern is not enough.
+    // Credentials let a page use its visitor's cookies and certificates, so only an explicitly listed origin gets them.
     const isNamed = origin !== undefined && this.#isNamed(origin);
     if (!isNamed && this.#allowsAllOrigins) return [["access-control-allow-origin", ALL]];
     if (origin === undefined) return [];
@@ -113,13 +116,13 @@ This requirement has been added to help prevent "DNS Rebinding" attacks (CVE-201
     return fields;
   }
 
-  /** The error for a Host header that does not name this server for certain: "*" in the list does not help. */
+  /** Returns an error unless the host is this server's own or is listed explicitly. "*" in the list is not enough. */
   checkHost(host: string): RpcError | undefined {
     if (this.#isOwnHost(host) || this.#isListedHost(host)) return undefined;
     return ownError("UNKNOWN_HOST", { detail: JSON.stringify(host.slice(0, 255)) });
   }
 
-  /** A browser sends the canonical form. */
+  /** Whether `--cors` lists this origin. The exact match comes first, since browsers send the canonical form. */
   #isNamed(origin: string): boolean {
     return this.#origins.has(origin) ||
       this.#origins.size > 0 && this.#origins.has(parseOrigin(origin.replace(/\/$/, "")) ?? "");
@@ -141,7 +144,10 @@ export function foreignOriginText(origin: string): string {
   return `cross-origin requests from ${name} are not allowed; ${advice}`;
 }
 
-/** The origins that "https://*.example.com" stands for: those of its subdomains, at any depth. Undefined for any other entry. */
+/**
+ * Converts an entry such as "https://*.example.com" to a pattern for subdomains at any depth. Undefined for other
+ * entries.
+ */
 function subdomainPattern(entry: string): RegExp | undefined {
   const origin = /^[^*]+:\/\/\*\.[^*]+$/.test(entry) ? parseOrigin(entry.replace(ALL, "a")) : undefined;
   const [scheme, suffix] = origin?.split("://a").map((text) => text.replace(/\W/g, "\\$&")) ?? [];

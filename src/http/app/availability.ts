@@ -19,12 +19,14 @@ import { OBSERVE_PATH, StreamResponse } from "../call/mod.ts";
 import { type HttpEnvironment, type HttpRequest, KEYS_PATH, wholeResponse } from "../exchange/mod.ts";
 import { problemContent } from "../routes/mod.ts";
 
-/** A connection that begins during an outage is kept for as long as that had lasted, within these limits. */
+/**
+ * A connection opened during an outage is kept for about as long as the outage has lasted so far, within these limits.
+ */
 const KEPT_MS_MIN = 500, KEPT_MS_MAX = 10_000;
 
 /** The error that tells clients why the member cannot serve, in a form that can cross threads. */
 export interface Outage extends Pick<RpcError, "message" | "details"> {
-  /** For how long the member had been unable to serve when that counted as an outage. */
+  /** How long the member had already been unable to serve when the outage was declared. */
   readonly unableMs: number;
 }
 
@@ -37,7 +39,7 @@ interface Movable {
 export class Availability {
   readonly #stopSignal: AbortSignal;
   readonly #clock: Clock;
-  /** A connection is known by its share of the budget. */
+  /** The key is the connection's share of the budget, which identifies it. */
   readonly #movable = new WeakMap<MemoryBudget, Movable>();
   /** Aborted during an outage, and when the server stops. */
   #serving = new AbortController();
@@ -64,12 +66,13 @@ export class Availability {
     if (this.#error !== undefined) this.#serving.abort(this.#error);
   }
 
-  /** Runs around each request of those protocols. */
+  /** The middleware for every request of Connect, gRPC-Web and /kv. */
   readonly guard: MiddlewareHandler<HttpEnvironment> = async (context, next) => {
     const request = context.env;
     const isKeys = request.path === KEYS_PATH, wantsLeader = request.headers.get("hasleader") === "true";
     const connection = this.#movable.get(request.budget) ?? this.#add(request.budget);
-    // Even a watch gets 503. An `EventSource` cannot send the header, and the proxy that has added it tries another member.
+    // Even a watch gets 503. An `EventSource` cannot send `hasleader`, so a proxy has added it, and will try another
+    // member.
     if (this.#error !== undefined && isKeys && wantsLeader) {
       context.res = wholeResponse(request, problemContent(this.#error, request.method));
     } else await next();
@@ -91,7 +94,10 @@ export class Availability {
   }
 }
 
-/** Serializable reads need no quorum, and must not cost a handshake each. The outcome of a stream is not known yet. */
+/**
+ * Whether the member was able to serve a request, so that its connection may stay. Serializable reads succeed without a
+ * quorum, and should not cost a handshake each. A stream does not count, since its outcome is not known yet.
+ */
 function isServed(response: Response, { failureCode }: HttpRequest): boolean {
   if (response instanceof StreamResponse || response.status >= 500) return false;
   return failureCode !== Code.UNAVAILABLE && failureCode !== Code.DEADLINE_EXCEEDED;

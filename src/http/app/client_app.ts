@@ -22,7 +22,7 @@ import type { Availability } from "./availability.ts";
 import { checkOrigin } from "./cors.ts";
 import { checkTarget } from "./targets.ts";
 
-/** Can be sent to another thread. */
+/** The settings are plain data, so they can be sent to a front thread. */
 export interface ClientAppSettings extends AccessOptions, Pick<ServiceOptions, "maxRequestSize" | "txnOperationsMax"> {
   /** `--enable-grpc-gateway` */
   readonly hasGateway: boolean;
@@ -36,15 +36,15 @@ export interface ClientAppParts {
   readonly central: Central;
   readonly log: Logger;
   readonly methods: readonly Method[];
-  /** Of the services that the methods belong to. */
+  /** The descriptors of the services to which `methods` belong. */
   readonly descriptors: readonly DescService[];
-  /** The page for people at /console/. Default: there is none. */
+  /** The web console at /console/. Default: none. */
   readonly console?: ConsoleOptions;
-  /** Further pages, and others in the place of /health and /metrics, by path. Default: none. */
+  /** Additional pages by path. They may also replace /health and /metrics. Default: none. */
   readonly pages?: Readonly<Record<string, Page>>;
 }
 
-/** Responds to a request to a path of its own. */
+/** The handler of an additional page. It gets the request's HTTP method. */
 export type Page = (method: string) => Promise<Response>;
 
 interface ClientAppOptions extends ClientAppSettings, ClientAppParts, Pick<ServiceOptions, "stopSignal"> {
@@ -59,7 +59,7 @@ export function createClientApp(given: ClientAppOptions): HttpApp {
   const app = createApp();
 
   app.get("*", tunnel(app));
-  // Before the rules for others: it has its own, and shares nothing with other origins.
+  // The console precedes the CORS middleware, because it has its own checks and allows no other origin.
   if (console !== undefined) app.use("/console/*", checkTarget).route("/", consoleRoutes({ ...options, ...console }));
   app.use(checkOrigin(access, rpcPaths, log), checkTarget);
 

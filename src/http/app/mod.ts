@@ -1,9 +1,9 @@
 /**
- * Hono's apps, and the middleware that stands before their routes.
+ * The Hono apps, and the middleware that runs before their routes.
  *
  * 1. Every request to the client port passes access control first. Pages of foreign origins, and foreign names for this
  *    server, are refused. The console has stricter rules of its own.
- * 2. No path is served under the name of another: one that is not clean is redirected.
+ * 2. A path with empty or dot segments is never served as its clean form. It is redirected, or refused under `/kv`.
  *
  * Read: client_app, targets, access, cors, availability; metrics_app, starting_app, refusal_app.
  */

@@ -1,4 +1,4 @@
-/** What a client is told when there is no room for its connection or request: the error, in the form that its route has. */
+/** The app that refuses connections and requests beyond a limit, with an error in the format of each route. */
 
 import { utf8 } from "../../base/bytes.ts";
 import { accepts } from "../../base/text/header_values.ts";
@@ -25,7 +25,7 @@ import {
 import type { AccessControl } from "./access.ts";
 import { corsFields, type RouteKind } from "./cors.ts";
 
-/** In the place of the status that the error has elsewhere: a proxy may then try another member. */
+/** Refusals use 503 instead of the error's usual status, so that a proxy may try another member. */
 const UNAVAILABLE = 503;
 
 const REFUSAL_FIELDS: readonly HttpField[] = [
@@ -34,15 +34,15 @@ const REFUSAL_FIELDS: readonly HttpField[] = [
 ];
 
 /**
- * Without `access`, no page of another origin can read the responses. Any status but 200 would fail a preflight, end an
- * EventSource for good, and hide the text from the readers of envelopes.
+ * Without `access`, no page of another origin can read the responses. Some refusals have status 200, since any other
+ * would fail a preflight, close an EventSource permanently, or hide the error from gRPC-Web and Connect stream clients.
  */
 export function createRefusalApp(error: RpcError, access: AccessControl | undefined): HttpApp {
   const isAllowed = (request: HttpRequest): boolean =>
     access?.allowsOrigin(request.headers.get("origin"), request) === true;
   const refuse = (request: HttpRequest, kind: RouteKind, content: Content): Response => {
     if (isAllowed(request)) request.responseFields = corsFields(access!, request, kind);
-    // Such a connection carries nothing else, so closing it frees its place.
+    // An HTTP/1 connection carries no other request, so it is closed to free its slot.
     if (request.version !== "2") request.outlet.retireConnection();
     const own = content.fields.filter(([name]) => !REFUSAL_FIELDS.some((field) => field[0] === name));
     const refusal = request.method === "OPTIONS" ? { body: utf8("") } : content;

@@ -14,21 +14,24 @@ import {
 /** What the member waits for. */
 export interface StartReport {
   readonly conditions: readonly Condition[];
-  /** The page of `/metrics`, if waiting is this member's normal state. Probes then hear that it is alive, and not ready. */
+  /**
+   * The body of `/metrics`. It is set only if waiting is normal for this member, which probes then report as live, not
+   * ready.
+   */
   readonly metrics: string | undefined;
 }
 
-/** Undefined: with this report, the request waits. */
+/** Returns the response to a probe, or undefined if the request must wait for a later report. */
 type Probe = (report: StartReport, query: URLSearchParams) => Response | undefined;
 
 export class StartingApp {
   readonly app: HttpApp;
   readonly #onResponse: (request: HttpRequest) => void;
-  /** A probe may arrive before the report that it can be answered with. */
+  /** Retries the probes that the reports so far could not answer. */
   readonly #waiting = new Set<() => void>();
   #report: StartReport | undefined;
 
-  /** `onResponse` hears of each request that is about to get a response. No other request ever gets one. */
+  /** `onResponse` is called just before this app responds to a request. */
   constructor(onResponse: (request: HttpRequest) => void) {
     this.#onResponse = onResponse;
     const ifWaitingIsNormal = (probe: Probe): Probe => (report, query) =>
@@ -69,7 +72,10 @@ export class StartingApp {
   }
 }
 
-/** It does not wait if it asks why the member is not ready, or if the member waits for its operator. */
+/**
+ * /readyz responds at once if the request asks for details, or if the member waits for its operator. Otherwise it
+ * waits.
+ */
 function readiness(report: StartReport, query: URLSearchParams): Response | undefined {
   const asksWhy = query.has("verbose") || query.get("format") === "json";
   return asksWhy || report.metrics || report.conditions.some(isConflict) ? notReady(report, query) : undefined;

@@ -1,7 +1,7 @@
 import type { MiddlewareHandler } from "hono";
 import { cleanPath, type HttpEnvironment, type HttpRequest, KEYS_PATH, redirect, textError } from "../exchange/mod.ts";
 
-/** Path and query of a request; a longer one is rejected with 414. */
+/** The size limit for a request's path and query. A longer target gets status 414. */
 const TARGET_SIZE_MAX = 16 * 1024;
 
 /** Refuses a request that no route should see, and redirects one whose path is not clean. */
@@ -13,7 +13,7 @@ export const checkTarget: MiddlewareHandler<HttpEnvironment> = ({ env }, next) =
 function responseTo({ method, target, sentPath, path }: HttpRequest): Response | undefined {
   if (target.length > TARGET_SIZE_MAX) return textError(414, "414 URI Too Long");
   if (!target.startsWith("/")) return method === "OPTIONS" ? new Response(null) : textError(400, "400 Bad Request");
-  // The redirect of a key's path would name another key.
+  // A path under /kv is not redirected, because its clean form would name another key.
   const clean = path === KEYS_PATH ? sentPath : cleanPath(sentPath);
   return clean === sentPath ? undefined : redirect(method, clean + target.slice(sentPath.length));
 }

@@ -1,4 +1,4 @@
-/** What every protocol does for a call on behalf of an HTTP request. */
+/** Helpers with which every protocol makes a call for an HTTP request. */
 
 import { Watch } from "../../gen/etcdserverpb/watch_pb.ts";
 import { Watch as BrowserWatch } from "../../gen/keelson/v1/watch_pb.ts";
@@ -17,7 +17,7 @@ import {
 import type { Lifetime } from "../exchange/mod.ts";
 
 export const OBSERVE_PATH: string = pathOf(BrowserWatch.method.observe);
-/** The methods that watch keys. Their memory is limited by rules of its own. */
+/** The methods that watch keys. Separate rules limit their memory. */
 export const WATCH_PATHS: ReadonlySet<string> = new Set(
   [Watch.method.watch, BrowserWatch.method.watch, BrowserWatch.method.observe].map(pathOf),
 );
@@ -25,7 +25,7 @@ export const WATCH_PATHS: ReadonlySet<string> = new Set(
 /** What the headers of a request say about its call. */
 export interface CallContext extends Pick<Call, "part"> {
   readonly metadata: Metadata;
-  /** Default: Infinity. */
+  /** The call's timeout. Default: Infinity. */
   readonly timeoutMs?: number;
 }
 

@@ -24,10 +24,10 @@ const HEADER = Uint8Array.of(0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff);
 const FINAL_BLOCK = Uint8Array.of(3, 0);
 const STORED_HEAD_SIZE = 5, TRAILER_SIZE = 8;
 
-/** For `gzipWithSize`: its blocks, of which a stored one must be below 64 KiB, and the compressed bytes that it may hold. */
+/** The block size of `gzipWithSize`, which must be below 64 KiB for stored blocks, and its limit on buffered output. */
 const SIZED_BLOCK_SIZE = 48 * 1024;
 const HELD_SIZE_MAX = 1024 * 1024;
-/** The room of a response that is sent in pieces already covers so many of them. */
+/** This much compressed output needs no further memory, because the reservation for a response in pieces covers it. */
 const COVERED_SIZE = 96 * 1024;
 
 export function gzipWhole(bytes: Uint8Array): Uint8Array {
@@ -68,9 +68,9 @@ export function* gzipPieces(
 }
 
 /**
- * gzip whose size is known before its first byte is sent, of a message that can be read only once. It is compressed ahead while
- * the result fits into HELD_SIZE_MAX and into spare memory. The rest follows in stored blocks, whose size is predictable, while the
- * client reads. Rejects once the request is over.
+ * Compresses a message that can be read only once, so that the size is known before the first byte is sent. It
+ * compresses in advance while the output fits into HELD_SIZE_MAX and into spare memory. The rest follows while the
+ * client reads, in stored (uncompressed) blocks, whose size is predictable. Rejects if the request ends.
  */
 export async function gzipWithSize(
   message: LocalMessage,
@@ -99,13 +99,16 @@ export async function gzipWithSize(
   return { size, pieces: chain(held, rest) };
 }
 
-/** `own`, which is short, and then `shared`, which is compressed once for all clients that get the same bytes. */
+/**
+ * Returns `own` followed by `shared` as gzip. `own` is short and stays uncompressed. `shared` is compressed once for
+ * all clients that get the same bytes.
+ */
 export function gzipShared(own: Uint8Array, shared: Uint8Array): Uint8Array {
   const trailer = trailerOf(crc32(shared, crc32(own)), own.length + shared.length);
   return concatBytes([HEADER, storedHead(own.length), own, sharedEncoding(DEFLATE, shared), FINAL_BLOCK, trailer]);
 }
 
-/** zlib returns a view of a larger buffer, which the cache would not count. */
+/** The result is copied, because zlib returns a view of a larger buffer, which the cache would not count. */
 const DEFLATE = { encode: (bytes: Uint8Array): Uint8Array => new Uint8Array(deflateBlock(bytes)) };
 
 function deflateBlock(bytes: Uint8Array): Uint8Array {

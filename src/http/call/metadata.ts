@@ -1,6 +1,9 @@
 import type { Metadata } from "../../transport/rpc/call/mod.ts";
 
-/** What browsers add to every request, and no method reads. Cookies alone may take more than the rest of a stream. */
+/**
+ * Headers that browsers add and no method reads. They are dropped, since cookies alone may outweigh the rest of a
+ * stream.
+ */
 const UNUSED_NAME = /^(?:accept-|sec-|content-|(?:user-agent|cookie|referer|origin|host)$)/;
 
 /** The part of a request's metadata that its stream keeps for as long as it lasts. */

@@ -8,7 +8,7 @@ export function sizeOf(message: LocalMessage): number {
   return message instanceof Uint8Array ? message.length : message.size;
 }
 
-/** What to yield after `body.read` has returned nothing. */
+/** Returns the promise that a generator must yield after `body.read` has returned 0. */
 export function whenReadable(body: MessageBody | undefined): Promise<void> {
   assert(body?.whenReadable !== undefined, "a body that makes its reader wait says for how long");
   return body.whenReadable();
@@ -40,8 +40,8 @@ export function* mapPieces<Other>(
 }
 
 /**
- * Makes all pieces, each in a turn of the client, to learn their size. Once `mayHold` refuses one, the rest is left to be made
- * later, and the size stays unknown. Rejects once the request is over.
+ * Produces all pieces, one per scheduler step, to learn their total size. If `mayHold` refuses a piece, the rest are
+ * produced lazily, and the size is undefined. Rejects if the request ends.
  */
 export async function collectPieces(
   source: Iterable<Piece>,

@@ -9,7 +9,7 @@ export function readBody(request: HttpRequest, room: RequestRoom, take: (chunk: 
   return request.body.read((chunk) => room.add(chunk.length)?.then(() => take(chunk)) ?? take(chunk));
 }
 
-/** The whole body. Rejects with `tooLarge` as soon as it is known to exceed the limit of its room. */
+/** Reads the whole body. Rejects with `tooLarge()` as soon as it is known to exceed `room.limit`. */
 export async function readBytes(request: HttpRequest, room: RequestRoom, tooLarge: () => Error): Promise<Uint8Array> {
   const { announcedSize, limit } = room, bytes = new GrowingBytes(announcedSize || limit);
   if (announcedSize > limit) throw tooLarge();
@@ -20,7 +20,7 @@ export async function readBytes(request: HttpRequest, room: RequestRoom, tooLarg
   return bytes.view();
 }
 
-/** Joins chunks in a buffer that grows only as they arrive, whatever size a client has announced. One chunk is not copied. */
+/** Joins chunks in a buffer that grows only as they arrive, whatever size was announced. A sole chunk is not copied. */
 export class GrowingBytes {
   size = 0;
   readonly #sizeMax: number;

@@ -1,4 +1,4 @@
-/** How a call over HTTP waits for memory. */
+/** The memory reservations of a call over HTTP: one for its request, and one for converting its response. */
 
 import { BudgetShare, type Holding, type MemoryBudget, Reservation, Use } from "../../transport/admission/mod.ts";
 import {
@@ -12,9 +12,9 @@ import type { HttpRequest, Lifetime } from "../exchange/mod.ts";
 import { WATCH_PATHS } from "./calls.ts";
 import { sizeOf } from "./pieces.ts";
 
-/** What a response that is sent in pieces counts: four pieces of a unary response. */
+/** The memory reserved for a response that is sent in pieces: four times UNARY_PIECE_SIZE. */
 const PIECED_RESPONSE_COST = 256 * 1024;
-/** How many times a message counts while it is converted whole: read, converted, encoded and framed. */
+/** The copies that exist of a message while it is converted whole: read, converted, encoded and framed. */
 const CONVERSION_COPIES = 4;
 
 /** Holds `size` more bytes, and returns a promise if it has to wait for them. Fails with `error` if the wait is ended. */
@@ -26,18 +26,19 @@ function hold(reservation: Reservation, size: number, error: RpcError): Promise<
 }
 
 /**
- * Space for a request that is read whole. While it waits, the body is not read, which holds the client back. A body of unknown
- * length counts as far as it has arrived: a generous guess would make a burst exceed its client's share although it fits.
+ * The memory reservation for a request that is read whole. While it waits, the body is not read, which applies
+ * backpressure. A body of unknown length is counted as it arrives, because a generous estimate could make a burst that
+ * fits exceed its client's share.
  */
 export class RequestRoom extends Reservation {
   /** The largest body that the reader accepts. */
   readonly limit: number;
-  /** 0 if it is not known. */
+  /** The request's Content-Length, or 0 if it has none. */
   readonly announcedSize: number;
   #receivedSize = 0;
   #grantedSize = 0;
 
-  /** It ends with the request at the latest. */
+  /** The reservation ends with the request at the latest. */
   constructor(request: HttpRequest, limit: number) {
     super(request.budget, Use.REQUEST);
     this.limit = limit;
@@ -56,15 +57,15 @@ export class RequestRoom extends Reservation {
   }
 }
 
-/** Space for the response that is being converted and sent. */
+/** The memory reservation for a response while it is converted and sent. */
 export class ConversionRoom extends Reservation {
   readonly #budget: MemoryBudget;
   readonly #sizeMax: number;
   #size = 0;
 
   /**
-   * `path` is the method's. A watcher must get a revision of any size; the client of a range can ask for less. The room ends with
-   * `lifetime` at the latest.
+   * `path` is the RPC path. Watches have no size limit, since a watcher must get a revision of any size, whereas the
+   * client of a range can ask for less. The reservation ends with `lifetime` at the latest.
    */
   constructor(budget: MemoryBudget, path: string, lifetime?: Lifetime) {
     super(budget, Use.CONVERSION);
@@ -78,7 +79,7 @@ export class ConversionRoom extends Reservation {
     return this.#hold(message, CONVERSION_COPIES * sizeOf(message));
   }
 
-  /** The same for a message that is converted in pieces while the client reads. */
+  /** Like `holdWhole`, for a message that is converted in pieces while the client reads. */
   holdPieces(message: LocalMessage): Promise<void> {
     return this.#hold(message, PIECED_RESPONSE_COST);
   }
@@ -88,7 +89,10 @@ export class ConversionRoom extends Reservation {
     return !this.#budget.isCrowded && !this.#budget.isTight && this.tryHold(size);
   }
 
-  /** Exchanges this space for `size` unsent bytes of `owner`, which count until the end, so that no call waits for a paused client. */
+  /**
+   * Releases the reserved memory, so that no call waits for a paused client. Until the reservation ends, `size` bytes
+   * of `owner` are counted in the unsent pool instead.
+   */
   exchange(owner: object, size: number, onStall: () => void): Holding | undefined {
     const unsent = this.#budget.holdUnsent?.(onStall);
     unsent?.keep(owner, size);
@@ -99,7 +103,7 @@ export class ConversionRoom extends Reservation {
 
   async #hold(message: LocalMessage, size: number): Promise<void> {
     const budget = this.#budget instanceof BudgetShare ? this.#budget : undefined;
-    // A body is counted by its owner.
+    // Plain bytes are counted during the wait. A `MessageBody` is already counted by its producer.
     const waitingSize = message instanceof Uint8Array ? message.length : 0;
     budget?.reserve(waitingSize);
     try {

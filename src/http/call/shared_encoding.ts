@@ -1,13 +1,13 @@
 /**
- * The encodings that the clients of one thread share. A message is recognized by its bytes, which its method has given to each of
- * them, so sharing grants no access. It also works behind a front thread's relay and in the proxy.
+ * A per-thread cache of encoded messages. Its key is the message's bytes, which the method has already sent to each
+ * client, so sharing grants no access. For the same reason it also works on front threads and in the gRPC proxy.
  */
 
 import { Buffer } from "node:buffer";
 import { WireReader } from "../../base/varint.ts";
 import { RangeResponseTag } from "../../gen/fields/etcdserverpb.ts";
 
-/** Bytes of messages and encodings that a thread keeps for other clients, and what each counts for its objects. */
+/** The size limit of the cache, and the overhead that each entry counts for its objects. */
 const SHARED_SIZE_MAX = 4 * 1024 * 1024;
 const SHARED_ENTRY_COST = 2048;
 /** Bytes at either end of a message that are hashed. They hold a watch response's revision, watch ID and first key. */
@@ -26,23 +26,23 @@ interface Entry {
   readonly encoder: Encoder<Sized>;
   readonly message: Uint8Array;
   readonly encoded: Sized;
-  /** Of the same message with another encoder. */
+  /** The entry for the same message with another encoder. */
   readonly next: Entry | undefined;
 }
 
 const entries = new Map<number, Entry>();
 let sharedSize = 0;
-/** The watchers of one event mostly follow each other. */
+/** The last entry is checked first, because one event usually goes to all its watchers in a row. */
 let last: Entry | undefined;
 
-/** `encoder.encode(message)`, which the watchers of one event, or the readers of one state, need only once. */
+/** Returns `encoder.encode(message)` from the cache, so that equal messages to many clients are encoded only once. */
 export function sharedEncoding<Encoded extends Sized>(encoder: Encoder<Encoded>, message: Uint8Array): Encoded {
   if (last?.encoder !== encoder || Buffer.compare(last.message, message) !== 0) last = entryOf(encoder, message);
   return last.encoded as Encoded;
 }
 
 /**
- * Divides a RangeResponse behind its header. Any write to the store changes the header's revision, so only the rest is worth
+ * Splits a RangeResponse after its header. Any write to the store changes the header's revision, so only the rest is worth
  * sharing. Each part is a valid RangeResponse.
  */
 export function splitRange(response: Uint8Array): { readonly header: Uint8Array; readonly rest: Uint8Array } {

@@ -1,6 +1,7 @@
 /**
- * One encoding of a large message for all streams that are sending it. A stream that converts the message itself keeps a few
- * pieces, and a shared encoding is as large as the message, so it is made only when the pieces of all would take more.
+ * Shares one encoding of a large message among the streams that are sending it. A stream that converts the message by
+ * itself holds only a few pieces, whereas a shared encoding is as large as the message. So one is made only when the
+ * pieces of all those streams would take more memory.
  */
 
 import { createHash } from "node:crypto";
@@ -11,7 +12,7 @@ import type { Piece } from "../exchange/mod.ts";
 import { whenReadable } from "./pieces.ts";
 import { STREAMED_MESSAGE_COST, type StreamFormat } from "./stream_format.ts";
 
-/** A shared encoding is made in one step, during which nothing else runs. */
+/** Larger messages are not shared, because a shared encoding is made in one step, during which nothing else runs. */
 const SHARED_MESSAGE_SIZE_MAX = 4 * 1024 * 1024;
 /** Bytes that are hashed or sent in one step. A socket would copy smaller writes. */
 const STEP_SIZE = 64 * 1024;
@@ -19,18 +20,18 @@ const STEP_SIZE = 64 * 1024;
 /** The streams of one format that are in the middle of equal messages. */
 interface Group {
   streamCount: number;
-  /** The room of the stream that is making `bytes`. */
+  /** The reservation of the stream that is currently producing `bytes`. */
   encoder?: Reservation;
   bytes?: Uint8Array;
 }
 
-/** By the digest of the message. */
+/** The groups of each format, by the digest of their message. */
 const groupsByFormat = new WeakMap<StreamFormat, Map<string, Group>>();
 const hashed = new Uint8Array(STEP_SIZE);
 
 /**
- * As `format.pieces`, for a body that can rewind. If the pieces are views of a shared encoding, `onShared` gets that first. The
- * stream belongs to its group until `room` ends, and must ask for no piece after that.
+ * Like `format.pieces`, for a body that can rewind. If the pieces are views of a shared encoding, `onShared` is first
+ * called with that encoding. The stream stays in its group until `room` ends, and must request no piece after that.
  */
 export function* sharedPieces(
   format: StreamFormat,
@@ -51,7 +52,8 @@ export function* sharedPieces(
   if (bytes.length === 0) return;
   onShared(bytes);
   yield bytes.length;
-  // The short piece is the first, since a WebSocket drops a line's last byte and would begin a frame for that byte alone.
+  // The short piece goes first. A WebSocket drops a line's final line feed, and if that byte were a piece by itself, it
+  // would begin a new frame.
   for (let end = bytes.length % STEP_SIZE || STEP_SIZE; end <= bytes.length; end += STEP_SIZE) {
     yield bytes.subarray(Math.max(0, end - STEP_SIZE), end);
   }
@@ -64,7 +66,8 @@ function join(format: StreamFormat, digest: string, room: Reservation, countMin:
   group.streamCount++;
   room.keep({
     close() {
-      // Only the streams that send an encoding count it, so a few others must not keep it in memory.
+      // Drop the encoding when few streams remain: it is counted only by streams that send it, and they may all be
+      // gone.
       if (--group.streamCount < countMin / 2) group.bytes = undefined;
       if (group.streamCount === 0) groups.delete(digest);
     },

@@ -34,21 +34,25 @@ import {
   WHOLE_MESSAGE_SIZE_MAX,
 } from "./stream_format.ts";
 
-/** What an open stream keeps beside its transport, its metadata and its watchers: its call, and the state of its handler. */
+/**
+ * The memory counted for an open stream's call and handler. Its transport, metadata and watchers are counted
+ * separately.
+ */
 const STREAM_COST = 4 * 1024;
 /**
- * A large message keeps its memory in transit, which limits how many are converted at once, until a write is blocked for so long.
- * HTTP/2 queues a piece briefly even if the client takes it.
+ * A large message holds memory in transit, which limits how many are converted at once. It releases that memory once a
+ * write has been blocked for this long. The delay is needed because HTTP/2 briefly queues a piece even for a fast
+ * client.
  */
 const BLOCKED_MS = 5;
-/** Bytes of messages after which a stream continues in its client's next turn. */
+/** A stream yields to the scheduler after sending this many bytes of messages. */
 const TURN_SIZE = 64 * 1024;
 
 const NO_ROOM = tryLater("TOO_MANY_STREAMS", { detail: "--max-buffered-bytes" });
 const NO_ROOM_OF_CLIENT = tryLater("TOO_MANY_STREAMS", { detail: "--max-client-buffered-bytes" });
 
 export interface StreamOptions {
-  /** Of the method that the stream will call. */
+  /** The RPC path of the method that the stream will call. */
   readonly path: string;
   readonly format: StreamFormat;
   /** Aborted with an RpcError when the server stops. The stream then ends with that error. */
@@ -76,7 +80,10 @@ export class StreamResponse extends DirectResponse {
   }
 }
 
-/** A signal searches all its listeners whenever one is added or removed, so the streams of a server share one. */
+/**
+ * The streams of a server share one abort listener, because adding or removing a listener scans all of a signal's
+ * others.
+ */
 const openStreams = new WeakMap<AbortSignal, Set<HttpStream>>();
 
 function streamsOf(stopSignal: AbortSignal): Set<HttpStream> {
@@ -88,7 +95,7 @@ function streamsOf(stopSignal: AbortSignal): Set<HttpStream> {
   return streams;
 }
 
-/** Whether the message is no more than a position in the history. */
+/** Whether the message is just a position in the MVCC history, from which its bytes are read on demand. */
 function isPosition(message: LocalMessage): boolean {
   return !(message instanceof Uint8Array) && message.rewind !== undefined;
 }
@@ -101,13 +108,13 @@ export class HttpStream implements StreamReceiver, OutletListener {
   readonly #budget: MemoryBudget;
   readonly #clock: Clock;
   readonly #stopSignal: AbortSignal;
-  /** It ends with the stream. */
+  /** The stream's lasting memory. The stream is over once this reservation has ended. */
   readonly #held: Reservation;
   /** As `HttpRequest.responseFields`. Undefined once the head is sent. */
   #addedFields: readonly HttpField[] | undefined;
   #call: LocalStreamCall | undefined = undefined;
   #deadline: Timer | undefined = undefined;
-  /** For the message that is not sent at once. */
+  /** The reservation for a message that could not be sent synchronously. */
   #room: ConversionRoom | undefined = undefined;
   #onDrain: (() => void) | undefined = undefined;
   #turnSize = 0;
@@ -127,7 +134,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
     this.#held = new Reservation(budget, Use.LASTING);
   }
 
-  /** For StreamResponse. */
+  /** Admits and starts the stream. `StreamResponse` calls it. */
   async run(start: Start): Promise<void> {
     streamsOf(this.#stopSignal).add(this);
     const cost = this.#outlet.beginStream();
@@ -155,8 +162,8 @@ export class HttpStream implements StreamReceiver, OutletListener {
   }
 
   /**
-   * Counts memory until the stream is over. Throws if there is no space. Watches may fill the lasting memory, so any other
-   * stream, such as the renewal of a lease, then counts as an open call.
+   * Reserves memory until the stream ends, or throws if there is no space. Watches may fill the pool of lasting memory,
+   * so other streams, such as lease renewals, fall back to the pool of open calls.
    */
   hold(size: number): void {
     if (this.#held.isOver) throw CANCELED;
@@ -184,7 +191,8 @@ export class HttpStream implements StreamReceiver, OutletListener {
   // --- From the call.
 
   take(message: LocalMessage): boolean {
-    // The first reads of a crowd end at once, and each state has to wait for space and for its client's turn.
+    // Many Observe calls may finish their first read together, so each first message waits for memory and the
+    // scheduler.
     const isFirstRead = this.#addedFields !== undefined && this.#path === OBSERVE_PATH;
     if (isFirstRead || !(message instanceof Uint8Array) || message.length > WHOLE_MESSAGE_SIZE_MAX) {
       void this.#sendLater(message instanceof Uint8Array ? message.slice() : message);
@@ -194,7 +202,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
     try {
       isFlowing = this.#write(sharedEncoding(this.#format, message));
     } catch (reason) {
-      // It must not reach the handler, which may be serving all watchers of the member.
+      // The exception must not reach the handler, which may be in the middle of serving all watchers of the member.
       this.end(statusOfFault(reason));
     }
     this.#turnSize += message.length;
@@ -259,16 +267,17 @@ export class HttpStream implements StreamReceiver, OutletListener {
     this.#call!.deliverTo(this);
   }
 
-  /** No error can follow a part of a message. */
+  /** Aborts the response. That is the only way to report an error after part of a message has been sent. */
   #abort(): void {
     this.onGone();
     this.#outlet.abort();
   }
 
-  /** Sends a message that is large, or whose bytes are not at hand. */
+  /** Sends a message that is large, or whose bytes are not in memory yet. */
   async #sendLater(message: LocalMessage): Promise<void> {
     const size = sizeOf(message);
-    // A page of the state is large only for one value. Pieces would leave each paused client with a copy of it.
+    // A page of Observe's state is large only if one value is. It is shared whole, since sending it in pieces would
+    // leave each paused client with its own copy.
     const isPage = this.#path === OBSERVE_PATH && !isPosition(message);
     let drained: Promise<void> | undefined;
     try {
@@ -280,7 +289,10 @@ export class HttpStream implements StreamReceiver, OutletListener {
     void this.#continueAfter(drained);
   }
 
-  /** Resolves once the outlet has the bytes, and counts them. */
+  /**
+   * Reserves memory to convert a message whole, and resolves once it is written. From then on the outlet counts the
+   * bytes.
+   */
   async #writeWithRoom(message: LocalMessage): Promise<{ readonly drained: Promise<void> | undefined }> {
     const room = this.#room = new ConversionRoom(this.#budget, this.#path);
     try {
@@ -296,7 +308,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
     }
   }
 
-  /** The client of a watch may pause in the middle of a message for as long as it likes. */
+  /** Sends a large message in pieces. The client of a watch may pause within it for as long as it likes. */
   async #sendPieces(message: LocalMessage, size: number): Promise<void> {
     const room = this.#room = new ConversionRoom(this.#budget, this.#path);
     let hasBegun = false, unsent: Holding | undefined, shared: ArrayBufferLike | undefined;
@@ -313,7 +325,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
         : sharedPieces(this.#format, source, room, (bytes) => shared = bytes.buffer);
       for (;;) {
         await Scheduler.of(this.#clock).wait(this.#budget.time);
-        // The message was closed with the room.
+        // The message was closed when its reservation ended.
         if (room.isOver) return;
         const { done, value: piece } = pieces.next();
         if (done) return;
@@ -330,7 +342,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
       }
     } catch (reason) {
       if (!hasBegun || this.#held.isOver) throw reason;
-      // Usually, a compaction has taken the rest of the message.
+      // The usual cause is a compaction that has removed the rest of the message.
       reportFault(reason);
       this.#abort();
     } finally {

@@ -12,12 +12,12 @@ import type { Content, Piece } from "../exchange/mod.ts";
 export const WHOLE_MESSAGE_SIZE_MAX = 257 * 1024;
 /** Smaller than the pieces of a unary response, since thousands of paused watchers may hold one each. */
 export const STREAMED_PIECE_SIZE = 16 * 1024;
-/** What a stream keeps of a large message: the bytes that were read, and an encoded piece. */
+/** The memory that a stream holds while it sends a large message: one piece as it was read, and one encoded piece. */
 export const STREAMED_MESSAGE_COST = 2 * STREAMED_PIECE_SIZE;
 
 /**
- * nginx would hold a stream back until its buffer is full, and so would a proxy that compresses. Chromium makes a second
- * request for a URL wait while it stores the first response.
+ * Headers that prevent buffering. Without them, nginx and compressing proxies hold a stream back until a buffer is
+ * full, and Chromium delays a second request for a URL while it caches the first response.
  */
 export const STREAM_FIELDS: readonly HttpField[] = [
   ["cache-control", "no-store, no-transform"],
@@ -26,11 +26,11 @@ export const STREAM_FIELDS: readonly HttpField[] = [
 
 /** One object serves all streams of a method and protocol. Its results depend on nothing but its arguments. */
 export interface StreamFormat {
-  /** Of the response, beside STREAM_FIELDS. */
+  /** The response headers, in addition to STREAM_FIELDS. */
   readonly fields: readonly HttpField[];
-  /** Precedes the first message. It alone may differ between streams. */
+  /** Returns the bytes that precede the first message. Only this result may differ between streams. */
   opening?(): Uint8Array;
-  /** A whole message. `message` is valid only until this returns. Empty: nothing is sent for it. */
+  /** Encodes a whole message, which is valid only until this returns. If the result is empty, nothing is sent. */
   encode(message: Uint8Array): Uint8Array;
   /** A large message, in pieces of about STREAMED_PIECE_SIZE. A number is the argument for `Outlet.beginFrame`. */
   pieces(message: LocalMessage): Iterable<Piece | number>;
@@ -38,7 +38,9 @@ export interface StreamFormat {
   readonly abortsAtStop?: true;
   /** The last bytes of the response. */
   end(error: RpcError | undefined): Uint8Array;
-  /** A response that ends before its first message. Undefined: as any other, with only the bytes of `end`. */
+  /**
+   * Returns the response for a stream that ends before its first message. Default: the usual headers and `end(error)`.
+   */
   empty?(error: RpcError | undefined): Content | undefined;
 }
 
@@ -48,8 +50,8 @@ export function emptyStream(format: StreamFormat, error: RpcError | undefined): 
 }
 
 /**
- * The pieces of `content` behind the head that announces their size. To learn the size without keeping the pieces, they are made
- * twice; the first pass yields empty ones, so that it takes turns with other work.
+ * Yields `head(size)` and then the pieces of `content`. To learn the size without keeping the pieces, it produces them
+ * twice. The first pass yields empty pieces, so that other work can run in between.
  */
 export function* withSize(
   message: LocalMessage,

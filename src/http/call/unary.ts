@@ -13,10 +13,10 @@ import { collectPieces, sizeOf } from "./pieces.ts";
 import { ConversionRoom, type RequestRoom } from "./room.ts";
 import { AT_ONCE_SIZE_MAX, type UnaryFormat, WHOLE_RESPONSE_SIZE_MAX } from "./unary_format.ts";
 
-/** The cost of its request covers a response up to this size. */
+/** A response up to this size needs no reservation, because HTTP_REQUEST_COST covers it. */
 const UNCOUNTED_SIZE_MAX = HTTP_REQUEST_COST / 2;
 
-/** Calls `method`, and ends the `room` of its message. Rejects with an RpcError. */
+/** Calls `method`, and then ends `room`, the reservation for the request message. Rejects with an RpcError. */
 export function call(
   request: HttpRequest,
   method: UnaryMethod,
@@ -63,7 +63,7 @@ export async function respond(
   return piecedResponse({ ...content, ...collected });
 }
 
-/** The bytes of `message`, once `room` has space to convert them in one step. That then counts as this client's time. */
+/** Reserves memory in `room` to convert `message` in one step, and returns its bytes once the client has CPU credit. */
 export async function gatherResponse(
   request: HttpRequest,
   message: LocalMessage,

@@ -14,10 +14,10 @@ export const WHOLE_RESPONSE_SIZE_MAX = 256 * 1024;
 export interface UnaryFormat {
   /** The largest message for `encode`. Default: AT_ONCE_SIZE_MAX. */
   readonly atOnceSizeMax?: number;
-  /** A response of any size has to be converted before it is sent. */
+  /** If true, even a large response is converted completely before it is sent. */
   readonly isSentWhole?: boolean;
   encode(message: Uint8Array): Content;
-  /** A larger message, in pieces of about UNARY_PIECE_SIZE. */
+  /** Encodes a message above `atOnceSizeMax`, in pieces of about UNARY_PIECE_SIZE. */
   pieces(message: LocalMessage, conversion: Conversion): Promise<PiecedContent>;
 }
 

@@ -6,8 +6,8 @@ import type { HttpRequest } from "./request.ts";
 const URL_ORIGIN = "http://localhost";
 
 /**
- * A `Headers` takes quadratic time: a second to fill with 8,000 names on Bun, or to iterate over 2,000 on Deno. Routes read it
- * only to choose a format or an encoding.
+ * A fetch `Headers` gets at most this many fields, because it takes quadratic time: a second to fill with 8,000 names
+ * on Bun, or to iterate over 2,000 on Deno. Routes read it only to choose a format or an encoding.
  */
 const FETCH_FIELDS_MAX = 128;
 
@@ -65,7 +65,7 @@ class LazyRequest {
     return readable;
   }
 
-  // Every other member is that of a real Request.
+  // All other properties delegate to a real Request, which is created on first use.
   static {
     const { prototype } = LazyRequest;
     for (const name of Object.getOwnPropertyNames(Request.prototype)) {

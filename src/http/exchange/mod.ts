@@ -1,5 +1,5 @@
 /**
- * From an exchange of either engine to Hono, and from Hono's response back to the exchange.
+ * Passes requests from the HTTP/1.1 and HTTP/2 engines to Hono, and writes Hono's responses back.
  *
  * It knows no route and no protocol.
  *

@@ -5,19 +5,19 @@ export interface Outlet {
   /** Replaces the earlier listener. */
   listen(listener: OutletListener): void;
   /**
-   * Before `respond`: the response is a stream, whose client may pause. Returns the bytes that the transport keeps for it, which
-   * the caller has to count from now on.
+   * Declares the response a stream, whose client may pause. It must precede `respond`. Returns the memory that the
+   * transport holds for the stream, which the caller must count from then on.
    */
   beginStream(): number;
   /** The connection takes no further requests. */
   retireConnection(): void;
-  /** Once, before any `write`. */
+  /** Sends the status and headers. It must be called once, before any `write`. */
   respond(status: number, fields: readonly HttpField[]): void;
   /** The next `size` bytes are one HTTP chunk or WebSocket message. Otherwise each write is one. */
   beginFrame?(size: number): void;
   /**
-   * `bytes` are not empty and never change, so other outlets may get them too. False: hold back until `onDrain`. The outlet of a
-   * stream counts what it keeps as unsent.
+   * Sends body bytes, which must be non-empty and immutable, so that outlets can share them. Returns false if the
+   * caller must wait for `onDrain`. The outlet of a stream counts the bytes that it queues in the unsent pool.
    */
   write(bytes: Uint8Array): boolean;
   /** Completes the response after what was written. */
@@ -27,7 +27,7 @@ export interface Outlet {
 }
 
 export interface OutletListener {
-  /** The outlet takes more. It may also say so when nothing was held back. */
+  /** The outlet accepts writes again. This may also be called when no write was blocked. */
   onDrain(): void;
   /** The client is gone, and further writes are dropped. */
   onGone(): void;

@@ -1,4 +1,4 @@
-/** The exchanges of the two engines as requests, each with its outlet. */
+/** Wraps an HTTP/1.1 or HTTP/2 exchange in an `HttpRequest` and an `Outlet`. */
 
 import type { Clock } from "../../io/clock.ts";
 import type { HttpExchange, HttpField } from "../../io/net.ts";
@@ -9,7 +9,7 @@ import type { Outlet, OutletListener } from "./outlet.ts";
 import { HttpRequest, type RequestSource } from "./request.ts";
 import { ExchangeBody, NO_BODY } from "./request_body.ts";
 
-/** What a transport keeps for a stream. */
+/** The memory that each transport holds for one streamed response. */
 const HTTP1_STREAM_COST = 2 * 1024, HTTP2_STREAM_COST = 512;
 /** Added for a stream that has its HTTP/2 connection to itself, as a browser's has. A proxy's streams share one. */
 const HTTP2_CONNECTION_COST = 2560;
@@ -33,7 +33,7 @@ function requestOf(
   upgradable: Http1Exchange | undefined,
 ): HttpRequest {
   const { method, path: target, authority: host, headers: fields, remoteAddress: peer, security } = exchange;
-  // Without a listener, a body is dropped.
+  // The body of a GET or HEAD gets no listener, so the exchange discards it.
   const body = method === "GET" || method === "HEAD" ? NO_BODY : new ExchangeBody(exchange);
   const isSecure = security !== undefined;
   return new HttpRequest({
@@ -119,7 +119,7 @@ class Http2Outlet extends ExchangeOutlet<Http2Exchange> implements Outlet {
   }
 
   write(bytes: Uint8Array): boolean {
-    // The abort may come some turns after the connection is lost.
+    // Check `isClosed` too, since the abort listener may run several iterations after the connection is lost.
     if (!this.#isStream) return this.exchange.write(bytes) && !this.exchange.isClosed;
     if (this.exchange.tryWriteNow(bytes)) return true;
     this.#queue(bytes);

@@ -1,6 +1,6 @@
 /** The path by which a request is routed. */
 
-/** The route of all keys, since a key is any bytes. */
+/** All requests under /kv are routed by this one path, since a key may contain any bytes. */
 export const KEYS_PATH = "/kv";
 export const GATEWAY_PATH = "/v3";
 /** etcd's old name of the gateway. */
@@ -8,14 +8,17 @@ const OLD_GATEWAY_PATH = "/v3beta";
 
 const UNCLEAN_PATH = /\/\/|\/\.\.?(?:\/|$)/;
 
-/** `sentPath` has no query. A path such as `//kv//a` goes to the keys too, since its redirect would name another key. */
+/**
+ * Returns the path by which a request is routed; `sentPath` has no query. An unclean path such as `//kv//a` also goes
+ * to KEYS_PATH, since redirecting it would name another key.
+ */
 export function routeOf(sentPath: string): string {
   if (isBelow(KEYS_PATH, sentPath) || isBelow(KEYS_PATH, cleanPath(sentPath))) return KEYS_PATH;
   const path = sentPath.includes("%") ? decoded(sentPath) : sentPath;
   return path.startsWith(`${OLD_GATEWAY_PATH}/`) ? GATEWAY_PATH + path.slice(OLD_GATEWAY_PATH.length) : path;
 }
 
-/** path.Clean with the last slash kept, as http.ServeMux does it. */
+/** Go's path.Clean, but with a trailing slash kept, as in http.ServeMux. */
 export function cleanPath(path: string): string {
   if (!UNCLEAN_PATH.test(path)) return path;
   const kept: string[] = [];
@@ -36,7 +39,7 @@ function decoded(path: string): string {
   try {
     return decodeURIComponent(path);
   } catch {
-    // No route matches it as it is.
+    // A malformed path is left undecoded, and so matches no route.
     return path;
   }
 }

@@ -8,7 +8,7 @@ export function textResponse(text: string, headers: Record<string, string>, stat
   return new Response(text, { status, headers: { "content-length": String(Buffer.byteLength(text)), ...headers } });
 }
 
-/** http.Error: the text, a line break, and no guessing of types. */
+/** Like Go's http.Error: the text and a line feed, with content sniffing disabled. */
 export function textError(status: number, text: string, headers: Record<string, string> = {}): Response {
   return textResponse(
     `${text}\n`,

@@ -6,12 +6,12 @@ import type { Outlet, OutletListener } from "./outlet.ts";
 import { routeOf } from "./paths.ts";
 import type { RequestBody } from "./request_body.ts";
 
-/** What a request counts in its connection's share of the budget. That covers ordinary header fields and a small response. */
+/** The minimum memory counted for a request. It covers ordinary headers and a small response. */
 export const HTTP_REQUEST_COST = 4 * 1024;
-/** What each header field counts beside its text, where all of them exceed that. */
+/** The overhead of each header field. It matters only if the headers together cost more than HTTP_REQUEST_COST. */
 const FIELD_COST = 64;
 
-/** Something that ends, and then closes what it was given to keep. */
+/** A scope, such as a request, that closes the resources passed to `keep` when it ends. */
 export type Lifetime = Pick<Reservation, "isOver" | "keep">;
 
 /** What a transport knows of a request. */
@@ -19,7 +19,7 @@ export interface RequestSource {
   readonly method: string;
   /** Path and query as the client sent them. */
   readonly target: string;
-  /** The Host header or :authority; empty where there is none, as no browser sends it. */
+  /** The Host header or :authority. It is empty if the request has neither, which never happens with a browser. */
   readonly host: string;
   readonly fields: readonly HttpField[];
   readonly version: "1.0" | "1.1" | "2";
@@ -34,7 +34,7 @@ export interface RequestSource {
   readonly outlet: Outlet;
   /** Present if the request may become a WebSocket. */
   readonly upgradable?: Http1Exchange;
-  /** Default: as its header fields show. */
+  /** Whether a browser may have sent the request. Default: inferred from its headers. */
   readonly isBrowser?: boolean;
 }
 
@@ -47,7 +47,7 @@ export class HttpRequest implements Lifetime, OutletListener, Pacing {
   /** The decoded path, by which routes are chosen. */
   readonly path: string;
   readonly host: string;
-  /** By names in lower case. The values of a repeated name are joined. */
+  /** The headers by lowercase name. The values of a repeated name are joined. */
   readonly headers: Map<string, string> = new Map();
   readonly version: RequestSource["version"];
   readonly peer: string;
@@ -58,7 +58,7 @@ export class HttpRequest implements Lifetime, OutletListener, Pacing {
   readonly body: RequestBody;
   readonly outlet: Outlet;
   readonly upgradable: Http1Exchange | undefined;
-  /** Middleware sets the fields that any response to this request has, beside its own. */
+  /** Headers that middleware adds to whichever response this request gets. */
   responseFields: readonly HttpField[] = [];
   /** The code with which its unary call has failed, since a response of gRPC-Web has status 200 even then. */
   failureCode: number | undefined = undefined;
@@ -121,7 +121,7 @@ export class HttpRequest implements Lifetime, OutletListener, Pacing {
     return Scheduler.of(this.clock).pace(this.budget.time);
   }
 
-  /** After a write that the outlet has held back: resolves when it takes more, or the client has left. */
+  /** Call this after a write has returned false. It resolves when the outlet accepts more, or the client has left. */
   drained(): Promise<void> {
     return this.isOver ? Promise.resolve() : new Promise((resolve) => this.#onDrain = resolve);
   }

@@ -5,7 +5,10 @@ import { CANCELED } from "../../transport/rpc/call/mod.ts";
 export type ChunkReader = (chunk: Uint8Array) => void | Promise<void>;
 
 export interface RequestBody {
-  /** Once. Resolves when `take` has had the whole body. Rejects if `take` fails, or with CANCELED if the body breaks off. */
+  /**
+   * Passes the whole body to `take`; call it only once. Rejects if `take` fails, or with CANCELED if the body is cut
+   * short.
+   */
   read(take: ChunkReader): Promise<void>;
   /** The client has left. */
   cancel?(): void;
@@ -51,7 +54,7 @@ export class ExchangeBody implements RequestBody {
     if (this.#state === "open") this.#fail(CANCELED);
   }
 
-  /** False: the exchange is paused. */
+  /** Passes a chunk to the reader, or keeps it. Returns false if that has paused the exchange. */
   #pass(chunk: Uint8Array): boolean {
     try {
       if (this.#reader === undefined) this.#unread = chunk;

@@ -18,11 +18,11 @@ export function createApp(): HttpApp {
     });
 }
 
-/** The one way of every request. Rejects only with a failed assertion. */
+/** Serves a request with `app`. Every HTTP request passes through here. Rejects only with a failed assertion. */
 export async function serveRequest(app: HttpApp, request: HttpRequest): Promise<void> {
   request.outlet.listen(request);
   try {
-    // A refusal leaves at once, or a burst of them would fill the budget.
+    // A synchronous response is not awaited. Refusals must be sent at once, or a burst of them would fill the budget.
     const response = app.fetch(fetchRequestOf(request), request);
     await sendResponse(request, response instanceof Promise ? await response : response);
   } catch (reason) {

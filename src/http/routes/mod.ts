@@ -1,7 +1,7 @@
 /**
  * What is served over HTTP: a folder for each protocol or group of pages, and `json/`, which several of them share.
  *
- * They know nothing of sockets or of what requests do: they are given methods with their descriptors, and requests.
+ * They know nothing of sockets or stores: they are given requests, and methods with their descriptors.
  *
  * The folders of the protocols (`connect/`, `gateway/`, `keys/`) have the same files:
  *

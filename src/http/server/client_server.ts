@@ -1,4 +1,4 @@
-/** The client port: listeners in front, native gRPC and the HTTP application behind. */
+/** The client port: it passes the listeners' connections to native gRPC or to the HTTP application. */
 
 import type { Condition } from "../../base/conditions/condition.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -26,26 +26,29 @@ import type { Acceptor, Listener, ListenerSecurity, ListenUrl } from "./listener
 import { openListeners } from "./listeners.ts";
 import { UnusedCertificates } from "./unused_certificates.ts";
 
-/** Opens sockets early, so that a port in use is found before the data directory is touched. */
+/**
+ * Options for `ClientServer.open`, which runs early, so that a port in use is found before the data directory is
+ * touched.
+ */
 export interface ClientUrls {
   readonly network: Network;
   /** `--listen-client-urls` */
   readonly urls: readonly ListenUrl[];
   /** `--listen-client-http-urls` */
   readonly httpUrls: readonly ListenUrl[];
-  /** `urls` serve gRPC only. Default: where there are `httpUrls`. */
+  /** Whether `urls` serve only gRPC. Default: true if there are `httpUrls`. */
   readonly isGrpcApart?: boolean;
-  /** For `https` and `unixs`. */
+  /** The TLS configuration for `https` and `unixs` URLs. */
   readonly security?: ListenerSecurity;
   /** Whether a client certificate looks like a login: see `UnusedCertificates`. Default: none does. */
   readonly namesUser?: (certificate: Uint8Array) => boolean;
-  /** What clients may take; connections beyond it are refused. Default: one with nothing but a limit on bytes. */
+  /** The limits on clients, including their connections. Default: a budget that limits only memory. */
   readonly budget?: Budget;
   /** Called when a connection was closed because there were too many. */
   readonly onConnectionRefused?: () => void;
 }
 
-/** Plain data, which front threads get as it is. */
+/** The settings are plain data, so they can be sent to a front thread. */
 export interface ClientSettings extends ClientAppSettings {
   readonly http2?: Omit<Http2ServerOptions, "application" | "clock" | "budget">;
 }
@@ -54,14 +57,14 @@ export interface ClientServerOptions extends ClientAppParts {
   readonly settings: ClientSettings;
   readonly clock: Clock;
   /**
-   * While it is false, native gRPC is not served: an error would fail its clients' writes, which they do not repeat. So calls
-   * are refused unseen. Cleartext connections of HTTP/2, which only gRPC clients make, are closed as they come: clients then keep to
-   * other members, as when this process had ended. Default: always true.
+   * While it returns false, native gRPC calls get REFUSED_STREAM, since clients would not retry a write after an error
+   * status. New cleartext HTTP/2 connections, which only gRPC clients make, are closed, so that those clients use other
+   * members as if this process had exited. Default: always true.
    */
   readonly isServing?: () => boolean;
-  /** Sees each connection before it is served, and returns the stream to serve in its place. Default: the same one. */
+  /** Wraps each connection before it is served. Default: the stream is served as it is. */
   readonly adopt?: (stream: ByteStream, share: BudgetShare) => ByteStream;
-  /** On a front thread: as `FrontRelay.afterCoreTurn`. */
+  /** Set only on a front thread. See `FrontRelay.afterCoreTurn`. */
   readonly afterCoreTurn?: (share: BudgetShare, onDone: () => void) => void;
 }
 
@@ -75,7 +78,7 @@ const IDLE_AT_STOP_MS = 100;
 
 const STOPPED = new RpcError(Code.UNAVAILABLE, "etcdserver: server stopped");
 
-/** Has this thread log the memory that it refuses, and the unexpected exceptions of its calls. */
+/** Makes this thread log memory refusals and the unexpected exceptions of its calls. */
 export function logProblems(budget: Budget, log: Logger): void {
   logFaultsTo(log);
   budget.onBytesRefused = (address) =>
@@ -113,7 +116,7 @@ export class ClientServer {
         return isTaken;
       },
       disconnect: (remoteAddress: string) => budget.disconnect(remoteAddress),
-      // Well within the descriptors that the limit leaves for the member's own use.
+      // Refused connections use file descriptors too, so they stay well within those that the member keeps for itself.
       refusedMax: Math.min(Math.max(4, budget.connections.limit / 200), 256),
       handshakesOf: budget.handshakesOf.bind(budget),
     };
@@ -180,14 +183,14 @@ export class ClientServer {
     this.#early.report({ conditions, metrics });
   }
 
-  /** Clients of native gRPC that are connected go elsewhere, once what is in progress is done. */
+  /** Sends GOAWAY to connected HTTP/2 clients, so that they reconnect elsewhere once their calls have finished. */
   sendAway(): void {
     this.#http2?.sendAway();
   }
 
-  /** See `Availability`. Undefined: the member serves again. */
+  /** Begins an outage or, with undefined, ends it. See `Availability`. */
   setOutage(outage: Outage | undefined): void {
-    // Connections first, so that a client does not open its next watch on the same one.
+    // Retire connections before ending watches, so that a client does not open its next watch on the same connection.
     if (outage !== undefined) {
       const isRetired = (share: BudgetShare): boolean => this.#availability!.isRetiredBy(outage, share);
       this.#http1?.retire(isRetired);
@@ -205,7 +208,10 @@ export class ClientServer {
   }
 }
 
-/** Tells the connections beyond the limit why. They are outside the clients' budget, and the listener bounds their number. */
+/**
+ * Sends an error to connections beyond the limit. They are outside the clients' budget; the listener limits their
+ * number.
+ */
 function connectionRefuser(access: AccessControl | undefined, clock: Clock): NonNullable<Acceptor["refuse"]> {
   let server: Http1Server | undefined;
   return (stream, head) => {

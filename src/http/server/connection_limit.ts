@@ -7,7 +7,7 @@ export class ConnectionLimit implements ConnectionCounter {
   readonly #onRefused: () => void;
   #count = 0;
 
-  /** `onRefused` hears of every connection that was closed because there were `max` already. */
+  /** `onRefused` is called for each connection that exceeds `max`. */
   constructor(max: number, onRefused: () => void = () => {}) {
     this.max = max;
     this.#onRefused = onRefused;

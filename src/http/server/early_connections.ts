@@ -2,9 +2,9 @@
  * Connections that arrive before the member serves. They wait, as with etcd, so that their clients prefer other members: a gRPC
  * client must not even see the server's settings.
  *
- * Some probes must not wait, and only an engine can tell which connection has one. So each is served by `StartingApp` on trial:
- * its input is recorded and its output withheld. If that app responds, the output is sent and the connection ends. Otherwise
- * the real server gets the connection at the start, with all its input.
+ * Some probes must not wait, and a connection has to be parsed to find out whether it carries one. So `StartingApp`
+ * serves each connection on trial: its input is recorded, and its output is withheld. If that app responds, the output
+ * is sent and the connection ends. Otherwise the real server gets the connection, with all its input, once it starts.
  */
 
 import { concatBytes } from "../../base/bytes.ts";
@@ -19,9 +19,13 @@ import type { Acceptor, HttpVersion } from "./listener.ts";
 
 /** Connections held before the member is ready to serve; more are dropped. */
 const EARLY_CONNECTIONS_MAX = 1024;
-/** Bytes of a connection's input that are tried, and after which it is paused. Any probe is shorter. */
+/**
+ * Only this many bytes of a connection are parsed to look for a probe, and then it is paused. Every probe is shorter.
+ */
 const TRIAL_SIZE_MAX = 4096;
-/** Milliseconds after a probe's response, in which its client can read it. Other requests on its connection then fail. */
+/**
+ * The connection is closed this long after a probe's response, so that the client can read it. Its other requests fail.
+ */
 const RESPONDED_MS = 1000;
 
 export class EarlyConnections implements Acceptor {
@@ -29,7 +33,7 @@ export class EarlyConnections implements Acceptor {
   readonly #budget: Budget;
   readonly #trials = new Map<MemoryBudget, TrialStream>();
   #report: StartReport | undefined;
-  /** Made for the first connection, since most starts have none. */
+  /** The engines are created at the first early connection, since most starts have none. */
   #engines: Engines | undefined;
 
   /** The recorded input counts in `budget`. */
@@ -92,7 +96,7 @@ interface Engines {
   readonly http2: Http2Server;
 }
 
-/** Stands between a connection and an engine, whose acts have no effect before `commit`. */
+/** Sits between a connection and an HTTP engine. Until `commit`, the engine can neither write to it nor close it. */
 class TrialStream implements ByteStream, ByteStreamListener {
   readonly version: HttpVersion;
   readonly stream: ByteStream;
@@ -103,7 +107,7 @@ class TrialStream implements ByteStream, ByteStreamListener {
   /** Undefined once the engine has given up, or the trial is over. */
   #engine: ByteStreamListener | undefined;
   #input: Uint8Array = new Uint8Array(0);
-  /** Undefined after `commit`. */
+  /** The withheld output, or undefined after `commit`. */
   #output: Uint8Array[] | undefined = [];
 
   constructor(version: HttpVersion, stream: ByteStream, unread: UnreadInput, onClosed: () => void) {
@@ -116,7 +120,10 @@ class TrialStream implements ByteStream, ByteStreamListener {
     stream.listen(this);
   }
 
-  /** Sends what the engine has written, which is no more than the settings of HTTP/2, and lets it have the connection. */
+  /**
+   * Sends the withheld output, which is at most HTTP/2's initial frames, and gives the engine control of the
+   * connection.
+   */
   commit(): void {
     const output = concatBytes(this.#output!);
     this.#output = undefined;

@@ -17,7 +17,7 @@ export function createHttp1Server(appOf: AppOf, budget: Budget, clock: Clock): H
   });
 }
 
-/** Takes the requests of HTTP/2 that are no native gRPC. */
+/** Returns the handler for HTTP/2 requests other than native gRPC. */
 export function http2Handler(appOf: AppOf, clock: Clock): OnExchange {
   return (exchange, share) => serve(appOf, requestOfHttp2(exchange, share, clock));
 }

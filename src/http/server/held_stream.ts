@@ -2,7 +2,7 @@ import type { BudgetShare } from "../../transport/admission/mod.ts";
 import type { ByteStream, ByteStreamListener, StreamSecurity } from "../../io/net.ts";
 import type { FrontClient, FrontRelay } from "../../transport/rpc/relay/mod.ts";
 
-/** Opens a lane that lasts as long as `stream`. Returns the stream to be served in its place. */
+/** Opens a relay lane that lasts as long as `stream`. Returns the stream to be served in its place. */
 export function withLane(relay: FrontRelay, stream: ByteStream, share: BudgetShare): ByteStream {
   const held: HeldStream = new HeldStream(stream, () => lane.close());
   const lane = relay.connect(held, share);
@@ -19,7 +19,7 @@ class HeldStream implements ByteStream, FrontClient {
   #isHeld = false;
   #onReleased: (() => void) | undefined;
 
-  /** `onClosed` runs after the listener has heard of the end. */
+  /** `onClosed` runs after the listener's `onClose`. */
   constructor(stream: ByteStream, onClosed: () => void) {
     this.remoteAddress = stream.remoteAddress;
     this.security = stream.security;

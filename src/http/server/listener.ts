@@ -34,9 +34,12 @@ export type Traffic = "grpc+http" | "grpc" | "http";
 
 export type HttpVersion = "http1" | "http2";
 
-/** Takes over sniffed connections; `head` was read from them already and is valid until these return. */
+/**
+ * Takes over connections whose protocol is known. `head` holds the bytes already read, and is valid only during the
+ * call.
+ */
 export interface Acceptor {
-  /** Default: every connection is handed over at once. */
+  /** The queue that paces new connections. Default: each is handed over at once. */
   readonly arrivals?: ArrivalQueue;
   serve(version: HttpVersion, stream: ByteStream, head: Uint8Array): void;
   /** Tells a connection of HTTP/1.1 that it is beyond the limit. Default: it is closed. */
@@ -72,21 +75,26 @@ const REASONS: Readonly<Record<string, string>> = {
 const ALL_ADDRESSES = "::";
 const DEFAULT_PORTS = { http: 80, https: 443 };
 
-/** How a listener speaks TLS; the protocols follow from what it lets in. */
+/** Provides a listener's TLS configuration. The listener chooses the ALPN protocols from its `Traffic`. */
 export interface ListenerSecurity {
   server(settings: Pick<TlsServer, "protocols" | "allowsCleartext">): TlsServer;
 }
 
 /** Limits the connections of all listeners that share it: a Budget, or a ConnectionLimit. */
 export interface ConnectionCounter {
-  /** Counts a connection until `disconnect`. False: it is one too many, is not counted, and must be closed. */
+  /**
+   * Counts a connection until `disconnect`. Returns false if it exceeds the limit; it is then uncounted, and must be
+   * closed.
+   */
   tryConnect(remoteAddress: string): boolean;
   disconnect(remoteAddress: string): void;
   /** Connections beyond the limit that a listener may keep for a moment, to tell their clients why. Default: 0. */
   readonly refusedMax?: number;
   /** A counted connection has completed its handshake, if it has one. */
   onStream?(stream: ByteStream): void;
-  /** The source of the TLS handshake of a counted connection; undefined: refuse it. Default: one for the whole listener. */
+  /**
+   * Returns the handshake source for a counted connection, or undefined to refuse it. Default: one source per listener.
+   */
   handshakesOf?(remoteAddress: string, mayBeBrowser: () => boolean): HandshakeSource | undefined;
 }
 
@@ -95,7 +103,7 @@ export interface ListenerOptions {
   readonly traffic: Traffic;
   readonly limit: ConnectionCounter;
   readonly network: Network;
-  /** Undefined: it serves cleartext only. */
+  /** The TLS configuration. Without one, the listener serves only cleartext. */
   readonly security?: ListenerSecurity;
   /** With `security`: clients may speak cleartext as well. Default: false. */
   readonly allowsCleartext?: boolean;
@@ -107,7 +115,7 @@ const PROTOCOLS: Readonly<Record<Traffic, readonly string[]>> = {
   http: ["http/1.1"],
 };
 
-/** On a gRPC connection, watch events wait behind what the kernel has taken of large responses: 2 ms at 1 Gbit/s. */
+/** Limits the unsent bytes in the kernel, since watch events wait behind those of large responses: 2 ms at 1 Gbit/s. */
 const GRPC_UNSENT_SIZE_MAX = 256 * 1024;
 
 /** A connection whose first read is larger skips the `ArrivalQueue`, because only an engine counts input in the budget. */
@@ -191,7 +199,10 @@ export class Listener implements StreamAcceptor {
     return isTold;
   }
 
-  /** A signature takes 0.5 ms with P-256 and 9 ms with RSA-4096, and all clients of a failed member arrive at once. */
+  /**
+   * Queues a TLS handshake. A signature takes 0.5 ms with P-256 and 9 ms with RSA-4096, and all clients of a failed
+   * member arrive at once.
+   */
   scheduleHandshake(remoteAddress: string, clock: Clock, begin: Handshake, mayBeBrowser: () => boolean): boolean {
     let own: HandshakeSource | undefined;
     if (this.#limit.handshakesOf !== undefined && !this.#refused.has(remoteAddress)) {
@@ -212,11 +223,11 @@ export class Listener implements StreamAcceptor {
 
   onStream(stream: ByteStream): void {
     if (this.#isClosed) {
-      // Its handshake was under way. The owner of this listener expects no more connections.
+      // The TLS handshake finished after the listener was closed, and its owner expects no more connections.
       stream.destroy();
     } else if (this.#refused.has(stream.remoteAddress)) {
       setTimeout(() => stream.destroy(), REFUSED_WAIT_MS).unref();
-      // A gRPC client tries another member only if it has not seen the server's settings.
+      // HTTP/2 is closed without a response: a gRPC client tries another member only if it has not seen our SETTINGS.
       this.#sniff(stream, () => ({
         serve: (version, _, head) =>
           version === "http1" && this.#acceptor.refuse ? this.#acceptor.refuse(stream, head) : stream.destroy(),
@@ -243,7 +254,7 @@ export class Listener implements StreamAcceptor {
 class Sniffer implements ByteStreamListener {
   readonly stream: ByteStream;
   readonly #traffic: Traffic;
-  /** The member may start before the first bytes arrive. */
+  /** A function, because the acceptor changes if the member starts before the first bytes arrive. */
   readonly #acceptor: () => Acceptor;
   readonly #onDone: () => void;
   #timer: ReturnType<typeof setTimeout>;

@@ -13,11 +13,11 @@ import {
 export interface ListenersOptions {
   readonly network: Network;
   readonly limit: ConnectionCounter;
-  /** For `https` and `unixs`. */
+  /** The TLS configuration for `https` and `unixs` URLs. */
   readonly security?: ListenerSecurity;
 }
 
-/** Opens the sockets of all of them. Throws ListenError, with nothing left open. */
+/** Opens the sockets for all URLs. Throws ListenError, with nothing left open. */
 export async function openListeners(
   groups: readonly (readonly [urls: readonly ListenUrl[], traffic: Traffic])[],
   { network, limit, security }: ListenersOptions,

@@ -13,13 +13,13 @@ import { createHttp1Server } from "./engines.ts";
 import type { Acceptor, ConnectionCounter, Listener, ListenerSecurity, ListenUrl } from "./listener.ts";
 import { openListeners } from "./listeners.ts";
 
-/** Connections to `--listen-metrics-urls`. */
+/** The limit on connections to `--listen-metrics-urls`. */
 const METRICS_CONNECTIONS_MAX = 32;
 
 export interface OperationsUrls {
   readonly network: Network;
   readonly urls: readonly ListenUrl[];
-  /** For `https` and `unixs`. */
+  /** The TLS configuration for `https` and `unixs` URLs. */
   readonly security?: ListenerSecurity;
   readonly log?: Logger;
 }
@@ -52,8 +52,9 @@ function newestConnections(log: Logger | undefined): ConnectionCounter {
 }
 
 /**
- * Serves before the member takes part in its cluster, so that operators can see why it does not. Its connections and its
- * memory are not the clients': monitoring continues while those use up theirs. As in etcd it speaks HTTP/1.1 only.
+ * The server of the metrics port. It starts before the member joins its cluster, so that operators can see what the
+ * member waits for. It has its own connection limit and memory budget, so monitoring works even when clients exhaust
+ * theirs. As in etcd, it speaks only HTTP/1.1.
  */
 export class OperationsServer {
   readonly #listeners: readonly Listener[];
@@ -71,7 +72,7 @@ export class OperationsServer {
     return new OperationsServer(await openListeners([[urls, "http"]], { network, limit, security }, early), early);
   }
 
-  /** With the ports that the system chose. */
+  /** The listening addresses, with the ports that the system chose. */
   get addresses(): readonly string[] {
     return this.#listeners.map(({ address }) => address);
   }

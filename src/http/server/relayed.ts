@@ -27,16 +27,16 @@ import {
 import type { ClientServerOptions, ClientSettings } from "./client_server.ts";
 import { withLane } from "./held_stream.ts";
 
-/** Can be sent to another thread. */
+/** The plain data that is sent to a front thread to configure its server. */
 export interface FrontPlan {
   readonly settings: ClientSettings;
-  /** Those of `Central`, then so many of the services, then those of the console. */
+  /** The methods in order: the four of `Central`, then `serviceCount` of the services, then the console's. */
   readonly shapes: readonly MethodShape[];
   readonly serviceCount: number;
   readonly console: { readonly isOn: boolean; readonly cookie: string } | undefined;
 }
 
-/** What a front has of its own. */
+/** The options that each front thread provides itself. */
 export type FrontParts = Pick<ClientServerOptions, "descriptors" | "log" | "isServing"> & Pick<ConsoleOptions, "files">;
 
 export function divide(options: ClientServerOptions): { plan: FrontPlan; methods: Method[] } {
@@ -79,7 +79,7 @@ interface PageRequest {
   readonly headers: [string, string][];
 }
 
-/** Parts the status and headers of a page, in JSON, from its body. */
+/** In a relayed page, this byte separates the JSON with the status and headers from the body. */
 const LINE_FEED = 0x0a;
 
 function centralMethods(central: Central): Method[] {
@@ -132,7 +132,7 @@ async function askForPage(page: Method, url: string, request: HttpRequest): Prom
     const end = response.indexOf(LINE_FEED);
     return new Response(response.slice(end + 1), JSON.parse(utf8Text(response.subarray(0, end))));
   } catch (reason) {
-    // The client has left, or holds too much already.
+    // The client has left, or is over its memory limit.
     return wholeResponse(request, connectErrorContent(reason));
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Over HTTP a client certificate is no login, because a browser shows it for the requests of any page. A client that relies on
- * one would only be told "user name is empty", so this adds the cause to that error.
+ * Over HTTP, a client certificate does not authenticate a user, because a browser presents it for the requests of any
+ * page. A client that relies on one would only get "user name is empty", so this file adds the cause to that error.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { MemoryBudget } from "../../transport/admission/mod.ts";
@@ -21,7 +21,10 @@ const HINT = "because a client certificate is a login only over gRPC (a browser 
   "log in, and send the token in the Authorization header";
 
 export class UnusedCertificates {
-  /** By the budget of a connection: its certificate until the first call without a token, and then whether that has a name. */
+  /**
+   * Each connection's certificate, keyed by its budget. The first call without a token replaces it by whether it names
+   * a user.
+   */
   readonly #shown = new WeakMap<MemoryBudget, Uint8Array | boolean>();
   readonly #namesUser: (certificate: Uint8Array) => boolean;
 
@@ -33,7 +36,7 @@ export class UnusedCertificates {
     if (certificate !== undefined) this.#shown.set(connection, certificate);
   }
 
-  /** The method as the protocols of HTTP call it. */
+  /** Wraps a method for the HTTP protocols, so that its "user name is empty" error gets the hint. */
   explaining(method: Method): Method {
     if (method.kind === "unary") {
       const handle = (call: UnaryCall, request: Uint8Array) =>
@@ -49,7 +52,10 @@ export class UnusedCertificates {
     return { ...method, handle };
   }
 
-  /** A certificate without a name, as etcd's gateway requires it, is not meant as a login. */
+  /**
+   * Whether a call relies on its certificate to log in. A nameless certificate, as etcd's gateway requires, does not
+   * count.
+   */
   #isReliedOn({ budget, metadata }: Call): boolean {
     const shown = this.#shown.get(budget);
     if (!shown || (metadata.get("token") ?? metadata.get("authorization")) !== undefined) return false;

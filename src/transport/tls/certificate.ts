@@ -151,7 +151,7 @@ export function normalAddress(text: string): string {
   return [high >> 8, high & 255, low >> 8, low & 255].join(".");
 }
 
-/** Whether a certificate has a common name or a URI, such as a SPIFFE ID. The certificates of proxies and gateways have neither. */
+/** Whether a certificate has a common name or a URI, such as a SPIFFE ID. Those of proxies and gateways do not. */
 export function namesUser(certificate: Uint8Array): boolean {
   const { commonName, uris } = readCertificate(certificate);
   return commonName !== "" || uris.length > 0;

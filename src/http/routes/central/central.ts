@@ -1,7 +1,7 @@
 /**
- * What the HTTP application needs that a process has only once: the member's health and metrics, the requests that have come
- * before, the logins that have failed. A front thread asks the core thread for these (`relayed`). If each front had its own,
- * a client would get around them with a new connection.
+ * The parts of the HTTP application that exist once per process: health and metrics, idempotency keys and failed
+ * logins. Front threads reach them on the core thread (see `relayed`). If each thread had its own, a client could evade
+ * their checks by opening a new connection.
  */
 import { create, type DescMethod, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { Hono } from "hono";
@@ -47,17 +47,17 @@ export interface Central {
   claimRequest(key: string, client: CentralClient): Promise<boolean>;
   /** Resolves with etcd's token for a user of the console. Rejects with an RpcError. */
   logIn(credentials: Credentials, client: CentralClient): Promise<string>;
-  /** Ends that token. Rejects with an RpcError if it may stay valid. */
+  /** Invalidates a token from `logIn`. Rejects with an RpcError if it may still be valid. */
   logOut(token: string, client: CentralClient): Promise<void>;
 }
 
 export interface CentralOptions extends OperationsOptions {
-  /** Pages about the process. Default: none. */
+  /** Options for the /debug pages. Default: they are not served. */
   readonly debug?: DebugOptions;
   readonly methods: readonly Method[];
 }
 
-/** On the thread that has the member. */
+/** The implementation on the core thread, which runs the member. */
 export class OwnCentral implements Central {
   readonly pages: Hono;
   readonly #options: CentralOptions;
@@ -87,7 +87,7 @@ export class OwnCentral implements Central {
       const lost = find(conditions, "QUORUM_LOST");
       throw ownError("LOGIN_NEEDS_LEADER", { detail: lost && `; ${lost.text}` });
     }
-    // Counts until it is known to be right: many at once are no way around.
+    // Count the attempt as failed until it succeeds, so that concurrent attempts cannot evade the backoff.
     this.#attempts.failed(keys);
     const request = toBinary(AuthenticateRequestSchema, create(AuthenticateRequestSchema, { name, password }));
     let response: Uint8Array;
@@ -95,7 +95,7 @@ export class OwnCentral implements Central {
       response = await callUnary(this.#method(Auth.method.authenticate), request, { peer, budget });
     } catch (reason) {
       const error = statusOfFault(reason);
-      // etcd's status for a wrong password is that of any bad request.
+      // etcd reports a wrong password as INVALID_ARGUMENT, like any bad request, so the reason has to be checked.
       const isWrong = factsOf(error).reason === "AUTHENTICATION_FAILED";
       if (!isWrong) this.#attempts.withdraw(keys);
       throw isWrong ? new RpcError(Code.UNAUTHENTICATED, error.message) : error;

@@ -1,4 +1,8 @@
-/** Read: seen_requests, central. */
+/**
+ * The state that all threads of a process must share: health and metrics, idempotency keys and failed logins.
+ *
+ * Read: seen_requests, central.
+ */
 
 export { type Central, type CentralClient, type Credentials, OwnCentral } from "./central.ts";
 export { SeenRequests } from "./seen_requests.ts";

@@ -1,10 +1,9 @@
-/** Requests remembered by the key that their clients gave them, so that none is executed twice. */
+/** How many of the most recent idempotency keys are remembered. */
 export const SEEN_REQUESTS_MAX = 16_384;
 
 /**
- * Tells requests that have come before, by their `idempotency-key`. When a connection is lost before the response, browsers
- * (and Deno) send a request again by themselves, also one that writes, and tell no page. So pages name those requests that
- * must not be executed twice.
+ * Detects repeated requests by their `idempotency-key`. When a connection is lost before the response, browsers (and
+ * Deno) silently resend the request, even a write. So pages set this header on requests that must not execute twice.
  */
 export class SeenRequests {
   readonly #keys = new Set<string>();

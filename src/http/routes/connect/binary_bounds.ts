@@ -1,11 +1,14 @@
-/** Which protobuf messages the library may decode. It does so in one step, and takes 0.6 s for two megabytes of tiny fields. */
+/** Limits the messages that the protobuf library decodes. It cannot yield, and takes 0.6 s for 2 MB of tiny fields. */
 
 import { isUtf8 } from "node:buffer";
 import { type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { wireTypeOf } from "../../../api/mod.ts";
 import { varintSize, WIRE_BYTES, WIRE_VARINT, WireError, WireReader } from "../../../base/varint.ts";
 
-/** Each field becomes an object that lasts as long as its call. A transaction of 128 puts has half as many. */
+/**
+ * The limit on fields, each of which becomes an object for the duration of the call. A txn of 128 puts has half as
+ * many.
+ */
 export const DECODED_FIELDS_MAX = 1024;
 /** The library refuses more than 100 levels, but a valid transaction can have more. */
 const DECODED_DEPTH_MAX = 64;

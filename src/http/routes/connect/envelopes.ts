@@ -10,13 +10,13 @@ export function envelopeHead(size: number, isCompressed: boolean): Uint8Array {
   return Uint8Array.of(isCompressed ? compressedFlag : 0, size >>> 24, size >> 16, size >> 8, size);
 }
 
-/** With the library's text. */
+/** The error for an oversized message, with the same text as in the Connect library. */
 export function tooLarge(sizeMax: number, size?: number): ConnectError {
   const text = `message size ${size === undefined ? "" : `${size} `}is larger than configured readMaxBytes ${sizeMax}`;
   return new ConnectError(text, Code.ResourceExhausted);
 }
 
-/** The library's reader would allocate the size that a client announces, before any byte has arrived. */
+/** Splits a body into envelopes. Connect's own reader would allocate the announced size before any byte has arrived. */
 export class EnvelopeReader {
   readonly #sizeMax: number;
   /** Bytes of the next head that have arrived. */

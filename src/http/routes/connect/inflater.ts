@@ -31,7 +31,7 @@ async function decompress(compressed: Uint8Array, sizeMax: number): Promise<Uint
     // Handlers rely on `slice` making a copy, which that of node's Buffer does not.
     return new Uint8Array(buffer, byteOffset, length);
   } catch (reason) {
-    // The library takes data that ends too early for a fault of the server.
+    // The library reports truncated input as an internal error, but it is the client's fault.
     const { code, rawMessage } = ConnectError.from(reason);
     throw code === Code.Internal ? new ConnectError(rawMessage, Code.InvalidArgument) : reason;
   }

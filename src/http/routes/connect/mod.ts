@@ -4,8 +4,8 @@
  * 1. One implementation per service: a request message is written as protobuf bytes, handled by the very `Method` that
  *    native gRPC calls, and the response is read back. Unknown fields survive both ways.
  * 2. A code, a text and the details of an error reach the client as the handler gave them.
- * 3. The method decides the path, never the message. A unary method whose handler takes and returns generated messages goes
- *    through Connect's router. The direct methods and all streams use only Connect's protocol functions.
+ * 3. The code path depends only on the method, never on the message. A unary method whose handler uses generated
+ *    messages goes through Connect's router. The direct methods and all streams use only Connect's protocol functions.
  *
  * Absent on purpose: native gRPC, which has its own engine.
  *

@@ -5,7 +5,7 @@ import type { HttpEnvironment } from "../../exchange/mod.ts";
 import type { Central } from "../central/mod.ts";
 import { connectErrorResponse } from "./errors.ts";
 
-/** A longer key is cut. */
+/** A longer idempotency key is truncated. */
 const IDEMPOTENCY_KEY_SIZE_MAX = 64;
 
 /** Refuses a request whose `idempotency-key` has come before: see `SeenRequests`. */
@@ -18,7 +18,7 @@ export function serveOnce(central: Central): MiddlewareHandler<HttpEnvironment> 
       Response
     >(
       (isFirst) => isFirst ? next() : connectErrorResponse(request, ownError("REQUEST_REPEATED")),
-      // A front thread could not ask the core thread: the client has left, or holds too much already.
+      // The call from a front thread to the core thread failed: the client has left, or is over its memory limit.
       (reason) => connectErrorResponse(request, statusOfFault(reason)),
     );
   };

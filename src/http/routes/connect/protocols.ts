@@ -1,4 +1,4 @@
-/** Which protocol a request speaks, by its content type, and the responses to requests that speak none. */
+/** Detects a request's protocol from its content type, and responds to requests in no supported protocol. */
 
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { ConnectError } from "@connectrpc/connect";
@@ -18,7 +18,7 @@ import { type HttpRequest, TEXT_TYPE, textResponse } from "../../exchange/mod.ts
 export const COMPRESSED_SIZE_MIN = 1024;
 
 export interface Protocol {
-  /** Of its responses. */
+  /** The content type of the protocol's responses. */
   readonly contentType: string;
   /** gRPC-Web; otherwise Connect. */
   readonly isWeb: boolean;
@@ -35,7 +35,7 @@ export interface Negotiated {
   readonly isRequestGzip: boolean;
   readonly isResponseGzip: boolean;
   readonly timeoutMs: number | undefined;
-  /** They ask for something invalid or unsupported. */
+  /** Set if the headers ask for something invalid or unsupported. */
   readonly error: ConnectError | undefined;
 }
 
@@ -55,9 +55,9 @@ const WEB_TEXT = { ...WEB_PROTO, contentType: "application/grpc-web-text+proto",
 
 const WEB_TYPES = ["application/grpc-web+proto", "application/grpc-web+json", "application/grpc-web-text"];
 
-/** Undefined: no method of this kind is served with this content type. */
+/** Returns undefined if the content type is not supported for this kind of method. */
 export function protocolOf(type: string | undefined, isStream: boolean): Protocol | undefined {
-  // The library accepts only some spellings of this parameter.
+  // Strip the charset parameter, since the library accepts only some of its spellings.
   type = type?.replace(/(?<=json)\s*;\s*charset=(?:utf-8|"utf-8")$/i, "");
   const webType = web.parseContentType(type ?? null);
   if (webType?.text) return webType.binary ? WEB_TEXT : undefined;
@@ -92,7 +92,7 @@ export function responseFields(protocol: Protocol, isGzip: boolean): HttpField[]
   return isGzip ? [type, [encodingHeaders(protocol)[0], compressionGzip.name]] : [type];
 }
 
-/** In lower case, unlike the library's constants. */
+/** Returns the names of a protocol's compression headers, in lower case, unlike the library's constants. */
 export function encodingHeaders({ isWeb, hasEnvelopes }: Protocol): [encoding: string, accept: string] {
   if (isWeb) return ["grpc-encoding", "grpc-accept-encoding"];
   return hasEnvelopes

@@ -1,4 +1,4 @@
-/** Reads the messages of a request within the client's memory budget. The library could not wait for memory. */
+/** Reads the messages of a request within the client's memory budget. Connect's own reader cannot wait for memory. */
 
 import { type DescMethod, fromJsonString, type Message, toBinary } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -13,7 +13,7 @@ import type { Hold, Inflater } from "./inflater.ts";
 import { negotiate, type Negotiated, type Protocol } from "./protocols.ts";
 import { Base64Reader } from "./web_text.ts";
 
-/** As the library's, it drops a byte order mark. */
+/** Like the Connect library's decoder, this one drops a byte order mark. */
 const decoder = new TextDecoder();
 
 export interface ReadOptions {
@@ -23,7 +23,7 @@ export interface ReadOptions {
   readonly inflater: Inflater;
 }
 
-/** Its methods fail with a ConnectError or an RpcError. */
+/** A Connect or gRPC-Web request. Its methods fail with a ConnectError or an RpcError. */
 export class RpcRequest {
   readonly descriptor: DescMethod;
   readonly protocol: Protocol;
@@ -44,7 +44,10 @@ export class RpcRequest {
     this.#sizeMax = protocol.isJson ? options.jsonLimits.sizeMax : options.maxRequestSize;
   }
 
-  /** For `readMessage`. The limit of an envelope is checked apart, since base64 makes a body larger than its message. */
+  /**
+   * Creates the reservation for `readMessage`. A body with envelopes gets a higher limit, since base64 can make it
+   * larger than its message. The size of the envelope is checked separately.
+   */
   openRoom(): RequestRoom {
     return new RequestRoom(this.http, this.protocol.hasEnvelopes ? this.#options.jsonLimits.sizeMax : this.#sizeMax);
   }
@@ -58,7 +61,7 @@ export class RpcRequest {
     return this.#checked(isRequestGzip ? await this.#options.inflater.inflate(bytes, this.#sizeMax, hold) : bytes);
   }
 
-  /** Reads a stream of requests. Each counts in `reservation` until it is taken, and is refused if it finds no memory. */
+  /** Reads a stream of requests. Each counts in `reservation` until it is taken. Rejects if memory runs out. */
   async readMessages(reservation: Reservation, take: (message: Uint8Array) => Promise<void>): Promise<void> {
     const envelopes = new EnvelopeReader(this.#sizeMax), text = this.protocol.isText ? new Base64Reader() : undefined;
     const hold = (size: number): undefined => {
@@ -78,7 +81,7 @@ export class RpcRequest {
     envelopes.end();
   }
 
-  /** A message that was read, as its method takes it. */
+  /** Converts a received message to protobuf, if it is JSON. */
   asProtobuf(message: Uint8Array): Uint8Array {
     if (!this.protocol.isJson) return message;
     try {

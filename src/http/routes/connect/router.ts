@@ -20,7 +20,7 @@ import { toText } from "./web_text.ts";
 /** Calls the method for one HTTP request, with that request's peer, budget and deadline. */
 const INVOKE = createContextKey<((request: Message) => Promise<Message>) | undefined>(undefined);
 
-/** The result rejects if the request cannot be read. */
+/** Returns the handler of a method. The handler rejects if the request cannot be read. */
 export function throughRouter(method: UnaryMethod, descriptor: DescMethod): (request: RpcRequest) => Promise<Response> {
   const options = { grpc: false, acceptCompression: [compressionGzip], compressMinBytes: COMPRESSED_SIZE_MIN };
   const [handler] = createConnectRouter(options)
@@ -30,7 +30,8 @@ export function throughRouter(method: UnaryMethod, descriptor: DescMethod): (req
     // A method takes protobuf, so a request that was sent as such is not encoded again.
     const contextValues = createContextValues()
       .set(INVOKE, (message) => invoke(request, method, protocol.isJson ? request.encode(message) : bytes, room));
-    // The method decodes or rejects any protobuf as for native gRPC, so the router need not see what would harm it.
+    // Protobuf that is unsafe for the library is hidden from the router. The method still gets the original bytes, and
+    // decodes or rejects them as for native gRPC.
     const isShown = protocol.isJson || isDecodable(descriptor.input, bytes);
     const response = await handler({ ...routerRequest(request, isShown ? bytes : EMPTY_BYTES), contextValues });
     const { status, header = new Headers() } = response, body = concatBytes(await Array.fromAsync(response.body ?? []));
@@ -57,8 +58,8 @@ async function invoke(
 }
 
 /**
- * The request with its body as it was read: neither compressed nor in base64. `call` enforces its deadline, and cancels it
- * when the client leaves.
+ * Builds the request for Connect's router, with a body that is neither compressed nor base64. It has no timeout and an
+ * unused signal, because `call` enforces the deadline and cancels when the client leaves.
  */
 function routerRequest({ protocol, negotiated, http }: RpcRequest, message: Uint8Array): UniversalServerRequest {
   const header = new Headers({ "content-type": protocol.isText ? "application/grpc-web" : protocol.contentType });

@@ -23,7 +23,7 @@ import { throughRouter } from "./router.ts";
 import { envelopeFormat } from "./stream_format.ts";
 import { ConnectFormat, unaryErrorContent } from "./unary_format.ts";
 
-/** What reading a stream of requests keeps in memory. */
+/** The memory counted for reading a stream of requests. */
 const REQUEST_STREAM_COST = 16 * 1024;
 
 export interface ConnectOptions extends ServiceOptions {
@@ -42,7 +42,7 @@ export function connectRoutes(options: ConnectOptions): HttpApp {
   for (const method of options.methods) {
     const descriptor = descriptors.get(method.path);
     if (descriptor === undefined) throw new Error(`no descriptor for ${method.path}`);
-    // Made at its first call, since most methods are never called over Connect.
+    // The route is created at its first call, since most methods are never called over Connect.
     let route: Route | undefined;
     routes.all(method.path, ({ env }) => {
       return serve(env, descriptor, route ??= routeOf(method, descriptor, options), readOptions);
@@ -75,9 +75,12 @@ async function serveDirect(request: RpcRequest, method: UnaryMethod): Promise<Re
   return await respond(http, method.path, response, new ConnectFormat(request));
 }
 
-/** The router's streams keep 56 KiB of generators each, and pass every message through all of them. */
+/**
+ * Streams bypass Connect's router, which keeps 56 KiB of generators per stream and passes every message through them
+ * all.
+ */
 function streamRoute(method: StreamMethod, descriptor: DescMethod, stopSignal: AbortSignal): Route {
-  /** By content type and compression. Streams share the encodings of a format. */
+  /** The formats by content type and compression. Streams must use the same format object to share encodings. */
   const formats = new Map<string, StreamFormat>();
   return async (request) => {
     const { protocol, negotiated: { isResponseGzip, error }, context } = request;

@@ -26,7 +26,7 @@ import { toText } from "./web_text.ts";
 export function envelopeFormat(output: DescMessage, protocol: Protocol, isGzip: boolean): StreamFormat {
   const { isJson, isText } = protocol;
   const onWire = (bytes: Uint8Array): Uint8Array => isText ? toText(bytes) : bytes;
-  // A paused stream also keeps the block that is being compressed.
+  // With gzip the pieces are smaller, because a paused stream also holds the block that is being compressed.
   const pieceSize = isGzip ? STREAMED_PIECE_SIZE / 4 : STREAMED_PIECE_SIZE;
   function contents(message: LocalMessage): Iterable<Piece> {
     const pieces = isJson ? jsonPieces(output, message, "json", pieceSize) : messagePieces(message, pieceSize);
@@ -51,7 +51,7 @@ export function envelopeFormat(output: DescMessage, protocol: Protocol, isGzip: 
   };
 }
 
-/** A whole response that is only `error`. Undefined: a request of this content type gets no envelopes. */
+/** Returns a response whose only envelope carries `error`, or undefined if this content type has no envelopes. */
 export function envelopedError(type: string | undefined, error: RpcError): Content | undefined {
   const protocol = protocolOf(type, true);
   if (protocol === undefined) return undefined;

@@ -71,7 +71,8 @@ export class ConnectFormat implements UnaryFormat {
       ? jsonPieces(descriptor.output, message, "json")
       : messagePieces(message, UNARY_PIECE_SIZE);
     let size = isJson ? undefined : sizeOf(message);
-    // Protobuf always has a length. Otherwise, a response that a proxy cuts between two fields would pass as a shorter one.
+    // A protobuf response always announces its size. Otherwise one that a proxy truncates between fields would look
+    // valid.
     if (isGzip && !isWhole && !isJson) ({ pieces, size } = await gzipWithSize(message, room, request));
     else if (isGzip) pieces = gzipPieces(pieces, UNARY_PIECE_SIZE);
     if (isWhole) ({ pieces, size } = await collectPieces(pieces, request));
@@ -88,13 +89,13 @@ export class ConnectFormat implements UnaryFormat {
   /** `bytes` is `message`, or its JSON. */
   #compressed(message: Uint8Array, bytes: Uint8Array): Uint8Array {
     if (!this.#sharesGzip) return gzipWhole(bytes);
-    // The header comes first, and any write to the store changes it. In JSON, it holds no other object.
+    // The leading header is not shared, since every write changes it. In JSON it ends at the first closing brace.
     const { length } = splitRange(message).header;
     const size = bytes === message || length === 0 ? length : bytes.indexOf(CLOSING_BRACE);
     return gzipShared(bytes.subarray(0, size), bytes.subarray(size));
   }
 
-  /** An envelope says itself whether it is compressed. */
+  /** gRPC-Web announces the negotiated encoding in any case, since each envelope has its own compression flag. */
   #fields(isGzip: boolean): HttpField[] {
     const { protocol, negotiated } = this.#request;
     return responseFields(protocol, protocol.isWeb ? negotiated.isResponseGzip : isGzip);

@@ -11,7 +11,9 @@ export function toText(bytes: Uint8Array): Uint8Array {
   return utf8(base64(bytes));
 }
 
-/** Its methods throw a ConnectError for what is not base64. Line breaks are skipped, as tools such as `base64` add them. */
+/**
+ * Decodes base64 incrementally, and throws a ConnectError if it is invalid. It skips line breaks, which tools may add.
+ */
 export class Base64Reader {
   #rest = "";
 

@@ -12,12 +12,12 @@ export interface ConsoleFile {
   readonly gzip: Uint8Array;
 }
 
-/** All of them, or why there are none. */
+/** The console's files, or a message that says why they are unavailable. */
 export type ConsoleFiles = readonly ConsoleFile[] | string;
 
 const PAGE = "index.html";
 
-/** What the page may do in a browser: run its own files and ask its own server, nothing else. */
+/** The Content Security Policy. The console may only load its own files and call its own server. */
 const POLICY = [
   "default-src 'none'",
   "script-src 'self'",
@@ -31,7 +31,7 @@ const POLICY = [
   "trusted-types 'none'",
 ].join("; ");
 
-/** On every response below /console/. Older browsers do not know the policy's word on frames. */
+/** The headers of every response under /console/. X-Frame-Options is for browsers that lack `frame-ancestors`. */
 export const CONSOLE_FIELDS: readonly HttpField[] = Object.entries({
   "content-security-policy": POLICY,
   "cross-origin-opener-policy": "same-origin",
@@ -45,7 +45,7 @@ interface Served extends ConsoleFile {
   readonly tag: string;
 }
 
-/** Hands out the files. They are loaded for the first request. */
+/** Serves the console's files, which are loaded at the first request. */
 export class StaticFiles {
   readonly #load: () => Promise<ConsoleFiles>;
   #files: Promise<ReadonlyMap<string, Served> | string> | undefined;
@@ -62,7 +62,7 @@ export class StaticFiles {
     if (file === undefined) return notFound();
     const fields = new Headers({
       "content-type": file.type,
-      // A name with a hash never gets other contents. The page itself is asked for each time.
+      // A file with a hash in its name never changes. index.html is revalidated on every load.
       "cache-control": file.name === PAGE ? "no-cache" : "public, max-age=31536000, immutable",
       etag: file.tag,
       vary: "accept-encoding",
@@ -77,7 +77,7 @@ export class StaticFiles {
     return new Response(method === "HEAD" ? null : body as Uint8Array<ArrayBuffer>, { headers: fields });
   }
 
-  /** A failure is not kept: a developer may be editing the sources. */
+  /** A failure is not cached: a developer may be editing the sources. */
   async #read(): Promise<ReadonlyMap<string, Served> | string> {
     try {
       const files = await this.#load();

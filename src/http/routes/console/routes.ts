@@ -17,28 +17,28 @@ import { CONSOLE_FIELDS, type ConsoleFiles, StaticFiles } from "./files.ts";
 import { Sessions } from "./session.ts";
 
 export interface ConsoleOptions {
-  /** Whether there is a console at all: asked for each request. */
+  /** Whether the console is enabled. It is evaluated for each request. */
   readonly isOn: () => boolean;
-  /** What its page may call. */
+  /** The methods that the console may call. */
   readonly methods: readonly Method[];
-  /** Loads the page, for the first request. */
+  /** Loads the console's files. It is called at the first request. */
   readonly files: () => Promise<ConsoleFiles>;
-  /** The name of the cookie: of each cluster another one. */
+  /** The name of the session cookie, which differs for each cluster. */
   readonly cookie: string;
 }
 
 interface ConsoleRouteOptions extends ConsoleOptions, ServiceOptions {
   readonly central: Central;
-  /** The error for a host that is not certain to name this server. */
+  /** Returns an error unless `host` is known to be a name of this server. */
   readonly checkHost: (host: string) => RpcError | undefined;
 }
 
 const CONSOLE_PATH = "/console/";
 const API_PATH = "/console/api/";
 
-/** Connect's content types, which a page of another origin cannot send without being asked for its origin first. */
+/** Connect's content types. A page of another origin cannot send them without a CORS preflight. */
 const CONNECT_TYPE = /^application\/(?:connect\+)?(?:proto|json)$/;
-/** By which a request could say on its own who asks. */
+/** The headers in which a request could carry its own credentials. */
 const CREDENTIALS = ["cookie", "authorization", "token"];
 
 /** Everything below /console/. See mod.ts for its rules. */
@@ -47,7 +47,7 @@ export function consoleRoutes(options: ConsoleRouteOptions): HttpApp {
   const files = new StaticFiles(options.files), sessions = new Sessions(options);
   const paths = new Set(options.methods.map(({ path }) => API_PATH + path.slice(1)));
   const routes = new Hono<HttpEnvironment>();
-  // Only for a browser: programs that probe the root get etcd's 404.
+  // Only browsers are redirected to the console. Programs that probe the root get etcd's 404.
   routes.get("/", async ({ env }, next) => {
     const wantsPage = accepts(env.headers.get("accept"), "text/html") && isOn();
     return wantsPage ? new Response(null, { status: 302, headers: { location: CONSOLE_PATH } }) : await next();
@@ -78,7 +78,7 @@ export function consoleRoutes(options: ConsoleRouteOptions): HttpApp {
   routes.route(API_PATH, connectRoutes(options));
   routes.all(`${CONSOLE_PATH}*`, ({ req: { path, raw }, env }) => {
     const name = path.slice(CONSOLE_PATH.length);
-    // "/console/keys?key=a", as people write it: the page keeps its place behind the #.
+    // A typed URL such as "/console/keys?key=a" is redirected, because the console keeps its route in the fragment.
     if (!/^[a-z]+$/.test(name)) return files.respond(name, raw);
     return redirect(raw.method, `${CONSOLE_PATH}#/${name}${env.target.slice(env.sentPath.length)}`);
   });
@@ -88,7 +88,7 @@ export function consoleRoutes(options: ConsoleRouteOptions): HttpApp {
 const FOREIGN_PAGE = ownError("CONSOLE_FOREIGN_ORIGIN");
 const NO_CONNECT = ownError("INVALID_REQUEST", { detail: "only Connect's POST requests are served here" });
 
-/** Where the connection is not encrypted, a proxy in front of this server may be what browsers speak TLS to. */
+/** Whether Origin matches Host. A cleartext request may have an https origin, since a proxy may have terminated TLS. */
 function isFromOwnPage({ headers, host, isSecure }: HttpRequest): boolean {
   const own = headers.get("origin")?.toLowerCase();
   return own === `https://${host.toLowerCase()}` || !isSecure && own === `http://${host.toLowerCase()}`;

@@ -15,11 +15,11 @@ const JSON_TYPE = "application/json";
 
 export interface SessionOptions {
   readonly central: Central;
-  /** Cookies do not know ports: clusters on one machine are told apart by the name. */
+  /** The cookie's name. Cookies are not scoped by port, so clusters on one machine need different names. */
   readonly cookie: string;
 }
 
-/** Turns a name and a password into a cookie with etcd's token, and ends that token again. */
+/** Logs console users in and out. A session is a cookie that holds etcd's auth token. */
 export class Sessions {
   readonly #cookie: string;
   readonly #central: Central;
@@ -45,7 +45,7 @@ export class Sessions {
     if (request.method !== "POST") return new Response(null, { status: 405, headers: { allow: "POST, DELETE" } });
     try {
       const token = await this.#central.logIn(await credentialsOf(request), request);
-      // Another tab may still use the token that this one replaces, and no later logout would end it.
+      // Invalidate the replaced token: another tab may still use it, and no later logout would end it.
       const replaced = this.tokenOf(request);
       if (replaced !== undefined) await this.#central.logOut(replaced, request).catch(() => {});
       return this.#withCookie(noContent(), token, request);
@@ -73,7 +73,7 @@ function noContent(): Response {
   return new Response(null, { status: 204 });
 }
 
-/** Throws an RpcError for what is none. */
+/** Reads the body of a login request. Throws an RpcError if it is malformed. */
 async function credentialsOf(request: HttpRequest): Promise<Credentials> {
   const body = await readBytes(request, new RequestRoom(request, LOGIN_REQUEST_SIZE_MAX), notLogin);
   const { name, password } = parseObject(utf8Text(body)) ?? {};

@@ -1,4 +1,4 @@
-/** Responses of the gateway that carry no message of a method. */
+/** The gateway's error responses. */
 
 import { utf8 } from "../../../base/bytes.ts";
 import { ERROR_INFO } from "../../../base/errors/details.ts";
@@ -33,14 +33,17 @@ export function statusJson(status: RpcError): string {
   return `{"code":${status.code}${message}${details}}`;
 }
 
-/** With when to come back, where the error says so. etcd never sends that, and its routes expose no header to pages. */
+/**
+ * The headers of an error. If it has a retry delay, Retry-After is added, and also exposed to pages here, since the
+ * CORS headers of etcd's routes expose nothing. etcd never sends Retry-After.
+ */
 export function errorFields({ details }: RpcError): HttpField[] {
   const waitMs = retryAfterMs(details), type: HttpField = ["content-type", "application/json"];
   if (waitMs === undefined) return [type];
   return [type, ["retry-after", retryAfterHeader(waitMs)], ["access-control-expose-headers", "retry-after"]];
 }
 
-/** The input is not JSON, or not the method's message. */
+/** Whether an exception means that the input is not JSON, or does not match the method's message. */
 export function isMalformedJson(reason: unknown): reason is Error {
   return reason instanceof JsonSyntaxError || reason instanceof JsonMessageError;
 }
@@ -55,7 +58,7 @@ export function gatewayErrorContent(reason: unknown): Content {
 export const NOT_FOUND = new RpcError(Code.NOT_FOUND, "Not Found");
 export const METHOD_NOT_ALLOWED = new RpcError(Code.UNIMPLEMENTED, "Method Not Allowed");
 
-/** As grpc-go refuses a message. */
+/** grpc-go's error for an oversized message. */
 export function tooLarge(size: number, limit: number): RpcError {
   return new RpcError(Code.RESOURCE_EXHAUSTED, `grpc: received message larger than max (${size} vs. ${limit})`);
 }

@@ -5,7 +5,7 @@ import { Code, type Metadata, RpcError } from "../../../transport/rpc/call/mod.t
 
 const METADATA_PREFIX = "grpc-metadata-";
 
-/** Of the other headers that grpc-gateway passes on, those that a method reads. */
+/** The metadata names of headers without that prefix. grpc-gateway forwards more, but methods read only these. */
 const PASSED_HEADERS = new Map([["authorization", "authorization"], ["accept", "grpcgateway-accept"]]);
 
 const UNIT_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 0.001, n: 0.000_001 };

@@ -3,8 +3,9 @@
  *
  * It knows no service: paths come from a table, messages from their descriptors, responses from the methods it is given.
  *
- * What etcd accepts is accepted, what it refuses is refused with its status, code and text. Two things its JSON library
- * varies from build to build on purpose are fixed here: no blank after a comma, a plain one after "proto:".
+ * It accepts the same requests as etcd, and refuses the others with etcd's status, code and text. etcd's JSON library
+ * deliberately varies its whitespace between builds. Here a comma is never followed by a space, and "proto:" always by
+ * a plain space.
  *
  * Read: routes, metadata, request (json_reader), errors, unary_format, stream_format, websocket (the same over RFC 6455).
  */

@@ -14,11 +14,13 @@ import { messageFromJson } from "./json_reader.ts";
 /** The request message of a method, and its limits. */
 export interface MessageType extends JsonLimits {
   readonly descriptor: DescMessage;
-  /** Of its protobuf. */
+  /** The size limit of the message once it is converted to protobuf. */
   readonly maxRequestSize: number;
 }
 
-/** The one message of a body: its first JSON value, refused as soon as it can be. The rest is read and not looked at. */
+/**
+ * Returns a body's first JSON value as protobuf. Errors are thrown as early as possible. The rest is read and ignored.
+ */
 export async function readMessage(request: HttpRequest, room: RequestRoom, type: MessageType): Promise<Uint8Array> {
   const values = new JsonValues(type.valuesMax);
   let message: Uint8Array | undefined, size = 0;
@@ -33,8 +35,8 @@ export async function readMessage(request: HttpRequest, room: RequestRoom, type:
 }
 
 /**
- * Sends each JSON value of the body as a message. As in etcd, a value that cannot be read ends the client's half of the
- * stream and nothing else: what was asked before continues. Never rejects.
+ * Sends each JSON value of the body as a message. As in etcd, a malformed value only half-closes the stream, and
+ * earlier requests stay in effect. Never rejects.
  */
 export async function forwardMessages(
   body: RequestBody,

@@ -53,7 +53,7 @@ async function serve(request: HttpRequest, route: Route | undefined): Promise<Re
     if (request.method !== "POST") throw METHOD_NOT_ALLOWED;
     if (route === undefined) throw new RpcError(Code.UNIMPLEMENTED, `unknown method for ${request.path}`);
     const context = gatewayContext(request.headers);
-    // A timer cannot measure less than 1 ms, so the time is over already.
+    // Timers cannot measure less than 1 ms, so a shorter timeout counts as expired.
     if (context.timeoutMs < 1) throw OUT_OF_TIME;
     return await route(request, context);
   } catch (reason) {

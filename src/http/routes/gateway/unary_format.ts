@@ -1,4 +1,4 @@
-/** The gateway's response to a unary call: the message as JSON, with the names of its definition. */
+/** The gateway's response to a unary call: the message as JSON, with the field names of its .proto file. */
 
 import type { DescMessage } from "@bufbuild/protobuf";
 import type { HttpField } from "../../../io/net.ts";

@@ -1,6 +1,6 @@
 /**
- * The gateway's streams as a WebSocket, as etcd offers them: each message from the client is a JSON request, each message to
- * it one line of the response. No subprotocol but "Bearer", which carries a token.
+ * The gateway's streams over a WebSocket, as in etcd. Each client message is a JSON request, and each server message is
+ * one line of the response. The only subprotocol is "Bearer", which carries a token.
  */
 
 import type { MiddlewareHandler } from "hono";
@@ -18,7 +18,7 @@ import {
 import { CloseCode, isWebSocket, Opcode, postOf, upgradeResponse, WebSocketOutlet } from "../websocket/mod.ts";
 import { statusJson } from "./errors.ts";
 
-/** Behind it, among the subprotocols, stands a token. */
+/** In the Sec-WebSocket-Protocol header, the token follows this prefix. */
 const TOKEN_PROTOCOL = "bearer,";
 const LINE_FEED = 0x0a;
 
@@ -27,7 +27,7 @@ export function gatewayWebSocket(app: HttpApp): MiddlewareHandler<HttpEnvironmen
   return ({ env: request }, next) => {
     if (!isWebSocket(request)) return next();
     return Promise.resolve(upgradeResponse(request, chosenProtocol(request), (connection) => {
-      // No unary request is ever complete here, so only a stream ends this wait.
+      // A unary request never completes on a WebSocket, so the connection waits for its client until a stream begins.
       connection.awaitsClient = true;
       const body: RequestBody = { read: (take) => connection.read(take, request) };
       return serveRequest(app, postOf(request, fieldsOf(request.headers), body, new LineOutlet(connection)));
@@ -35,7 +35,10 @@ export function gatewayWebSocket(app: HttpApp): MiddlewareHandler<HttpEnvironmen
   };
 }
 
-/** A WebSocket that only reports `error`: a page cannot read why an upgrade was refused. Undefined: it asks for none. */
+/**
+ * Accepts a WebSocket only to send `error`, because a page cannot read why an upgrade was refused. Returns undefined if
+ * the request is not a WebSocket handshake.
+ */
 export function webSocketRefusal(request: HttpRequest, error: RpcError): Response | undefined {
   if (!isWebSocket(request)) return undefined;
   return upgradeResponse(request, chosenProtocol(request), (connection) => {
@@ -52,7 +55,7 @@ function chosenProtocol({ headers }: HttpRequest): string | undefined {
 /** The headers that reach the call: the token, and where the page came from. */
 function fieldsOf(headers: ReadonlyMap<string, string>): HttpField[] {
   const fields: HttpField[] = [...headers].filter(([name]) => name === "origin" || name === "referer");
-  // Not by a pattern: one that is anchored at the end takes seconds for 64 KB of blanks.
+  // This avoids a regular expression, since one that is anchored at the end takes seconds for 64 KB of spaces.
   const protocol = headers.get("sec-websocket-protocol") ?? "", at = protocol.toLowerCase().indexOf(TOKEN_PROTOCOL);
   const token = cookieOf(headers.get("cookie"), "token") ??
     (at < 0 ? undefined : protocol.slice(at + TOKEN_PROTOCOL.length));

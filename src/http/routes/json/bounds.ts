@@ -1,20 +1,24 @@
-/** What a request in JSON may hold. The library reads it in one turn, so it is refused before if that would take long. */
+/** Limits on JSON requests. The library parses without yielding, so a request that would take long is refused first. */
 import { isUtf8 } from "node:buffer";
 import { type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { parseJson } from "../../../base/text/json_text.ts";
 import { ownError, type RpcError } from "../../../transport/rpc/call/mod.ts";
 
-/** Values that any request in JSON may have. It is parsed in one turn, which takes 30 ms for so many. */
+/** A JSON request may always have this many values. Parsing them blocks the thread for 30 ms. */
 const JSON_VALUES_MIN = 100_000;
-/** Values for each of `--max-txn-ops`: a comparison and two operations with all of their fields. */
+/** The JSON values allowed per unit of `--max-txn-ops`: a comparison and two operations with all their fields. */
 const JSON_VALUES_PER_OPERATION = 40;
-/** Size that the body of any request in JSON may have, and the bytes of names and punctuation for each value. */
+/**
+ * A JSON body may always have this size. Larger limits allow JSON_VALUE_SIZE bytes per value for names and punctuation.
+ */
 const JSON_SIZE_MIN = 16 * 1024 * 1024;
 const JSON_VALUE_SIZE = 32;
-/** Characters of a number in a large request in JSON over Connect. */
+/** The longest string that a large Connect JSON request may give for a numeric field. */
 const JSON_NUMBER_SIZE_MAX = 100;
 
-/** Size of one message in a stream of JSON requests, which only names keys and leases. A larger one ends the client's half. */
+/**
+ * The size limit for a streamed JSON request, which only names keys and leases. A larger one half-closes the stream.
+ */
 export const STREAMED_JSON_SIZE_MAX = 16 * 1024 * 1024;
 
 export interface JsonLimits {
@@ -22,7 +26,7 @@ export interface JsonLimits {
   readonly sizeMax: number;
 }
 
-/** Limits within which every request fits that `--max-request-bytes` and `--max-txn-ops` allow. */
+/** Returns JSON limits that admit every request that `--max-request-bytes` and `--max-txn-ops` allow. */
 export function jsonLimits(
   options: { readonly maxRequestSize: number; readonly txnOperationsMax?: number },
 ): JsonLimits {
@@ -45,7 +49,7 @@ const decoder = new TextDecoder();
 export function checkJsonBounds(descriptor: DescMessage, json: Uint8Array, valuesMax: number): void {
   // The runtime takes seconds to replace megabytes of invalid sequences.
   if (!isUtf8(json)) throw ownError("INVALID_REQUEST", { detail: "the JSON is not valid UTF-8" });
-  // One of these stands before each value. Keys and values are base64, which has none of them.
+  // A comma, bracket or brace precedes each JSON value. etcd's keys and values are base64, which has none of these.
   let count = 0;
   for (const byte of [COMMA, BRACKET, BRACE]) {
     for (let i = -1; (i = json.indexOf(byte, i + 1)) >= 0;) if (++count > valuesMax) throw tooManyValues(valuesMax);
@@ -54,7 +58,7 @@ export function checkJsonBounds(descriptor: DescMessage, json: Uint8Array, value
   if (parsed !== undefined) checkNumbers(descriptor, parsed);
 }
 
-/** The library takes 0.3 s to find that two million digits are no 64-bit integer. */
+/** Refuses overlong numbers. The library takes 0.3 s to find that two million digits do not fit into 64 bits. */
 function checkNumbers(descriptor: DescMessage, parsed: unknown): void {
   const due: [DescMessage, unknown][] = [[descriptor, parsed]];
   for (const [{ fields }, object] of due) {

@@ -1,4 +1,4 @@
-/** The calls of one request: who makes them, and the memory for their responses. */
+/** Makes the RPCs of one /kv request with its credentials, and reserves memory for their responses. */
 
 import { create, type DescMessage, type DescMethodUnary, fromBinary, toBinary } from "@bufbuild/protobuf";
 import type { MessageInitShape, MessageShape } from "@bufbuild/protobuf";
@@ -18,7 +18,10 @@ import {
 import { awaitResponse, ConversionRoom, gatherResponse } from "../../call/mod.ts";
 import type { HttpRequest, Lifetime } from "../../exchange/mod.ts";
 
-/** A write can be refused if its user's permissions change while it runs. gRPC's clients repeat it; plain HTTP's would take it for a 401. */
+/**
+ * A call is retried if the auth revision changes while it runs. gRPC clients retry that error themselves, but plain
+ * HTTP clients would see a 401.
+ */
 const ATTEMPTS_MAX = 5;
 
 /** What all requests share. */
@@ -31,12 +34,12 @@ export class Calls {
   readonly services: Services;
   readonly peer: string;
   readonly budget: Call["budget"];
-  /** It must not change after the first call. */
+  /** The metadata of every call. It must not change after the first one. */
   readonly metadata: Map<string, string> = new Map([[PAGE_METADATA, "true"]]);
-  /** That of the next call; undefined for a first call without a lease. */
+  /** The `RequestPart` of the next call. It is undefined for a first call that involves no lease. */
   part: RequestPart | undefined = undefined;
   readonly #request: HttpRequest;
-  /** For the last response. */
+  /** The memory reservation for the latest response. */
   #room: ConversionRoom | undefined;
 
   constructor(services: Services, request: HttpRequest) {
@@ -68,7 +71,7 @@ export class Calls {
     return this.#invoke(method, request, this.#request);
   }
 
-  /** For a call whose outcome decides what must be undone: it is never canceled. */
+  /** Like `call`, but never canceled. Use it when the outcome decides what must be undone. */
   complete<In extends DescMessage, Out extends DescMessage>(
     method: DescMethodUnary<In, Out>,
     request: MessageInitShape<In>,
@@ -92,7 +95,8 @@ export class Calls {
     const bytes = toBinary(rpc.input, create(rpc.input, request));
     const attempt = (count: number): Promise<LocalMessage> => {
       const call = startUnary(method, bytes, this);
-      // If a limit refuses this call, the request makes no other.
+      // Later calls count as admitted. That is safe, because the request makes no further call if a limit refuses this
+      // one.
       this.part = { ...this.part, isFollowUp: true };
       return awaitResponse(call, lifetime).catch((reason) => {
         if (count === ATTEMPTS_MAX || factsOf(statusOf(reason)).reason !== "REVISION_OF_AUTH_STORE_IS_OLD") {

@@ -19,7 +19,10 @@ import { SAFE_FIELDS } from "./unary_format.ts";
 export const KEY_NOT_FOUND: RpcError = ApiError.KEY_NOT_FOUND;
 export const PRECONDITION_FAILED: RpcError = ownError("PRECONDITION_FAILED");
 
-/** By reason, where HTTP has a more exact status than the one that the gateway gives to the gRPC code. */
+/**
+ * HTTP statuses by error reason, for errors that have a more exact status than the gateway derives from their gRPC
+ * code.
+ */
 const STATUSES: Readonly<Record<string, number>> = {
   USER_NAME_IS_EMPTY: 401,
   REVISION_OF_AUTH_STORE_IS_OLD: 401,
@@ -64,7 +67,7 @@ export function isDenial(reason: unknown): boolean {
   return [401, 403].includes(problemOf(statusOf(reason)).status);
 }
 
-/** `status` takes the place of the error's own. */
+/** Builds an error response. `status`, if given, replaces the error's usual HTTP status. */
 export function problemContent(error: RpcError, method: string, status?: number): Content {
   const own = problemOf(error, ["PUT", "DELETE", "POST"].includes(method));
   const problem = status === undefined ? own : { ...own, title: statusText(status), status };

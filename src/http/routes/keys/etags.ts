@@ -23,7 +23,7 @@ export function etagOf(clusterId: string, { modRevision, value }: Pick<KeyValue,
   return `"${clusterId}-${modRevision}-${updateCrc32c(0, value).toString(16)}"`;
 }
 
-/** Undefined for an ETag that this cluster has not made. */
+/** Returns the mod revision in an ETag, or undefined if the ETag is not from this cluster. */
 export function modRevisionOf(clusterId: string, etag: string): bigint | undefined {
   const [, cluster, revision] = /^"(\w+)-([1-9]\d*)-\w+"$/.exec(etag) ?? [];
   return cluster === clusterId && parseNatural(revision) ? BigInt(revision) : undefined;

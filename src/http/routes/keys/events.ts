@@ -70,13 +70,13 @@ export function endText(error: RpcError): string {
   return `event: ${isTransient(error) ? "interrupted" : "failed"}\ndata: ${JSON.stringify(problemOf(error))}\n\n`;
 }
 
-/** Joins the changes of each revision into one event: a client that resumed inside a transaction would lose its rest. */
+/** Joins the changes of each revision into one event, so that a client cannot resume in the middle of a transaction. */
 export class Revisions {
   readonly #position: string;
-  /** That of the open event; 0: there is none. */
+  /** The revision of the event that is being written, or 0 if there is none. */
   #revision = 0n;
 
-  /** `position` is that of the message which has the changes. */
+  /** `position` comes from the Observe message that contains the changes. */
   constructor(position: string) {
     this.#position = position;
   }
@@ -86,7 +86,7 @@ export class Revisions {
     return this.before(kv!.modRevision) + text;
   }
 
-  /** What precedes an entry of this revision. */
+  /** Returns the text that precedes an entry of `revision`: a comma, or the start of a new event. */
   before(revision: bigint): string {
     if (revision === this.#revision) return ",";
     const end = this.end();

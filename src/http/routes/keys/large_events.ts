@@ -21,10 +21,10 @@ const PIECE_SIZE = 12 * 1024;
 
 type Pieces<Result = void> = Generator<Piece, Result>;
 
-/** What the first reading learns of an event that is larger than a piece. */
+/** The facts that the first pass collects about an event that is larger than a piece. */
 interface LargeEvent {
   readonly isDelete: boolean;
-  /** Without key and value. */
+  /** The event's KeyValue, without its key and value. */
   readonly entry: KeyValue;
   readonly texts: Partial<Record<"key" | "value", { start: number; size: number; isUtf8: boolean }>>;
 }
@@ -60,7 +60,10 @@ function nextEvent(cursor: Cursor): Pieces<number> {
   return nextField(cursor, ObserveResponseField.events);
 }
 
-/** Moves to the contents of the next such field, and returns their size; 0 at the end. The position precedes the events. */
+/**
+ * Advances to the contents of the next field numbered `wanted`, and returns their size, or 0 at the end of the message.
+ * It only moves forward, which suffices because the position precedes the events.
+ */
 function* nextField(cursor: Cursor, wanted: number): Pieces<number> {
   while (cursor.position < cursor.size) {
     const { field, size } = yield* cursor.field();
@@ -70,7 +73,7 @@ function* nextField(cursor: Cursor, wanted: number): Pieces<number> {
   return 0;
 }
 
-/** An event is its type, if it is a delete, and then one KeyValue. */
+/** Scans a large event in the first pass. An event has a type field only if it is a delete, and then one KeyValue. */
 function* survey(cursor: Cursor, end: number): Pieces<LargeEvent> {
   const isDelete = (yield* cursor.field()).field === EventSchema.field.type.number;
   if (isDelete) yield* cursor.field();
@@ -123,7 +126,9 @@ class Cursor {
     this.size = sizeOf(message);
   }
 
-  /** Reads a tag and the varint behind it. `size` is that of the contents which follow; a number has none. */
+  /**
+   * Reads a tag and the varint after it. `size` is the length of the contents that follow, or 0 for a numeric field.
+   */
   *field(): Pieces<{ field: number; size: number; head: Uint8Array }> {
     const window = this.#window;
     while (!window.fill(Math.min(FIELD_HEAD_SIZE_MAX, this.size - this.position))) yield whenReadable(window.body);
@@ -131,7 +136,7 @@ class Cursor {
     return { field: tag >>> 3, size: fieldSize - headSize, head: yield* this.take(headSize) };
   }
 
-  /** At most a piece. The bytes are valid until the next read. */
+  /** Reads `size` bytes, at most PIECE_SIZE. They are valid until the next read. */
   *take(size: number): Pieces<Uint8Array> {
     const window = this.#window;
     while (!window.fill(size)) yield whenReadable(window.body);

@@ -13,8 +13,9 @@ import type { Calls } from "./calls.ts";
 import { isDenial } from "./errors.ts";
 
 /**
- * Returns the revision of `put`. If that may have been applied, its lease stays: revoking it would delete the key. So neither the
- * grant nor `put` may be canceled when the client leaves, or each abandoned attempt would keep a lease of its tenant's limit.
+ * Grants a lease, runs `put` with it, and returns the put's revision. If a failed put may have been applied, the lease
+ * stays, since revoking it would delete the key. So neither call is canceled when the client leaves: the outcome would
+ * be unknown, and each abandoned attempt would leave a lease that counts against its tenant's limit.
  */
 export async function withLease(
   calls: Calls,
@@ -27,7 +28,7 @@ export async function withLease(
   const isRefusal = (reason: unknown): boolean => factsOf(statusOf(reason)).applied === "no";
   calls.setLeaseKey(key);
   await calls.complete(Lease.method.leaseGrant, { ID, TTL: BigInt(ttl) }).catch(async (reason) => {
-    // The put is denied too, and the audit log then has its key. It cannot succeed without its lease.
+    // Try the put anyway, so that the audit log records its denial with the key. It cannot succeed without the lease.
     if (isDenial(reason)) await put(ID).catch(reportFault);
     else if (!isRefusal(reason)) void revoke();
     throw reason;
@@ -44,10 +45,10 @@ export async function withLease(
   return revision;
 }
 
-/** Revokes the lease from which the write at `revision` has taken `key`. Never rejects. */
+/** Revokes the lease that `key` had before the write at `revision`, if this module granted it. Never rejects. */
 export async function revokeReplaced(calls: Calls, key: Uint8Array, revision: bigint): Promise<void> {
   try {
-    // Unlike the write's previous value, this reads no value, and does not refuse a user who may only write.
+    // Unlike `prevKv` on the write, ListFolder reads no value, and does not refuse a user who may only write.
     const { items: [first] } = await calls.complete(Inspect.method.listFolder, {
       prefix: key,
       limit: 1n,
@@ -55,16 +56,19 @@ export async function revokeReplaced(calls: Calls, key: Uint8Array, revision: bi
     });
     const ID = first?.name.length === 0 ? first.key!.lease : 0n;
     if (ID >> 32n !== tagOf(key)) return;
-    // Another client may have attached a key to it.
+    // The lease is revoked only if it has no keys, since another client may have attached one.
     const { keys, grantedTTL } = await calls.complete(Lease.method.leaseTimeToLive, { ID, keys: true });
     if (grantedTTL > 0 && keys.length === 0) await calls.complete(Lease.method.leaseRevoke, { ID });
   } catch (reason) {
-    // The lease expires.
+    // The client need not know of this failure, since the lease expires anyway.
     reportFault(reason);
   }
 }
 
-/** 31 bits, so that an ID is positive. The highest is set, because programs that choose their IDs often choose small ones. */
+/**
+ * The high half of a lease ID for `key`. It has 31 bits, so that the ID is positive. The top bit is set to avoid the
+ * small IDs that other programs often choose.
+ */
 function tagOf(key: Uint8Array): bigint {
   return BigInt(updateCrc32c(0, key) >>> 2 | 1 << 30);
 }

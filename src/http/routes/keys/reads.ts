@@ -35,7 +35,8 @@ export async function list(query: Query, calls: Calls): Promise<Content> {
 
 export async function listChildren(query: Query, calls: Calls): Promise<Content> {
   const { prefix, after, limit = PAGE_LENGTH_MAX, revision, serializable } = parametersOf("a list of children", query);
-  // ListFolder alone reads this member's state however old it is, hides what is forbidden, and ignores a namespace's rate limit.
+  // This Range adds what ListFolder lacks: linearizability, an error for forbidden keys, and the namespace's rate
+  // limit.
   await calls.call(KV.method.range, { ...prefixRange(prefix), revision, serializable, countOnly: true });
   const page = await calls.call(Inspect.method.listFolder, { prefix, after, limit, revision });
   const children = page.items.map(({ name, keyCount }) => {

@@ -1,8 +1,8 @@
 /**
  * POST with `renew`: a keep-alive of a key's lease, if the key still has the client's ETag.
  *
- * No rate limit refuses it, so it must be of no use as a read. A key that is missing, has changed or has no lease gets the same
- * error, and success needs the permission to write.
+ * Renewals are exempt from rate limits, so they must be useless as reads. A key that is missing, has changed or has no
+ * lease gets the same error, and success requires write permission.
  */
 
 import { KV } from "../../../gen/etcdserverpb/kv_pb.ts";
@@ -35,7 +35,7 @@ export async function renew(request: HttpRequest, query: Query, calls: Calls): P
   if (ID === 0n) throw NOT_RENEWED;
   const { TTL } = await calls.call(Lease.method.keepAlive, { ID });
   if (TTL <= 0n) throw NOT_RENEWED;
-  // A keep-alive may wait for an election, and its lease outlives a key that is deleted or replaced meanwhile.
+  // Check the key again: a keep-alive may wait for an election, and succeeds even if the key was replaced meanwhile.
   const { kvs } = await calls.call(KV.method.range, { ...unchanged, keysOnly: true });
   if (kvs.length === 0) throw NOT_RENEWED;
   return emptyContent(204, etag);

@@ -1,4 +1,6 @@
-/** What a request names: its path and query, decoded once to bytes. Bytes are held as Latin-1 text until they are checked. */
+/**
+ * Parses a request's path and query. They are percent-decoded once, and held as Latin-1 text until they are validated.
+ */
 
 import * as v from "valibot";
 import { bytesFromLatin1, utf8Text } from "../../../base/bytes.ts";
@@ -9,7 +11,7 @@ import { readBytes, RequestRoom } from "../../call/mod.ts";
 import { type HttpRequest, KEYS_PATH } from "../../exchange/mod.ts";
 import { badRequest } from "./errors.ts";
 
-/** Items on a page, by default and at most. */
+/** The default and maximum number of items on a page. */
 export const PAGE_LENGTH_MAX = 1000n;
 
 const KEYS_TARGET = /^\/kv(?:\/|$)/;
@@ -36,7 +38,7 @@ export function queryOf({ method, target, sentPath: path }: HttpRequest): Query 
   return query;
 }
 
-/** Rejects with an RpcError if the request, which is `what`, has a body. */
+/** Rejects with an RpcError if the request has a body. `what` names the request in that error. */
 export async function readNoBody(request: HttpRequest, what: string): Promise<void> {
   await readBytes(request, new RequestRoom(request, 0), () => badRequest(`${what} takes no body`));
 }

@@ -1,4 +1,4 @@
-/** Which request is served by what. */
+/** Routes each /kv request to its handler, by HTTP method and query. */
 
 import { Hono } from "hono";
 import { ownError, type RpcError, statusOfFault } from "../../../transport/rpc/call/mod.ts";
@@ -19,18 +19,18 @@ import { isSet, queryOf } from "./request.ts";
 import { watch } from "./watches.ts";
 import { put, remove } from "./writes.ts";
 
-/** Can be sent to another thread. */
+/** The options are plain data, so they can be sent to a front thread. */
 export interface KeysOptions {
-  /** In hexadecimal. */
+  /** The cluster ID in hexadecimal. */
   readonly clusterId: string;
   /** `--max-request-bytes` */
   readonly valueSizeMax: number;
 }
 
 interface KeysRouteOptions extends ServiceOptions {
-  /** Undefined: every request is refused. */
+  /** Undefined if `--http-keys` is off. Every request is then refused. */
   readonly keys?: KeysOptions;
-  /** The error for a host that is not certain to name this server. */
+  /** Returns an error unless `host` is known to be a name of this server. */
   readonly checkHost: (host: string) => RpcError | undefined;
 }
 

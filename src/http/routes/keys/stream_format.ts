@@ -11,9 +11,11 @@ import { responsePieces } from "./large_events.ts";
 import { INERT_FIELDS } from "./unary_format.ts";
 import { encodeUpdate } from "./updates.ts";
 
-/** A client reconnects after one to two times this, so that those of a failed member do not all arrive at once. */
+/**
+ * A client reconnects after one to two times this delay, so that a failed member's clients do not all arrive at once.
+ */
 const RETRY_MS = 1000;
-/** The same for a refused guest. It is one of a crowd, and each attempt may cost a TLS handshake. */
+/** A refused guest waits longer, since there may be thousands of them, and each attempt may cost a TLS handshake. */
 const GUEST_RETRY_MS = 10_000;
 
 const FIELDS: readonly HttpField[] = [...INERT_FIELDS, ["content-type", "text/event-stream; charset=utf-8"]];
@@ -29,12 +31,12 @@ export const EVENT_FORMAT: StreamFormat = {
   empty: (error) => error && refusalOf(error),
 };
 
-/** A field of the event that must follow it. */
+/** Returns an SSE `retry` field with jitter. It has no blank line, so an event must follow it. */
 function retryText(waitMs = 0, retryMs: number = RETRY_MS): string {
   return `retry: ${Math.round(waitMs + retryMs * (1 + Math.random()))}\n`;
 }
 
-/** Any status but 200 ends an `EventSource` for good, so only a permanent failure gets one. */
+/** Any status but 200 closes an `EventSource` permanently, so a transient error is sent as an event with status 200. */
 function refusalOf(error: RpcError): Content {
   if (!isTransient(error)) return problemContent(error, "GET");
   const retryMs = problemOf(error).reason === "GUEST_LIMIT_EXCEEDED" ? GUEST_RETRY_MS : RETRY_MS;

@@ -1,4 +1,4 @@
-/** The successful responses that are no watch: a value, a page of a list, or only a status. */
+/** The successful responses other than watches: a value, a page of a list, or only a status. */
 
 import { isUtf8 } from "node:buffer";
 import { bytesFromLatin1, latin1, utf8 } from "../../../base/bytes.ts";
@@ -6,13 +6,13 @@ import { urlText } from "../../../base/text/key_text.ts";
 import type { HttpField } from "../../../io/net.ts";
 import { type Content, TEXT_TYPE } from "../../exchange/mod.ts";
 
-/** A value is not executed, or embedded by another site. */
+/** Headers that keep a browser from executing a value, and other sites from embedding it. */
 export const INERT_FIELDS: readonly HttpField[] = [
   ["x-content-type-options", "nosniff"],
   ["content-security-policy", "sandbox; default-src 'none'"],
   ["cross-origin-resource-policy", "same-origin"],
 ];
-/** Nor is it kept by a shared cache, or served again without a permission check. */
+/** INERT_FIELDS, and a header that keeps caches from sharing a value or reusing it without a permission check. */
 export const SAFE_FIELDS: readonly HttpField[] = [...INERT_FIELDS, [
   "cache-control",
   "private, no-cache, no-transform",
@@ -30,7 +30,7 @@ export function valueContent(value: Uint8Array, etag: string): Content {
 }
 
 /**
- * `last` is the name of the last item, if more follow. `next` is only a query, so it also holds behind a proxy that serves these
+ * `last` is the name of the last item, if more follow. `next` is only a query, so it also works behind a proxy that serves these
  * routes under another path.
  */
 export function pageContent(

@@ -1,4 +1,4 @@
-/** A whole message of Observe as events. */
+/** Converts a whole Observe message to Server-Sent Events. */
 
 import { fromBinary } from "@bufbuild/protobuf";
 import { concatBytes, utf8 } from "../../../base/bytes.ts";
@@ -8,7 +8,9 @@ import { ObserveResponseSchema } from "../../../gen/keelson/v1/watch_pb.ts";
 import { sharedEncoding } from "../../call/mod.ts";
 import { HEARTBEAT, positionEvent, RESET, Revisions, stateMessageEnd, stateMessageStarts } from "./events.ts";
 
-/** The entries of a page as JSON, which all streams with equal entries share. At another revision they are only copied. */
+/**
+ * Encodes a page's entries as JSON without the revision, so that streams at different revisions can share the result.
+ */
 const ENTRIES = {
   encode(entries: Uint8Array): { readonly starts: readonly Uint8Array[]; readonly byteLength: number } {
     const starts = stateMessageStarts(fromBinary(ObserveResponseSchema, entries).entries).map((text) => utf8(text));
@@ -32,7 +34,7 @@ export function encodeUpdate(message: Uint8Array): Uint8Array {
   ]);
 }
 
-/** The entries come last in a message. Without any, this is its size. */
+/** Returns the offset of the entries, which come last in a message, or the message's size if it has none. */
 function entriesStartOf(message: Uint8Array): number {
   const reader = new WireReader(message);
   for (;;) {

@@ -31,7 +31,7 @@ export async function watch(
   });
 }
 
-/** HEAD starts no stream, but has the status of one. */
+/** Responds to HEAD with the status and headers that the watch would have, without starting a stream. */
 async function headOf(request: HttpRequest, calls: Calls, range: Partial<KeyRange>): Promise<Response> {
   calls.metadata.set("hasleader", "true");
   await calls.call(KV.method.range, { ...range, countOnly: true }).catch((reason) => {

@@ -34,7 +34,7 @@ export async function put(request: HttpRequest, query: Query, calls: Calls, valu
   const value = await readBytes(request, room, tooLarge), compare = await comparisonsOf(request, key, calls);
   const write = async (lease?: bigint): Promise<bigint> => {
     const call = (lease === undefined ? calls.call : calls.complete).bind(calls);
-    // A plain put is no transaction, which would need permission to read.
+    // An unconditional put avoids a transaction, which would need read permission.
     if (compare.length === 0) return (await call(KV.method.put, { key, value, lease })).header!.revision;
     const success = [{ request: { case: "requestPut" as const, value: { key, value, lease } } }];
     const { succeeded, header } = await call(KV.method.txn, { compare, success });
@@ -83,8 +83,9 @@ async function comparisonsOf(request: HttpRequest, key: Uint8Array, calls: Calls
 }
 
 /**
- * A transaction cannot compare the checksum, so it is compared here, with this member's copy of that revision. Unlike a range,
- * History adds neither a round to the quorum nor a request to the namespace's rate.
+ * Returns the mod revision that an ETag requires. A transaction cannot compare the ETag's checksum, so it is checked
+ * here against this member's copy of that revision. Unlike Range, History needs no quorum round trip, and does not
+ * count against the namespace's rate limit.
  */
 async function revisionOf(etag: string, key: Uint8Array, calls: Calls): Promise<bigint> {
   const { clusterId } = calls.services, revision = modRevisionOf(clusterId, etag) ?? NO_REVISION;
@@ -92,7 +93,7 @@ async function revisionOf(etag: string, key: Uint8Array, calls: Calls): Promise<
     const newest = (await calls.call(Inspect.method.history, { key, limit: 1n })).changes[0]?.kv;
     return newest?.modRevision === revision && etagOf(clusterId, newest) !== etag ? NO_REVISION : revision;
   } catch (reason) {
-    // The transaction is denied too, and the audit log then has the write.
+    // Continue to the transaction, which is denied too, so that the audit log records the attempted write.
     if (isDenial(reason)) return NO_REVISION;
     throw reason;
   }

@@ -14,7 +14,7 @@ export interface DebugOptions {
 }
 
 const PROFILES = "/debug/pprof/";
-/** As Go's: where the client does not say how long. */
+/** The default duration of a CPU profile, as in Go. */
 const SECONDS_DEFAULT = 30;
 
 const INDEX = `profile  CPU profile; ?seconds=30
@@ -41,7 +41,7 @@ export function debugRoutes(options: DebugOptions): Hono {
   return routes;
 }
 
-/** In the shape of Go's expvar: a line for each. */
+/** Serves /debug/vars in the format of Go's expvar, with one line per variable. */
 function varsResponse({ method }: Request, { vars }: DebugOptions): Response {
   if (method !== "GET") return methodNotAllowed();
   const lines = Object.entries(vars()).map(([name, value]) => `${JSON.stringify(name)}: ${JSON.stringify(value)}`);

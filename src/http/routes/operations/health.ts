@@ -7,18 +7,20 @@ import { methodNotAllowed, notFound, TEXT_TYPE, textError, textResponse } from "
 
 /** The state of the member that the operations endpoints report. */
 export interface ServerStatus {
-  /** Hexadecimal. A proxy has none. */
+  /** The member ID in hexadecimal. A gRPC proxy has none. */
   readonly memberId?: string;
   conditions(): readonly Condition[];
-  /** A range of one key, as root, of this member's state. Rejects with what went wrong. */
+  /** Reads one key from this member's local state, as root. Rejects if the read fails. */
   serializableRead(): Promise<void>;
-  /** The same, agreed on by a quorum. */
+  /** Like `serializableRead`, but linearizable, so it needs a quorum. */
   linearizableRead(): Promise<void>;
-  /** Undefined: not decided (cluster), unknown (storage). */
+  /**
+   * `cluster` is undefined until the cluster version is decided, and `storage` while the storage version is unknown.
+   */
   versions(): { readonly server: string; readonly cluster: string | undefined; readonly storage: string | undefined };
 }
 
-/** What is looked at, and where that is counted and written down. */
+/** The status that the health endpoints check, and the metrics and log in which they record the results. */
 export interface HealthOptions {
   readonly status: ServerStatus;
   readonly statistics: OperationsMetrics;
@@ -27,7 +29,7 @@ export interface HealthOptions {
 
 const QUARANTINED = "this member's data differs from that of the majority";
 
-/** The checks that fail for a condition, and their texts. */
+/** By check name: the condition that makes the check fail, and its failure text. */
 const CHECKS: Readonly<Record<string, readonly [ConditionCode, string]>> = {
   data_corruption: ["ALARM_CORRUPT", "alarm activated: CORRUPT"],
   non_learner: ["LEARNER", "not supported for learner"],
@@ -39,7 +41,7 @@ const CHECKS: Readonly<Record<string, readonly [ConditionCode, string]>> = {
 /** Checks that etcd does not have: they show in a report only when they fail. */
 const OWN_CHECKS: ReadonlySet<string> = new Set(["disk", "capacity", "quarantine"]);
 
-/** The reasons of /health. */
+/** The texts that /health gives as its `reason`, by condition. */
 const ALARMS: Partial<Record<ConditionCode, string>> = { ALARM_NOSPACE: "NOSPACE", ALARM_CORRUPT: "CORRUPT" };
 const SHORTAGES: Partial<Record<ConditionCode, string>> = {
   DISK_FULL: "DISK FULL",
@@ -69,7 +71,7 @@ export function healthResponse(
   }, log);
 }
 
-/** Responds in the form of /health. `problem` says what is wrong, and is empty where nothing is. */
+/** Responds in the format of /health. `problem` returns the reason for a failure, or an empty string if healthy. */
 export async function serveHealth(method: string, problem: () => Promise<string>, log: Logger): Promise<Response> {
   if (method !== "GET") {
     log.warn("/health error", { "status-code": 405 });
@@ -93,8 +95,8 @@ async function healthProblem(query: URLSearchParams, status: ServerStatus, log: 
     return `ALARM ${alarm}`;
   }
   const isSerializable = query.get("serializable") === "true";
-  // Such a client wants to know whether to start this process again (kubeadm up to 1.30). That would begin the repair again, and
-  // take a vote from the cluster.
+  // A serializable check is a liveness probe (kubeadm up to 1.30), so quarantine must not fail it. A restart would
+  // begin the repair again, and cost the cluster a voter.
   if (!isSerializable && find(conditions, "QUARANTINED")) {
     log.warn("serving /health false; this member is in quarantine");
     return `QUARANTINE: ${QUARANTINED}`;
@@ -178,7 +180,7 @@ async function runChecks(
   });
 }
 
-/** Commands of release 0.3.0 look for the line that begins with "quorum lost". */
+/** Formats a condition as one line. The CLI of release 0.3.0 looks for the line that begins with "quorum lost". */
 function lineOf(one: Condition): string {
   return `${headOf(one)}${one.remedy ? `; ${one.remedy}` : ""} (${one.code})`;
 }

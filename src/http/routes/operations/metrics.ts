@@ -1,9 +1,9 @@
-/** What was asked of the pages for operators, and what came of it. */
+/** Counts the requests to the health and metrics endpoints, and their results. */
 
 export interface CheckMetrics {
   readonly type: "livez" | "readyz";
   readonly name: string;
-  /** What the last look found. */
+  /** The result of the latest check. */
   isHealthy: boolean;
   successCount: number;
   errorCount: number;
@@ -31,7 +31,7 @@ export class OperationsMetrics {
     else check.errorCount++;
   }
 
-  /** Those of /livez and /readyz that were ever run. */
+  /** The checks of /livez and /readyz that have run at least once. */
   get checks(): readonly CheckMetrics[] {
     return [...this.#checks.values()];
   }

@@ -1,10 +1,10 @@
-/** Profiles in the format of pprof (profile.proto), packed as its tools expect them. */
+/** Profiles in the format of pprof (profile.proto), gzipped as its tools expect them. */
 
 import { gzipSync } from "node:zlib";
 import { utf8 } from "../../../base/bytes.ts";
 import { WireWriter } from "../../../base/varint.ts";
 
-/** A place in the program. */
+/** A stack frame. */
 export interface Frame {
   readonly name: string;
   readonly file: string;
@@ -18,7 +18,7 @@ export interface ProfileHead {
   readonly types: readonly ValueType[];
   readonly timeMs: number;
   readonly durationMs?: number;
-  /** How much of what there is between two samples. */
+  /** The sampling period: the amount of `type` between two samples. */
   readonly period: readonly [type: ValueType, value: number];
 }
 
@@ -28,7 +28,8 @@ export interface ProfileHead {
  *     Location  1 id  4 {1 id of a function  2 line}
  *     Function  1 id  2 name  3 system name  4 file
  *
- * Strings are numbers of the table 6, whose first one is empty. A frame is a location and a function of the same id.
+ * A string is an index into the table in field 6, whose first entry is empty. Each frame becomes a Location and a
+ * Function with the same ID.
  */
 export class ProfileWriter {
   readonly #profile = new WireWriter(65_536);

@@ -1,16 +1,16 @@
-/** What the runtime measures of itself, as profiles. Bun and Deno both have the inspector of Node.js. */
+/** Records CPU and heap profiles with Node.js's inspector and heap snapshot APIs, which both Bun and Deno provide. */
 
 import { type Profiler, Session } from "node:inspector/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { getHeapSnapshot } from "node:v8";
 import { type Frame, ProfileWriter } from "./profile.ts";
 
-/** Between two looks at what the CPU does. */
+/** The sampling interval of a CPU profile. */
 const SAMPLE_MICROSECONDS = 5000;
-/** Names of classes are short; what is longer is the text of a program. */
+/** Names in a heap profile are truncated. Class names are short, so a longer name is source code. */
 const NAME_LENGTH_MAX = 100;
 
-/** Where the time of the CPU goes, for so long. Resolves early, with what there is, once `signal` says so. */
+/** Records a CPU profile for `durationMs`. If `signal` aborts, it resolves early with the samples so far. */
 export async function recordProcessor(durationMs: number, signal: AbortSignal): Promise<Uint8Array<ArrayBuffer>> {
   const session = new Session();
   session.connect();
@@ -56,7 +56,7 @@ interface HeapSnapshot {
   readonly strings: readonly string[];
 }
 
-/** What takes memory, by class. Nothing else runs while the runtime looks, a second or more where there is much. */
+/** Records heap usage by class. Taking the snapshot blocks the thread, for a second or more if the heap is large. */
 export async function recordHeap(): Promise<Uint8Array<ArrayBuffer>> {
   const timeMs = Date.now();
   const pieces: string[] = [];
@@ -65,7 +65,7 @@ export async function recordHeap(): Promise<Uint8Array<ArrayBuffer>> {
   const [type, name, size] = ["type", "name", "self_size"].map((field) => meta.node_fields.indexOf(field));
   const classes = new Map<string, [count: number, size: number]>();
   for (let i = 0; i < nodes.length; i += meta.node_fields.length) {
-    // The name of a text is the text itself, which may be a client's secret.
+    // Only objects are reported by name. The name of a string is its content, which may be a client's secret.
     const kind = meta.node_types[0][nodes[i + type]];
     const isObject = kind === "object" || kind === "native" || kind === "closure";
     const key = isObject ? strings[nodes[i + name]].slice(0, NAME_LENGTH_MAX) || "(anonymous)" : `(${kind})`;

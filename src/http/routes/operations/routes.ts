@@ -14,7 +14,10 @@ export interface OperationsOptions {
   readonly status: ServerStatus;
   /** The page of /metrics, in Prometheus' text format. */
   metrics(): Promise<Uint8Array<ArrayBuffer>>;
-  /** The same for `--listen-metrics-urls`, with what clients must not see. Default: `metrics`. */
+  /**
+   * The /metrics page for `--listen-metrics-urls`, which may include data that clients must not see. Default:
+   * `metrics`.
+   */
   readonly operatorMetrics?: () => Promise<Uint8Array<ArrayBuffer>>;
   /** Counters of these pages, which the metrics show. */
   readonly statistics: OperationsMetrics;
@@ -39,7 +42,7 @@ function queryOf({ url }: HonoRequest): URLSearchParams {
   return new URL(url).searchParams;
 }
 
-/** Served for any method, as by etcd. */
+/** As in etcd, /metrics responds to every HTTP method. */
 async function metricsResponse(
   { headers }: Request,
   { metrics, statistics }: OperationsOptions,

@@ -7,21 +7,21 @@ import { CANCELED } from "../../../transport/rpc/call/mod.ts";
 import type { ChunkReader, Outlet, OutletListener, RequestBody } from "../../exchange/mod.ts";
 import { CloseCode, closeFrame, frame, frameHead, type FrameListener, FrameReader, Opcode } from "./frames.ts";
 
-/** What a WebSocket keeps for a stream. */
+/** The memory that a WebSocket holds for a streamed response. */
 const WEBSOCKET_STREAM_COST = 3 * 1024;
 /** A longer message is given to its reader in chunks, so that other clients are served between them. */
 const CHUNK_SIZE_MAX = 64 * 1024;
 
 export class WebSocketConnection implements FrameListener, RequestBody {
   readonly #exchange: Http1Exchange;
-  /** It holds the client's messages, and ends when either side has closed. */
+  /** The memory for the client's messages. The reservation ends when either side closes. */
   readonly #reservation: Reservation;
   #listener: OutletListener | undefined = undefined;
-  /** Messages that were not taken yet, the bytes that are held for them, and who waits for one. */
+  /** The messages that were not taken yet, the bytes reserved for them, and the callback of a waiting `next`. */
   #messages: Uint8Array[] = [];
   #heldSize = 0;
   #onMessage: (() => void) | undefined = undefined;
-  /** Bytes that the frame being sent still lacks. No other frame can be sent before them. */
+  /** The bytes that remain to be written of the current frame. No other frame can be sent before them. */
   #frameLeftSize = 0;
   /** The response to the last ping, until it can be sent. RFC 6455, section 5.5.3: earlier pings need none. */
   #pong: Uint8Array | undefined = undefined;
@@ -39,7 +39,7 @@ export class WebSocketConnection implements FrameListener, RequestBody {
     if (exchange.isClosed) this.#end();
   }
 
-  /** Set by its user while the request or response cannot continue without a message from the client. */
+  /** The caller sets this while it cannot continue without a message from the client, so that stalls are detected. */
   set awaitsClient(isAwaited: boolean) {
     this.#exchange.awaitsClient = isAwaited;
   }
@@ -61,7 +61,9 @@ export class WebSocketConnection implements FrameListener, RequestBody {
     return this.#messages.shift();
   }
 
-  /** Reads the messages as one body. It never resolves: the end of a socket completes no request. */
+  /**
+   * Reads the messages as one request body. It never resolves, because closing the socket does not complete a request.
+   */
   async read(take: ChunkReader, pacing?: Pacing): Promise<void> {
     for (let message; (message = await this.next()) !== undefined; message = undefined) {
       await this.pass(message, take, pacing);
@@ -78,7 +80,7 @@ export class WebSocketConnection implements FrameListener, RequestBody {
     }
   }
 
-  /** Bytes that the message being sent still lacks. */
+  /** The bytes that remain to be written of the current frame. */
   get frameLeftSize(): number {
     return this.#frameLeftSize;
   }
@@ -97,7 +99,7 @@ export class WebSocketConnection implements FrameListener, RequestBody {
     return isFlowing;
   }
 
-  /** A frame that has begun cannot be followed by a close frame, so its client sees a failure. */
+  /** Closes the connection. In the middle of a frame no close frame can be sent, so the client then sees a failure. */
   close(code: number = CloseCode.NORMAL): void {
     if (this.#frameLeftSize === 0) this.#exchange.share(closeFrame(code));
     this.#exchange.end();
@@ -127,7 +129,9 @@ export class WebSocketConnection implements FrameListener, RequestBody {
     this.#listener?.onGone();
   }
 
-  /** A client that sends pings and never reads has one pong waiting for it. */
+  /**
+   * Sends the pending pong if the socket accepts it. A client that pings and never reads thus queues at most one pong.
+   */
   #sendPong(): void {
     if (this.#pong === undefined || this.#frameLeftSize > 0 || !this.#exchange.continueOrAwaitDrain()) return;
     this.#exchange.share(this.#pong);

@@ -20,7 +20,7 @@ const CONTROL_SIZE_MAX = 125;
 const HEADER_SIZE_MAX = 14;
 const MASK_SIZE = 4;
 
-/** The watchers of one event follow each other, and their frames have one size. */
+/** The last frame header is cached, because one event is sent to many watchers in a row, in frames of the same size. */
 let lastHead = { opcode: -1, size: 0, bytes: EMPTY_BYTES };
 
 /** The header of a message of one frame. A server never masks. */
@@ -64,7 +64,7 @@ export class FrameReader {
   readonly #reservation: Reservation;
   #isClosed = false;
 
-  // The frame being read: its header, as far as it is there, then its payload.
+  // The state of the frame being read: first its header, then its payload.
   readonly #header = new Uint8Array(HEADER_SIZE_MAX);
   #headerSize = 0;
   #isInPayload = false;
@@ -73,12 +73,12 @@ export class FrameReader {
   #payloadLeft = 0;
 
   #control: Uint8Array = EMPTY_BYTES;
-  /** The message that the data frames make up, in a buffer that doubles as it must. */
+  /** The message assembled from data frames so far, in a buffer that doubles when needed. */
   #message: Uint8Array = EMPTY_BYTES;
   #messageSize = 0;
   #isInMessage = false;
 
-  /** `reservation` holds what messages take. */
+  /** The memory for messages is counted in `reservation`. */
   constructor(listener: FrameListener, reservation: Reservation) {
     this.#listener = listener;
     this.#reservation = reservation;
@@ -113,7 +113,7 @@ export class FrameReader {
     return (this.#header[0] & 0x80) !== 0;
   }
 
-  /** Looks at the header after each of its bytes. */
+  /** Parses the header as far as it has arrived. It is called after each header byte. */
   #readHeader(): void {
     const header = this.#header;
     if (this.#headerSize < 2) return;
@@ -135,11 +135,11 @@ export class FrameReader {
     const [first, second] = this.#header;
     const opcode = this.#opcode;
     if ((first & 0x70) !== 0) return false;
-    // Section 5.1: a client masks.
+    // Section 5.1: a client must mask its frames.
     if ((second & 0x80) === 0) return false;
-    // Section 5.5: control frames are short and whole.
+    // Section 5.5: control frames must be short and unfragmented.
     if (this.#isControl) return opcode <= Opcode.PONG && this.#isFinal && (second & 0x7f) <= CONTROL_SIZE_MAX;
-    // Section 5.4: a message begins with its kind, and continues without.
+    // Section 5.4: a message's first frame is TEXT or BINARY, and all later ones are CONTINUATION.
     return opcode <= Opcode.BINARY && (opcode === Opcode.CONTINUATION) === this.#isInMessage;
   }
 

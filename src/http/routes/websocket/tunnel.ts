@@ -19,15 +19,17 @@ import { CloseCode, Opcode } from "./frames.ts";
 import { isWebSocket, postOf, upgradeResponse } from "./upgrade.ts";
 
 const PATH = /^(?:\/console\/api)?\/keelson\.v1\./;
-/** What a page may say for itself, as with `fetch`. */
+/** The headers that a page may set in its tunneled request, as it could with `fetch`. */
 const PAGE_HEADERS = ["content-type", "connect-protocol-version", "token", "hasleader"];
-/** What only the browser may say. */
+/** The headers that are taken only from the handshake, so that a page cannot forge them. */
 const BROWSER_HEADERS = ["origin", "cookie"];
 const HEADERS_SIZE_MAX = 16 * 1024;
-/** Milliseconds in which the client has to send a part of its request. */
+/** The timeout for each of the two messages of a tunneled request: its headers and its body. */
 const MESSAGE_MS_MAX = 60_000;
 
-/** Accepts a tunnel from any origin, and gives `app` its request. A page can then read a refusal too. */
+/**
+ * Accepts a tunnel from any origin and passes its request to `app`, which checks it. A page can thus read a refusal.
+ */
 export function tunnel(app: HttpApp): MiddlewareHandler<HttpEnvironment> {
   return ({ env: request }, next) => {
     const isTunnel = isWebSocket(request) &&
@@ -51,7 +53,7 @@ async function serve(app: HttpApp, handshake: HttpRequest, connection: WebSocket
   await serveRequest(app, postOf(handshake, fields, body, outlet));
 }
 
-/** Undefined: the client has left, or was too slow, which closes the connection. */
+/** Returns the next message, or undefined if the client has left or timed out. A timeout closes the connection. */
 function receive(connection: WebSocketConnection, clock: Clock): Promise<Uint8Array | undefined> {
   const timer = clock.after(MESSAGE_MS_MAX, () => connection.close(CloseCode.PROTOCOL_ERROR));
   return connection.next().finally(() => timer.cancel());
@@ -92,7 +94,7 @@ class TunnelOutlet extends WebSocketOutlet implements OutletListener {
     return this.#unacknowledgedSize < TUNNEL_WINDOW_SIZE;
   }
 
-  /** Also while the window is open: a socket that is not read shows no ping and no close. */
+  /** Reads acknowledgments even while the window is open, since pings and the close frame would otherwise go unseen. */
   async takeAcknowledgements(): Promise<void> {
     while (await this.connection.next() !== undefined) {
       if (this.#isWindowOpen) continue;
@@ -103,7 +105,7 @@ class TunnelOutlet extends WebSocketOutlet implements OutletListener {
   }
 }
 
-/** Undefined: the message is missing or malformed. */
+/** Returns the headers of the tunneled request, or undefined if their message is missing or malformed. */
 function fieldsOf(handshake: HttpRequest, message: Uint8Array | undefined): HttpField[] | undefined {
   if (message === undefined || message.length > HEADERS_SIZE_MAX) return undefined;
   try {

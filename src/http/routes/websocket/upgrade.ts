@@ -9,13 +9,15 @@ import { WebSocketConnection } from "./connection.ts";
 const HANDSHAKE_GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 const VERSION = "13";
 
-/** Any other offer, such as h2c, is ignored. */
+/** Whether a request asks for a WebSocket. Other upgrade offers, such as h2c, are ignored. */
 export function isWebSocket({ method, headers, upgradable }: HttpRequest): boolean {
   return method === "GET" && upgradable !== undefined && hasToken(headers.get("upgrade"), "websocket") &&
     hasToken(headers.get("connection"), "upgrade");
 }
 
-/** For a request that `isWebSocket`. It counts in the budget until `serve` is done. */
+/**
+ * Completes the handshake of a request for which `isWebSocket` is true. It counts in the budget until `serve` is done.
+ */
 export function upgradeResponse(
   { headers, upgradable, budget, outlet }: HttpRequest,
   protocol: string | undefined,
