@@ -1,8 +1,7 @@
 /**
  * The first thing that the executable runs, before anything else of it is loaded: JavaScriptCore reads its options from
- * the
- * environment only, and only when a process starts. So a server starts itself again, once, with the options below: same
- * process id, arguments and files, about 10 ms later. On systems that count reserved memory as used, every command
+ * the environment only, and only when a process starts. So a server starts itself again, once, with the options below:
+ * same process id, arguments and files, about 10 ms later. On systems that count reserved memory as used, every command
  * restarts, with `SMALL_RESERVATIONS`.
  */
 
@@ -49,16 +48,17 @@ export const RUNTIME_OPTIONS: Readonly<Record<string, string>> = {
   MIMALLOC_PURGE_DELAY: "1000",
   MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "2000",
   /**
-   * Threads for file operations, started when needed. The default is one per core, so on a small machine a checkpoint and
-   * one slow read of a value would make the WAL wait. See io/system/read_threads.ts.
+   * Threads for file operations, started when needed. The default is one per core, so on a small machine a checkpoint
+   * and one slow read of a value would make the WAL wait. See io/system/read_threads.ts.
    */
   UV_THREADPOOL_SIZE: "16",
 };
 
 /**
- * By default the runtime reserves 6 GB that it never touches: 4 for the shapes of objects, 1 for compiled code and 1 as the
- * allocator's first arena. With these an idle member reserves 0.6 GB. They are not the default because the first two are
- * hard limits. If the runtime crashes before this file runs, the user must set them: docs/install.md lists them.
+ * By default the runtime reserves 6 GB that it never touches: 4 for the shapes of objects, 1 for compiled code and 1 as
+ * the allocator's first arena. With these an idle member reserves 0.6 GB. They are not the default because the first
+ * two are hard limits. If the runtime crashes before this file runs, the user must set them: docs/install.md lists
+ * them.
  */
 export const SMALL_RESERVATIONS: Readonly<Record<string, string>> = {
   BUN_JSC_structureHeapSizeInKB: String(256 << 10),

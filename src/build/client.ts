@@ -1,9 +1,9 @@
 /**
  * `npm run build` also makes dist/client, the npm package of the client (src/client). An argument names another folder.
  *
- * It has ES modules, of which a page gets only the parts that it imports, and in `cjs` the same as CommonJS. A program must never
- * load both, or `instanceof EtcdError` and `SKIP` would fail between its parts. So the runtime selects the build, whether the
- * program uses `import` or `require`: see `conditionsOf`.
+ * It has ES modules, of which a page gets only the parts that it imports, and in `cjs` the same as CommonJS. A program
+ * must never load both, or `instanceof EtcdError` and `SKIP` would fail between its parts. So the runtime selects the
+ * build, whether the program uses `import` or `require`: see `conditionsOf`.
  */
 
 import { copyFile, mkdir, readFile, rm, writeFile } from "node:fs/promises";
@@ -67,7 +67,9 @@ async function buildCommonJs(folder: string): Promise<void> {
   }
 }
 
-/** Both builds share one set of declarations. It is CommonJS, since ES modules can refer to that, but not the reverse. */
+/**
+ * Both builds share one set of declarations. It is CommonJS, since ES modules can refer to that, but not the reverse.
+ */
 async function buildSharedTypes(commonJs: string): Promise<void> {
   await buildTypes("client", Object.values(ENTRIES), [commonJs]);
   for (const module of Object.values(ENTRIES)) {

@@ -1,4 +1,7 @@
-/** `npm run build:client`: the client's package, in dist. A release packs the same files with GNU tar, which only Linux has. */
+/**
+ * `npm run build:client`: the client's package, in dist. A release packs the same files with GNU tar, which only Linux
+ * has.
+ */
 
 import { $ } from "bun";
 import { glob, mkdir, mkdtemp, rm } from "node:fs/promises";

@@ -2,7 +2,10 @@
 
 import { join } from "node:path";
 
-/** Creates the folder `cjs` in `parent`, and returns its path. Node.js and TypeScript read its .js and .d.ts files as CommonJS. */
+/**
+ * Creates the folder `cjs` in `parent`, and returns its path. Node.js and TypeScript read its .js and .d.ts files as
+ * CommonJS.
+ */
 export async function makeCommonJsFolder(parent: string): Promise<string> {
   const folder = join(parent, "cjs");
   await Bun.write(join(folder, "package.json"), '{ "type": "commonjs" }\n');

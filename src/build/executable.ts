@@ -23,8 +23,7 @@ export const CODE_OPTIONS: readonly string[] = [
  * The output's bytes depend on its file name, but not on its folder.
  *
  * By default a compiled program loads `.env` and `bunfig.toml` from its working directory, and a preload named there
- * runs
- * code: a server must not do that, so both are switched off. `sealRuntime` disables the environment variables that
+ * runs code: a server must not do that, so both are switched off. `sealRuntime` disables the environment variables that
  * could do the same.
  *
  * Resolves to the sizes of the console in it.

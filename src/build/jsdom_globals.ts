@@ -1,6 +1,6 @@
 /**
- * Part of the client's CommonJS build, which loads it first. Jest's jsdom environment hides web APIs that both Node.js and
- * browsers have, and this supplies those that the client needs. Everywhere else it changes nothing.
+ * Part of the client's CommonJS build, which loads it first. Jest's jsdom environment hides web APIs that both Node.js
+ * and browsers have, and this supplies those that the client needs. Everywhere else it changes nothing.
  */
 
 function nodeGlobals(): typeof globalThis {

@@ -13,8 +13,8 @@ const BUNDLE = join(ROOT, SERVER_BUNDLE);
 const TESTING = join(ROOT, "dist/testing");
 
 /**
- * Bytecode needs CommonJS, which has neither top-level await nor `import.meta`. Each module keeps the URL of its source file,
- * which the package ships too: worker threads and the console's builder are loaded from there.
+ * Bytecode needs CommonJS, which has neither top-level await nor `import.meta`. Each module keeps the URL of its source
+ * file, which the package ships too: worker threads and the console's builder are loaded from there.
  */
 const AS_COMMON_JS: BunPlugin = {
   name: "as CommonJS",

@@ -12,7 +12,9 @@ const PEER_PATHS = {
   "@bufbuild/protobuf/*": [join(PROTOBUF, "*/index.d.ts")],
 };
 
-/** Writes the declarations of `entries`, modules of src/`folder`, and of all modules that they refer to, to each output. */
+/**
+ * Writes the declarations of `entries`, modules of src/`folder`, and of all modules that they refer to, to each output.
+ */
 export async function buildTypes(
   folder: string,
   entries: readonly string[],

@@ -1,4 +1,7 @@
-/** `keelson config`: what a server would start with, and where each value comes from, as a file that `--config-file` takes. */
+/**
+ * `keelson config`: what a server would start with, and where each value comes from, as a file that `--config-file`
+ * takes.
+ */
 import { defaultValue, fileKey, type Flag, FLAGS, type FlagValue, type Settings, variableName } from "./flags/mod.ts";
 
 const HEAD = `# The settings that result from these flags, variables or file. Use this text with --config-file.

@@ -25,7 +25,9 @@ export function interfaceAddresses(): ReturnType<typeof networkInterfaces> {
   }
 }
 
-/** Columns of the kernel's table: interface, destination, gateway, flags, counters, metric, mask, ... in hexadecimal. */
+/**
+ * Columns of the kernel's table: interface, destination, gateway, flags, counters, metric, mask, ... in hexadecimal.
+ */
 export function defaultRouteInterface(table: string): string | undefined {
   let best: { name: string; metric: number } | undefined;
   for (const line of table.split("\n").slice(1)) {

@@ -1,4 +1,4 @@
-/** With `--cluster-peers`: which of the peers this member is, and the name and URLs that follow from that. */
+/** Determines which entry of `--cluster-peers` is this member, and derives its name and URLs from that. */
 
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";

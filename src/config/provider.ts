@@ -64,7 +64,10 @@ export function providerProblem(settings: Settings): string | undefined {
   return undefined;
 }
 
-/** Throws an Error that names the flag where a file cannot be used. A provider that cannot be reached is asked again later. */
+/**
+ * Throws an Error that names the flag where a file cannot be used. A provider that cannot be reached is asked again
+ * later.
+ */
 export function openProvider(provider: ProviderSettings, log: Logger): ProviderTokens {
   const keys = new ProviderKeys({ clock: systemClock, log, load: keyLoader(provider, log) });
   return new IssuedTokens(provider, keys, systemClock, log);

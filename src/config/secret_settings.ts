@@ -1,4 +1,4 @@
-/** What `--secret-file` changes about the other settings: the default URLs, and which TLS flags may accompany it. */
+/** Applies `--secret-file` to the other settings: it changes the default URLs, and excludes some TLS flags. */
 
 import { isIP } from "node:net";
 import { isSecureScheme } from "../io/net.ts";

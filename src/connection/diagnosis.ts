@@ -23,7 +23,9 @@ import type { ClientSettings } from "./settings.ts";
 
 /** Milliseconds in which an endpoint has to respond: enough for a TLS handshake across an ocean. */
 const DIAGNOSIS_MS_MAX = 1500;
-/** The report of /readyz without the check that would wait for a quorum. etcd and earlier releases ignore the format. */
+/**
+ * The report of /readyz without the check that would wait for a quorum. etcd and earlier releases ignore the format.
+ */
 const QUICK_REPORT = "/readyz?verbose&exclude=linearizable_read&format=json";
 
 interface EndpointState extends Problem {

@@ -1,7 +1,6 @@
 /**
  * How a command reaches members: by its flags and ETCDCTL_ variables, with the client of `src/client` over gRPC, and
- * with
- * errors that say what to do.
+ * with errors that say what to do.
  *
  * Knows nothing of what commands ask.
  *

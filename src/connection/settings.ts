@@ -9,8 +9,8 @@ import { checkKeyPair, secretTls, tlsOf, type TlsSettings } from "./tls_settings
 export interface ClientSettings {
   readonly endpoints: readonly string[];
   /**
-   * For how long a login, or a request without a deadline, retries unreachable endpoints; 0: one attempt. As in etcdctl, any other
-   * request retries them until `commandTimeoutMs` is over.
+   * For how long a login, or a request without a deadline, retries unreachable endpoints; 0: one attempt. As in
+   * etcdctl, any other request retries them until `commandTimeoutMs` is over.
    */
   readonly dialTimeoutMs: number;
   readonly commandTimeoutMs: number;

@@ -47,8 +47,8 @@ export function tlsOf(
 }
 
 /**
- * Throws a CommandError if an endpoint would be sent a client certificate that the runtime cannot load: the connection would
- * be retried in vain until the timeout. `prefix` begins the names of the flags.
+ * Throws a CommandError if an endpoint would be sent a client certificate that the runtime cannot load: the connection
+ * would be retried in vain until the timeout. `prefix` begins the names of the flags.
  */
 export async function checkKeyPair(
   tls: TlsSettings | undefined,
@@ -86,8 +86,8 @@ function readPem(path: string): string {
  * certificate.
  *
  * `ca`, `cert` and `key` of the result follow renewals and changes of the file, so read them for each connection. The
- * CAs of
- * `given` are trusted as well, and its certificate replaces root's. Throws a CommandError if the file cannot be used.
+ * CAs of `given` are trusted as well, and its certificate replaces root's. Throws a CommandError if the file cannot be
+ * used.
  */
 export async function secretTls(
   file: string,

@@ -1,4 +1,6 @@
-/** npm's `prepare` script: builds what the package ships in dist, for `npm pack` and for installs from git or a path. */
+/**
+ * npm's `prepare` script: builds what the package ships in dist, for `npm pack` and for installs from git or a path.
+ */
 
 import { spawnSync } from "node:child_process";
 import { existsSync, lstatSync, mkdirSync, realpathSync, unlinkSync } from "node:fs";
@@ -23,11 +25,13 @@ if (env["npm_command"] !== "ci" && !isInstallingInClone) {
 }
 
 /**
- * With --global, npm's `npm install` in the clone is global too. It installs no dependencies there, and replaces the folder that
- * the package is about to be unpacked into with a link to the clone, which npm then deletes. This restores the folder.
+ * With --global, npm's `npm install` in the clone is global too. It installs no dependencies there, and replaces the
+ * folder that the package is about to be unpacked into with a link to the clone, which npm then deletes. This restores
+ * the folder.
  *
- * Dependencies that npm had unpacked there meanwhile would be lost. That is why package.json has `bundleDependencies`: npm unpacks
- * such a package before its dependencies, not together with them. It names a development dependency, so nothing is bundled.
+ * Dependencies that npm had unpacked there meanwhile would be lost. That is why package.json has `bundleDependencies`:
+ * npm unpacks such a package before its dependencies, not together with them. It names a development dependency, so
+ * nothing is bundled.
  *
  * @returns {void}
  */
@@ -41,7 +45,8 @@ function unlinkTemporaryClone() {
 }
 
 /**
- * Ends this process if the program fails. Its output goes to standard error, because scripts read the output of `npm pack`.
+ * Ends this process if the program fails. Its output goes to standard error, because scripts read the output of
+ * `npm pack`.
  *
  * @param {string} program
  * @param {readonly string[]} args

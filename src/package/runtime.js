@@ -1,6 +1,6 @@
 /**
- * How the npm package runs Keelson: on the Bun that it depends on. The files of this folder are JavaScript because Node.js runs
- * them as they are, also where the package manager runs no build step.
+ * How the npm package runs Keelson: on the Bun that it depends on. The files of this folder are JavaScript because
+ * Node.js runs them as they are, also where the package manager runs no build step.
  */
 
 import { existsSync } from "node:fs";
@@ -15,7 +15,10 @@ export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** The server with its bytecode, which starts in half the time of the sources (build/package). */
 export const SERVER_BUNDLE = "dist/server/main.cjs";
 
-/** Bun obeys these, for example by preloading code. The executable ignores them (build/runtime), and so must the package. */
+/**
+ * Bun obeys these, for example by preloading code. The executable ignores them (build/runtime), and so must the
+ * package.
+ */
 const BUN_VARIABLES = /^BUN_(?:OPTIONS$|INSPECT)/;
 
 /**

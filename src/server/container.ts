@@ -8,8 +8,8 @@ import { dirname } from "node:path";
 import { type Environment, FLAGS, type Settings } from "../config/mod.ts";
 
 /**
- * A runtime passes the image's default arguments, which open the client port, when the user gives none. They must yield to
- * ETCD_* variables, although a flag and its variable otherwise conflict.
+ * A runtime passes the image's default arguments, which open the client port, when the user gives none. They must yield
+ * to ETCD_* variables, although a flag and its variable otherwise conflict.
  */
 export function withoutOverriddenDefaults(args: readonly string[], environment: Environment): string[] {
   if (args.join(" ") !== environment.KEELSON_IMAGE_ARGS) return [...args];

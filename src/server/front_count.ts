@@ -48,7 +48,9 @@ export function autoFrontMetric(memorySizeMax: number): Metric {
   );
 }
 
-/** The number of front threads for a process that may use so many cores and bytes. The main thread keeps a whole core. */
+/**
+ * The number of front threads for a process that may use so many cores and bytes. The main thread keeps a whole core.
+ */
 export function frontCountFor(coreCount: number, memorySize: number, platform: NodeJS.Platform): number {
   const count = Math.floor(Math.min(coreCount - 1, memorySize / MEMORY_PER_THREAD, AUTO_COUNT_MAX));
   // Only Linux balances the connections of one port across threads.

@@ -380,7 +380,7 @@ function originOf(config: Config, security: Security, log: ProcessLogger): Promi
   });
 }
 
-/** What the protocol handlers serve. */
+/** The RPC methods and the operators' endpoints that the client port serves. */
 interface Handlers {
   readonly methods: readonly Method[];
   readonly operations: OperationsOptions;

@@ -7,7 +7,9 @@ import { ETCD_VERSION, KEELSON_VERSION } from "../base/version.ts";
 /** Set by a build in a git checkout, for the executable and the npm package. */
 declare const KEELSON_GIT_SHA: string | undefined;
 
-/** `git archive` replaces this with the commit (.gitattributes). Package managers install such archives from git hosts. */
+/**
+ * `git archive` replaces this with the commit (.gitattributes). Package managers install such archives from git hosts.
+ */
 const ARCHIVED_COMMIT = "$Format:%H$";
 
 /** The first line is etcd's, letter for letter: scripts read it. */

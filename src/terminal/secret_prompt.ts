@@ -6,8 +6,8 @@ import { CommandError, ExitCode } from "./command_line/mod.ts";
 import { raiseSignal } from "./raise_signal.ts";
 
 /**
- * A line that is being typed with the terminal's own editing switched off. Terminals then send bytes as keys are pressed, and
- * no signal for Ctrl-C.
+ * A line that is being typed with the terminal's own editing switched off. Terminals then send bytes as keys are
+ * pressed, and no signal for Ctrl-C.
  */
 export class SecretLine {
   text = "";

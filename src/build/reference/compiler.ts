@@ -8,7 +8,10 @@ const ROOT = join(import.meta.dirname, "../../..");
 /** The entry in `.bin` is not used, because on Windows it is a batch file. */
 const COMPILER = join(ROOT, "node_modules/typescript/bin/tsc");
 
-/** The declarations of `entries`, modules of src, and of all that they import, by module. `npm run check` checks the types. */
+/**
+ * The declarations of `entries`, modules of src, and of all that they import, by module. `npm run check` checks the
+ * types.
+ */
 export async function declarationFiles(entries: readonly string[]): Promise<Map<string, string>> {
   const outDir = await mkdtemp(join(tmpdir(), "keelson-types-"));
   try {

@@ -1,4 +1,6 @@
-/** Reads the declaration files that the compiler writes. Their layout is fixed: one member per line, indented by four. */
+/**
+ * Reads the declaration files that the compiler writes. Their layout is fixed: one member per line, indented by four.
+ */
 
 export interface Declared {
   /** The source without `export`, `declare` and the final semicolon. A class or interface has only its first line. */

@@ -8,7 +8,10 @@ import { settingsPage } from "./settings_page.ts";
 
 const NOTE = "<!-- Made by `npm run generate:reference` from the tables of the code. -->\n\n";
 
-/** The pages of docs/reference, by name. `contracts`: the texts of the files in proto. `declarations`: as for `clientPage`. */
+/**
+ * The pages of docs/reference, by name. `contracts`: the texts of the files in proto. `declarations`: as for
+ * `clientPage`.
+ */
 export function referencePages(
   contracts: readonly string[],
   declarations: ReadonlyMap<string, string>,

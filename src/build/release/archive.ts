@@ -4,8 +4,8 @@ import { join, resolve } from "node:path";
 import process from "node:process";
 
 /**
- * Packs the folder `name` of `parent` into `archive`, and returns its path. Its bytes depend on nothing but contents, modes and
- * `date`.
+ * Packs the folder `name` of `parent` into `archive`, and returns its path. Its bytes depend on nothing but contents,
+ * modes and `date`.
  */
 export async function packFolder(parent: string, name: string, archive: string, date: Date): Promise<string> {
   const owner = ["--owner=0", "--group=0", "--numeric-owner"];

@@ -1,6 +1,7 @@
 /**
- * A container image: the executable and the few files of glibc that it needs, in one layer. An archive of this kind is some
- * JSON around a tar file, so neither a daemon nor root is needed. Docker, Podman, containerd, skopeo and crane read it.
+ * A container image: the executable and the few files of glibc that it needs, in one layer. An archive of this kind is
+ * some JSON around a tar file, so neither a daemon nor root is needed. Docker, Podman, containerd, skopeo and crane
+ * read it.
  */
 
 import { $ } from "bun";
@@ -65,8 +66,8 @@ export function imagePackages(architecture: string): string[] {
 }
 
 /**
- * Writes one archive per variant to `output`. `folder` has the executable and the licences, `packages` the .deb files of
- * `imagePackages`.
+ * Writes one archive per variant to `output`. `folder` has the executable and the licences, `packages` the .deb files
+ * of `imagePackages`.
  */
 export async function makeImages(
   folder: string,

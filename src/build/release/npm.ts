@@ -1,7 +1,8 @@
 /**
- * Packages for npm: one with the executable for each system, and one that depends on all of them, of which npm installs only the
- * one for the machine. So nothing is downloaded by a script, and `npx @keelson/server` also works without a network once npm has
- * the packages. The name `keelson` is that of the client, which must not bring an executable along.
+ * Packages for npm: one with the executable for each system, and one that depends on all of them, of which npm installs
+ * only the one for the machine. So nothing is downloaded by a script, and `npx @keelson/server` also works without a
+ * network once npm has the packages. The name `keelson` is that of the client, which must not bring an executable
+ * along.
  */
 
 import { $ } from "bun";

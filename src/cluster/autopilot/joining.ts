@@ -53,7 +53,9 @@ function clusterIds(reports: readonly ClusterReport[]): string[] {
   return [...new Set(reports.map(({ clusterId }) => clusterId))].sort();
 }
 
-/** Why the leader will not add this member soon, as far as that is visible from here. `home[0]` is the newest report. */
+/**
+ * Why the leader will not add this member soon, as far as that is visible from here. `home[0]` is the newest report.
+ */
 function waitToJoin(view: View, home: readonly ClusterReport[]): Decision {
   const { own, peers } = view, [{ clusterId, members }] = home;
   if (!home.some(({ hasLeader }) => hasLeader)) {

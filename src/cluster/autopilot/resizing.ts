@@ -1,4 +1,6 @@
-/** The leader's steps towards the configured number of voters. Each returns undefined if it has nothing to do or say. */
+/**
+ * The leader's steps towards the configured number of voters. Each returns undefined if it has nothing to do or say.
+ */
 
 import type { Facts } from "../../base/conditions/condition.ts";
 import { type Decision, type Listing, sizeDisagreement, wait } from "./decision.ts";

@@ -1,7 +1,7 @@
 /**
- * Whether a member's data may take part in a cluster: a decision table, of which the first row that matches decides. It is
- * consulted before the member contacts a peer or a client, and again in every round. Only evidence stops a member: a peer or a
- * backup that is out of reach stops none.
+ * Whether a member's data may take part in a cluster: a decision table, of which the first row that matches decides. It
+ * is consulted before the member contacts a peer or a client, and again in every round. Only evidence stops a member: a
+ * peer or a backup that is out of reach stops none.
  *
  *   this disk, and what it meets                                    result
  *   is held, and no serving cluster has all its writes              stays held
@@ -12,13 +12,13 @@
  *   was replaced by a restore or `recover`                          held
  *   has forked from a serving quorum, while its own side has none   held
  *   was replaced, or has forked, according to the backup            held
- *   was the only voter, and lacks committed entries                 set aside if the cluster has all its writes, or held
+ *   was the only voter, and lacks committed entries                 set aside if no write is lost, or else held
  *   was removed                                                     set aside
  *   lacks entries that it had acknowledged to the leader            set aside, once the others can do without it
  *   does not serve, and the other side does or could                waits
  *
- * If no row matches, the member takes part in Raft, where the floor keeps a reverted quorum from electing itself. If both sides
- * serve, both continue, and report it (conflicts.ts).
+ * If no row matches, the member takes part in Raft, where the floor keeps a reverted quorum from electing itself. If
+ * both sides serve, both continue, and report it (conflicts.ts).
  */
 
 import { condition, fill } from "../../base/conditions/condition.ts";

@@ -1,15 +1,17 @@
 /**
- * The failover log: a summary of a Raft log, with one range of entries for each term. Two summaries prove how their logs relate.
+ * The failover log: a summary of a Raft log, with one range of entries for each term. Two summaries prove how their
+ * logs relate.
  *
- * Raft takes two entries with the same index and term for equal. That fails once disks have gone back in time, because the
- * cluster then holds the same elections again. But a disk goes back only across a restart, and a restart ends a leadership. So
- * a term is identified by its first entry with data, which contains a unique request ID.
+ * Raft takes two entries with the same index and term for equal. That fails once disks have gone back in time, because
+ * the cluster then holds the same elections again. But a disk goes back only across a restart, and a restart ends a
+ * leadership. So a term is identified by its first entry with data, which contains a unique request ID.
  *
  *     db3, intact      term 2: 4..40, digest 9f3a
  *     db1, reverted    term 2: 4..10, digest 9f3a    term 3: 11..15, digest 07c2
  *
- * These logs share the entries up to 10, and have forked at 11. A summary may have gaps, for example where etcd ran the data
- * directory. A gap proves nothing. Positions repeat in each incarnation, so only logs of one incarnation are compared.
+ * These logs share the entries up to 10, and have forked at 11. A summary may have gaps, for example where etcd ran the
+ * data directory. A gap proves nothing. Positions repeat in each incarnation, so only logs of one incarnation are
+ * compared.
  *
  * As JSON this is on disk, in the backup and on the peer port (frozen).
  */

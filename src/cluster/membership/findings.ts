@@ -39,7 +39,7 @@ export function about(subject: string, found: Found): Finding[] {
 export function findingsOf(cluster: ClusterHealth): Finding[] {
   const { members, strays = [], tenantConditions = [] } = cluster;
   const { text: summary, isServing, hasConflict } = summaryOf(cluster);
-  // Every member lists every alarm.
+  // Every member lists every alarm, so duplicates are removed below.
   const alarms = members.flatMap(judged).filter(isAlarm);
   const versions = [...new Set(members.flatMap(({ response }) => response?.version ?? []))].sort();
   const voterCount = members.filter(({ isLearner }) => !isLearner).length;

@@ -1,9 +1,10 @@
 /**
  * The floor: what a member knows to be committed in its incarnation, whether its own log has it or not.
  *
- * Two reverted disks of three could elect one of themselves, and overwrite what only the third disk or the backup still holds.
- * So a member neither campaigns nor votes for a log below its floor. In a healthy cluster such a candidate could not win anyway,
- * so this delays no election. The floor is kept in memory and learned again at each start, so it cannot go stale.
+ * Two reverted disks of three could elect one of themselves, and overwrite what only the third disk or the backup still
+ * holds. So a member neither campaigns nor votes for a log below its floor. In a healthy cluster such a candidate could
+ * not win anyway, so this delays no election. The floor is kept in memory and learned again at each start, so it cannot
+ * go stale.
  */
 import { compareLogs, type FailoverLog, lacksCommitted, lastCommitted, type LogPosition } from "./failover_log.ts";
 

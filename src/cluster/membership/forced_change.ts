@@ -8,8 +8,8 @@ const TYPE_TAG = 2 << 3;
 const REMOVE_NODE = 1;
 
 /**
- * Whether `--force-new-cluster` wrote this entry, in etcd or here. It removes the other members without a request, so the
- * change has no request ID. The removed members may write other entries at the same positions.
+ * Whether `--force-new-cluster` wrote this entry, in etcd or here. It removes the other members without a request, so
+ * the change has no request ID. The removed members may write other entries at the same positions.
  */
 export function isForcedChange({ type, data }: { readonly type: number; readonly data: Uint8Array }): boolean {
   if (type !== CONF_CHANGE) return false;

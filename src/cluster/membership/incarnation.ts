@@ -2,11 +2,11 @@
  * The identity of an incarnation of a cluster, and its ancestry. A founding, a restore and `recover` each begin a new
  * incarnation, whose log starts again at index 1. Files and reports call it `history`.
  *
- * A cluster ID alone does not identify one: etcd derives it from the command line, so repeating a restore repeats the ID.
- * Each initial member therefore draws a random mark at its first start, and members pass on the marks that they know. Two
- * different marks for one member prove two incarnations. Missing marks prove nothing: etcd and earlier releases have none.
- * A disk that was copied during the founding, before its mark was drawn, draws another one. It is then a new incarnation with
- * the same cluster ID, and the backup of the original does not stop it.
+ * A cluster ID alone does not identify one: etcd derives it from the command line, so repeating a restore repeats the
+ * ID. Each initial member therefore draws a random mark at its first start, and members pass on the marks that they
+ * know. Two different marks for one member prove two incarnations. Missing marks prove nothing: etcd and earlier
+ * releases have none. A disk that was copied during the founding, before its mark was drawn, draws another one. It is
+ * then a new incarnation with the same cluster ID, and the backup of the original does not stop it.
  *
  * As JSON this is on disk, in the backup and on the peer port (frozen). IDs are hexadecimal.
  */
@@ -28,7 +28,10 @@ export interface Incarnation extends IncarnationId {
   readonly ancestors: readonly Ancestor[];
 }
 
-/** An earlier incarnation, and the last entry that was taken from it. A snapshot names no cluster: `clusterId` is then empty. */
+/**
+ * An earlier incarnation, and the last entry that was taken from it. A snapshot names no cluster: `clusterId` is then
+ * empty.
+ */
 export interface Ancestor extends IncarnationId, LogPosition {
   readonly memberIds: readonly string[];
   readonly revision: number;
@@ -44,7 +47,7 @@ export interface Ancestor extends IncarnationId, LogPosition {
   readonly commitWithoutArchive?: number | undefined;
 }
 
-/** What a restore or `recover` knows of the data that it takes. */
+/** The source data of a restore or `recover`, from which the new incarnation's ancestors are built. */
 export interface Parent extends Pick<Ancestor, "isRecovery" | "backupEndMs" | "commitWithoutArchive"> {
   readonly history: Incarnation;
   readonly ranges: readonly TermRange[];

@@ -1,6 +1,6 @@
 /**
- * The JSON that Go writes, as far as members need it (frozen: in the log and on disk): ids are numbers of 64 bits, which
- * JSON.stringify cannot write nor JSON.parse read exactly, and text is escaped for HTML.
+ * The JSON that Go writes, as far as members need it (frozen: in the log and on disk): ids are numbers of 64 bits,
+ * which JSON.stringify cannot write nor JSON.parse read exactly, and text is escaped for HTML.
  */
 
 /** A string as Go's encoding/json writes it. */

@@ -46,8 +46,8 @@ export function toleranceOf(serving: readonly LinkEnd[], voterCount: number): To
 }
 
 /**
- * Whether the voters that remain without `id` might elect no leader, and are further from a quorum than with it. Unknown links
- * count as working, since etcd does not report its own.
+ * Whether the voters that remain without `id` might elect no leader, and are further from a quorum than with it.
+ * Unknown links count as working, since etcd does not report its own.
  */
 export function isNeededForQuorum(voters: readonly LinkEnd[], id: bigint): boolean {
   const marginOf = (group: readonly LinkEnd[]): number => coreSizeOf(group, ["cut"]) - quorumOf(group.length);
@@ -55,9 +55,9 @@ export function isNeededForQuorum(voters: readonly LinkEnd[], id: bigint): boole
 }
 
 /**
- * The largest n for which there is a group of voters that each reach n of the group, counting themselves. One voter that
- * reaches a quorum is not enough, since its log may be too old to win. In such a group the one with the newest log wins, and
- * each failure lowers n by one at most.
+ * The largest n for which there is a group of voters that each reach n of the group, counting themselves. One voter
+ * that reaches a quorum is not enough, since its log may be too old to win. In such a group the one with the newest log
+ * wins, and each failure lowers n by one at most.
  */
 function coreSizeOf(voters: readonly LinkEnd[], useless: readonly Link[]): number {
   let size = 0;

@@ -14,7 +14,10 @@ export interface ClusterMember {
 /** SHA-1, passed in since this module has no cryptography of its own. */
 export type Sha1 = (data: Uint8Array) => Uint8Array;
 
-/** The id of a member that bootstraps a cluster: a hash of its peer URLs and the cluster token (etcd's derivation, frozen). */
+/**
+ * The id of a member that bootstraps a cluster: a hash of its peer URLs and the cluster token (etcd's derivation,
+ * frozen).
+ */
 export function bootstrapMemberId(peerUrls: readonly string[], clusterToken: string, sha1: Sha1): bigint {
   return firstUint64(sha1(utf8([...peerUrls].sort().join("") + clusterToken)));
 }

@@ -174,7 +174,7 @@ export class Membership {
   }
 }
 
-/** As etcd writes it (frozen). */
+/** Encodes the downgrade state as etcd does (frozen). */
 function downgradeJson({ isEnabled, targetVersion }: DowngradeInfo): string {
   return `{"target-version":${jsonString(targetVersion)},"enabled":${isEnabled}}`;
 }

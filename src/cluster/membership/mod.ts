@@ -1,7 +1,6 @@
 /**
  * Who belongs to the cluster: voters, learners, the ids that were removed for ever, and the version the cluster agreed
- * on.
- * It knows nothing of how changes are agreed (raft), applied (apply) or written.
+ * on. It knows nothing of how changes are agreed (raft), applied (apply) or written.
  *
  * Invariants
  * 1. Every member applies the same changes in the same order, so the outcome of a change depends on this state alone.

@@ -1,10 +1,10 @@
 /**
  * Corrects the membership during a replay of the WAL.
  *
- * Whether a committed request to add a learner takes effect depends on `--max-learners`, which is not in the WAL. A replay
- * with another value can refuse a learner that the cluster accepted. It can also accept one that the cluster refused, and
- * then refuse the member that later got the same peer URL. Later entries settle it: only a real member publishes
- * its name, and only a real learner is proposed for promotion.
+ * Whether a committed request to add a learner takes effect depends on `--max-learners`, which is not in the WAL. A
+ * replay with another value can refuse a learner that the cluster accepted. It can also accept one that the cluster
+ * refused, and then refuse the member that later got the same peer URL. Later entries settle it: only a real member
+ * publishes its name, and only a real learner is proposed for promotion.
  */
 
 import { type ChangeError, ChangeType, type MembershipChange } from "./change.ts";

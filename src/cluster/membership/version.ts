@@ -21,7 +21,7 @@ export function versionText({ major, minor, patch, suffix }: Version): string {
   return `${major}.${minor}.${patch}${suffix}`;
 }
 
-/** Negative, 0 or positive; suffixes do not count. */
+/** Returns a negative number if `a` is older, 0 if equal, and a positive one if newer. Suffixes are ignored. */
 export function compareVersions(a: Version, b: Version): number {
   return a.major - b.major || a.minor - b.minor || a.patch - b.patch;
 }

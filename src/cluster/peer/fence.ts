@@ -1,7 +1,6 @@
 /**
  * How fenced proposals (see raft/proposal.ts) travel. etcd panics if it has to forward one. Releases up to 0.6.0 may
- * pass one on to
- * the next leader, and it would then be applied twice.
+ * pass one on to the next leader, and it would then be applied twice.
  *
  * A peer may restart as such a program while a message waits for it. So what is known of the peer only decides whether
  * a
@@ -15,7 +14,7 @@ import { fieldValue } from "./http/mod.ts";
 
 /** With this header in a stream's request or response, the sender declares that it honors fences (frozen). */
 export const FENCE_FIELD: HttpField = ["x-keelson-proposal-fence", "1"];
-/** Frozen: on the wire. */
+/** The path to which fenced proposals are posted (frozen: on the wire). */
 export const FENCED_PROPOSAL_PATH = "/raft/fenced";
 
 export function honorsFences(fields: readonly HttpField[]): boolean {

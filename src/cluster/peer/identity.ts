@@ -1,4 +1,6 @@
-/** How a member identifies itself in the header fields of every request (frozen: etcd's), and which senders it believes. */
+/**
+ * How a member identifies itself in the header fields of every request (frozen: etcd's), and which senders it believes.
+ */
 
 import type { HttpField } from "../../io/net.ts";
 import { compareVersions, idText, isMemberId, parseVersion, type Version } from "../membership/mod.ts";

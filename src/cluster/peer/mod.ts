@@ -2,8 +2,7 @@
  * The transport between members: its interface, and its implementation as etcd's peer protocol over HTTP/1.1.
  *
  * It knows nothing of what messages, snapshots and requests mean, of sockets, or of who belongs to the cluster beyond
- * what
- * it is told. Nothing here reads a clock, sets a timer or opens a connection but through `io`.
+ * what it is told. Nothing here reads a clock, sets a timer or opens a connection but through `io`.
  *
  * The receiver opens the connection: a member asks each peer for two streams, one of appends and one of all
  * other messages, and the peer writes them into its responses. While no stream is open, messages are sent as POST

@@ -3,7 +3,10 @@ import type { Message } from "../raft/mod.ts";
 /** One state of the database while it is sent: a file that does not change as long as it is open. */
 export interface SnapshotView {
   readonly size: number;
-  /** Fills `target` from `position` on; returns the count, less than asked for only at the end. Rejects if the file is damaged. */
+  /**
+   * Fills `target` from `position` on; returns the count, less than asked for only at the end. Rejects if the file is
+   * damaged.
+   */
   read(target: Uint8Array, position: number): Promise<number>;
   /** Closing twice is the same as once. */
   close(): Promise<void>;
@@ -57,8 +60,8 @@ export interface Transport {
    */
   send(messages: readonly Message[]): void;
   /**
-   * Sends a message that carries a snapshot, and the database that belongs to it. True once the peer has both safely; false
-   * if that failed. Never rejects; does not close `view`.
+   * Sends a message that carries a snapshot, and the database that belongs to it. True once the peer has both safely;
+   * false if that failed. Never rejects; does not close `view`.
    */
   sendSnapshot(message: Message, view: SnapshotView): Promise<boolean>;
 
@@ -75,8 +78,8 @@ export interface Transport {
   /** The version that the peer reports, such as "3.7.1"; undefined if unknown. */
   versionOf(id: bigint): string | undefined;
   /**
-   * Whether the peer honored fences when it last opened or served a stream. If it has since restarted as a program that does
-   * not, fenced proposals for it are lost. Undefined before its first stream.
+   * Whether the peer honored fences when it last opened or served a stream. If it has since restarted as a program that
+   * does not, fenced proposals for it are lost. Undefined before its first stream.
    */
   honorsFences(id: bigint): boolean | undefined;
 }

@@ -34,7 +34,7 @@ const COLUMNS: Readonly<Record<Role, number>> = { follower: 0, "pre-candidate": 
 /** Types without a row never travel between members. The driver calls functions instead. */
 // deno-fmt-ignore
 const ROWS: readonly (readonly [type: MessageType, handlers: readonly Handler[]])[] = [
-  //                                         follower               pre-candidate           candidate               leader
+  //                                        follower               pre-candidate           candidate               leader
   [MessageType.PROPOSAL,                    [forwardProposal,       dropProposal,           dropProposal,           appendProposal]],
   [MessageType.APPEND,                      [onAppend,              onAppendAsCandidate,    onAppendAsCandidate,    ignore]],
   [MessageType.APPEND_RESPONSE,             [ignore,                ignore,                 ignore,                 onAppendResponse]],

@@ -70,8 +70,8 @@ export function onTimeoutNow(state: State): void {
 }
 
 /**
- * A leader steps down if no quorum has responded to it for an election timeout. The other members may be able to elect a
- * leader that they can reach.
+ * A leader steps down if no quorum has responded to it for an election timeout. The other members may be able to elect
+ * a leader that they can reach.
  */
 export function checkQuorum(state: State): void {
   const isActive = state.tracker.isQuorumActive();

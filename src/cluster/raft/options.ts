@@ -39,14 +39,18 @@ export interface RaftOptions {
    * and deposes a working leader. Default: no.
    */
   readonly preVote?: boolean;
-  /** A leader that a quorum does not respond to steps down; votes are refused while a leader is heard of. Default: no. */
+  /**
+   * A leader that a quorum does not respond to steps down; votes are refused while a leader is heard of. Default: no.
+   */
   readonly checkQuorum?: boolean;
   /**
-   * How a leader makes sure that it still leads before it responds to a read: "safe" asks a quorum, "lease" trusts the clocks
-   * and needs `checkQuorum`. Default "safe".
+   * How a leader makes sure that it still leads before it responds to a read: "safe" asks a quorum, "lease" trusts the
+   * clocks and needs `checkQuorum`. Default "safe".
    */
   readonly readMode?: "safe" | "lease";
-  /** A leader that is removed, or made a learner, steps down at once. Default: no, it leads until another is elected. */
+  /**
+   * A leader that is removed, or made a learner, steps down at once. Default: no, it leads until another is elected.
+   */
   readonly stepDownOnRemoval?: boolean;
   /** Followers pass proposals on to their leader. Default: yes. */
   readonly forwardsProposals?: boolean;

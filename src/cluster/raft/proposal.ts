@@ -13,7 +13,10 @@ import type { StepOutcome } from "./outcome.ts";
 import type { State } from "./state.ts";
 import { type Entry, EntryType, type Message, MessageType, newMessage, NO_MEMBER } from "./types.ts";
 
-/** Limits for proposals that share a message, which then has at most 1 MiB. A larger one may take the leader long to check. */
+/**
+ * Limits for proposals that share a message, which then has at most 1 MiB. A larger one may take the leader long to
+ * check.
+ */
 const SHARED_ENTRY_SIZE_MAX = 16 * 1024;
 const SHARED_ENTRIES_MAX = 64;
 

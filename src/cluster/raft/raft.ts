@@ -133,8 +133,7 @@ export class Raft {
    * not mean that it will be committed.
    *
    * A `fence` other than 0 is the only term in which the proposal may be appended. It travels with the proposal, so
-   * give it
-   * only if the leader honors it.
+   * give it only if the leader honors it.
    */
   propose(data: Uint8Array, type: EntryType = EntryType.NORMAL, fence = 0): boolean {
     if (fence !== 0 && fence !== this.#state.term) return false;
@@ -161,7 +160,10 @@ export class Raft {
     this.step(message);
   }
 
-  /** Asks the leader to hand over to `transferee`. Proposals are dropped until it has, or an election timeout has passed. */
+  /**
+   * Asks the leader to hand over to `transferee`. Proposals are dropped until it has, or an election timeout has
+   * passed.
+   */
   transferLeader(transferee: bigint): void {
     const message = newMessage(MessageType.TRANSFER_LEADER, NO_MEMBER);
     message.from = transferee;

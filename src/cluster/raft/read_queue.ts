@@ -11,8 +11,8 @@ export interface PendingRead {
 
 /**
  * The reads of a leader. Each has a position, counted from 1 at the start of the term; a heartbeat carries the position
- * of the newest, and a member that responds to it has confirmed its leader for all up to there. So one round of heartbeats
- * serves every read that came before it.
+ * of the newest, and a member that responds to it has confirmed its leader for all up to there. So one round of
+ * heartbeats serves every read that came before it.
  */
 export class ReadQueue {
   /** Reads that came before the first commit of the term: they have no index yet. */

@@ -1,4 +1,7 @@
-/** Raft's own values, with the names and numbers of raftpb (frozen: on disk and on the wire). Member ids are uint64, 0n = none. */
+/**
+ * Raft's own values, with the names and numbers of raftpb (frozen: on disk and on the wire). Member ids are uint64, 0n
+ * = none.
+ */
 
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 

@@ -15,8 +15,8 @@ export interface ClusterQuery {
 }
 
 /**
- * The members that a domain's records name, as `--initial-cluster` lists them: this one by its name, the others by numbers, as
- * in etcd. Rejects with an Error that says what is missing in the records.
+ * The members that a domain's records name, as `--initial-cluster` lists them: this one by its name, the others by
+ * numbers, as in etcd. Rejects with an Error that says what is missing in the records.
  */
 export async function clusterFromRecords(query: ClusterQuery): Promise<string> {
   const { domain, suffix, name, peerUrls, network, log, lookUp } = query;

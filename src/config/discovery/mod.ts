@@ -1,7 +1,6 @@
 /**
  * Finds a cluster whose members are not listed: by the service records of a domain, for members and for clients, or by
- * a registry
- * in another etcd, in which the members of a new cluster meet.
+ * a registry in another etcd, in which the members of a new cluster meet.
  *
  * Knows nothing of how a member starts: what it finds has the form of `--initial-cluster`.
  *

@@ -1,6 +1,6 @@
 /**
- * Service records (RFC 2782): `_etcd-client-ssl._tcp.DOMAIN` and `_etcd-client._tcp.DOMAIN` say where clients are served,
- * `_etcd-server...` where other members are.
+ * Service records (RFC 2782): `_etcd-client-ssl._tcp.DOMAIN` and `_etcd-client._tcp.DOMAIN` say where clients are
+ * served, `_etcd-server...` where other members are.
  */
 
 import { resolveSrv } from "node:dns/promises";

@@ -69,8 +69,8 @@ function allVariables(): { flag: Flag; variable: string }[] {
  * Puts the variables' values into `settings`, where no flag did. Empty variables count as unset. Throws an Error with
  * etcd's text if a variable of etcd 3.7 has an invalid value or is also given as a flag.
  *
- * An `ETCD_` variable that etcd 3.7 ignores only draws a warning if it cannot be used: images and scripts set ETCD_VERSION
- * or ETCD_BACKUP_INTERVAL for their own purposes. The exception is a near miss of a security setting.
+ * An `ETCD_` variable that etcd 3.7 ignores only draws a warning if it cannot be used: images and scripts set
+ * ETCD_VERSION or ETCD_BACKUP_INTERVAL for their own purposes. The exception is a near miss of a security setting.
  */
 export function readEnvironment(environment: Environment, settings: Settings): Note[] {
   const notes: Note[] = [];

@@ -66,7 +66,7 @@ function readMapping(mapping: YamlValue, path: string, reading: Reading): void {
   if (entries === undefined) throw new Error(`${path || "the file"} must be a mapping of keys to values`);
   const group = groupAt(path);
   const prefix = path === "" ? "" : `${path}.`;
-  // Of two keys that differ only in case, etcd takes the one that sorts last: the one in lower case.
+  // If two keys differ only in case, etcd takes the one that sorts last, which is the one in lower case.
   const isLower = (key: string): number => Number(key === key.toLowerCase());
   for (const [written, value] of [...entries].sort(([a], [b]) => isLower(a) - isLower(b))) {
     const key = written.toLowerCase();

@@ -45,7 +45,9 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> 
   },
 };
 
-/** Further groups that etcd reads, by their path in lower case. The last two are its only way to name a CRL in a file. */
+/**
+ * Further groups that etcd reads, by their path in lower case. The last two are its only way to name a CRL in a file.
+ */
 export const OTHER_GROUPS: typeof GROUPS = {
   "discovery-config.client": DISCOVERY_CLIENT,
   "discovery-config.client.secure": {
@@ -74,7 +76,9 @@ export const OTHER_GROUPS: typeof GROUPS = {
  */
 export const NOT_IN_FILES = new Set(["config-file", "version", "discovery-fallback"]);
 
-/** Where a file holds the setting of a flag: a key, or a group and a key of it. Undefined where files do not have it. */
+/**
+ * Where a file holds the setting of a flag: a key, or a group and a key of it. Undefined where files do not have it.
+ */
 export function fileKey(flagName: string): readonly string[] | undefined {
   if (NOT_IN_FILES.has(flagName) || findFlag(flagName)?.kind === "ignored") return undefined;
   for (const [group, members] of Object.entries(GROUPS)) {

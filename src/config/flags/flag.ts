@@ -59,13 +59,13 @@ export interface Flag {
   readonly unit?: Unit;
   /** etcd has no such flag. */
   readonly isOwn?: boolean;
-  /** Its value is kept out of the log and of `keelson config`. */
+  /** The flag's value is kept out of the log and of `keelson config`. */
   readonly isSecret?: boolean;
-  /** SIGHUP reloads it from the configuration file. */
+  /** SIGHUP reloads this flag from the configuration file. */
   readonly isLive?: boolean;
   /**
-   * Validates the value and turns it into what `Config` holds. A message that begins with "must" follows the flag's name.
-   * Without a schema, only a negative number is refused.
+   * Validates the value and turns it into what `Config` holds. A message that begins with "must" follows the flag's
+   * name. Without a schema, only a negative number is refused.
    */
   readonly schema?: v.GenericSchema;
 }

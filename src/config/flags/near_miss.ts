@@ -1,6 +1,6 @@
 /**
- * A misspelled setting is normally ignored with a warning, as in etcd. If it is a security setting, the member would then
- * serve without the protection that the operator has asked for, so it does not start.
+ * A misspelled setting is normally ignored with a warning, as in etcd. If it is a security setting, the member would
+ * then serve without the protection that the operator has asked for, so it does not start.
  */
 
 import { isTypo } from "../../base/text/typo.ts";

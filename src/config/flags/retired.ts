@@ -1,6 +1,6 @@
 /**
- * Flags of etcd 3.5 and 3.6 that etcd 3.7 has renamed or removed. etcd 3.7 refuses them; installers such as kubeadm still
- * write them. Here they work, as flags, variables and keys of a file, with a warning that names the successor.
+ * Flags of etcd 3.5 and 3.6 that etcd 3.7 has renamed or removed. etcd 3.7 refuses them; installers such as kubeadm
+ * still write them. Here they work, as flags, variables and keys of a file, with a warning that names the successor.
  */
 
 import { etcd, type Flag } from "./flag.ts";
@@ -11,9 +11,9 @@ import { findFlag } from "./table.ts";
 export interface RetiredFlag {
   /** The retired flag's name, and how its value is parsed. */
   readonly flag: Flag;
-  /** The flag that has replaced it. */
+  /** The flag that has replaced the retired one. */
   readonly successor?: Flag;
-  /** The feature gate that has replaced it. */
+  /** The feature gate that has replaced the retired flag. */
   readonly gate?: string;
   /** The explanation that is shown for a flag without a successor. */
   readonly removal?: string;
@@ -21,7 +21,7 @@ export interface RetiredFlag {
   isEssential?(text: string): boolean;
 }
 
-/** These have only lost the prefix "experimental-". */
+/** These flags were renamed by dropping the prefix "experimental-". */
 const GRADUATED = [
   "bootstrap-defrag-threshold-megabytes",
   "compact-hash-check-time",
@@ -87,7 +87,9 @@ export function findRetiredFlag(name: string): RetiredFlag | undefined {
   return RETIRED_FLAGS.find(({ flag }) => flag.name === name);
 }
 
-/** Moves the retired settings to their successors, unless those are set too. Call it when all sources have been read. */
+/**
+ * Moves the retired settings to their successors, unless those are set too. Call it when all sources have been read.
+ */
 export function replaceRetiredFlags(settings: Settings): Note[] {
   const notes: Note[] = [];
   for (const { flag, successor, gate, removal } of RETIRED_FLAGS) {

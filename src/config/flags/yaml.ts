@@ -1,6 +1,6 @@
 /**
- * YAML as etcd's parser reads it, which is close to YAML 1.1: only the first document counts, the last of two equal keys
- * wins, `<<` merges, and an unquoted `yes`, `0755` or `8_000` is a boolean or a number where one is expected.
+ * YAML as etcd's parser reads it, which is close to YAML 1.1: only the first document counts, the last of two equal
+ * keys wins, `<<` merges, and an unquoted `yes`, `0755` or `8_000` is a boolean or a number where one is expected.
  */
 
 import { type Document, isAlias, isMap, isScalar, isSeq, parseAllDocuments, Scalar } from "yaml";
@@ -58,7 +58,7 @@ export class YamlValue {
     return sign === "-" ? -magnitude : magnitude;
   }
 
-  /** What a quoted scalar would be without its quotes. Any other node stays as it is. */
+  /** Returns a quoted scalar as if it had no quotes. Any other node is returned unchanged. */
   get withoutQuotes(): YamlValue {
     if (!isScalar(this.#node) || !this.#node.type?.startsWith("QUOTE_")) return this;
     const plain = Object.assign(new Scalar(this.#node.value), { type: Scalar.PLAIN, source: this.text });

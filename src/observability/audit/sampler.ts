@@ -14,9 +14,8 @@ export type Retention = Pick<Rotation, "sizeMax" | "backupsMax">;
 
 /**
  * Chooses which lines of one kind are written. A rate of lines would not be enough: 20 a second, each with long keys,
- * rotate
- * the default files away within two hours. So the lines also draw on a credit of bytes, which is derived from the size
- * of the retained files.
+ * rotate the default files away within two hours. So the lines also draw on a credit of bytes, which is derived from
+ * the size of the retained files.
  */
 export class Sampler {
   readonly #creditMax: number;

@@ -10,7 +10,7 @@ export interface LogRecord {
   readonly wallMs: number;
   /** The name of the component that logs, such as "raft". Empty for the server itself. */
   readonly logger: string;
-  /** "server/serve.ts:42"; empty if unknown. */
+  /** The source location of the call, such as "server/serve.ts:42". Empty if unknown. */
   readonly caller: string;
   readonly message: string;
   readonly fields: LogFields | undefined;

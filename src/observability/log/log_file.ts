@@ -1,4 +1,6 @@
-/** A file of the log: appended to, rotated where that is asked for, and opened again when another program has moved it. */
+/**
+ * A file of the log: appended to, rotated where that is asked for, and opened again when another program has moved it.
+ */
 import { closeSync, constants, fstatSync, openSync, renameSync } from "node:fs";
 import { StreamWriter } from "../../io/system/mod.ts";
 import { newBackupPath, tidyBackups } from "./backups.ts";

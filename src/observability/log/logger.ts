@@ -19,11 +19,13 @@ export interface LogOptions {
   readonly outputs: readonly string[];
   /** The rotation of file outputs. If undefined, they grow without limit unless another program rotates them. */
   readonly rotation?: Rotation;
-  /** Needed where JOURNAL is among the outputs. */
+  /** Sends a line to systemd's journal. It is required if JOURNAL is among the outputs. */
   readonly journal?: SendToJournal;
   /** False keeps a terminal's lines without colours. Default: true. */
   readonly isColoured?: boolean;
-  /** Until `endQuietStart`, a terminal on standard error shows only what needs attention. Other outputs get every line. */
+  /**
+   * Until `endQuietStart`, a terminal on standard error shows only what needs attention. Other outputs get every line.
+   */
   readonly startsQuietly?: boolean;
 }
 

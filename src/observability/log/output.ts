@@ -32,8 +32,8 @@ export function openOutput(target: string, rotation?: Rotation): Output {
 }
 
 /**
- * A file descriptor. A line is written before the call returns whenever the output takes it, because the last lines before
- * a crash are the ones that matter. Otherwise it waits in the backlog.
+ * A file descriptor. A line is written before the call returns whenever the output takes it, because the last lines
+ * before a crash are the ones that matter. Otherwise it waits in the backlog.
  */
 class DescriptorOutput implements Output {
   readonly #target: LogFile | StreamWriter;

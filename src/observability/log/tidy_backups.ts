@@ -8,7 +8,9 @@ import { COMPRESSED, type Rotation } from "./rotation.ts";
 
 const TIME = /^(\d{4}-\d\d-\d\d)T(\d\d)-(\d\d)-(\d\d\.\d{3})$/;
 
-/** Removes and compresses old files as `rotation` says. What cannot be done now is tried again after the next rotation. */
+/**
+ * Removes and compresses old files as `rotation` says. What cannot be done now is tried again after the next rotation.
+ */
 export async function tidyBackups(path: string, rotation: Rotation, nowMs: number): Promise<void> {
   const { ageMaxMs, backupsMax, isCompressed } = rotation;
   const backups = (await backupsOf(path, rotation.hasLocalTime)).sort((a, b) => b.timeMs - a.timeMs);

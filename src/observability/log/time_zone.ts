@@ -3,7 +3,9 @@ import process from "node:process";
 
 let isSystemInUtc: boolean | undefined;
 
-/** Local time minus UTC. Most servers are in UTC, and are spared the 10 ms in which the runtime loads its time zones. */
+/**
+ * Local time minus UTC. Most servers are in UTC, and are spared the 10 ms in which the runtime loads its time zones.
+ */
 export function utcOffsetMinutes(date: Date): number {
   return process.env.TZ === undefined && (isSystemInUtc ??= readIsUtc()) ? 0 : -date.getTimezoneOffset();
 }

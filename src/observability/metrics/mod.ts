@@ -1,7 +1,6 @@
 /**
  * The page of /metrics: every metric of etcd 3.7.1 under its name, type, labels and buckets, and our own as
- * `keelson_*`.
- * docs/monitoring.md says which of etcd's mean something else here.
+ * `keelson_*`. docs/monitoring.md says which of etcd's mean something else here.
  *
  * 1. Counters are plain numbers in the modules that count. The page reads them all in one event-loop iteration, and
  *    costs nothing between scrapes.

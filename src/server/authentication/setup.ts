@@ -44,8 +44,8 @@ export class AuthenticationSetup {
   }
 
   /**
-   * Throws if this member must not found a cluster. An existing cluster starts with an invalid users file: a typing error
-   * must not keep it down after a power failure.
+   * Throws if this member must not found a cluster. An existing cluster starts with an invalid users file: a typing
+   * error must not keep it down after a power failure.
    */
   checkFounding(): void {
     const { environment } = this.#parts;

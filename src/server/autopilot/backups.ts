@@ -47,7 +47,7 @@ export class Backups {
     return { backup: this.#foreign.state === "present" ? "present" : "unknown", restoresIfEmpty: true };
   }
 
-  /** Why the source cannot be used. */
+  /** A wait that says why the backup in `source` cannot be used, if it cannot. */
   get problem(): Decision | undefined {
     const { state, problem, address } = this.source;
     if (this.source !== this.own && state === "empty") return wait("BACKUP_MISSING", { backupUrl: address });

@@ -1,4 +1,6 @@
-/** The configured number of voters. `--cluster-size-file` is read again in every round, so a resize needs no restart. */
+/**
+ * The configured number of voters. `--cluster-size-file` is read again in every round, so a resize needs no restart.
+ */
 
 import { readFile } from "node:fs/promises";
 import { type Decision, wait } from "../../cluster/autopilot/mod.ts";

@@ -91,8 +91,8 @@ export class DiskState {
       const time = new Date(clock.wallMs()).toISOString().replace(/[-:]|\.\d+/g, "");
       const aside = `removed-${this.#record.disk}-${time}${isUnused ? UNUSED_SUFFIX : ""}`;
       const record: DiskRecord = { disk: this.#record.disk, stage: "removed", aside };
-      // The stored record finishes the moves after a crash. Unused data is judged again instead, because a start without
-      // the autopilot may have written to it by then.
+      // The stored record finishes the moves after a crash. Unused data is judged again instead, because a start
+      // without the autopilot may have written to it by then.
       if (isUnused) this.#record = record;
       else await this.save(record);
     }
@@ -132,8 +132,8 @@ export class DiskState {
   }
 
   /**
-   * A WAL volume may be mounted again after its member's database has been set aside. Its WAL then does not belong to the
-   * data directory. Returns that member's ID.
+   * A WAL volume may be mounted again after its member's database has been set aside. Its WAL then does not belong to
+   * the data directory. Returns that member's ID.
    */
   async #formerOwnerOfWal(hasDatabase: boolean): Promise<string | undefined> {
     const { disk, config: { walDir, isWalDirDedicated } } = this.#parts;

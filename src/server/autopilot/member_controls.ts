@@ -142,7 +142,7 @@ export class MemberControls {
       const { memberId } = cluster!;
       const id = idFromText(memberId)!;
       const recorded = this.#member.members.find((member) => member.id === id)?.peerUrls ?? [];
-      // Of two copies of one disk, the one at the recorded address counts.
+      // If two copies of one disk report, the copy at the recorded peer URL counts.
       const isCopy = (other: Report) => other.cluster!.memberId === memberId && other.peerUrl !== peerUrl;
       if (!recorded.includes(peerUrl) && sameCluster.some(isCopy)) continue;
       // The member sets the transport's URLs itself whenever the recorded ones change, so those are part of the key.

@@ -1,7 +1,6 @@
 /**
  * `--cluster-peers`: the process side of `src/cluster/autopilot`. It collects reports on the peer port, asks the pure
- * module
- * what to do, and does it. Only a member with the flag loads its code.
+ * module what to do, and does it. Only a member with the flag loads its code.
  *
  * Invariants
  * 1. A promise, and the decision to found or to join, is durable before a report shows it and before a WAL exists.
@@ -11,8 +10,7 @@
  * 5. A member with data asks its peers and its backup before it takes part in Raft, and waits only briefly for either.
  *
  * Read: formats, disk_state, report_poller, cluster_size, backups, backup_wait, narrator, data_keeper, member_controls,
- * pilot,
- * rejoining, unplaced, metrics.
+ * pilot, rejoining, unplaced, metrics.
  */
 
 import type { Config } from "../../config/mod.ts";

@@ -1,4 +1,7 @@
-/** The autopilot's loop: poll, decide, act. `prepare` runs it for an empty disk, `admit` for opened data, `steer` for a member. */
+/**
+ * The autopilot's loop: poll, decide, act. `prepare` runs it for an empty disk, `admit` for opened data, `steer` for a
+ * member.
+ */
 
 import { randomUUID } from "node:crypto";
 import { type Condition, isSpare } from "../../base/conditions/condition.ts";
@@ -254,7 +257,7 @@ export class Pilot {
       if (error === undefined) this.#tell(decision);
       else this.#narrator.tellFailure(decision, error);
       await keeper.learn(view);
-      // What the backup showed is out of date once this member's cluster writes to it.
+      // The timelines that were read are out of date once this member's cluster writes to the backup.
       if (view.own.data!.state !== "serving") void this.#backups.own.refresh(LOOK_MS);
       else if (view.archived.length > 0) this.#backups.own.forget();
       // Pause longer after a refused change, because the member logs every refusal.

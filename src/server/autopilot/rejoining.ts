@@ -1,6 +1,6 @@
 /**
- * A member that is removed or must stop serving does not exit, which would make its supervisor restart it forever. It starts
- * again in the same process, and waits: as a spare, or with its data held.
+ * A member that is removed or must stop serving does not exit, which would make its supervisor restart it forever. It
+ * starts again in the same process, and waits: as a spare, or with its data held.
  */
 
 import process from "node:process";

@@ -83,7 +83,9 @@ export class ReportPoller {
     const reports = new Map<string, Report>();
     const discovered = new Set<string>();
     const silent: Silence[] = [];
-    /** A report counts only if its member responds at the URL that it advertises: that URL may enter the member list. */
+    /**
+     * A report counts only if its member responds at the URL that it advertises: that URL may enter the member list.
+     */
     const visit = async (url: string, client = this.#direct): Promise<Report | string> => {
       const found = await ask(url, client);
       if (typeof found === "string" || found.instance === own.instance) return found;

@@ -1,6 +1,6 @@
 /**
- * The archiver process of a member, seen from the member: it is started, restarted and queried here. The archiver itself
- * is `keelson backup run` (cli/backup), which uses the other end of the channel.
+ * The archiver process of a member, seen from the member: it is started, restarted and queried here. The archiver
+ * itself is `keelson backup run` (cli/backup), which uses the other end of the channel.
  *
  * Read: channel, metrics, supervisor.
  */

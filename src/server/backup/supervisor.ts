@@ -76,7 +76,10 @@ export class BackupSupervisor {
     return backupMetrics(this.statistics, this.#failuresBefore + this.#failures);
   }
 
-  /** Waits until the archiver has stored every applied entry, or has given up. Call it after the last response to a client. */
+  /**
+   * Waits until the archiver has stored every applied entry, or has given up. Call it after the last response to a
+   * client.
+   */
   async stop(): Promise<void> {
     this.#tasks.stop();
     if (this.#child === undefined) this.#start();

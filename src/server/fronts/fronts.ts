@@ -20,7 +20,10 @@ import { FrontSupervisor } from "./supervisor.ts";
 const SERVING_LOOK_MS = 10;
 /** How long after the deadline of a stop a thread may report that it has drained. */
 const DRAIN_GRACE_MS = 300;
-/** How long a member waits for its threads to end, and how long the next member of the process waits for those that remain. */
+/**
+ * How long a member waits for its threads to end, and how long the next member of the process waits for those that
+ * remain.
+ */
 const EXIT_MS = 500;
 const LEFTOVER_EXIT_MS = 10_000;
 

@@ -1,8 +1,7 @@
 /**
  * `--front-threads`: threads that own the client port. Each runs the same ClientServer as a member without them, around
- * the
- * methods of `rpc/relay`. Calls reach the core thread through shared-memory rings. Rare events (start, stop, log lines,
- * statistics) are sent as worker messages.
+ * the methods of `rpc/relay`. Calls reach the core thread through shared-memory rings. Rare events (start, stop, log
+ * lines, statistics) are sent as worker messages.
  *
  * Invariants
  * 1. With `--front-threads 0`, no thread starts.

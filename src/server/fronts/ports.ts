@@ -1,4 +1,6 @@
-/** Several threads listen on one port, each with a socket of its own, and the system spreads the connections over them. */
+/**
+ * Several threads listen on one port, each with a socket of its own, and the system spreads the connections over them.
+ */
 import type { ClientAddress, ListenUrl } from "../../http/mod.ts";
 import { hostOfPeer, type Network, type StreamAcceptor } from "../../io/net.ts";
 import { withSharedPorts } from "../networks.ts";

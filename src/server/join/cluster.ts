@@ -17,7 +17,10 @@ import type { JoinSettings } from "../../config/mod.ts";
 const JOIN_CONNECT_MS = 10_000;
 const JOIN_CALL_MS_MAX = 10_000;
 
-/** A running cluster, as its clients see it. Calls reject with an EtcdError, and `members` with a CommandError at a proxy. */
+/**
+ * A running cluster, as its clients see it. Calls reject with an EtcdError, and `members` with a CommandError at a
+ * proxy.
+ */
 export interface RunningCluster {
   /** The client URLs at which the cluster is called. */
   readonly endpoints: readonly string[];

@@ -4,8 +4,7 @@
  * cluster never sees.
  *
  * A member must also restart while the endpoints of `--join` are down or gone for good. So the start waits only briefly
- * for
- * a response, and the check continues in the background.
+ * for a response, and the check continues in the background.
  */
 
 import { Backoff } from "../../base/backoff.ts";
@@ -44,7 +43,7 @@ export class ClusterCheck {
   readonly firstAttempt: Promise<void>;
   readonly #parts: ClusterCheckParts;
   readonly #open = new Set<RunningCluster>();
-  /** Stops when the check has its result. */
+  /** The check's own tasks, which are stopped once it has a result. */
   readonly #tasks: TaskGroup;
   readonly #allowStart: () => void;
   #hasStarted = false;

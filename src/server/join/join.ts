@@ -24,8 +24,8 @@ function isMomentary({ status, reason }: EtcdError): boolean {
 }
 
 /**
- * Adds this member to the cluster as a learner, unless the cluster knows its peer URLs already: then an earlier start has
- * done so. Waits for as long as another learner is in the way. Rejects with a JoiningError.
+ * Adds this member to the cluster as a learner, unless the cluster knows its peer URLs already: then an earlier start
+ * has done so. Waits for as long as another learner is in the way. Rejects with a JoiningError.
  */
 export async function joinCluster(parts: JoinParts): Promise<ClusterOrigin> {
   const { clock, cluster, log, learnersMax } = parts;

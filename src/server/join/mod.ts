@@ -1,7 +1,6 @@
 /**
  * `--join`: a new member that asks a running cluster, of Keelson or of etcd, to take it in. It talks to the cluster as
- * any
- * client does; from then on it is a member like one that an operator has added.
+ * any client does; from then on it is a member like one that an operator has added.
  *
  * Invariants
  * 1. The member asks to be added only once it is known that it can take part: its name is free, the others can reach it

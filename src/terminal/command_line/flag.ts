@@ -21,7 +21,7 @@ export interface Flag {
   readonly defaultValue: FlagValue;
   readonly usage: string;
   readonly completes?: Completed;
-  /** Its value is a key, so it need not be UTF-8. The command reads it with `rawBytes`. */
+  /** The flag's value is a key, so it need not be UTF-8. The command reads it with `rawBytes`. */
   readonly takesBytes?: boolean;
   /** Not shown in the usage of a command. */
   readonly isHidden?: boolean;

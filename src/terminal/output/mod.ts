@@ -7,8 +7,7 @@
  * 1. What scripts read goes to standard output; progress goes to standard error, and only to a terminal.
  *
  * Read in this order: table, printer (of etcdutl), live_line, progress; of etcdctl: responses, go_text, rows, simple,
- * fields, json,
- * other_formats, readable, harmless, display.
+ * fields, json, other_formats, readable, harmless, display.
  */
 
 export { type Display, displayOf } from "./display.ts";

@@ -90,8 +90,8 @@ export class AppendStreamDecoder {
   #form: number = NO_FORM;
 
   /**
-   * `local` is this member, `remote` the peer at the other end. `receive` is called from inside of `push`, once for each
-   * message; link heartbeats are left out.
+   * `local` is this member, `remote` the peer at the other end. `receive` is called from inside of `push`, once for
+   * each message; link heartbeats are left out.
    */
   constructor(local: bigint, remote: bigint, receive: (message: Message) => void) {
     this.#local = local;
@@ -179,7 +179,9 @@ class NextEntriesReader {
   /** The commit index in `frame`. */
   commit = 0;
 
-  /** Reads `chunk` from `at` on, up to the end of the form; returns the offset after what it read. Throws CodecError. */
+  /**
+   * Reads `chunk` from `at` on, up to the end of the form; returns the offset after what it read. Throws CodecError.
+   */
   read(chunk: Uint8Array, at: number): number {
     this.frame = undefined;
     const end = this.#measure(chunk, at);

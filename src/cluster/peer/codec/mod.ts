@@ -6,8 +6,7 @@
  *
  * Invariants
  * 1. Whatever the bytes are, a decoder gives messages or throws `CodecError`, in time and space linear in what it was
- *    given.
- *    After an error it is not used again: the position in the stream is lost.
+ *    given. After an error it is not used again: the position in the stream is lost.
  * 2. A decoded message depends on no buffer of the caller's: `entries[].data` and `context` are views of a buffer that
  *    belongs to the message alone.
  * 3. Messages that do not travel between members (raft's local ones) are refused. So is a snapshot message, except at

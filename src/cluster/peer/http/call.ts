@@ -26,10 +26,9 @@ export interface HttpBodySource {
   readonly size: number | undefined;
   /**
    * Fills `target` from `position` on and returns the number of bytes, at least 1 before the end. Calls come one at a
-   * time, with positions that follow one another.
-   * A read may still run when the call is over, because a server may respond early.
-   * If it rejects, the call fails with that error and the connection is dropped, so that the server sees an incomplete
-   * body.
+   * time, with positions that follow one another. A read may still run when the call is over, because a server may
+   * respond early. If it rejects, the call fails with that error and the connection is dropped, so that the server sees
+   * an incomplete body.
    */
   read(target: Uint8Array, position: number): Promise<number>;
 }
@@ -70,7 +69,7 @@ export interface HttpCall {
   resume(): void;
 }
 
-/** A response as a whole. */
+/** A response with its complete body. */
 export interface HttpResponse {
   readonly status: number;
   readonly headers: readonly HttpField[];

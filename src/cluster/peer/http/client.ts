@@ -51,7 +51,10 @@ export class HttpClient {
     return call;
   }
 
-  /** Makes a call whose response is taken as a whole. Rejects with HttpError, also ("EMSGSIZE") if its body has more than `sizeMax` bytes. */
+  /**
+   * Makes a call whose response is taken as a whole. Rejects with HttpError, also ("EMSGSIZE") if its body has more
+   * than `sizeMax` bytes.
+   */
   collect(to: PeerUrl, request: HttpRequest, sizeMax: number): Promise<HttpResponse> {
     return new Promise((resolve, reject) => {
       const collector = new Collector(sizeMax, resolve, reject);

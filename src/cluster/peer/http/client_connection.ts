@@ -110,7 +110,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
     this.#fail(code, what);
   }
 
-  // --- The stream.
+  // --- ByteStreamListener
 
   onData(bytes: Uint8Array): void {
     this.#input.receive(bytes);
@@ -132,7 +132,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
     this.#lose(error?.code ?? "ECONNRESET", text, error);
   }
 
-  // --- The output.
+  // --- OutputListener
 
   onDrained(): void {
     if (this.#sender !== undefined) {
@@ -153,7 +153,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
     this.#fail("ETIMEDOUT", this.#state === "head" ? "no response in time" : "the response has stalled");
   }
 
-  // --- The input.
+  // --- InputReader
 
   get isReading(): boolean {
     return this.#state !== "closed" && (this.#state !== "body" || !this.#call!.isPaused);
@@ -224,7 +224,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
     call.end();
   }
 
-  // --- The call.
+  // --- CallCarrier
 
   pauseChanged(): void {
     if (this.#state !== "body") return;
@@ -271,7 +271,8 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
 
   #close(): void {
     if (this.#state === "closed") return;
-    // An idle connection has proved dead. Whatever ended it has probably ended the others, and each would cost a timeout.
+    // An idle connection has proved dead. Whatever ended it has probably ended the others, and each would cost a
+    // timeout.
     if (this.#state === "head" && this.#callCount > 0 && !this.#hasResponded) this.#client.dropIdle();
     this.#state = "closed";
     this.#release();

@@ -1,6 +1,6 @@
 /**
- * A membership change as the data of an entry (raftpb, frozen: on disk and on the wire). Only what raft itself acts upon
- * is read; ids and contexts are the application's.
+ * A membership change as the data of an entry (raftpb, frozen: on disk and on the wire). Only what raft itself acts
+ * upon is read; ids and contexts are the application's.
  *
  *     ConfChange       2: type   3: node id                                  (1: id   4: context)
  *     ConfChangeV2     1: transition   2: { 1: type   2: node id } ...       (3: context)

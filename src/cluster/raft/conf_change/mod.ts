@@ -6,8 +6,7 @@
  * Invariants
  * 1. A configuration has a voter, unless it is the empty one that a group starts from.
  * 2. Learners are no voters, on either side. A voter that is to become a learner while the outgoing side still needs
- *    its
- *    vote is staged (`learnersNext`) until the joint configuration is left.
+ *    its vote is staged (`learnersNext`) until the joint configuration is left.
  * 3. Outside of a joint configuration nothing is staged and `autoLeave` is false.
  * 4. The simple way changes at most one voter: any two majorities, before and after, have a member in common.
  * 5. The ID lists of every returned configuration are sorted and have no duplicates.

@@ -6,7 +6,9 @@ export type Vote = typeof Vote[keyof typeof Vote];
 export const VoteResult = { PENDING: 1, LOST: 2, WON: 3 } as const;
 export type VoteResult = typeof VoteResult[keyof typeof VoteResult];
 
-/** The greatest index that a majority of `voters` (slots of `acknowledged`) has acknowledged; Infinity without voters. */
+/**
+ * The greatest index that a majority of `voters` (slots of `acknowledged`) has acknowledged; Infinity without voters.
+ */
 export function majorityCommittedIndex(voters: readonly number[], acknowledged: ArrayLike<number>): number {
   const count = voters.length;
   if (count === 0) return Infinity;

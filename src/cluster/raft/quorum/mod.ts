@@ -5,8 +5,7 @@
  *
  * Invariants
  * 1. The empty majority agrees to everything: it has acknowledged every index and won every vote. So a joint quorum
- *    whose
- *    outgoing half is empty is the same as its incoming half.
+ *    whose outgoing half is empty is the same as its incoming half.
  * 2. A voter that has not been heard of has acknowledged 0.
  * 3. What a joint quorum has decided, both of its halves have decided.
  *

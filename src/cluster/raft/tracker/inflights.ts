@@ -1,8 +1,8 @@
 import { assert } from "../../../base/assert.ts";
 
 /**
- * The appends that were sent to a member and not yet acknowledged: last index and bytes of each, oldest first, in a ring
- * that grows up to `countMax`. When it is full, no more is sent until an acknowledgement frees some of it.
+ * The appends that were sent to a member and not yet acknowledged: last index and bytes of each, oldest first, in a
+ * ring that grows up to `countMax`. When it is full, no more is sent until an acknowledgement frees some of it.
  */
 export class Inflights {
   readonly countMax: number;

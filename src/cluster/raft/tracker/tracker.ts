@@ -118,7 +118,7 @@ export class ProgressTracker {
     if (!this.#votes.has(id)) this.#votes.set(id, isGranted);
   }
 
-  /** Counts the votes of those who are voters now. */
+  /** Counts the votes of the current voters. */
   tallyVotes(): Tally {
     const said = this.#said;
     let granted = 0;
@@ -133,7 +133,9 @@ export class ProgressTracker {
     return { granted, rejected, result: jointVoteResult(this.#quorum, said) };
   }
 
-  /** Brings a configuration into force. Members it adds are probed at `lastIndex`, the last index of the leader's log. */
+  /**
+   * Brings a configuration into force. Members it adds are probed at `lastIndex`, the last index of the leader's log.
+   */
   install(change: TrackerChange, lastIndex: number): void {
     const { configuration, added } = change;
     const members = memberIds(configuration).map((id) => {

@@ -1,6 +1,6 @@
 /**
- * The member list that clients of a proxy see: the proxies that have registered themselves under a common prefix, or this one
- * alone. Clients that follow the list thus stay with the proxies.
+ * The member list that clients of a proxy see: the proxies that have registered themselves under a common prefix, or
+ * this one alone. Clients that follow the list thus stay with the proxies.
  */
 
 import { PROXY_REGISTRATION_RETRY_MS, PROXY_SYNC_TIMEOUT_MS } from "./limits.ts";

@@ -17,8 +17,8 @@ import { readWatchMessage, type WatchMessage } from "./watch_message.ts";
 /** The initial and the maximum interval between two progress requests. */
 const PROXY_PROGRESS_MS = 100, PROXY_PROGRESS_MS_MAX = 10_000;
 /**
- * Milliseconds for which an established stream waits for a failing member. It outlasts a pause or a defragmentation, since a
- * move ends the watchers whose position is compacted, or whose token has expired, as a lost connection does.
+ * Milliseconds for which an established stream waits for a failing member. It outlasts a pause or a defragmentation,
+ * since a move ends the watchers whose position is compacted, or whose token has expired, as a lost connection does.
  */
 const WATCH_PATIENCE_MS = 15_000;
 
@@ -111,7 +111,10 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
         undefined;
   }
 
-  /** Requests progress now, unless a request is due soon, and repeats that: a member ignores it until all feeds are synced. */
+  /**
+   * Requests progress now, unless a request is due soon, and repeats that: a member ignores it until all feeds are
+   * synced.
+   */
   seekProgress(delayMs: number = PROXY_PROGRESS_MS): void {
     if (this.#feeds.size === 0 || (this.#progress !== undefined && this.#progressDelayMs <= delayMs)) return;
     this.requestProgress();

@@ -103,7 +103,9 @@ function reply(call: UnaryCall, response: Uint8Array, held: Reservation): void {
   }
 }
 
-/** Responds to a call after several requests to the cluster, one after the other. `respond` rejects with an RpcError. */
+/**
+ * Responds to a call after several requests to the cluster, one after the other. `respond` rejects with an RpcError.
+ */
 export async function respondBy(
   upstream: Upstream,
   call: UnaryCall,

@@ -8,8 +8,7 @@
  * deleted the leasing key.
  *
  * All clients have to use the proxies of a prefix. A write that bypasses them, or the enabling of authentication, is
- * noticed
- * only because an owned key is read from the cluster again every CACHE_TTL_MS.
+ * noticed only because an owned key is read from the cluster again every CACHE_TTL_MS.
  */
 
 import {

@@ -18,10 +18,8 @@
  * 6. A client is sent nothing between the fragments of one response.
  *
  * With several endpoints, each is checked with a linearizable read twice a second, and calls go in turn to those that
- * pass.
- * A client's running watch stream moves only after 15 silent seconds, because a move ends a watch whose last revision
- * has been
- * compacted.
+ * pass. A client's running watch stream moves only after 15 silent seconds, because a move ends a watch whose last
+ * revision has been compacted.
  *
  * Read in this order: limits, routes, upstream_member, upstream, passed_on, admitted_call, forward, namespace,
  * range_cache, written_keys, leasing, kv, watch_message, feed_stream, watch_group, watch, lease, cluster, health,

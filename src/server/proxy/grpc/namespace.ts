@@ -3,8 +3,7 @@
  * watched or changed, whatever range is asked for.
  *
  * Each message type that holds keys has one rule, which applies wherever the type is nested. A translated message loses
- * its
- * unknown fields, since a newer member could read keys from them.
+ * its unknown fields, since a newer member could read keys from them.
  */
 
 import { assert } from "../../../base/assert.ts";

@@ -55,8 +55,9 @@ export class RangeCache {
   }
 
   /**
-   * Keeps a response that was requested at `askedMs` and given at `responseRevision`. Its bytes, and those of the request, are
-   * copied. A linearizable response only replaces an entry: most are never asked for again as serializable within the TTL.
+   * Keeps a response that was requested at `askedMs` and given at `responseRevision`. Its bytes, and those of the
+   * request, are copied. A linearizable response only replaces an entry: most are never asked for again as serializable
+   * within the TTL.
    */
   add(request: RangeRequest, asker: string, response: Uint8Array, responseRevision: number, askedMs: number): void {
     const { revision } = request;

@@ -47,7 +47,9 @@ interface Route {
 
 /** Passed to a member unchanged. A stream of requests cannot be forwarded, and needs its own handler. */
 const FORWARD: Route = { action: "forward" };
-/** Forwarded with its keys translated by `Namespace`. Not for writes of keys: the cache and key leasing must see those. */
+/**
+ * Forwarded with its keys translated by `Namespace`. Not for writes of keys: the cache and key leasing must see those.
+ */
 const TRANSLATE: Route = { action: "forward", inNamespace: "translate" };
 /** The member's implementation runs in the proxy and calls the proxy's other RPCs: see `withBuiltOnServices`. */
 const BUILT_ON: Route = { action: "built on" };

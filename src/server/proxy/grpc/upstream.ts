@@ -29,7 +29,7 @@ const WRITES: ReadonlySet<string> = new Set(
   Object.values(KV).filter((method) => !method.isRepeatable && method !== KV.compact).map(({ path }) => path),
 );
 
-/** etcd's text. */
+/** This error has the same text as in etcd. */
 const NO_NEWER_RESPONSE = new EtcdError(
   "UNKNOWN",
   "etcdclient: no cluster members have a revision higher than the previously received revision",
@@ -37,7 +37,7 @@ const NO_NEWER_RESPONSE = new EtcdError(
 
 export interface UpstreamCall {
   readonly path: string;
-  /** Kept until the call is over. */
+  /** The encoded request, which must stay valid until the call is over. */
   readonly request: Uint8Array;
   readonly headers: readonly HttpField[];
   /** Asked before memory is taken for a response of that size. An error ends the call; a promise pauses its stream. */
@@ -171,7 +171,7 @@ class Attempts implements CallListener {
   #count = 0;
   #beganMs = 0;
   #current: TransportCall | undefined;
-  /** Begins the next attempt. */
+  /** The timer for the next attempt. */
   #timer: Timer | undefined;
   #oldCount = 0;
   #response: Uint8Array | undefined;

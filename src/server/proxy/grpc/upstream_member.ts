@@ -1,7 +1,6 @@
 /**
  * One member behind the proxy, and its health. Probes decide, since calls reveal too little: a client with a short
- * deadline
- * cancels before anything fails, and a watch on a partitioned member is only quiet.
+ * deadline cancels before anything fails, and a watch on a partitioned member is only quiet.
  *
  * A sole endpoint has no other to be compared with, and may be a load balancer. For that case the client library's
  * failover is used, which compares the current connection with new ones. That failover does not suit several endpoints,
@@ -22,7 +21,10 @@ import { PROXY_METADATA } from "../../../transport/rpc/call/mod.ts";
 
 /** Milliseconds between two rounds of probes. */
 export const PROBE_ROUND_MS = 500;
-/** Milliseconds for which a call that is free to move waits for a failing member. A renewal must move before its lease expires. */
+/**
+ * Milliseconds for which a call that is free to move waits for a failing member. A renewal must move before its lease
+ * expires.
+ */
 export const CALL_PATIENCE_MS = 1000;
 /** After an election, a healthy member can miss one round by responding just after another. */
 const MISSED_ROUNDS_MAX = 1;
@@ -30,7 +32,10 @@ const MISSED_ROUNDS_MAX = 1;
 /** These versions of etcd respond to a progress request at once, even while a watcher of the stream is unsynced. */
 const EARLY_PROGRESS_VERSIONS = /^3\.(?:[0-4]\.|5\.[0-7]\b)/;
 
-/** Calls go to the members with the lowest value. So without a quorum, those that respond still serve serializable reads. */
+/**
+ * Calls go to the members with the lowest value. So without a quorum, those that respond still serve serializable
+ * reads.
+ */
 export const Health = {
   SERVING: 0,
   /** The member has not passed the last probe, or has failed a call since. That may be true of the whole cluster. */

@@ -4,19 +4,16 @@
  * confirms it.
  *
  * A member ignores the progress requests of a stream while one of its watchers is unsynced, compacted or not yet
- * started. So a
- * new shared feed starts at the member's current revision:
+ * started. So a new shared feed starts at the member's current revision:
  *
  * - A watcher of a future revision skips the events before it.
  * - A watcher of a past revision gives that feed up for a catch-up feed on another stream. Once that is synced, it
- *   joins a shared
- *   feed of its range, which is created if there is none. The member may refuse that for good, for example because the
- *   token
- *   has expired since. The watcher then stays on its catch-up feed, and that stream's progress responses serve it.
+ *   joins a shared feed of its range, which is created if there is none. The member may refuse that for good, for
+ *   example because the token has expired since. The watcher then stays on its catch-up feed, and that stream's
+ *   progress responses serve it.
  *
  * Members limit watchers, so only a few have two feeds at a time. For the same reason, shared feeds resume in place
- * after a lost
- * connection.
+ * after a lost connection.
  */
 
 import { latin1 } from "../../../base/bytes.ts";
@@ -210,7 +207,9 @@ export class WatchGroup {
     if (feed.target?.catchUps.delete(feed)) this.#dropIfUnused(feed.target);
   }
 
-  /** Drops a feed that is over, and returns its watchers. Catch-up feeds that were to join it continue, and try again. */
+  /**
+   * Drops a feed that is over, and returns its watchers. Catch-up feeds that were to join it continue, and try again.
+   */
   #dissolve(feed: Feed): ProxyWatcher[] {
     for (const catchUp of feed.catchUps) {
       catchUp.target = undefined;

@@ -1,7 +1,6 @@
 /**
  * etcd's TCP gateway: passes the connections of clients on to the members of a cluster, byte for byte, so that clients
- * need
- * only one address.
+ * need only one address.
  *
  * Knows nothing of what is said on a connection, nor of flags and names: it is given the endpoints.
  *
