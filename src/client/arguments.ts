@@ -1,11 +1,14 @@
-/** Errors for arguments of the wrong type, which JavaScript callers can pass and which would otherwise be stored as garbage. */
+/**
+ * Errors for arguments of the wrong type, which JavaScript callers can pass and which would otherwise be stored as
+ * garbage.
+ */
 
-/** "the value must be a string or a Uint8Array, but is a number: pass String(value)" */
+/** Builds an error such as "the value must be a string or a Uint8Array, but is a number: pass String(value)". */
 export function wrongType(name: string, expected: string, given: unknown, advice?: string): TypeError {
   return new TypeError(`${name} must be ${expected}, but is ${kindOf(given)}${advice ? `: ${advice}` : ""}`);
 }
 
-/** For what should have been a string or bytes. */
+/** Builds the error for a key or value that is neither a string nor a Uint8Array. */
 export function notBytes(name: string, given: unknown): TypeError {
   return wrongType(`the ${name}`, "a string or a Uint8Array", given, conversionOf(name, given));
 }
@@ -31,18 +34,18 @@ function tagOf(given: unknown): string {
   return Object.prototype.toString.call(given).slice("[object ".length, -1);
 }
 
-/** Also true of one from another realm, as under Jest or from an iframe. */
+/** Unlike `instanceof`, this also accepts a Uint8Array from another realm, as under Jest or from an iframe. */
 export function isUint8Array(given: unknown): given is Uint8Array {
   return given instanceof Uint8Array || tagOf(given) === "Uint8Array";
 }
 
-/** An object whose properties are its contents: no array, promise, map or the like. */
+/** Whether `given` is a plain data object, rather than an array, promise, map, date or the like. */
 export function isRecord(given: unknown): given is Record<string, unknown> {
   return typeof given === "object" && given !== null && !(Symbol.iterator in given) && !("then" in given) &&
     tagOf(given) !== "Date";
 }
 
-/** Also as a bigint, or in decimal digits, as it comes from JSON or the environment. */
+/** Also accepts a bigint, and a string of decimal digits such as comes from JSON or the environment. */
 export function isInteger(given: unknown): given is number | bigint | string {
   return typeof given === "bigint" || Number.isSafeInteger(given) ||
     (typeof given === "string" && /^-?\d+$/.test(given));
@@ -53,7 +56,7 @@ export function refuseMore(rest: readonly unknown[], advice: string): void {
   if (rest.some((given) => given !== undefined)) throw new TypeError(`too many arguments: ${advice}`);
 }
 
-/** Throws a TypeError unless there is at least one. */
+/** Returns the endpoints as an array. Throws a TypeError if there are none, or if one is not a string. */
 export function endpointList(endpoints: string | readonly string[]): readonly string[] {
   const list = [endpoints].flat();
   if (list.length > 0 && list.every((endpoint) => typeof endpoint === "string")) return list;

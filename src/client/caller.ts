@@ -1,6 +1,6 @@
 /**
- * Calls, by method, to whichever endpoint responds. Repeats what may be repeated, as Go's client does: a call that changes
- * something is made again only where no server can have seen it.
+ * Sends RPCs to whichever endpoint responds, and retries as etcd's Go client does: a write is retried only if no server
+ * can have received it.
  */
 
 import { hex } from "../base/bytes.ts";
@@ -35,12 +35,12 @@ import { Watches } from "./watchers/mod.ts";
 export interface ClientOptions extends LoginOptions {
   /** Milliseconds for which servers that cannot be reached are tried again. Default: 5000. */
   readonly connectTimeoutMs?: number;
-  /** Bytes; a larger request is refused before it is sent. Default: no limit. */
+  /** Maximum request size in bytes. A larger request is refused before it is sent. Default: no limit. */
   readonly requestSizeMax?: number;
 }
 
 export interface CallerOptions extends ClientOptions {
-  /** As in `ClientOptions`. The loose type keeps code valid that reads it as a string, and code that sets a function. */
+  /** As in `ClientOptions`. The type is `any`, so that programs may both read it as a string and assign a function. */
   // deno-lint-ignore no-explicit-any
   readonly token?: any;
 }
@@ -51,18 +51,21 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
   /** A member without a leader refuses the call at once instead of waiting for one. */
   readonly requiresLeader?: boolean;
-  /** With the root role: a repair, which passes a namespace's rate limit and read-only mode, and a NOSPACE alarm. */
+  /**
+   * Marks a repair, which bypasses a namespace's rate limit and read-only mode, and a NOSPACE alarm. It needs the root
+   * role.
+   */
   readonly isMaintenance?: boolean;
   /** Unreachable servers are tried until `signal` ends the call, instead of for `connectTimeoutMs`. */
   readonly waitsForReady?: boolean;
 }
 
 export interface QueuedOptions extends CallOptions {
-  /** By `performance.now()`: since when the call has waited in a queue, which counts towards `connectTimeoutMs`. */
+  /** The `performance.now()` time at which the call was queued. Its wait counts towards `connectTimeoutMs`. */
   readonly sinceMs?: number;
 }
 
-/** Writes, though some callers may repeat them. */
+/** These RPCs count as writes even if a caller has marked them as repeatable. */
 const WRITES: readonly string[] = [KV.put.path, KV.txn.path, Lease.revoke.path];
 /** The methods that a member may serve without a quorum. */
 const LOCAL = /Maintenance|Inspect|RangeStream/;
@@ -76,7 +79,7 @@ export class Caller {
   readonly watches: Watches;
   #ended: Promise<void> | undefined;
 
-  /** At least one transport. */
+  /** `transports` must not be empty. */
   constructor(transports: readonly Transport[], options: CallerOptions) {
     this.#options = options;
     this.#endpoints = new Endpoints(transports, options.connectTimeoutMs);
@@ -84,7 +87,7 @@ export class Caller {
     this.watches = new Watches(this.#endpoints, this.#login, (request, signal, onAttempt) => {
       const change = () => {
         onAttempt();
-        // The table of the service would bring the messages of Observe into every page.
+        // The method is defined here, because importing its service would add Observe's messages to every bundle.
         const change = {
           path: KEELSON_V1_WATCH_CHANGE,
           request: WatchChangeRequest,
@@ -98,8 +101,8 @@ export class Caller {
   }
 
   /**
-   * Rejects with an EtcdError. `onUnknownOutcome` is called for each failed attempt that a server may yet execute. A write
-   * is sent after all earlier ones, unless it has reserved a `turn`.
+   * Rejects with an EtcdError. `onUnknownOutcome` is called for each failed attempt that a server may yet execute. A
+   * write is sent after all earlier ones, unless it has reserved a `turn`.
    */
   async call<Request, Response>(
     method: Method<Request, Response>,
@@ -116,7 +119,8 @@ export class Caller {
     try {
       const response = await this.#attempt(need, turn, options, (transport, headers, patienceMs) => {
         if (!isWrite || signal?.aborted) return callUnary(transport, method.path, bytes, headers, signal, patienceMs);
-        // A transport reports a request that is repeatable as unsent without proof.
+        // Send even an idempotent write as non-repeatable. Otherwise the transport may report it as unsent without
+        // proof.
         return callUnary(transport, method.path, bytes, headers, signal, patienceMs, false).catch(
           (error: EtcdError) => {
             const isUnknown = signal?.aborted || isOutcomeUnknown(error);
@@ -134,7 +138,7 @@ export class Caller {
     }
   }
 
-  /** The responses of a call that has many. Once the first has come it is not made again. */
+  /** Yields the responses of a server-streaming RPC. The call is not retried after its first response. */
   async *stream<Request, Response>(
     method: Method<Request, Response>,
     request: Init<Request>,
@@ -184,13 +188,13 @@ export class Caller {
       call(transport, headers, patienceMs) {
         if (options.requiresLeader === true) headers = [...headers, ...REQUIRES_LEADER];
         if (options.isMaintenance === true) headers = [...headers, ["keelson-maintenance", "true"]];
-        // The server refuses what comes with the same key once more.
+        // If the runtime resends the request by itself, the server refuses the duplicate by this key.
         if (transport.mayRepeat && !isRepeatable) headers = [...headers, ["idempotency-key", hex(randomId())]];
         return make(transport, headers, isRepeatable ? patienceMs : undefined);
       },
       repeatsAt: (error) => {
-        // In a rolling restart, the member that has forgotten the token is up, and the next one may be down. A member that
-        // refuses a new token too may be misconfigured.
+        // Retry the same member with a new token first: in a rolling restart it has just forgotten the token but is up,
+        // while the next one may be down. If it refuses the new token too, it may be misconfigured, so move on.
         if (isTokenError(error) && this.#login.renews(error, token, refusals++)) {
           return refusals === 1 ? "same" : "next";
         }
@@ -205,12 +209,12 @@ export class Caller {
     });
   }
 
-  /** What each call has to say of its caller; logs in where that is to be done first. Rejects with an EtcdError. */
+  /** Returns the authentication headers for a call, after logging in if necessary. Rejects with an EtcdError. */
   headers(signal: AbortSignal | undefined): Promise<Headers> {
     return this.#login.headers(signal);
   }
 
-  /** The way to the endpoint that the next call asks. */
+  /** The transport of the endpoint that the next call goes to. */
   get transport(): Transport {
     return this.#endpoints.transport;
   }
@@ -220,7 +224,7 @@ export class Caller {
     return this.#endpoints.closed;
   }
 
-  /** Ends everything that is under way. Calls and loops hear of it only once `finish` is done. */
+  /** Cancels all calls and watches. Their promises and loops end only after `finish` has completed. */
   close(finish?: () => Promise<void>): void {
     if (this.#ended !== undefined) return;
     let end: (finished: Promise<void> | undefined) => void = () => {};
@@ -230,8 +234,9 @@ export class Caller {
   }
 
   /**
-   * For a call or loop that has failed: whether the client is closed. If so, it first waits until `close` has finished, since
-   * the program may exit as soon as it hears. A deadline ends that wait, but a `lost` that `close` has aborted does not.
+   * Resolves to whether the client is closed. If it is, this first waits for `close` to finish, because the program may
+   * exit as soon as a call or loop fails. Aborting `signal` ends that wait, unless `close` itself has aborted it, as it
+   * does a handle's `lost`.
    */
   async untilEnded(signal?: AbortSignal): Promise<boolean> {
     if (this.#ended === undefined) return false;
@@ -240,25 +245,27 @@ export class Caller {
     return true;
   }
 
-  /** Waits for a step of a call other than a request, such as the program's own code: `signal` and `close` end that. */
+  /** Awaits a step of a call that is not an RPC, such as a user's callback. `signal` and `close` cancel the wait. */
   waitFor<Result>(work: Result | Promise<Result>, signal: AbortSignal | undefined): Promise<Result> {
     return unlessAborted(work, signal, this.closed).catch((error) => this.fail(error, signal));
   }
 
-  /** Rejects as `call` does for a write, for one of several steps that has failed with `error`. */
+  /** Rejects with the `error` of one step of a multi-step write, converted as `call` converts the error of a write. */
   async fail(error: unknown, signal: AbortSignal | undefined): Promise<never> {
     await this.untilEnded(signal);
     throw error instanceof EtcdError ? writeFailure(error, signal, undefined) : error;
   }
 
-  /** A caller for the last requests of one that is closed. By default, each endpoint has one attempt. */
+  /** Returns a new caller for the final requests of a closed client. By default it tries each endpoint once. */
   reopen(changes: ClientOptions = { connectTimeoutMs: 0 }): Caller {
     const last = new Caller(this.#endpoints.transports, { ...this.#options, ...changes });
     last.#login.adopt(this.#login);
     return last;
   }
 
-  /** Repeats `call` after each error that `isRepeated`, until `signal` is aborted. Rejects with other EtcdErrors. */
+  /**
+   * Retries `call` for as long as `isRepeated` accepts its error, or until `signal` aborts. Rejects with other errors.
+   */
   async persist<Result>(
     call: () => Promise<Result>,
     signal: AbortSignal | undefined,
@@ -277,8 +284,9 @@ export class Caller {
 }
 
 /**
- * "Not applied" needs proof. A signal's reason, such as a lock's, is about something else, and a refusal says nothing of an
- * earlier attempt whose outcome is in `doubt`. Only a missing lease does: its keys are gone with it.
+ * Returns the error for a failed write, which may say "not applied" only with proof. An abort reason, such as a lost
+ * lock's, proves nothing about this write. Nor does a refusal, if `doubt` holds the error of an earlier attempt whose
+ * outcome is unknown. The exception is "lease not found", since the lease's keys are gone either way.
  */
 function writeFailure(error: EtcdError, signal: AbortSignal | undefined, doubt: EtcdError | undefined): EtcdError {
   if (error === signal?.reason) return isCancellation(error) ? error : cancellation(error);
@@ -287,7 +295,10 @@ function writeFailure(error: EtcdError, signal: AbortSignal | undefined, doubt: 
   return new EtcdError(status, message, { cause: error, details, retryAfterMs, applied: "maybe" });
 }
 
-/** As in etcd, a member serves a transaction by itself if all its operations are serializable reads. That is a read too. */
+/**
+ * Returns what a call needs from its member. As in etcd, a transaction of only serializable reads is served locally, so
+ * it counts as a read.
+ */
 function needOf({ isRepeatable, path }: Method<unknown, unknown>, request: unknown, options: CallOptions): Need {
   if (isRepeatable) return "connection";
   let isLocal = LOCAL.test(path);
@@ -304,8 +315,9 @@ function isCancellation({ code }: EtcdError): boolean {
 }
 
 /**
- * A `fetch` that resends reports only the last response. Behind a load balancer that may be another member's refusal, which
- * is proof only if every member would have given it.
+ * Whether a refusal may hide an earlier attempt that was applied. A `fetch` that resends reports only the last
+ * response, which behind a load balancer may come from another member. Such a refusal proves that the write was not
+ * applied only if every member would have given it.
  */
 function mayHideFirstAttempt({ mayRepeat, tellsUnsent }: Transport, { status, reason, isUnsent }: EtcdError): boolean {
   const isOfAll = status === "INVALID_ARGUMENT" || (status === "PERMISSION_DENIED" && reason !== "FORBIDDEN");

@@ -34,7 +34,10 @@ export interface ChildrenOptions extends ReadOptions {
   readonly delimiter?: string;
 }
 
-/** Enough for a loop that has ended to leave its generators. A timer would never fire under a test's fake ones. */
+/**
+ * `close` waits this many microtasks, so that ended loops can unwind their generators. It uses no timer, which would
+ * never fire in a test with fake timers.
+ */
 const LOOP_END_MICROTASKS = 32;
 
 const READ = { revision: COUNT, isSerializable: BOOLEAN };
@@ -65,7 +68,7 @@ const OPTIONS = {
 export class Client implements Disposable, AsyncDisposable {
   readonly #caller: Caller;
   readonly #updates: Updates;
-  /** By key. A put that waits for its lease must not overwrite a later one. */
+  /** Orders the writes to each key, so that a put that waits for its lease cannot overwrite a later put. */
   readonly #turns: Turns;
   #closed: Promise<void> | undefined;
 
@@ -104,7 +107,10 @@ export class Client implements Disposable, AsyncDisposable {
     return Number((await this.#caller.call(KV.range, request, options)).count);
   }
 
-  /** The names one level below a prefix, in key order and without the prefix. That of a folder ends with the delimiter. */
+  /**
+   * Lists the names one level below a prefix, in key order and without the prefix. A folder's name ends with the
+   * delimiter.
+   */
   async children(prefix: Bytes, options: ChildrenOptions = {}): Promise<string[]> {
     OPTIONS.children.check(options);
     return await children(this.#caller, toBytes(prefix), options.delimiter ?? "/", options);
@@ -134,11 +140,13 @@ export class Client implements Disposable, AsyncDisposable {
   }
 
   /**
-   * Replaces the value with the result of `change`, and returns the new entry. If another client changes the key in between,
-   * `change` runs again. The key keeps its lease unless the options name another.
+   * Replaces the value with the result of `change`, and returns the new entry. If another client changes the key in
+   * between, `change` runs again. The key keeps its lease unless the options name another.
    */
   update(key: Bytes, change: Updater, options?: WriteOptions): Promise<Entry>;
-  /** If `change` returns `SKIP` or `DELETE`, this resolves to what the key then holds: undefined if it does not exist. */
+  /**
+   * If `change` returns `SKIP` or `DELETE`, this resolves to what the key then holds: undefined if it does not exist.
+   */
   update(key: Bytes, change: OptionalUpdater, options?: WriteOptions): Promise<Entry | undefined>;
   /** @internal `Parameters` and `ReturnType` see only the last signature, which must stay the released one. */
   update(key: Bytes, change: Updater, options?: WriteOptions): Promise<Entry>;
@@ -167,7 +175,7 @@ export class Client implements Disposable, AsyncDisposable {
     return new Txn(this.#caller);
   }
 
-  /** Every change from now on, in order, each once, across lost connections. Ends with the loop that reads it. */
+  /** Delivers every change from now on, in order and once, across lost connections. Leaving the loop ends the watch. */
   watch(keys: Keys, options: WatchOptions = {}, ...rest: never[]): Watch {
     OPTIONS.watch.check(options);
     refuseMore(rest, "read the events with `for await`");
@@ -205,7 +213,9 @@ export class Client implements Disposable, AsyncDisposable {
 
   /** The election of this name, to campaign in or to observe. */
   election<Result extends Election = ClientElection>(name: string, ...rest: never[]): Result;
-  /** @internal With this signature and the type parameter above, a stand-in for this method may return a plain `Election`. */
+  /**
+   * @internal With this signature and the type parameter above, a mock of this method may return a plain `Election`.
+   */
   election(name: string, ...rest: never[]): Election;
   election(name: string, ...rest: never[]): Election {
     if (typeof name !== "string") throw wrongType("the name", "a string", name);
@@ -213,7 +223,7 @@ export class Client implements Disposable, AsyncDisposable {
     return electionOf(this.#caller, name);
   }
 
-  /** Any unary RPC. */
+  /** Calls any unary RPC. */
   async call<Request, Response>(
     method: Method<Request, Response>,
     request: Init<Request>,
@@ -224,7 +234,7 @@ export class Client implements Disposable, AsyncDisposable {
     return await this.#caller.call(method, request, options);
   }
 
-  /** Any RPC with a stream of responses. Ends with the loop that reads it. */
+  /** Calls any server-streaming RPC. Leaving the loop ends the call. */
   stream<Request, Response>(
     method: Method<Request, Response>,
     request: Init<Request>,
@@ -236,9 +246,10 @@ export class Client implements Disposable, AsyncDisposable {
   }
 
   /**
-   * Aborts each `lost`, and revokes the leases that it renews, which releases its locks, leaderships and registrations. Then
-   * loops over watches and observers end, and pending calls reject. Returns a `Promise<void>` that resolves within two
-   * seconds. The loose type keeps code valid that expects `void`.
+   * Aborts the `lost` signal of each handle, and revokes the leases that the client renews, which releases its locks,
+   * leaderships and registrations. Then loops over watches and observers end, and pending calls reject. Returns a
+   * `Promise<void>` that resolves within two seconds. The type is `any`, so that code that expects `void` still
+   * compiles.
    */
   // deno-lint-ignore no-explicit-any
   close(): any {
@@ -246,8 +257,8 @@ export class Client implements Disposable, AsyncDisposable {
   }
 
   /**
-   * Closes the client, and then ends its simple token on all members, also for other clients that use it. Rejects unless it has
-   * ended the token, and can then be called again. A JWT cannot be ended.
+   * Closes the client, and then revokes its simple token on all members, also for other clients that use it. If that
+   * fails, it rejects and can be called again. A JWT cannot be revoked.
    */
   async logout(options?: CallOptions): Promise<void> {
     CALL.check(options);

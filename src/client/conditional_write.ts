@@ -1,14 +1,15 @@
 /**
- * Writes to keys on condition that they are unchanged, and the one rule for their leases, for `update`, rollback, import and
- * the console alike: a key stays on the lease that it is on now, or on none. Each alternative does harm, so the user has
- * to ask for it:
+ * Builds compare-and-swap writes for `update`, rollback, import and the console, which all follow one lease rule: a key
+ * keeps the lease that it has now, or stays without one. Each alternative can do harm, so the user must ask for it:
  *
- * - Deleted or taken off its lease, a lock is free while its holder still works.
- * - Put back on its lease, a key may be a claim that the holder has given up, and blocks others while the holder lives.
- * - Put back without its lease, a lock or a registration never expires.
- * - As a copy under another prefix, a key denies the holder's renewals, which need permission for every key of the lease.
+ * - If a lock's key is deleted or detached from its lease, the lock is free while its holder still works.
+ * - If a key is reattached to its old lease, a lock that was released blocks others for as long as the lease is
+ *   renewed.
+ * - If a key is restored without its lease, a lock or a registration never expires.
+ * - If a copy under another prefix joins the lease, the holder's renewals may be denied, because they need permission
+ *   for every key of the lease.
  *
- * An expired lease is never granted again: its holder has been told that it is gone.
+ * An expired lease is never granted again, because its holder has been told that it is gone.
  */
 
 import { assert } from "../base/assert.ts";
@@ -17,17 +18,17 @@ import type { Compare, Init, RequestOp } from "./messages/mod.ts";
 /** Compare.target (frozen: on the wire). */
 const MOD_REVISION = 2;
 
-/** What the user asks for. "detach" writes the key without a lease. */
+/** The exceptions to the lease rule that the user has chosen. "detach" writes the key without a lease. */
 export interface LeasePolicy {
-  /** For a key that is on a lease now, and would be deleted or taken off it. */
+  /** Applies to a key that has a lease now, and would be deleted or detached from it. */
   readonly held: "skip" | "remove";
-  /** For a key that would return to a lease, by whether that still exists. */
+  /** `live` applies to a key that would be attached to an existing lease, and `expired` if that lease is gone. */
   readonly live: "skip" | "attach" | "detach";
   readonly expired: "skip" | "detach";
 }
 
 export const SKIP_LEASED: LeasePolicy = { held: "skip", live: "skip", expired: "skip" };
-/** For a write whose user has named the key and what becomes of its lease. */
+/** Allows every change of lease. It suits a write for which the user has explicitly chosen the key and its lease. */
 export const ANY_LEASE: LeasePolicy = { held: "remove", live: "attach", expired: "detach" };
 
 export interface KeyWrite {
@@ -36,11 +37,14 @@ export interface KeyWrite {
   readonly current: { readonly mod_revision: bigint; readonly lease?: bigint } | undefined;
   /** Undefined deletes the key. */
   readonly value: Uint8Array | undefined;
-  /** 0n: none. Default: the key's own. */
+  /** The lease to attach, or 0n for none. By default the key keeps its lease. */
   readonly lease?: bigint | undefined;
 }
 
-/** What becomes of a write that moves a key from one lease to another: 0n is none. A part of the policy means "skip". */
+/**
+ * Applies `policy` to a write that moves a key from the lease `current` to `wanted`, where 0n means no lease. If the
+ * write must be skipped, returns the name of the policy field that forbids it.
+ */
 export function judgeLease(
   current: bigint,
   wanted: bigint,
@@ -54,7 +58,7 @@ export function judgeLease(
   return ({ skip: state, attach: "write", detach: "detach" } as const)[policy[state]];
 }
 
-/** One transaction. `judgeLease` must have said "write" to all of it. */
+/** Builds one transaction that applies `writes` if their keys are unchanged. `judgeLease` must allow each of them. */
 export function conditionalWrite(
   writes: readonly KeyWrite[],
   policy: LeasePolicy,
@@ -66,7 +70,7 @@ export function conditionalWrite(
   return writeIfUnchanged(writes);
 }
 
-/** As `conditionalWrite` with `ANY_LEASE`, which refuses nothing. A page that uses only this leaves out the policies. */
+/** Equals `conditionalWrite` with `ANY_LEASE`. It is separate so that a bundler can leave out the policy code. */
 export function writeIfUnchanged(
   writes: readonly KeyWrite[],
 ): { compare: Init<Compare>[]; success: Init<RequestOp>[] } {
@@ -78,7 +82,7 @@ export function writeIfUnchanged(
     })),
     success: writes.map(({ key, current, value, lease }) => {
       if (value === undefined) return { request_delete_range: { key } };
-      // Naming the lease would need permission for all its other keys.
+      // Use `ignore_lease`, because a put that names the lease needs permission for all its other keys.
       const keepsLease = current !== undefined && current.lease !== 0n && (lease ?? current.lease) === current.lease;
       return { request_put: keepsLease ? { key, value, ignore_lease: true } : { key, value, lease: lease ?? 0n } };
     }),

@@ -18,10 +18,13 @@ export const CONNECT: OptionSet = new OptionSet({
   "ca cert cacert rootCertificate secretFile": 'pass { tls: { ca, cert, key } } to connect of "keelson/grpc"',
 });
 
-/** A password may hold an unescaped "/", but an "@" in a path is not the end of one. */
+/** Matches "user:password@" in an endpoint. A password may contain "/", but an "@" in a URL's path must not match. */
 const CREDENTIALS = /^(?!unixs?:)(\w+:\/\/|(?!\w+:\/\/))([^/]*|[^/:[]*:(?!\d+\/).*)@/is;
 
-/** Checks the login, and moves one out of the URLs, so that no error message shows a password. Throws a TypeError. */
+/**
+ * Validates the credentials, and moves any from the URLs into the options, so that no error message shows a password.
+ * Throws a TypeError.
+ */
 export function separateLogin<Options extends CallerOptions>(
   endpoints: string | readonly string[],
   options: Options,

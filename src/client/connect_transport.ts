@@ -1,6 +1,7 @@
 /**
- * The Connect protocol over `fetch`, which browsers, Node, Bun and Deno have. One request message for each call; a stream of
- * responses has each message behind a byte of flags and its size, u32, and ends with one of JSON that tells the status.
+ * The Connect protocol over `fetch`, for browsers, Node, Bun and Deno. Each call sends one request message. In a
+ * response stream, each message is prefixed with a flags byte and a u32 length, and the last one holds the status as
+ * JSON.
  */
 
 import { bytesFromBase64, concatBytes, utf8Text } from "../base/bytes.ts";
@@ -22,7 +23,10 @@ import { fetchThroughTunnel } from "./tunnel.ts";
 
 const END_OF_STREAM = 2;
 
-/** Where `fetch` may resend, only a probe lets a write fail over. A request that directly follows another needs none. */
+/**
+ * If `fetch` may resend by itself, a failed write cannot be retried elsewhere, so the member is probed first. The probe
+ * is skipped within this time after a response.
+ */
 const RESENDING_TRUST_MS = 50;
 
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
@@ -36,14 +40,16 @@ export class ConnectTransport implements Transport {
   readonly isSpread = true;
   readonly isInPage: boolean = !TELLS_REASONS;
   readonly #ownFetch: Fetch | undefined;
-  /** The first transport of an endpoint uses the runtime's pool, so that short-lived clients share their connections. */
+  /**
+   * The first transport of an endpoint uses the runtime's pool, so that short-lived clients share their connections.
+   */
   #needsPool = false;
   #pool: FetchPool | undefined;
   readonly #mayTunnel: boolean;
   readonly #open = new Map<AbortController, CallListener>();
   #hasResponded = false;
 
-  /** `endpoint` is "host:port" or a URL, of this page's own server where it is empty. */
+  /** `endpoint` is "host:port" or a URL. An empty one means the server of the current page. */
   constructor(endpoint: string, ownFetch?: Fetch) {
     const address = endpoint.replace(/\/$/, "");
     this.endpoint = address === "" || /^https?:\/\//i.test(address) ? address : `http://${address}`;
@@ -56,7 +62,8 @@ export class ConnectTransport implements Transport {
     this.#ownFetch = ownFetch;
     this.#mayTunnel = !TELLS_REASONS && ownFetch === undefined && "location" in globalThis;
     this.tellsUnsent = ownFetch === undefined && TELLS_REASONS && !isOldBun();
-    // A page would pay for the probe with a round trip over the internet, and has never been told of a refused connection.
+    // Browsers skip the probe before a write: it would cost a round trip over the internet, and they do not report
+    // refused connections anyway.
     this.trustMs = TELLS_REASONS && !this.tellsUnsent ? RESENDING_TRUST_MS : undefined;
   }
 
@@ -130,7 +137,9 @@ export class ConnectTransport implements Transport {
     return response;
   }
 
-  /** Over TLS, browsers share one connection by HTTP/2. */
+  /**
+   * Returns the URL if this stream needs the WebSocket tunnel. HTTPS does not, since HTTP/2 multiplexes the streams.
+   */
   #tunnelUrl(path: string): URL | undefined {
     if (!this.#mayTunnel || !ENDLESS_STREAMS.has(path)) return undefined;
     const url = new URL(this.endpoint + path, location.href);
@@ -149,16 +158,16 @@ export class ConnectTransport implements Transport {
 }
 
 /**
- * Options of `fetch` that keep a runtime from sending a request again when its connection is lost. The second one could reach
- * another member, which does not know its `idempotency-key`. Browsers have no such option.
+ * Options of `fetch` that keep a runtime from sending a request again when its connection is lost. The second one could
+ * reach another member, which does not know its `idempotency-key`. Browsers have no such option.
  */
 function withoutResending(body: Uint8Array): object {
   if ("Deno" in globalThis) return { body: streamOf(body), duplex: "half" };
-  // It resends only on a reused connection. With a stream as the body, it would never report the loss.
+  // An old Bun resends only on a reused connection. With a streamed body it would never report a lost connection.
   return isOldBun() ? { keepalive: false } : {};
 }
 
-/** Deno would see through the stream of a `Response`. */
+/** The stream is built by hand, because Deno would unwrap a `Response`'s stream and could then still resend it. */
 function streamOf(bytes: Uint8Array): ReadableStream<Uint8Array> {
   return new ReadableStream({
     start(controller) {
@@ -176,7 +185,7 @@ function isUrl(endpoint: string): boolean {
   }
 }
 
-/** Lets the reader wait while the listener has enough. */
+/** Blocks the reader of a stream while the listener has paused the call. */
 class Gate {
   #opened: Promise<void> | undefined;
   #open = () => {};
@@ -203,7 +212,7 @@ async function readWhole(response: Response, listener: CallListener): Promise<Ui
   return concatBytes(pieces);
 }
 
-/** Throws the EtcdError with which the stream ends, if it does not end well. */
+/** Passes the messages of a response stream to `listener`. Throws an EtcdError if the stream ends with an error. */
 async function readStream(
   response: Response,
   listener: CallListener,
@@ -211,7 +220,7 @@ async function readStream(
   signal: AbortSignal,
 ): Promise<void> {
   const reader = response.body!.getReader();
-  /** Pieces of the message that comes; joined once it is whole. */
+  /** The chunks of the incoming message. They are concatenated once it is complete. */
   let pieces: Uint8Array[] = [];
   let size = 0;
   let wanted = PREFIX_SIZE;
@@ -242,7 +251,7 @@ async function readStream(
   }
 }
 
-/** Connect names codes in small letters: "invalid_argument". */
+/** Converts an error response to an EtcdError. Connect writes status codes in lower case, as in "invalid_argument". */
 function errorOf(body: string, httpStatus: number, endpoint: string): EtcdError {
   try {
     const { code, message = "", details = [] } = JSON.parse(body) as {
@@ -257,7 +266,7 @@ function errorOf(body: string, httpStatus: number, endpoint: string): EtcdError 
       });
     }
   } catch {
-    // It is not an error of Connect.
+    // The body is not a Connect error, so it comes from a proxy or another kind of server.
   }
   const advice = /HTTP request to an HTTPS|sent to HTTPS port/.test(body)
     ? "use https://"

@@ -10,7 +10,7 @@ export type EntryContents =
     readonly createRevision: number;
     readonly modRevision: number;
     readonly version: number;
-    /** In decimal, because JSON has no 64-bit integers. "0": none. */
+    /** The lease ID in decimal, because JSON has no 64-bit integers. It is "0" if the key has no lease. */
     readonly lease: string;
   };
 
@@ -40,14 +40,14 @@ export class Entry {
   readonly createRevision: number;
   /** The revision that put this value. */
   readonly modRevision: number;
-  /** 1 for the first value, and one more with each. */
+  /** The number of puts since the key was created, starting at 1. */
   readonly version: number;
-  /** The ID of its lease. 0n: none. */
+  /** The ID of the key's lease, or 0n if it has none. */
   readonly lease: bigint;
 
   constructor(from: KeyValue) {
     this.key = rawText(from.key);
-    // Copies: a view would retain, and clone, the whole response.
+    // Copy the bytes, because a view would keep the whole response in memory, and cloning it would copy all of that.
     this.keyBytes = new Uint8Array(from.key);
     this.bytes = new Uint8Array(from.value);
     this.createRevision = Number(from.create_revision);

@@ -1,4 +1,4 @@
-/** What goes wrong with a call: one class, whose code says what it was. */
+/** EtcdError, the error of every failed call, and predicates that classify it. */
 
 import { type Applied, type ErrorDetails, errorInfoOf, retryDelayOf } from "../base/errors/details.ts";
 import { factsOfText, isEtcdText, parseGoError, saysRetry } from "../base/errors/texts.ts";
@@ -27,7 +27,7 @@ export const STATUS_NAMES = [
 /** The name of a gRPC status, such as "UNAVAILABLE" or "DEADLINE_EXCEEDED". */
 export type StatusName = Exclude<typeof STATUS_NAMES[number], "OK">;
 
-/** etcd's own errors go by their text, which its versions keep. */
+/** etcd's own errors are identified by their text, which is stable across its versions. */
 export type EtcdText = `etcdserver: ${
   | "key is not provided"
   | "key not found"
@@ -83,13 +83,13 @@ export type ErrorReason =
   | (string & {});
 
 export interface EtcdErrorOptions extends ErrorOptions {
-  /** No server can have seen the call, so it may be made again whatever it does. */
+  /** No server can have received the request, so even a write is safe to retry. */
   readonly isUnsent?: boolean;
   /** The details of the gRPC status. */
   readonly details?: ErrorDetails;
   /** Overrides what the status and its details imply. */
   readonly applied?: Applied;
-  /** For a refusal whose details name no delay. */
+  /** The retry delay to report if `details` do not include one. */
   readonly retryAfterMs?: number;
 }
 
@@ -127,25 +127,27 @@ export class EtcdError extends Error {
   }
 }
 
-/** Whether an error may be over a moment later, or elsewhere. (The caller's own deadline ends a call whatever it is.) */
+/**
+ * Whether a retry may succeed a moment later, or at another member. The caller's own deadline is checked separately.
+ */
 export function isMomentary({ status }: EtcdError): boolean {
   return status === "UNAVAILABLE" || status === "DEADLINE_EXCEEDED" || status === "CANCELED";
 }
 
-/** A rate, call or buffer limit that passes by itself, or etcd's limit on unapplied entries. */
+/** Whether the request hit a temporary limit: on rate, calls or buffers, or etcd's limit on unapplied entries. */
 export function isThrottled({ reason, status, retryAfterMs }: EtcdError): boolean {
   return reason === "TOO_MANY_REQUESTS" ||
     (status === "RESOURCE_EXHAUSTED" && retryAfterMs !== undefined && reason !== "CONNECTION_LIMIT_EXCEEDED");
 }
 
-/** An outage or a rate limit, after which the same request may succeed. */
+/** Whether the error is an outage or a rate limit, after which the same request may succeed. */
 export function isPassing(error: EtcdError): boolean {
   return isMomentary(error) || isFromLearner(error) || isThrottled(error);
 }
 
 /**
- * What a running handle waits out. It has been served before, so a 404 is that of a proxy without a backend, and the connections
- * that exceed its limit may be its own lost ones.
+ * Whether a running handle, such as a watch or a lock, should wait and retry. It has been served before, so a 404 comes
+ * from a proxy without a backend, and a connection limit may be counting its own lost connections.
  */
 export function isInterruption(error: EtcdError): boolean {
   return isPassing(error) || isWrongProtocol(error) || error.reason === "CONNECTION_LIMIT_EXCEEDED";
@@ -170,19 +172,19 @@ export function statusNamed(code: number): StatusName {
   return name === undefined || name === "OK" ? "UNKNOWN" : name;
 }
 
-/** The error in the `cancel_reason` of a watch. */
+/** Converts the `cancel_reason` of a watch to an error. */
 export function refusalOf(text: string): EtcdError {
   const { status, message } = parseGoError(text);
   return new EtcdError(STATUS_NAMES.includes(status as StatusName) ? status as StatusName : "UNKNOWN", message);
 }
 
-/** What an aborted signal means for a call. */
+/** Returns the error with which a call rejects when its signal is aborted. */
 export function abortError({ reason }: AbortSignal): EtcdError {
   return reason instanceof EtcdError ? reason : cancellation(reason);
 }
 
 export function cancellation(reason: unknown): EtcdError {
-  // Under Jest, the runtime's errors are of another realm, and no instances of Error.
+  // Compare the name, because under Jest the runtime's errors come from another realm and fail `instanceof`.
   return (reason as Error | undefined)?.name === "TimeoutError"
     ? new EtcdError("DEADLINE_EXCEEDED", "context deadline exceeded", { cause: reason })
     : new EtcdError("CANCELED", "context canceled", { cause: reason });

@@ -6,7 +6,7 @@ import { EtcdError, isWrongProtocol } from "./error.ts";
 export const TELLS_REASONS: boolean =
   (globalThis as { process?: { versions?: { node?: string } } }).process?.versions?.node !== undefined;
 
-/** By codes, and in Deno by words. */
+/** These patterns classify connection errors by their codes or, on Deno, by their messages. */
 const NOT_CONNECTED = /ECONNREFUSED|ConnectionRefused|ENOTFOUND|UND_ERR_CONNECT_TIMEOUT|client error \(Connect\)/;
 const UNTRUSTED = /SELF_SIGNED|UNABLE_TO_(?:VERIFY|GET_ISSUER)|UnknownIssuer/;
 const NOT_TLS = /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|InvalidContentType|before secure TLS connection/;
@@ -14,15 +14,15 @@ const CLOSED =
   /UND_ERR_SOCKET|ECONNRESET|HPE_|HTTPParserError|Malformed_HTTP|invalid HTTP version|was lost|speak HTTP\/2/;
 
 /**
- * Bun 1.3 repeats a request if a reused connection is lost, and then reports only that the second connection was refused.
- * 1.4.5 is the first Bun that is tested not to.
+ * Bun 1.3 repeats a request if a reused connection is lost, and then reports only that the second connection was
+ * refused. 1.4.5 is the first Bun that is tested not to.
  */
 export function isOldBun(): boolean {
   const [major, minor, patch] = (globalThis as { Bun?: { version: string } }).Bun?.version.match(/\d+/g) ?? [];
   return Number(major) * 1e6 + Number(minor) * 1e3 + Number(patch) < 1_004_005;
 }
 
-/** A failed connection proves that the request is unsent only if it `wasTriedOnce`. */
+/** Converts an error of `fetch`. A failure to connect proves the request unsent only if `wasTriedOnce` is set. */
 export function fetchFailure(
   reason: unknown,
   endpoint: string,
@@ -33,11 +33,11 @@ export function fetchFailure(
   return new EtcdError("UNAVAILABLE", failureText(reason, endpoint, hasResponded), { cause: reason, isUnsent });
 }
 
-/** If the endpoint `hasResponded` before, its scheme and CORS are right, and no advice blames them. */
+/** Describes a failure, with advice. If the endpoint has responded before, its scheme and CORS are not blamed. */
 export function failureText(reason: unknown, endpoint: string, hasResponded: boolean): string {
   const causes = causesOf(reason), all = textOf(causes);
   const cause = causes.findLast(({ message }) => message !== "");
-  // OpenSSL's message is a line of its own source; `reason` is the readable part.
+  // OpenSSL's `message` includes a source location. `reason` is the readable part.
   const text = (cause as { reason?: unknown } | undefined)?.reason ?? cause?.message.trim() ?? reason;
   const advice = UNTRUSTED.test(all)
     ? "; pass the cluster's CA as tls.ca (keelson/grpc) or in NODE_EXTRA_CA_CERTS; for a name in the member's --cert-file, pass that certificate's CA"
@@ -51,7 +51,10 @@ function textOf(causes: readonly Error[]): string {
   return causes.map((cause) => `${(cause as { code?: unknown }).code} ${cause.name} ${cause.message}`).join("\n");
 }
 
-/** Outermost first. Node.js aggregates the failures of a name with several addresses. */
+/**
+ * Returns an error and its causes, the outermost first. Node.js aggregates the failures of a name with several
+ * addresses.
+ */
 function causesOf(error: unknown): Error[] {
   if (typeof error !== "object" || error === null || !("message" in error)) return [];
   const { cause, errors } = error as AggregateError;
@@ -72,17 +75,17 @@ function firstContactAdvice(causes: string, reason: unknown, endpoint: string): 
     `To allow this page, start the server with --cors ${origin}.${mixed}`;
 }
 
-/** Each failure with its endpoint. */
+/** Joins the failures of several endpoints into one message that names each endpoint. */
 export function failuresText(failures: readonly (readonly [{ readonly endpoint: string }, Error])[]): string {
   return failures
     .map(([{ endpoint }, { message }]) => message.includes(`to ${endpoint} `) ? message : `${endpoint}: ${message}`)
     .join("; ");
 }
 
-/** Codes, and in Deno words, of what does not go away by itself: unknown names, certificates. */
+/** Matches the codes, or on Deno the messages, of permanent failures such as an unknown host or a bad certificate. */
 const HOPELESS = /^(ENOTFOUND|EACCES|ERR_TLS|ERR_SSL|CERT_|.*CERT|DNS_)|dns error|invalid peer certificate/;
 
-/** Whether trying the same endpoint again is pointless. A missing Unix socket is not: its member may be starting. */
+/** Whether retrying the same endpoint is pointless. A missing Unix socket is retried: its member may be starting. */
 export function isHopeless(error: EtcdError): boolean {
   if (isWrongProtocol(error)) return true;
   if (error.cause instanceof AggregateError) return error.cause.errors.every(isHopeless);

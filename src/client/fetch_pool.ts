@@ -1,6 +1,7 @@
 /**
- * A connection pool for `fetch` that shares nothing with the runtime's own. That one would reuse its connections to a failed
- * member: Node.js and Bun close only the connection of an aborted request, and Deno keeps its HTTP/2 connection even then.
+ * A connection pool for `fetch` that shares nothing with the runtime's own. The runtime's pool would reuse its
+ * connections to a failed member: Node.js and Bun close only the connection of an aborted request, and Deno keeps its
+ * HTTP/2 connection even then.
  */
 
 export interface FetchPool {
@@ -23,7 +24,7 @@ interface Runtime {
   readonly [dispatcher: symbol]: Agent | undefined;
 }
 
-/** Undefined if the runtime offers none, as in browsers. */
+/** Opens a new pool. Returns undefined if the runtime has no API for that, as in browsers. */
 export function openPool(): FetchPool | undefined {
   const runtime = globalThis as unknown as Runtime, { Bun, Deno } = runtime;
   if (Bun === undefined && Deno === undefined) return openAgent(runtime);
@@ -31,7 +32,10 @@ export function openPool(): FetchPool | undefined {
   return pool && { options: Bun ? { session: pool } : { client: pool }, close: () => pool.close() };
 }
 
-/** Node.js does not export undici's `Agent`, so this copies the global one. A proxy, mock or interceptor is never bypassed. */
+/**
+ * Node.js does not export undici's `Agent`, so this copies the global one. It returns undefined if the global
+ * dispatcher is a proxy, mock or interceptor, which must not be bypassed.
+ */
 function openAgent(runtime: Runtime): FetchPool | undefined {
   const version = parseInt(runtime.process?.versions?.undici ?? "") >= 8 ? 2 : 1;
   const shared = runtime[Symbol.for(`undici.globalDispatcher.${version}`)];

@@ -10,23 +10,26 @@ import { listen, pause, TIMER_MS_MAX, unlisten } from "./waiting.ts";
 
 /** Milliseconds before a renewal that has failed is tried again. */
 const RENEWAL_RETRY_MS = 250;
-/** Least milliseconds before a renewal without a response is joined by another (etcd's value). */
+/** The minimum wait for a renewal's response before another renewal is sent alongside it (etcd's value). */
 const RENEWAL_AGAIN_MS = 500;
 
 /**
- * The leases that `close` revokes. The revocation of an "unwanted" one has failed. A "lost" one could not be renewed, but
- * the cluster may have kept it.
+ * The leases that `close` revokes, with their states. "unwanted" means that an earlier revocation has failed. "lost"
+ * means that the lease could not be renewed, although the cluster may still have it.
  */
 type OwnLeases = Map<bigint, "held" | "unwanted" | "lost">;
 
 const ownLeases = new WeakMap<Caller, OwnLeases>();
 
-/** Milliseconds that a closed client spends on revoking, of the two seconds that `close` promises. */
+/** The time limit for revoking leases in `close`, which promises to finish within two seconds. */
 const REVOKE_MS_MAX = 1900;
-/** Revocations at a time with `fetch`. Each may need a connection, and hundreds of TLS handshakes would use up that time. */
+/**
+ * The maximum number of concurrent revocations over `fetch`. Each may need its own connection, and hundreds of TLS
+ * handshakes would use up REVOKE_MS_MAX.
+ */
 const FETCHED_REVOCATIONS_MAX = 16;
 
-/** Revokes the leases of a `caller` that is closed. Those that are left end with their TTL. Never rejects. */
+/** Revokes the leases of a closed `caller`. A lease that cannot be revoked expires with its TTL. Never rejects. */
 export async function revokeAll(caller: Caller): Promise<void> {
   const leases = leasesOf(caller);
   if (leases.size === 0) return;
@@ -47,7 +50,10 @@ function leasesOf(caller: Caller): OwnLeases {
   return ownLeases.get(caller)!;
 }
 
-/** A cluster renews all leases when it returns from an outage. One that could not be revoked would then block a lock for a whole TTL. */
+/**
+ * Revokes a lease, and remembers it for a later retry if an outage prevents that. The cluster renews all leases after
+ * an outage, so the lease would otherwise block a lock for another full TTL.
+ */
 async function revoke(caller: Caller, id: bigint, options?: CallOptions): Promise<void> {
   const leases = leasesOf(caller);
   if (!caller.closed.aborted) leases.set(id, "held");
@@ -56,11 +62,11 @@ async function revoke(caller: Caller, id: bigint, options?: CallOptions): Promis
     await caller.persist(call, signal, isThrottled).catch((error) => caller.fail(error, signal));
     leases.delete(id);
   } catch (error) {
-    // `close` has revoked it.
+    // `close` has already revoked the lease.
     if (caller.closed.aborted && !leases.has(id)) return;
     if (isInterruption(error as EtcdError)) leases.set(id, "unwanted");
     else leases.delete(id);
-    // It has run out, or the response to a first attempt was lost.
+    // NOT_FOUND counts as success: the lease has expired, or the response to an earlier attempt was lost.
     if ((error as EtcdError).status !== "NOT_FOUND") throw error;
   }
 }
@@ -69,12 +75,12 @@ async function revoke(caller: Caller, id: bigint, options?: CallOptions): Promis
 export class Lease implements AsyncDisposable {
   /** The ID that entries show as their `lease`. */
   readonly id: bigint;
-  /** Seconds that the server has granted. */
+  /** The TTL in seconds that the server has granted. */
   readonly ttl: number;
   readonly #caller: Caller;
   readonly #ended = new AbortController();
   #timer: ReturnType<typeof setTimeout> | undefined;
-  /** By `performance.now()`. */
+  /** The `performance.now()` time until which the lease is known to be valid. */
   #untilMs = 0;
   readonly #candidates = new Lines();
   readonly #keyUsers = new Lines();
@@ -83,7 +89,7 @@ export class Lease implements AsyncDisposable {
     markAsHandle(this, "Lease");
   }
 
-  /** `askedMs`: by `performance.now()`, before the lease was granted. */
+  /** `askedMs` is the `performance.now()` time at which the lease was requested. */
   constructor(caller: Caller, id: bigint, ttl: number, askedMs: number) {
     this.#caller = caller;
     this.id = id;
@@ -92,18 +98,21 @@ export class Lease implements AsyncDisposable {
     leasesOf(caller).set(id, "held");
     if (caller.closed.aborted) this.#end(abortError(caller.closed));
     else listen(caller.closed, this.#onClosed);
-    // How it ends is told by `lost`.
+    // The renewal loop never rejects. It reports the end of the lease through `lost`.
     void this.#keepAlive();
   }
 
   readonly #onClosed = () => this.#end(abortError(this.#caller.closed));
 
-  /** Aborted when the lease was revoked, or could not be renewed within its TTL. Its keys are then gone, or soon will be. */
+  /**
+   * Aborted when the lease was revoked, or could not be renewed within its TTL. Its keys are then gone, or soon will
+   * be.
+   */
   get lost(): AbortSignal {
     return this.#ended.signal;
   }
 
-  /** False once `lost` is aborted, and also right after a pause of this process, when no timer has run yet. */
+  /** False once `lost` is aborted, or the TTL has passed while this process was paused and `lost` could not fire. */
   get isHeld(): boolean {
     return !this.lost.aborted && performance.now() < this.#untilMs;
   }
@@ -115,7 +124,7 @@ export class Lease implements AsyncDisposable {
     this.#ended.abort(reason);
   }
 
-  /** The server counts from when it has heard of us, which was later than `askedMs`: so it never ends a lease earlier. */
+  /** Sets the local expiry to `ttl` after the request. The server starts counting later, so it never expires sooner. */
   #lastUntil(askedMs: number, ttl: number): void {
     clearTimeout(this.#timer);
     this.#untilMs = askedMs + ttl * 1000;
@@ -129,14 +138,15 @@ export class Lease implements AsyncDisposable {
     try {
       for (;;) {
         await pause(dueMs(), signal);
-        // A follower that has forwarded a renewal to a silent leader may wait for longer than the TTL. A cluster that is
-        // only slow still responds to the first one, so that is not canceled.
+        // Send another renewal if the response is late: a follower that has forwarded one to a silent leader may wait
+        // for longer than the TTL. The first is not canceled, because a cluster that is merely slow still responds to
+        // it.
         for (const untilMs = this.#untilMs; untilMs === this.#untilMs;) {
           await Promise.race([this.#renew(), pause(Math.max(RENEWAL_AGAIN_MS, this.ttl * 100), signal)]);
         }
       }
     } catch {
-      // It has ended.
+      // The lease has ended, which aborts `pause`.
     }
   }
 
@@ -147,14 +157,14 @@ export class Lease implements AsyncDisposable {
       if (TTL <= 0n) this.#end(gone());
       else if (!signal.aborted && askedMs + Number(TTL) * 1000 > this.#untilMs) this.#lastUntil(askedMs, Number(TTL));
     } catch {
-      // The timer tells when it is too late.
+      // Retry after any error. The expiry timer ends the lease if no renewal succeeds in time.
       await pause(RENEWAL_RETRY_MS, signal);
     }
   }
 
   /**
-   * @internal Waits until no other candidate in this program holds `name` with this lease: on the server both would be the
-   * same. Returns a function that lets the next one in. Rejects with an EtcdError.
+   * @internal Waits until no other candidate in this process uses the lock `name` with this lease, because both would
+   * have the same key. Returns a function that admits the next candidate. Rejects with an EtcdError.
    */
   async stepInLine(name: string, signal: AbortSignal): Promise<() => void> {
     const leave = await this.#candidates.enter(name, signal);
@@ -194,13 +204,13 @@ function gone(): EtcdError {
   return new EtcdError("NOT_FOUND", "etcdserver: requested lease not found");
 }
 
-/** Renews a lease once. Its TTL is 0 where the lease is gone. */
+/** Renews a lease once. The response has a TTL of 0 if the lease no longer exists. */
 export function renew(caller: Caller, id: bigint, options?: CallOptions): Promise<LeaseKeepAliveResponse> {
   const method = caller.transport.isBidirectional ? LeaseService.keepAlive : KeelsonLease.keepAlive;
   return caller.call(method, { ID: id }, options);
 }
 
-/** A larger number would overflow on the wire into a short TTL. The server refuses this one as too large. */
+/** Rounds a TTL up and caps it, so that the server refuses a huge one instead of getting an overflowed, short one. */
 export function wholeSeconds(ttl: number): bigint {
   return BigInt(Math.min(Math.ceil(ttl), Number.MAX_SAFE_INTEGER));
 }
@@ -221,9 +231,9 @@ export async function grantOnce(
   }
 }
 
-/** `ttl` in seconds. */
+/** Grants a lease of `ttl` seconds that renews itself. */
 export async function grant(caller: Caller, ttl: number, options?: CallOptions): Promise<Lease> {
-  // For 0 the server grants its minimum.
+  // A TTL of 0 is allowed, and the server then grants its minimum TTL.
   if (ttl !== 0 && !SECONDS[1](ttl)) throw wrongType("the TTL", SECONDS[0], ttl);
   let askedMs = performance.now();
   const { ID, TTL } = await grantOnce(caller, wholeSeconds(ttl), options);
@@ -231,7 +241,7 @@ export async function grant(caller: Caller, ttl: number, options?: CallOptions):
     if (state === "unwanted") revoke(caller, id).catch(() => {});
     else if (state === "lost") leasesOf(caller).delete(id);
   }
-  // The time that the request has waited for a failover would count against the lease, and might end it at once.
+  // Renew after a slow grant, as during a failover. The wait counts against the TTL and could end the lease at once.
   if (performance.now() - askedMs > Number(TTL) * 1000 / 3) {
     askedMs = performance.now();
     if ((await renew(caller, ID, options)).TTL <= 0n) throw gone();

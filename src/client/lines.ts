@@ -1,15 +1,15 @@
 import { type Signals, unlessAborted } from "./waiting.ts";
 
-/** A queue for each name, of tasks in this process that take turns. */
+/** In-process FIFO mutexes, one per name. */
 export class Lines {
-  /** By name: what admits each task. The first has the turn. */
+  /** For each name, the callbacks that wake its tasks, in order. The first task holds the mutex. */
   readonly #lines = new Map<string, Set<() => void>>();
 
   isTaken(name: string): boolean {
     return this.#lines.has(name);
   }
 
-  /** Resolves, when those before have left, to a function that lets the next one in. Rejects with an EtcdError. */
+  /** Acquires the mutex for `name`, and resolves to a function that releases it. Rejects with an EtcdError. */
   async enter(name: string, ...signals: Signals): Promise<() => void> {
     const isTaken = this.isTaken(name);
     let leave!: () => void;
@@ -23,7 +23,7 @@ export class Lines {
     }
   }
 
-  /** Takes the last place, and returns the function that gives it up. */
+  /** Joins the end of the queue, and returns a function that leaves it. */
   protected join(name: string, admit: () => void = () => {}): () => void {
     const line = this.#lines.get(name) ?? new Set();
     this.#lines.set(name, line.add(admit));

@@ -1,4 +1,4 @@
-/** The token by which servers know who calls. A new one is asked for when a server refuses the old one. */
+/** Manages the client's auth token, and gets a new one when a server refuses the old one. */
 
 import { wrongType } from "./arguments.ts";
 import type { Endpoints } from "./failover/mod.ts";
@@ -12,14 +12,17 @@ export interface LoginOptions {
   /** Logs in with `password`, and again when the token has expired. */
   readonly user?: string;
   readonly password?: string;
-  /** Instead of user and password. A function is called for the first token, and again when a server refuses that. */
+  /**
+   * An auth token, instead of user and password. A function is called for the first token, and again when a server
+   * refuses the token.
+   */
   readonly token?: string | (() => string | Promise<string>);
 }
 
-/** New tokens that one request asks a token function for. More would only load the identity provider. */
+/** One request gets at most this many new tokens from a token function. More would only load the identity provider. */
 const RENEWALS_MAX = 2;
 
-/** Users or roles have changed since the token was issued. */
+/** The error reason if users or roles have changed since the token was issued. */
 const OLD_REVISION = "REVISION_OF_AUTH_STORE_IS_OLD";
 const TOKEN_ERRORS: readonly string[] = [
   OLD_REVISION,
@@ -27,7 +30,7 @@ const TOKEN_ERRORS: readonly string[] = [
   "USER_NAME_IS_EMPTY",
 ];
 
-/** Whether an error is about the token and not about what was asked for. */
+/** Whether the server has refused the token, rather than the request itself. */
 export function isTokenError(error: EtcdError): boolean {
   return TOKEN_ERRORS.includes(error.reason);
 }
@@ -35,7 +38,7 @@ export function isTokenError(error: EtcdError): boolean {
 export class Login {
   readonly #endpoints: Endpoints;
   readonly #options: LoginOptions;
-  /** Empty: there is none, or none is needed. */
+  /** The current token. It is empty before the login, or if none is needed. */
   token = "";
   #headers: Headers = [];
   #isDue: boolean;
@@ -48,7 +51,7 @@ export class Login {
     this.#isDue = this.#hasPassword || typeof options.token === "function";
   }
 
-  /** Throws a TypeError. `fetch` would throw one that shows the token. */
+  /** Sets the token. Throws a TypeError for an invalid one, because the error from `fetch` would reveal the token. */
   #use(token: string): void {
     if (/[^\x20-\x7e]/.test(token.trim())) throw new TypeError("the token must be one line of ASCII text");
     this.token = token.trim();
@@ -60,14 +63,14 @@ export class Login {
     return typeof user === "string" && typeof password === "string" && !token;
   }
 
-  /** Begins with the token of `other`, so that no login is needed while that is valid. */
+  /** Takes over the token of `other`, which saves a login while that token is valid. */
   adopt(other: Login): void {
     this.#use(other.token);
     this.#isDue = other.#isDue;
   }
 
   /**
-   * What each call has to say of its caller. Logs in first where that is due, for which it tries unreachable servers for
+   * Returns the authentication headers for a call. Logs in first if necessary, and retries unreachable servers for
    * `timeoutMs`. Rejects with an EtcdError.
    */
   async headers(
@@ -75,7 +78,7 @@ export class Login {
     timeoutMs: number = this.#endpoints.connectTimeoutMs,
   ): Promise<Headers> {
     if (this.#isDue) {
-      // For all calls that wait for it: it continues if one of them is given up.
+      // All waiting calls share one login, which continues even if one of them is canceled.
       const { token } = this.#options;
       this.#running ??= (typeof token === "function" ? this.#ask(token) : this.#run(timeoutMs)).finally(() =>
         this.#running = undefined
@@ -117,7 +120,10 @@ export class Login {
     this.#isDue = false;
   }
 
-  /** Whether a request may succeed if it is repeated. It was refused with the token `shown`, after `refusals` others. */
+  /**
+   * Handles a request that was refused with the token `shown`, after `refusals` earlier refusals. Schedules a new login
+   * if possible, and returns whether to retry the request.
+   */
   renews(error: EtcdError, shown: string, refusals: number): boolean {
     if (!isTokenError(error)) return false;
     if (typeof this.#options.token === "function") {
@@ -126,7 +132,7 @@ export class Login {
     }
     // etcd and members up to 0.6.0 refuse a client that is known by its certificate while users are being changed.
     if (!this.#hasPassword) return error.reason === OLD_REVISION && this.token === "";
-    // Another call may have a new one already.
+    // Skip the login if another call has already replaced the token.
     if (this.token === shown) this.#isDue = true;
     return true;
   }

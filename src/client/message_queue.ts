@@ -2,12 +2,12 @@ import { abortError, type EtcdError } from "./error.ts";
 import type { CallListener, Headers, Transport, TransportCall } from "./transport.ts";
 import { listen, unlisten } from "./waiting.ts";
 
-/** Responses of one call that wait to be taken; with more the server is asked to hold back. */
+/** The call is paused when this many responses are unread. */
 const CLIENT_QUEUE_LENGTH_MAX = 64;
 
-/** A call with many responses, to be waited for one by one. While many wait to be taken, the server holds back. */
+/** Buffers the responses of a streaming call, and applies backpressure to the server if the reader falls behind. */
 export class MessageQueue implements CallListener {
-  /** It ends with the first response, after which the call cannot be repeated. */
+  /** See `CallListener`. It is cleared by the first response, after which the call cannot be retried. */
   patienceMs: number | undefined;
   readonly #call: TransportCall;
   readonly #signal: AbortSignal | undefined;
@@ -51,7 +51,7 @@ export class MessageQueue implements CallListener {
     this.#wake?.();
   }
 
-  /** Resolves when there is a response, or the call has ended well. Rejects with the EtcdError that ended it. */
+  /** Resolves when a response is available, or the call has ended with OK. Rejects with the EtcdError that ended it. */
   async ready(): Promise<void> {
     while (this.#messages.length === 0 && this.#end === undefined) {
       await new Promise<void>((resolve) => this.#wake = resolve);
@@ -59,7 +59,7 @@ export class MessageQueue implements CallListener {
     if (this.#messages.length === 0 && this.#end?.error !== undefined) throw this.#end.error;
   }
 
-  /** Undefined: the server has ended the call. Rejects as `ready` does. */
+  /** Resolves to the next response, or to undefined at the end of the stream. Rejects as `ready` does. */
   async next(): Promise<Uint8Array | undefined> {
     await this.ready();
     const message = this.#messages.shift();

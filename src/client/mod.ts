@@ -1,6 +1,6 @@
 /**
- * A client for Keelson, in browsers, Node, Bun and Deno, over `fetch`. `client/grpc` makes the same client over gRPC, which
- * plain etcd speaks as well; browsers cannot.
+ * A client for Keelson, in browsers, Node, Bun and Deno, over `fetch`. `client/grpc` makes the same client over gRPC,
+ * which plain etcd speaks as well; browsers cannot.
  *
  *     const etcd = connect("https://etcd.example:2379", { user, password });
  *     await etcd.put("app/theme", "dark");
@@ -9,10 +9,11 @@
  * Knows nothing of servers: what it needs of the protocol are small tables (`messages`).
  *
  * Invariants
- * 1. Nothing that changes something is done twice: such a call is repeated only where no server can have seen it.
- * 2. A watch delivers every event once and in order, whatever becomes of connections; where the history or the store is gone it
- *    says so.
- * 3. Every failed request is an EtcdError, whose `code` tells which. An argument that would be ignored or misread is a TypeError.
+ * 1. No write is applied twice: a write is retried only if no server can have received it.
+ * 2. A watch delivers every event once and in order, across lost connections. If the history was compacted or the store
+ *    replaced, it delivers a reset event.
+ * 3. Every failed request is an EtcdError, whose `code` identifies the failure. An argument that would be ignored or
+ *    misread is a TypeError.
  * 4. No error message holds a password or a token.
  *
  * Four rules, which `test/simulation/programs` checks
@@ -22,24 +23,30 @@
  * 4. A deadline covers the whole call, with its time in a queue, a new login and the program's own callbacks.
  *
  * Known limits
- * - A write that `fetch` resends by itself is refused only by the process that got it first: not by another member, or after a
- *   restart.
- * - A replaced store is recognized by another cluster ID or a lower revision, so not once it has passed the old revision.
- * - A browser, a program's own `fetch` or dispatcher, and a Bun without `FetchSession` choose their connections themselves. Over
- *   HTTP/2 they leave a silent member behind a load balancer only when that closes the connection.
- * - Behind a pool or an HTTP proxy, only its heartbeats prove that a stream is alive. Pages with one URL, and Connect clients of
- *   members up to 0.4.0, miss them after 20 s. Over gRPC, etcd and members up to 0.5.0 send none.
- * - With `fetch` and a single URL, a read or login that takes over 2 s while probes are fast is sent again, and less often after
- *   that, until one such call has completed.
+ * - A write that `fetch` resends by itself is refused only by the process that got it first: not by another member, or
+ *   after a restart.
+ * - A replaced store is recognized by another cluster ID or a lower revision. With the same ID, it goes unnoticed once
+ *   it has passed the old revision.
+ * - A browser, a program's own `fetch` or dispatcher, and a Bun without `FetchSession` choose their connections
+ *   themselves. Over HTTP/2 they leave a silent member behind a load balancer only when the load balancer closes the
+ *   connection.
+ * - Behind a pool or an HTTP proxy, only its heartbeats prove that a stream is alive. Pages with one URL, and Connect
+ *   clients of members up to 0.4.0, notice missing heartbeats only after 20 s. Over gRPC, etcd and members up to 0.5.0
+ *   send none.
+ * - With `fetch` and a single URL, a read or login that takes over 2 s while probes are fast is sent again, and less
+ *   often after that, until one such call has completed.
  * - A revoked permission is noticed after a minute.
- * - Over Connect, a new watch reopens the shared stream at a member without `Watch/Change`. Through the gRPC proxy that happens
- *   once for each expired token, and for most watches if a load balancer spreads a client's requests over several proxies.
- * - After `close`, Node's `fetch` keeps an unfinished TLS handshake with a silent member, and so the process, for 10 s more.
+ * - Over Connect, a new watch reopens the shared stream at a member without `Watch/Change`. Through the gRPC proxy that
+ *   happens once for each expired token, and for most watches if a load balancer spreads a client's requests over
+ *   several proxies.
+ * - After `close`, Node's `fetch` keeps an unfinished TLS handshake with a silent member, and so the process, for 10 s
+ *   more.
  *
  * Failover
- * `Client` checks arguments and calls `Caller`, which retries over `Endpoints`. failover/decide.ts has the rules. With `fetch`,
- * a connection is a pool (`fetch_pool`), and a probe may reach another member than the call. So a repeatable call to a single URL
- * that stays silent while probes succeed is hedged. A watch, or a lock's write, moves to a new pool.
+ * `Client` checks arguments and calls `Caller`, which retries over `Endpoints`. failover/decide.ts has the rules. With
+ * `fetch`, a connection is a pool (`fetch_pool`), and a probe may reach another member than the call. So a repeatable
+ * call to a single URL that stays silent while probes succeed is hedged. A watch, or a lock's write, moves to a new
+ * pool.
  *
  * Runtimes and protocols
  * - Browsers, Deno and older Bun silently resend a POST when its connection drops. So writes carry an
@@ -71,7 +78,7 @@ export function connect(
   endpoints: string | readonly string[],
   options: ClientOptions & { readonly fetch?: Fetch } = {},
 ): Client {
-  // Options that are shared with `client/grpc` may hold both.
+  // `tls` is allowed together with `fetch`, because a program may share its options with `client/grpc`.
   (options?.fetch === undefined ? WITHOUT_FETCH : WITH_FETCH).check(options);
   const [list, settings] = separateLogin(endpoints, options);
   return new Client(list.map((endpoint) => new ConnectTransport(endpoint, options.fetch)), settings);
@@ -89,7 +96,7 @@ export {
   SKIP_LEASED,
 } from "./conditional_write.ts";
 export { probe } from "./failover/mod.ts";
-/** @internal For the gRPC proxy. */
+/** @internal This export exists for the gRPC proxy. */
 export { Endpoints } from "./failover/mod.ts";
 export { Entry, type EntryContents } from "./entry.ts";
 export {

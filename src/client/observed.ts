@@ -10,9 +10,9 @@ import { ValueError } from "./typed/schema.ts";
 import { anyOf, pause, throwIfAborted, unlessAborted } from "./waiting.ts";
 import { checking, EVENT_DELETE, HOW_TO_WATCH, readAll, refuseLoop, watchResponses } from "./watch.ts";
 
-/** Milliseconds before a refused comparison with the cluster is tried again. */
+/** The retry delay of the read that tells whether the map has caught up with the cluster. */
 const COMPARE_RETRY_MS = 1000;
-/** A first read that a limit has refused is repeated after one to two times this. */
+/** If a rate limit refuses the initial read, it is retried after a random one to two times this delay. */
 const FIRST_READ_RETRY_MS = 2000;
 
 /** The state of an `Observed` at one moment. It never changes. */
@@ -22,15 +22,18 @@ export interface Snapshot<Value = Entry> extends ReadonlyMap<string, Value> {
   readonly errors: ReadonlyMap<string, ValueError>;
 }
 
-/** How entries become the contents of a map, if they are not that themselves. */
+/** Converts entries to the keys and values of the map, for a `View`. Without it, the map holds the entries. */
 export interface Reading<Value> {
-  /** Is left out of the map's keys. */
+  /** The prefix that is stripped from the map's keys. */
   readonly prefix: string;
   parse(entry: Entry): Value | ValueError | Promise<Value | ValueError>;
   readonly onError?: (error: ValueError) => void;
 }
 
-/** A page waits out the limits of a busy member, as an `EventSource` does. A random delay spreads a crowd's retries. */
+/**
+ * Makes the initial read, and retries while a busy member throttles it, as an `EventSource` would. A random delay
+ * spreads the retries of many clients.
+ */
 async function readFirst(caller: Caller, range: KeyRange, options: CallOptions): Promise<RangeResponse> {
   const { signal } = options;
   for (;;) {
@@ -38,7 +41,8 @@ async function readFirst(caller: Caller, range: KeyRange, options: CallOptions):
       return await caller.call(KV.range, range, options);
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
-      // A reset connection may also mean a wrong URL, and a client's own connections may never close.
+      // Outages and connection limits are retried only with `waitsForReady`, since they may be permanent: a reset
+      // connection may mean a wrong URL, and the client's own connections may never close.
       const mayPass = isPassing(error) || error.reason === "CONNECTION_LIMIT_EXCEEDED";
       if (!(options.waitsForReady ? mayPass : isThrottled(error))) throw error;
       await caller.waitFor(pause(FIRST_READ_RETRY_MS * (1 + Math.random()), signal, caller.closed), signal);
@@ -47,12 +51,12 @@ async function readFirst(caller: Caller, range: KeyRange, options: CallOptions):
 }
 
 /**
- * A read-only map from key to entry, or from name to value for a `View`, that follows the cluster. It shows a transaction as a
- * whole or not at all.
+ * A read-only map from key to entry, or from name to value for a `View`, that follows the cluster. It shows a
+ * transaction as a whole or not at all.
  *
- * `for await` gets the map at once and then after every change. A slow loop misses states in between, never the last one.
- * While no member can be reached the map keeps its contents. After an error that retries cannot fix, such as a missing
- * permission, the loop and every method of the map throw that EtcdError.
+ * `for await` gets the map at once and then after every change. A slow loop misses states in between, never the last
+ * one. While no member can be reached the map keeps its contents. After an error that retries cannot fix, such as a
+ * missing permission, the loop and every method of the map throw that EtcdError.
  */
 export class Observed<Value = Entry>
   implements ReadonlyMap<string, Value>, AsyncIterable<ReadonlyMap<string, Value>>, Disposable {
@@ -61,12 +65,12 @@ export class Observed<Value = Entry>
   readonly #reading: Reading<Value> | undefined;
   readonly #closing = new AbortController();
   readonly #signal: AbortSignal;
-  /** A property, so that two instances compare by their contents. */
+  /** This is not a `#private` field, so that deep equality compares two instances by their contents. */
   private current = new Map<string, Value>();
   #errors = new Map<string, ValueError>();
   #revision = -1n;
   #isCurrent = false;
-  /** Set while its watcher is back on a stream, and it is not current yet. */
+  /** Set from when the watch has reconnected until the map has caught up. */
   #catchUp: { goal?: RangeResponse } | undefined;
   #snapshot: Snapshot<Value> | undefined;
   /** Counts changes. The revision cannot, since a replaced store may repeat one. */
@@ -126,7 +130,8 @@ export class Observed<Value = Entry>
 
   #replace({ kvs, header }: RangeResponse): Promise<void> {
     return this.#apply(kvs.map((kv) => ({ kv })), header!.revision, (names) => {
-      // A key with a bad value keeps its last good one.
+      // Keep the old values of the keys that still exist, so that a key with an invalid value retains its last valid
+      // one.
       const kept = names.filter((name) => this.current.has(name));
       this.current = new Map(kept.map((name) => [name, this.current.get(name)!]));
       this.#errors.clear();
@@ -167,7 +172,10 @@ export class Observed<Value = Entry>
     this.#isCurrent = false;
   };
 
-  /** A server does not say when a watcher has caught up. The map has, once it holds the newest put and as many keys. */
+  /**
+   * Reads the newest put and the key count of the range. A server does not report when a watcher has caught up, so the
+   * map counts as current once it has that put and the same number of keys.
+   */
   async #findGoal(catchUp: { goal?: RangeResponse }): Promise<void> {
     const signal = this.#signal, newest = { limit: 1n, keys_only: true, sort_order: DESCEND, sort_target: SORT_BY_MOD };
     while (this.#catchUp === catchUp && catchUp.goal === undefined) {
@@ -191,7 +199,7 @@ export class Observed<Value = Entry>
     this.#tell();
   }
 
-  /** Listeners run later, so that an exception of one cannot end the map. */
+  /** Notifies loops and listeners. Listeners run in a microtask, so that one that throws cannot stop the updates. */
   #tell(): void {
     this.#snapshot = undefined;
     for (const wake of this.#waiting.splice(0)) wake();
@@ -208,17 +216,21 @@ export class Observed<Value = Entry>
     return Number(this.#revision);
   }
 
-  /** False from when the client notices that it has lost the cluster until the map has caught up, and once it is closed. */
+  /**
+   * False from when the client notices that it has lost the cluster until the map has caught up, and once it is closed.
+   */
   get isCurrent(): boolean {
     return this.#isCurrent;
   }
 
-  /** Of a `View`: by name, the stored values that its schema refuses now. */
+  /** For a `View`: the errors of the stored values that its schema currently refuses, by name. */
   get errors(): ReadonlyMap<string, ValueError> {
     return this.#errors;
   }
 
-  /** Calls `listener` after each change, also of `isCurrent`. Returns a function that stops that. It needs no `this`. */
+  /**
+   * Calls `listener` after each change, also of `isCurrent`. Returns a function that unsubscribes. It needs no `this`.
+   */
   get subscribe(): (listener: () => void) => () => void {
     return this.#subscribe;
   }
@@ -244,9 +256,9 @@ export class Observed<Value = Entry>
   };
 
   /**
-   * Resolves to the first snapshot that `predicate` accepts. It is called at once and then after changes, also of `isCurrent`,
-   * and may miss a state that does not last. Rejects with an EtcdError if the map fails, if it or its client is closed, or if
-   * `signal` is aborted, which ends only this wait.
+   * Resolves to the first snapshot that `predicate` accepts. It is called at once and then after changes, also of
+   * `isCurrent`, and may miss a state that does not last. Rejects with an EtcdError if the map fails, if it or its
+   * client is closed, or if `signal` is aborted, which ends only this wait.
    */
   async until(
     predicate: (now: Snapshot<Value>) => unknown,

@@ -1,6 +1,6 @@
 /**
- * Checks options objects, since plain JavaScript can pass anything. An unknown property is allowed, unless its name shows
- * that the caller expects an effect: a misspelled option, or an option of another etcd client.
+ * Checks options objects, since plain JavaScript can pass anything. An unknown property is allowed, unless its name
+ * shows that the caller expects an effect: a misspelled option, or an option of another etcd client.
  */
 
 import { isTypo } from "../base/text/typo.ts";
@@ -16,10 +16,10 @@ export const SECONDS: Rule = [
   "a number of seconds above 0",
   (given) => typeof given !== "object" && typeof given !== "boolean" && Number(given) > 0 && Number(given) < Infinity,
 ];
-/** For an option that is checked where it is read. */
+/** Accepts any value. It is for options that are validated where they are used. */
 export const ANY: Rule = ["", () => true];
 
-/** Without case, separators and the prefixes that differ between clients: `isSerializable` is `serializable`. */
+/** Normalizes an option's name by dropping case, separators and prefixes, so `isSerializable` equals `serializable`. */
 export function stemOf(name: string): string {
   return name.replace(/^(?:is|has|with|if)(?=[A-Z_])/, "").replace(/[-_]/g, "").toLowerCase();
 }
@@ -28,7 +28,7 @@ export class OptionSet {
   readonly #rules: Readonly<Record<string, Rule>>;
   readonly #mistakes: Readonly<Record<string, string>>;
 
-  /** `mistakes`: advice by names, separated by spaces, that have no effect here. */
+  /** `mistakes` maps space-separated names of unsupported options to the advice for a caller who passes one. */
   constructor(rules: Readonly<Record<string, Rule>>, mistakes: Readonly<Record<string, string>> = {}) {
     this.#rules = rules;
     this.#mistakes = mistakes;
@@ -72,7 +72,7 @@ export const CALL: OptionSet = new OptionSet({
 const RANGE_MISTAKE = {
   "rangeEnd end from to fromKey range": "the first argument selects the keys, as a prefix, { key } or { from, to }",
 };
-/** For calls on many keys. `prefix: true` only repeats what a string means there. */
+/** The options of calls on many keys. `prefix: true` is tolerated, because a string already means a prefix there. */
 export const ON_KEYS: OptionSet = CALL.with({
   prefix: ["left out, since the first argument selects the keys", (given) => given === true],
 }, { ...RANGE_MISTAKE, "exact": "pass { key } as the first argument" });
@@ -81,7 +81,7 @@ export const ON_KEY: OptionSet = CALL.with({}, {
   "prefix recursive recurse all": "for a prefix, use list or deleteAll",
 });
 
-/** Mistakes of all writes. */
+/** Advice for unsupported options that callers may pass to any write. */
 export const CONDITIONAL: Readonly<Record<string, string>> = {
   "when if condition revision rev modRevision createRevision version cas match expected prevValue prevExist":
     "use update, or a transaction with a condition",

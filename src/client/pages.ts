@@ -1,4 +1,4 @@
-/** Reads of more keys than one response should hold. All pages are of one revision. */
+/** Paginated reads of large ranges. All pages are read at the same revision. */
 
 import { prefixEnd } from "../base/bytes.ts";
 import { rawText } from "../base/text/raw_text.ts";
@@ -8,7 +8,7 @@ import type { ReadOptions } from "./key_values.ts";
 import { type Init, type KeyValue, KV, type RangeRequest } from "./messages/mod.ts";
 import { type KeyRange, prefixRange, toBytes } from "./range.ts";
 
-/** Without `pageSize`, pages begin small, since values may be large, and approach this many bytes. */
+/** Without `pageSize`, the first page has few keys, since values may be large. Later pages approach PAGE_SIZE bytes. */
 const FIRST_PAGE_COUNT = 32, PAGE_COUNT_MAX = 1024, PAGE_SIZE = 2 * 1024 * 1024;
 /** Keys per request of `children`. Most of a large folder is skipped. */
 const NAMES_PAGE_COUNT = 256;
@@ -55,7 +55,7 @@ export function scan(caller: Caller, range: KeyRange, options: ScanOptions): Sca
     for (let { key } = range, count = FIRST_PAGE_COUNT;;) {
       const kvs = await pages.read({ ...range, key, limit: BigInt(options.pageSize || count) });
       for (const kv of kvs) {
-        // This rejects as a request would.
+        // `waitFor` rejects here with the same error as a canceled request.
         if (signal?.aborted || caller.closed.aborted) await caller.waitFor(undefined, signal);
         yield new Entry(kv);
       }

@@ -1,4 +1,4 @@
-/** Which keys are meant. */
+/** Converts the client's key arguments to etcd's key ranges. */
 
 import { prefixEnd } from "../base/bytes.ts";
 import { rawBytes } from "../base/text/raw_text.ts";
@@ -9,22 +9,25 @@ import { ANY, OptionSet } from "./options.ts";
 export type Bytes = string | Uint8Array;
 
 /**
- * Selects keys. A string is a prefix (empty: all keys), `{ key }` is exactly one key, and `{ from, to }` is a range that
- * excludes `to`. Without `to` it has no end.
+ * Selects keys. A string is a prefix (empty: all keys), `{ key }` is exactly one key, and `{ from, to }` is a range
+ * that excludes `to`. Without `to` it has no end.
  */
 export type Keys = Bytes | { readonly key: Bytes } | { readonly from: Bytes; readonly to?: Bytes };
 
 /** `RangeRequest.sort_order` and `sort_target` of etcd's protocol. */
 export const ASCEND = 1, DESCEND = 2, SORT_BY_CREATE = 2, SORT_BY_MOD = 3;
 
-/** As a key it is the first, as the end of a range it means that there is none. */
+/** A single zero byte is the lowest key. As `range_end`, it means that the range has no end. */
 const ZERO = new Uint8Array(1);
 const NO_END = new Uint8Array(0);
 
-/** In a key, U+DC80 to U+DCFF stand for bytes that are not UTF-8, as in `Entry.key`. */
+/** Matches lone surrogates. A key may have U+DC80 to U+DCFF, which stand for non-UTF-8 bytes, as in `Entry.key`. */
 const UNENCODABLE = { key: /[\ud800-\udc7f\udd00-\udfff]/u, value: /[\ud800-\udfff]/u };
 
-/** A copy, since the caller may reuse its buffer before the request is sent. Throws a TypeError that says `name`. */
+/**
+ * Encodes or copies a key or value, since the caller may reuse its buffer before the request is sent. Throws a
+ * TypeError that mentions `name`.
+ */
 export function toBytes(text: Bytes, name: "key" | "value" = "key"): Uint8Array {
   if (isUint8Array(text)) return new Uint8Array(text);
   if (typeof text !== "string") throw notBytes(name, text);
@@ -53,12 +56,12 @@ export function rangeOf(keys: Keys): KeyRange {
   ("key" in keys ? ONE_KEY : RANGE).check(keys);
   if ("key" in keys) return { key: toBytes(keys.key as Bytes), range_end: NO_END };
   const from = toBytes(keys.from), to = keys.to === undefined ? ZERO : toBytes(keys.to);
-  // The server would take it for the single key `from`.
+  // The server would treat an empty `range_end` as the single key `from`.
   if (to.length === 0) throw new TypeError("the end of the range is empty: leave `to` out for all keys from `from` on");
   return { key: from.length === 0 ? ZERO : from, range_end: to };
 }
 
-/** As `rangeOf`, but a range without an end must not look as if it was meant to have one. */
+/** Like `rangeOf`, but it refuses an open-ended range whose `to` appears to be misspelled or accidentally undefined. */
 export function rangeToDelete(keys: Keys): KeyRange {
   const range = rangeOf(keys);
   const given: unknown = keys;

@@ -1,4 +1,4 @@
-/** Checks a request that a caller has written by hand. The encoder trusts its input, and would send other bytes. */
+/** Validates a hand-written request. The encoder trusts its input, and would encode a wrong type as garbage. */
 
 import { isRecord, isUint8Array, wrongType } from "./arguments.ts";
 import type { Schema } from "./messages/mod.ts";

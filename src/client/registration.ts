@@ -16,9 +16,9 @@ import { EVENT_DELETE, waitForEvent } from "./watch.ts";
 const TTL = 10;
 /** Milliseconds before a write or watch that a member has refused is tried again. */
 const REFUSED_RETRY_MS = 1000;
-/** The same during an outage. */
+/** The retry delay during an outage. */
 const OUTAGE_RETRY_MS = 100;
-/** The key goes with the lease, so a put that arrives late cannot outlive the registration. */
+/** The put may be retried: its key is attached to the lease, so a delayed attempt cannot outlive the registration. */
 const OWN_PUT = { ...KV.put, isRepeatable: true };
 
 export interface RegisterOptions extends CallOptions {
@@ -28,7 +28,7 @@ export interface RegisterOptions extends CallOptions {
   readonly onError?: (error: EtcdError) => void;
 }
 
-/** A put that is applied after so many later ones without a response is not noticed. */
+/** The number of unacknowledged puts that are remembered. If an older one is applied late, that goes unnoticed. */
 const UNSURE_MAX = 16;
 
 const REGISTER: OptionSet = CALL.with({
@@ -46,7 +46,7 @@ export class Registration implements AsyncDisposable {
   /** The last write that was acknowledged. */
   #written: { readonly value: Uint8Array; readonly header: ResponseHeader };
   #isWritten = true;
-  /** Values of its last puts that have no response, and so may still be applied. */
+  /** The values of recent puts that got no response, and so may still be applied. */
   #unsure: readonly Uint8Array[] = [];
 
   static {
@@ -107,7 +107,7 @@ export class Registration implements AsyncDisposable {
       if (this.#isWritten) await this.#untilChanged(written.header);
       const leave = await this.#turns.enter("");
       try {
-        // What has changed the key may have been `put`.
+        // If `put` has written the key meanwhile, watch from that write instead of restoring the old value.
         if (written !== this.#written) continue;
         this.#isWritten = false;
         await this.#write(written.value, { signal }).finally(leave);
@@ -124,15 +124,16 @@ export class Registration implements AsyncDisposable {
   }
 
   /**
-   * Until the key is gone, or a put of its own has given it another value, as one does that arrives late. A user who may
-   * write the key but not watch it relies on the lease alone.
+   * Waits until the key is deleted, or a delayed put of this registration has overwritten it with an old value. If the
+   * user may write the key but not watch it, this waits only for the end of the lease.
    */
   async #untilChanged(since: ResponseHeader): Promise<void> {
     const { lost, id } = this.#lease;
     const isChange = async ({ type, kv }: Event) => {
       if (type === EVENT_DELETE) return true;
       if (kv!.lease !== id || !this.#unsure.some((own) => equalBytes(own, kv!.value))) return false;
-      // An event may arrive before the response to its put. Ending the watch then would cost requests for a new one.
+      // Wait for any put in flight, because its event may arrive before its response. Taking that event for a stale
+      // write would needlessly restart the watch.
       (await this.#turns.enter(""))();
       return kv!.mod_revision > this.#written.header.revision && !equalBytes(kv!.value, this.#written.value);
     };
@@ -146,7 +147,10 @@ export class Registration implements AsyncDisposable {
     }
   }
 
-  /** A lease that the cluster has kept through the outage is left to expire: revoking it would delete the key for a moment. */
+  /**
+   * Puts the key, with a new lease if the old one is lost. The old lease is left to expire: if the cluster still has
+   * it, revoking it would briefly delete the key.
+   */
   async #write(value: Uint8Array, options: QueuedOptions): Promise<void> {
     const caller = this.#caller, released = this.#released.signal;
     for (;;) {
@@ -155,7 +159,7 @@ export class Registration implements AsyncDisposable {
         if (released.aborted) this.#lease.revoke().catch(() => {});
       }
       if (released.aborted) throw new EtcdError("FAILED_PRECONDITION", "the registration was released");
-      // Its event may come before its outcome is known.
+      // Record the value before sending, because the put's watch event may arrive before its outcome is known.
       const before = this.#unsure, request = { key: this.#key, value, lease: this.#lease.id };
       let isUnsure = false;
       this.#unsure = [value, ...before.filter((other) => other !== value)].slice(0, UNSURE_MAX);

@@ -1,25 +1,30 @@
-/** How calls reach one server: gRPC in `client/grpc`, Connect over `fetch` here, where browsers are. */
+/** The interface through which calls reach one server. `client/grpc` and `connect_transport` implement it. */
 
 import { abortError, EtcdError } from "./error.ts";
 import { listen, unlisten } from "./waiting.ts";
 
-/** What stands before a message on its way: a byte of flags and its size, u32. */
+/** The size of a message's prefix on the wire: a flags byte and a u32 length. */
 export const PREFIX_SIZE = 5;
 
 export function enveloped(message: Uint8Array): Uint8Array {
   const framed = new Uint8Array(PREFIX_SIZE + message.length);
-  // A DataView would take as long as the rest of the call's way to the socket.
+  // Write the length by hand, because creating a DataView would take as long as the rest of the send path.
   for (let i = 1, shift = 24; shift >= 0; i++, shift -= 8) framed[i] = message.length >>> shift;
   framed.set(message, PREFIX_SIZE);
   return framed;
 }
 
-/** For a response that is not a server's. A proxy may fail after it has passed the request on. */
+/**
+ * Whether a write may have been applied despite a proxy's HTTP error. A proxy may fail after forwarding the request.
+ */
 export function appliedAfter(httpStatus: number): "no" | "maybe" {
   return httpStatus >= 400 && httpStatus < 500 ? "no" : "maybe";
 }
 
-/** What a proxy means by an HTTP status. Undefined: the endpoint does not speak the protocol. `describe` names the endpoint. */
+/**
+ * Converts a proxy's HTTP status to an error. Returns undefined if the status means that the endpoint does not speak
+ * the protocol. `describe` adds the endpoint to the message.
+ */
 export function proxyError(httpStatus: number, describe: (cause: Error) => string): EtcdError | undefined {
   if (httpStatus === 401 || httpStatus === 403) {
     const text = describe(new Error(`access is refused with HTTP status ${httpStatus}`));
@@ -27,44 +32,44 @@ export function proxyError(httpStatus: number, describe: (cause: Error) => strin
   }
   const text = describe(new Error(`a proxy responds with HTTP status ${httpStatus}`));
   if (httpStatus === 429) return new EtcdError("RESOURCE_EXHAUSTED", text, { retryAfterMs: 0 });
-  // A server of plain files responds to a POST with 501.
+  // 501 is not an outage, but the response of a static file server to a POST.
   if (httpStatus === 408 || (httpStatus >= 500 && httpStatus !== 501)) return new EtcdError("UNAVAILABLE", text);
   return undefined;
 }
 
-/** Hears of one call. Nothing follows `onEnd`. */
+/** Receives the events of one call. `onEnd` is the last one. */
 export interface CallListener {
-  /** Made twice, the call does what it does once: it may leave before it is known who listens. Default: false. */
+  /** The call is idempotent, so it may be sent before the server has confirmed the protocol. Default: false. */
   readonly isRepeatable?: boolean;
   /** Milliseconds for which the call waits for a silent member while another one serves. Default: 15 s. */
   readonly patienceMs?: number;
-  /** For a stream with heartbeats: the milliseconds without a byte after which one is overdue. */
+  /** On a stream with heartbeats, a heartbeat is overdue after this many milliseconds without data. */
   readonly silenceMsMax?: number;
-  /** A part of a message has arrived, here or at the server. */
+  /** Called when part of a response has arrived, or the server has read part of the request. */
   onProgress?(): void;
-  /** Asked before memory is taken for a message of `size` bytes. An error ends the call. Only over gRPC. */
+  /** Called over gRPC before a message of `size` bytes is allocated. Returning an error ends the call. */
   admit?(size: number): EtcdError | undefined;
-  /** The message belongs to the listener. */
+  /** The listener owns `message`, and may keep it. */
   onMessage(message: Uint8Array): void;
-  /** Undefined: the server has ended the call with status OK. */
+  /** `error` is undefined if the server has ended the call with status OK. */
   onEnd(error: EtcdError | undefined): void;
 }
 
-/** A plain object: wrappers copy its methods. */
+/** An open call. It must be a plain object, because wrappers copy its methods by spreading. */
 export interface TransportCall {
   send(message: Uint8Array): void;
-  /** No more is sent; responses still come. */
+  /** Ends the request stream. Responses still arrive. */
   end(): void;
-  /** Gives the call up. The listener hears no more. */
+  /** Cancels the call. The listener is not called again. */
   cancel(): void;
-  /** Stops and restarts the delivery of messages; the server holds back meanwhile. */
+  /** `pause` applies backpressure to the server until `resume` is called. */
   pause(): void;
   resume(): void;
-  /** Whether it still waits for its connection, so that no server can have seen it. */
+  /** Whether the call still waits for its connection, so that no server can have received it. */
   isUnsent?(): boolean;
 }
 
-/** For an idempotency key, or a stream. */
+/** Returns 16 random bytes, for an idempotency key, a stream ID or a lease ID. */
 export function randomId(): Uint8Array {
   return crypto.getRandomValues(new Uint8Array(16));
 }
@@ -74,7 +79,7 @@ export type Headers = readonly (readonly [name: string, value: string])[];
 /** Asks a member that has no leader to say so at once instead of waiting for one. */
 export const REQUIRES_LEADER: Headers = [["hasleader", "true"]];
 
-/** The way to one endpoint. Connects with the first call, and again when the connection is lost. */
+/** Carries calls to one endpoint. It connects on the first call, and reconnects if the connection is lost. */
 export interface Transport {
   readonly endpoint: string;
   /** Whether a call may send after the first response. Browsers cannot. */
@@ -83,22 +88,27 @@ export interface Transport {
   readonly tellsUnsent: boolean;
   /** Whether the runtime may send a call again by itself, as browsers do when a connection is lost. */
   readonly mayRepeat: boolean;
-  /** Set if a write needs a probe unless the server has responded within so many milliseconds, even without a choice. */
+  /**
+   * If set, a write waits for a probe unless the server has responded within this time, even with a single endpoint.
+   */
   readonly trustMs?: number;
-  /** Only a transport that makes its own connections has these three. `connect` rejects with an EtcdError. */
+  /**
+   * This and the next three members exist only if the transport manages its own connections. `connect` rejects with an
+   * EtcdError.
+   */
   readonly isConnected?: boolean;
-  /** The connections that it has made so far, if it knows. */
+  /** The number of connections opened so far. */
   readonly connectionCount?: number;
-  /** Grows while bulk data arrives. */
+  /** A counter that grows while bulk data arrives. */
   readonly readCount?: number;
   connect?(): Promise<void>;
-  /** It has a connection, on which `listen` has not been called. */
+  /** Whether there is a connection on which `listen` can be called, and has not been called yet. */
   readonly canListen?: boolean;
-  /** Asks for heartbeats for as long as the connection lasts, which keeps no process alive. etcd sends none. */
+  /** Requests heartbeats for the life of the connection. They do not keep the process alive. etcd sends none. */
   listen?(onHeartbeat: () => void): void;
-  /** Its calls may reach different members, as through a pool of connections, or a proxy that balances requests. */
+  /** Whether calls may reach different members, as through a pool of connections, or a proxy that balances requests. */
   readonly isSpread?: boolean;
-  /** A browser chooses its connections. */
+  /** Whether this runs in a browser, where the client has no control over connections. */
   readonly isInPage?: boolean;
   /** A transport to the same endpoint that shares no connection with this one, as far as the runtime allows. */
   another?(): Transport | undefined;
@@ -106,7 +116,9 @@ export interface Transport {
   close(): void;
 }
 
-/** One request, one response. Rejects with an EtcdError; `signal` gives up. The rest is as in `CallListener`. */
+/**
+ * Makes one unary call, which `signal` cancels. Rejects with an EtcdError. See `CallListener` for the last arguments.
+ */
 export function callUnary(
   transport: Transport,
   path: string,

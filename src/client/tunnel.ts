@@ -1,11 +1,12 @@
 /**
- * `fetch` for a response stream, through a WebSocket. Over plain HTTP a browser opens at most six connections to a server, for
- * all its tabs together, and each stream holds one; WebSockets do not count. The protocol is described in `base/tunnel`.
+ * `fetch` for a response stream, through a WebSocket. Over plain HTTP a browser opens at most six connections to a
+ * server, for all its tabs together, and each stream holds one; WebSockets do not count. The protocol is described in
+ * `base/tunnel`.
  */
 
 import { TUNNEL_PROTOCOL, TUNNEL_WINDOW_SIZE } from "../base/tunnel.ts";
 
-/** Milliseconds that the handshake may take: a proxy may neither pass it on nor refuse it. */
+/** The timeout of the WebSocket handshake, which a proxy may leave hanging. */
 const OPEN_MS_MAX = 5000;
 
 export interface TunnelRequest {

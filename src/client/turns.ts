@@ -1,10 +1,13 @@
 import type { Caller, CallOptions, QueuedOptions } from "./caller.ts";
 import { Lines } from "./lines.ts";
 
-/** The writes of one handle. Those of one name take turns in the order of their calls, so that the last value stays. */
+/** Serializes the writes of one handle per name, in the order of their calls, so that the last value written wins. */
 export class Turns extends Lines {
   readonly #caller: Caller;
-  /** By `performance.now()`. Waiting behind writes that succeed does not count towards `connectTimeoutMs`. */
+  /**
+   * The `performance.now()` time of the last successful write. Waiting behind writes that succeed does not count
+   * towards `connectTimeoutMs`.
+   */
   #succeededMs = 0;
 
   constructor(caller: Caller) {
@@ -13,8 +16,8 @@ export class Turns extends Lines {
   }
 
   /**
-   * The turn lasts until `write` ends or calls `leave`. If the turn is free, `write` begins before this returns: after even
-   * one `await`, the program's next call would be sent first.
+   * Runs `write` under the mutex for `name`, until it ends or calls `leave`. If the mutex is free, `write` starts
+   * synchronously: after even one `await`, the program's next call would be sent first.
    */
   async run<Result>(
     options: CallOptions | undefined,
@@ -31,8 +34,8 @@ export class Turns extends Lines {
   }
 
   /**
-   * Calls `write` once `input` is there, and the earlier writes of `name` have begun. Waiting for their responses too would
-   * let the program's later writes pass this one.
+   * Calls `write` once `input` has resolved, and the earlier writes of `name` have begun. Waiting for their responses
+   * too would let the program's later writes overtake this one.
    */
   send<Input, Result>(
     name: string,
@@ -40,7 +43,7 @@ export class Turns extends Lines {
     write: (input: Input, options: QueuedOptions | undefined) => Promise<Result>,
     input?: Input | Promise<Input>,
   ): Promise<Result> {
-    // It may reject before the turn has come.
+    // Avoid an unhandled rejection if `input` rejects while this write is still queued.
     if (input instanceof Promise) input.catch(() => {});
     else if (!this.isTaken(name)) return write(input as Input, options);
     return this.run(options, async (queued, leave) => {

@@ -1,4 +1,4 @@
-/** Transactions: conditions, and what to do where all of them hold or where one does not. */
+/** The transaction builder: conditions, and the operations to run if they all hold or if one does not. */
 
 import { markAsHandle } from "../base/handle.ts";
 import { isInteger, isRecord, isUint8Array, refuseMore, wrongType } from "./arguments.ts";
@@ -12,7 +12,7 @@ import { checkMessage } from "./raw_request.ts";
 /** A condition on one key. */
 export type Condition = Init<Compare>;
 
-/** Numbers of etcd's protocol. */
+/** The values of etcd's enums CompareResult and CompareTarget. */
 const RESULTS = { is: 0, isAbove: 1, isBelow: 2, isNot: 3 } as const;
 const TARGETS = { version: 0, create_revision: 1, mod_revision: 2, value: 3, lease: 4 } as const;
 
@@ -78,7 +78,7 @@ export function leaseOf({ lease }: PutOptions): bigint {
   throw wrongType("the lease", "a lease or its id, a bigint", lease, "pass the result of `await client.lease(ttl)`");
 }
 
-/** The operations of one branch. Each has its place in the results. */
+/** The operations of one branch. The results list them in the same order. */
 export class Operations {
   /** @internal */
   readonly requests: Init<RequestOp>[] = [];
@@ -124,7 +124,7 @@ type Builder = (operations: Operations) => unknown;
 
 interface Part {
   readonly operations: Operations;
-  /** Undefined: the builder was synchronous. */
+  /** The promise of an async builder, or undefined if the builder was synchronous. */
   readonly built: Promise<void> | undefined;
 }
 
@@ -138,7 +138,7 @@ function build(add: Builder, rest: readonly unknown[]): Part {
     if (add.length > 0 || operations.requests.length > 0) return;
     throw new TypeError("the branch ignores its argument, so it is not part of the transaction: use (t) => t.put(...)");
   });
-  // `commit` reports it.
+  // Avoid an unhandled rejection. `commit` reports the error.
   built.catch(() => {});
   return { operations, built };
 }
@@ -160,7 +160,7 @@ export class Txn {
 
   static {
     markAsHandle(this, "Txn");
-    // Awaiting a transaction does not run it.
+    // These getters catch a program that awaits a transaction without calling `commit`, which runs nothing.
     for (const name of ["succeeded", "results"]) {
       Object.defineProperty(this.prototype, name, {
         get() {
@@ -197,7 +197,9 @@ export class Txn {
     return this;
   }
 
-  /** Rejects with an EtcdError, or with the error of an async branch. Retried only if no server can have received it. */
+  /**
+   * Rejects with an EtcdError, or with the error of an async branch. Retried only if no server can have received it.
+   */
   async commit(options?: CallOptions): Promise<TxnResult> {
     CALL.check(options);
     const compare = [...this.#conditions], branches = [[...this.#then], [...this.#else]];
@@ -209,7 +211,7 @@ export class Txn {
     );
     const request = { compare, success, failure };
     const sent = caller.call(KV.txn, request, options, undefined, turn);
-    // A request that is too large fails before it uses its turn.
+    // Always release the place in the write order, because a request that is too large fails before it is sent.
     const { header, succeeded, responses } = await sent.finally(turn?.pass);
     return { succeeded, revision: Number(header?.revision ?? 0n), results: responses.map(resultOf) };
   }

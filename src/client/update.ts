@@ -12,15 +12,18 @@ import { KV, Lease } from "./messages/mod.ts";
 import { type Bytes, toBytes } from "./range.ts";
 import { pause } from "./waiting.ts";
 
-/** Each conflict means that another writer has succeeded, so only a key that never rests reaches this. */
+/** Each conflict means that another writer has succeeded, so only a constantly changing key reaches this limit. */
 const ATTEMPTS_MAX = 1000;
 const BACKOFF_MS_MAX = 200;
-/** Milliseconds for which one update keeps the next waiting. The line only saves conflicts, and an updater may wait for another. */
+/**
+ * One update blocks the next update of the same key for at most this long. The queue only avoids conflicts, and must
+ * not deadlock if one updater awaits another.
+ */
 const TURN_MS_MAX = 1000;
-/** The part of its TTL that a lease may have spent on conflicts. */
+/** A lease granted for an update is replaced once retries have used up this fraction of its TTL. */
 const LEASE_AGE_MAX = 0.1;
 
-// As unique symbols they would be widened to `symbol` in `() => DELETE`, which then would not compile.
+// As unique symbols, SKIP and DELETE would be widened to `symbol` in `() => DELETE`, which then would not compile.
 
 /** Returned by the function of `update` to leave the key as it is. */
 export const SKIP = Symbol.for("keelson.skip") as symbol & { readonly description: "keelson.skip" };
@@ -38,11 +41,11 @@ export type OptionalUpdater = (
 /** The ID of a lease, the TTL of a new one, or undefined to keep the key's. */
 export type LeaseChoice = bigint | { readonly TTL: bigint } | undefined;
 
-/** The updates of one client. Those of one key take turns, since all but one would conflict. */
+/** Runs a client's updates. Updates of the same key are queued, since all but one would conflict. */
 export class Updates {
   readonly #caller: Caller;
   readonly #lines = new Lines();
-  /** By `performance.now()`: when an update has last reached the cluster. */
+  /** The `performance.now()` time at which an update last got a response from the cluster. */
   #reachedMs = 0;
 
   constructor(caller: Caller) {
@@ -75,7 +78,7 @@ export class Updates {
   }
 }
 
-/** The first read has waited for the cluster since `sinceMs`. */
+/** Runs the compare-and-swap loop. The connect timeout of the first read counts from `sinceMs`. */
 async function update(
   caller: Caller,
   key: Uint8Array,
@@ -86,7 +89,7 @@ async function update(
 ): Promise<Entry | undefined> {
   /** A lease that was granted for this update, and certainly holds no key. */
   let spare: { readonly ID: bigint; readonly staleMs: number } | undefined;
-  /** If that fails, the lease ends with its TTL. */
+  /** Revokes the unused lease. If that fails, the lease expires with its TTL. */
   const dropSpare = () => spare && caller.call(Lease.revoke, { ID: spare.ID }).catch(() => {});
   const leaseId = async (): Promise<bigint | undefined> => {
     if (typeof lease !== "object") return lease;

@@ -1,4 +1,4 @@
-/** Changes of keys, in order, each once, across lost connections. */
+/** Watches that deliver each change once and in order, across lost connections. */
 
 import { markAsHandle } from "../base/handle.ts";
 import type { Caller, CallOptions } from "./caller.ts";
@@ -34,36 +34,41 @@ export type WatchEvent =
     /** A key was deleted, or its lease has ended. */
     readonly type: "delete";
     readonly key: string;
-    /** For keys that are not text. */
+    /** The key's exact bytes. */
     readonly keyBytes: Uint8Array;
     readonly previous: Entry | undefined;
     readonly revision: number;
   }
   | {
-    /** Missed changes were compacted, or the store was replaced. Discard what you know: the watch continues from here. */
+    /**
+     * Missed changes were compacted, or the store was replaced. Discard what you know: the watch continues from here.
+     */
     readonly type: "reset";
     /** All watched keys that exist now. */
     readonly entries: readonly Entry[];
-    /** After a replacement it may be lower than those before. */
+    /** The revision of `entries`. If the store was replaced, it may be lower than earlier revisions. */
     readonly revision: number;
   };
 
 /**
- * In parts that fit into memory; and in silence with a word now and then of how far the cluster is, so that after a lost
- * connection the watcher does not ask for history that was compacted long ago.
+ * Fragments keep each response small enough for memory. Progress notifications advance an idle watcher's revision, so
+ * that after a lost connection it does not resume from history that was compacted long ago.
  */
 export const HOW_TO_WATCH = { fragment: true, progress_notify: true } as const;
 
 export interface WatchOptions extends CallOptions {
-  /** The first revision to deliver. Default: the next one. Watches share a connection, so give a long replay its own client. */
+  /**
+   * The first revision to deliver. Default: the next one. Watches share a connection, so give a long replay its own
+   * client.
+   */
   readonly fromRevision?: number;
   /** Delivers the previous entry with each event. */
   readonly hasPrevious?: boolean;
 }
 
 /**
- * The responses of one watcher as the server sends them, without those that only tell of its creation. The last one is
- * `canceled` where the server has ended the watcher. Throws an EtcdError for all other ends.
+ * Yields the raw responses of one watcher, except the ones that confirm its creation. If the server cancels the
+ * watcher, the last response has `canceled` set. Any other failure throws an EtcdError.
  */
 export async function* watchResponses(
   caller: Caller,
@@ -78,12 +83,15 @@ export async function* watchResponses(
   }
 }
 
-/** Reads as soon as a server responds, however long that takes. Rejects with other EtcdErrors. */
+/** Reads a range, and retries through outages without a time limit. Rejects with any other EtcdError. */
 export function readAll(caller: Caller, range: Init<RangeRequest>, { signal }: CallOptions): Promise<RangeResponse> {
   return caller.persist(() => caller.call(KV.range, range, { signal }), signal);
 }
 
-/** For a watcher of `key`, or from it on, that notices a replaced store. If it continues a read `since`, it outlasts outages. */
+/**
+ * Returns options with which a watcher detects a replaced store, by reading `key`. If it continues from the read whose
+ * header is `since`, it also waits out outages from the start.
+ */
 export function checking(
   caller: Caller,
   key: Uint8Array,
@@ -99,7 +107,9 @@ export function checking(
   };
 }
 
-/** Resolves when `key` is deleted after the response `since`, or may have been. Rejects with an EtcdError. */
+/**
+ * Resolves when `key` is deleted after the revision in `since`, or if that history is gone. Rejects with an EtcdError.
+ */
 export function waitForDelete(
   caller: Caller,
   key: Uint8Array,
@@ -109,7 +119,10 @@ export function waitForDelete(
   return waitForEvent(caller, key, since, signal, ({ type }) => type === EVENT_DELETE);
 }
 
-/** Resolves when `key` has a wanted event after the response `since`, or may have had. Rejects with an EtcdError. */
+/**
+ * Resolves when `key` has a wanted event after the revision in `since`, or if that history is gone. Rejects with an
+ * EtcdError.
+ */
 export async function waitForEvent(
   caller: Caller,
   key: Uint8Array,
@@ -125,14 +138,17 @@ export async function waitForEvent(
   }
 }
 
-/** For a loop that begins on a closed handle. If it ended normally, a program that retries would spin. */
+/** Fails a loop that starts on a closed handle. If the loop ended normally, a program that retries it would spin. */
 export async function refuseLoop(caller: Caller): Promise<never> {
   throw await caller.untilEnded()
     ? abortError(caller.closed)
     : new EtcdError("CANCELED", "the watch or observer is closed: open a new one");
 }
 
-/** A running loop ends normally when its client is closed. One that begins after that, or after `items` have ended, throws. */
+/**
+ * Wraps `items` so that a running loop ends normally when the client is closed. A loop that starts after that, or after
+ * `items` has ended, throws.
+ */
 export function endingOnClose<Item>(
   caller: Caller,
   items: AsyncGenerator<Item, void, undefined>,
@@ -168,8 +184,8 @@ export class Watch implements AsyncIterableIterator<WatchEvent, void, undefined>
   #watcher: Watcher;
   readonly #returned = new AbortController();
   /**
-   * Resolves to the first revision that is watched, once a member has created the watch: every later change is delivered. Rejects
-   * with an EtcdError.
+   * Resolves to the first revision that is watched, once a member has created the watch: every later change is
+   * delivered. Rejects with an EtcdError.
    */
   readonly begun: Promise<number>;
 
@@ -186,7 +202,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent, void, undefined>
       await caller.untilEnded(options.signal);
       throw error;
     });
-    // Most readers hear of the error in their loop.
+    // Avoid an unhandled rejection. Most programs never await `begun`, and get the error in their loop.
     this.begun.catch(() => {});
     this.#events = endingOnClose(caller, this.#read());
   }
@@ -218,7 +234,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent, void, undefined>
     }
   }
 
-  /** `return` must not wait for the end of an outage. */
+  /** Reads all watched keys for a reset event. `return` cancels the read, so that it need not wait out an outage. */
   #readAgain(): Promise<Pick<RangeResponse, "kvs" | "header">> {
     const returned = this.#returned.signal, signal = anyOf(returned, this.#options.signal);
     return readAll(this.#caller, this.#range, { signal }).catch((error) =>

@@ -1,4 +1,4 @@
-/** Repeats a call at one endpoint after the other, by the rules of Go's client. */
+/** Retries a call at one endpoint after another, by the rules of etcd's Go client. */
 
 import { CLIENT_ATTEMPTS_MAX, CLIENT_RETRY_MS } from "../../base/limits.ts";
 import { EtcdError, isFromLearner } from "../error.ts";
@@ -11,31 +11,40 @@ import type { Turn } from "./write_order.ts";
 
 /** A call that waits for a shared login, or for an earlier write, checks its own time limit at this interval. */
 const SHARED_WAIT_MS = 1000;
-/** Until a load balancer notices, it may pass several attempts to the same silent member. So these wait only briefly. */
+/**
+ * The first attempts of a call wait only briefly for a response. Until a load balancer notices a silent member, it may
+ * route several attempts there.
+ */
 const HASTY_ATTEMPTS = 4;
-/** The pause between attempts grows to this many times Go's. A call makes fewer of them, and gives up after about the same time. */
+/**
+ * The pause between attempts grows to this multiple of the Go client's. A call makes correspondingly fewer attempts, so
+ * it gives up after about the same time.
+ */
 const PAUSE_STEPS_MAX = 4;
 
 export interface Attempts<Result> {
-  /** Logs in where that is due. It comes before the choice of an endpoint, since it may find that one has failed. */
+  /** Logs in if necessary. It runs before an endpoint is chosen, because the login may reveal that one has failed. */
   headers?(timeoutMs: number): Promise<Headers>;
-  /** `patienceMs` doubles with each endpoint that was left for its silence, so a call that is only slow is completed. */
+  /**
+   * Makes one attempt. `patienceMs` doubles each time a silent endpoint is abandoned, so that a call that is merely
+   * slow eventually completes.
+   */
   call(transport: Transport, headers: Headers, patienceMs: number): Promise<Result>;
-  /** Decides after an error of a call that a server may have seen: the endpoint at which it is repeated, if any. */
+  /** Decides at which endpoint, if any, to retry a failed call that a server may have received. */
   repeatsAt(error: EtcdError): "same" | "next" | undefined;
   readonly isRepeatable: boolean;
   /** False if a member without a quorum would serve or refuse the call at once. Default: true. */
   readonly needsQuorum?: boolean;
-  /** For a write. If the call fails, its caller must pass it. */
+  /** A write's place in the `WriteOrder`. If the call fails, its caller must call `turn.pass`. */
   readonly turn?: Turn;
   readonly signal?: AbortSignal;
   /** Servers that cannot be reached are tried until `signal` is aborted, instead of for `connectTimeoutMs`. */
   readonly waitsForReady?: boolean;
-  /** By `performance.now()`: from when `connectTimeoutMs` counts. Default: now. */
+  /** The `performance.now()` time from which `connectTimeoutMs` counts. Default: now. */
   readonly sinceMs?: number;
 }
 
-/** As in `Endpoints`. */
+/** The part of `Endpoints` that `attempt` uses. */
 interface Targets {
   readonly count: number;
   readonly connectTimeoutMs: number;
@@ -50,7 +59,7 @@ interface Targets {
   moveOn(from: Transport, error: EtcdError): void;
 }
 
-/** Makes a call until it succeeds. One that no server has seen is always made again. Rejects with the last EtcdError. */
+/** Makes a call with retries. Even a write is retried if no server has received it. Rejects with the last EtcdError. */
 export async function attempt<Result>(endpoints: Targets, attempts: Attempts<Result>): Promise<Result> {
   const { signal, turn, sinceMs = performance.now() } = attempts, { count: length, closed } = endpoints;
   const leftMs = () => attempts.waitsForReady ? Infinity : sinceMs + endpoints.connectTimeoutMs - performance.now();
@@ -80,21 +89,21 @@ export async function attempt<Result>(endpoints: Targets, attempts: Attempts<Res
       closed.throwIfAborted();
       if (!(error instanceof EtcdError) || signal?.aborted) throw error;
       const target = error.isUnsent || (isFromLearner(error) && length > 1) ? "next" : attempts.repeatsAt(error);
-      // Also where this call ends here: the next one had better ask another.
+      // Switch endpoints even if this call is not retried, so that the next call avoids the failed one.
       if (target === "next" || error.status === "UNAVAILABLE") endpoints.moveOn(transport, error);
       if (target === undefined) throw error;
       if (isHopeless(error)) hopeless.add(transport);
       if (error.cause === ABANDONED) {
         patienceMs = Math.min(++abandoned < HASTY_ATTEMPTS ? IDLE_MS : Infinity, 2 * (performance.now() - sentMs));
       }
-      // An outage is limited by time, and the responses of servers by their number. Neither uses up the other's limit.
+      // Attempts that reach no server are limited by time, and other failed attempts by count. The limits are separate.
       if (error.cause !== ABANDONED && (error.code === "UNAVAILABLE" || error.isUnsent)) {
         failures.set(transport, error);
         if ((++unreached >= length && leftMs() <= 0) || hopeless.size >= length) throw summaryOf(error, [...failures]);
       } else if (count - unreached >= CLIENT_ATTEMPTS_MAX / PAUSE_STEPS_MAX) throw error;
       turn?.reclaim();
     }
-    // As in Go's client: without a pause until a quorum was asked.
+    // As in the Go client, pause only after a quorum of the endpoints has been tried.
     if (count % (Math.floor(length / 2) + 1) !== 0) continue;
     await pause(Math.min(count / length, PAUSE_STEPS_MAX) * CLIENT_RETRY_MS, signal, closed);
   }

@@ -1,9 +1,12 @@
-/** The rows of decide.ts for a call that waits for a connection. */
+/** The rows of the decision tables (decide.ts) for a call that waits to be sent. */
 
 import { ELECTION_MS, STEP_MS, type WaitingCall } from "./facts.ts";
 import { act, isLate, nextToProbe, type Row, stateOf } from "./row.ts";
 
-/** A program that awaits a read between two writes would otherwise have both writes in flight together. */
+/**
+ * A read waits behind a write that waits for a probe. If the read overtook it, a program that awaits a read between two
+ * writes would have both writes in flight together.
+ */
 export const waitBehindProbe: Row<WaitingCall> = (_, { current, nowMs }) => {
   const isProbing = current.askedMs < Infinity && current.lastProbe.outcome === "serving" && !isLate(current, nowMs);
   return isProbing ? "wait" : undefined;
@@ -11,28 +14,31 @@ export const waitBehindProbe: Row<WaitingCall> = (_, { current, nowMs }) => {
 
 export const sendToCurrent: Row<WaitingCall> = (_, { current }) => act("send", current);
 
-/** A repeatable call can move later, and a page cannot choose another connection to the same URL. */
+/** Waiting does not help a repeatable call, which can fail over later, or a browser, which cannot pick a connection. */
 export const sendIfWaitingIsUseless: Row<WaitingCall> = ({ need }, { current }) =>
   act("send", (need === "connection" || current.transport.isInPage) && current);
 
-/** The gRPC connection has had neither a response nor a heartbeat lately. */
+/** Suspects a gRPC connection that has recently had neither a response nor a heartbeat. */
 export const suspectQuietConnection: Row<WaitingCall> = (_, { current }) =>
   act("suspect", !current.suspicion && current.transport.isConnected && !current.isTrusted && current);
 
 export const sendToUnsuspected: Row<WaitingCall> = (_, { current }) => act("send", !current.suspicion && current);
 
-/** No other member has been found behind the URL, so this one decides the call's outcome. */
+/** Sends to the suspected member anyway if no other has been found behind the URL in the time of two elections. */
 export const sendAfterTwoElections: Row<WaitingCall> = ({ sinceMs }, { current, nowMs }) =>
   act("send", nowMs >= Math.min(sinceMs, current.suspicion!.sinceMs) + 2 * ELECTION_MS && current);
 
-/** A silent member can neither execute a write nor refuse it, whatever the write's options are. */
+/** Holds a write back from a silent member, which could neither execute nor refuse it, whatever its options are. */
 export const holdWhileSilent: Row<WaitingCall> = (call, view) => {
   const { current, nowMs } = view, { sinceMs, wasQuiet } = current.suspicion!;
   const isSilent = !stateOf(current, sinceMs) && ((wasQuiet && !current.isTrusted) || isLate(current, nowMs));
   return isSilent ? probeNextEndpoint(call, view) ?? "wait" : undefined;
 };
 
-/** The member may be cut off, and a load balancer may then pass a new connection to one that serves. */
+/**
+ * Holds a write back from a member without a leader. That member may be partitioned, and a load balancer may route a
+ * new connection to a healthy one.
+ */
 export const holdWithoutLeader: Row<WaitingCall> = (call, view) => {
   const { current } = view;
   const isLeaderless = stateOf(current, current.suspicion!.sinceMs) && current.lastProbe.error?.reason === "NO_LEADER";
@@ -46,8 +52,8 @@ export const sendToServing: Row<WaitingCall> = ({ sinceMs }, { endpoints }) =>
   act("send", endpoints.find((link) => stateOf(link, sinceMs) === "serving"));
 
 /**
- * No probe is worth waiting for. A write cannot move later, so it prefers a distant member that serves to a near one that
- * would let it time out.
+ * Sends to a member that at least responds, once no pending probe is worth waiting for. A write cannot fail over later,
+ * so it waits even for late probes: a distant member that serves is better than a near one that lets it time out.
  */
 export const sendToResponding: Row<WaitingCall> = ({ need, sinceMs }, { endpoints, nowMs }) => {
   const isSettled = endpoints.every((link) => stateOf(link, sinceMs) || (need !== "quorum" && isLate(link, nowMs)));
@@ -62,6 +68,6 @@ export const suspectLateCurrent: Row<WaitingCall> = (_, { current, nowMs }) =>
 export const probeNextEndpoint: Row<WaitingCall> = ({ sinceMs }, { endpoints, nowMs }) =>
   act("probe", nextToProbe(endpoints, sinceMs, nowMs, STEP_MS, STEP_MS));
 
-/** The call fails only once its time is over. */
+/** Gives up if no endpoint is reachable. `Endpoints` still lets the call wait until its connect timeout expires. */
 export const giveUpIfAllUnreachable: Row<WaitingCall> = ({ sinceMs }, { current, endpoints }) =>
   act("give_up", endpoints.every((link) => stateOf(link, sinceMs) === "unreachable") && current);

@@ -1,4 +1,4 @@
-/** Records the facts of one connection; with `fetch`, of one pool. What one call finds out thus serves all others. */
+/** Tracks the health of one connection, or of one pool with `fetch`, so that all calls share what each one observes. */
 
 import type { CallListener, Headers, Transport, TransportCall } from "../transport.ts";
 import { IDLE_MS, type Link, type OpenCall, type Probe, RECENT_MS, type Suspicion, SUSPICION_MS } from "./facts.ts";
@@ -6,19 +6,22 @@ import { openHedged } from "./hedged_call.ts";
 import { PROMPT, slowestLatencyMs, usualLatencyMs } from "./patience.ts";
 import { ask, silenceOf } from "./probe.ts";
 
-/** Bytes per millisecond of a slow link. A member is not silent while requests may be on their way, which `fetch` hides. */
+/**
+ * The assumed upload rate of a slow link, in bytes per millisecond. `fetch` reports no upload progress, so a member
+ * does not count as silent while a request could still be uploading at this rate.
+ */
 const UPLOAD_RATE_MIN = 16;
 const UNPROBED: Probe = { outcome: "serving", endedMs: -Infinity, latencyMs: 0, usualMs: 0 };
 
-/** The cause of the error with which a call leaves a silent member. */
+/** The `cause` of the error with which failover ends a call at a silent member. */
 export const ABANDONED: Error = new Error("another member serves");
 
 export interface Supervisor {
-  /** If not, there can be no other connection, so nothing would follow from a suspicion. */
+  /** Whether there is any other connection to fail over to. If not, calls are not supervised. */
   readonly hasChoice: boolean;
   now(): number;
   supervise(connection: Connection): void;
-  /** For a pool that may hold further connections to a silent member. */
+  /** Replaces a connection pool, because it may hold more connections to a silent member. */
   replace(pool: Connection): void;
 }
 
@@ -38,9 +41,11 @@ export class Connection implements Transport, Link {
   owedMs = Infinity;
   usedMs = -Infinity;
   checkedMs = -Infinity;
-  /** Grows with the progress of calls that are ahead of a probe. */
+  /** Counts the progress of slow calls that were sent before the pending probe, which may be queued behind them. */
   aheadCount = 0;
-  /** By `performance.now()`, since a connection also ages while the process is suspended. */
+  /**
+   * This uses `performance.now()`, not the failover clock, because trust must also expire while the process is paused.
+   */
   #trustedUntilMs = -Infinity;
 
   constructor(transport: Transport, supervisor: Supervisor) {
@@ -78,7 +83,7 @@ export class Connection implements Transport, Link {
     const supervisor = this.#supervisor, begin = (each: CallListener) => this.transport.open(path, headers, each);
     if (!supervisor.hasChoice) return begin(listener);
     const sinceMs = this.usedMs = supervisor.now();
-    // The handshake will be a response.
+    // A new connection starts out trusted, because its handshake will show whether the member responds.
     if (this.isConnected === false) this.#trustFor(RECENT_MS);
     let isOvertaken = false;
     const noteProgress = () => {
@@ -104,7 +109,8 @@ export class Connection implements Transport, Link {
       onEnd: (error) => {
         this.calls.delete(open);
         if (error?.status !== "UNAVAILABLE") this.#hear();
-        // A lost connection is replaced anyway. A member that gives a reason keeps it open, and still owes a response.
+        // A lost connection is replaced anyway. But UNAVAILABLE with a reason comes from a member over an open
+        // connection, so a successful response stays due, and its absence leads to a suspicion.
         else this.owedMs = error.reason === error.status ? Infinity : Math.min(this.owedMs, supervisor.now());
         listener.onEnd(error);
       },
@@ -115,7 +121,7 @@ export class Connection implements Transport, Link {
     const open: OpenCall = { listener, call, path, sinceMs, hedgedMs: sinceMs, uploadMs: 0, hasResponded: false };
     this.calls.add(open);
     this.owedMs = Math.min(this.owedMs, sinceMs);
-    // A watch stream reopens its call on the connection that it has.
+    // A watch stream may reopen its call on a closed connection. Retiring it again closes it after that call.
     if (this.role === "closed") this.role = "retired";
     supervisor.supervise(this);
     return {
@@ -144,7 +150,7 @@ export class Connection implements Transport, Link {
     this.transport.listen!(() => this.#trustFor(IDLE_MS));
   }
 
-  /** It counts as failed until it serves a probe. */
+  /** Marks the connection as failed until a probe on it succeeds. */
   noteFailure(outcome: Probe["outcome"]): void {
     this.#trustedUntilMs = -Infinity;
     if (this.lastProbe.outcome !== outcome) this.lastProbe = { ...UNPROBED, outcome };

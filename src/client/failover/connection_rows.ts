@@ -1,4 +1,4 @@
-/** The rows of decide.ts for a connection. */
+/** The rows of the decision tables (decide.ts) for a connection. */
 
 import {
   ELECTION_MS,
@@ -23,7 +23,7 @@ export const closeDrained: Row<Link> = (link) => act("close", link.role === "ret
 
 export const suspectOverdue: Row<Link> = (link, view) => act("suspect", isOverdue(link, view) && link);
 
-/** The only endpoint has become idle. Its heartbeats spare the next write a probe. */
+/** Requests heartbeats once the only endpoint is idle, so that the next write need not wait for a probe. */
 export const askForHeartbeats: Row<Link> = (link, { endpoints, nowMs }) => {
   const isIdle = link.calls.size === 0 && link.askedMs === Infinity &&
     nowMs >= Math.max(link.usedMs, link.lastProbe.endedMs) + ELECTION_MS;
@@ -39,10 +39,13 @@ export const keepServing: Row<Suspect> = (link, view) =>
 export const keepUnused: Row<Suspect> = (link, { nowMs }) =>
   act("keep", link.calls.size === 0 && nowMs >= link.usedMs + RECENT_MS && link);
 
-/** Both are probed again. The rival's probe may have waited for a handshake, or for an election that has also cured the suspect. */
+/**
+ * Once a rival has served a probe, both it and the suspect are probed again. The first result is not enough: it may
+ * have waited for a handshake, or for an election after which the suspect also serves.
+ */
 export const challengeByRival: Row<Suspect> = (link, view) => act("challenge", servingRivals(link, view)[0]);
 
-/** Without a quorum, a member that refuses still serves serializable reads. */
+/** Leaves an unreachable member for one that refuses probes, since that one still serves serializable reads. */
 export const leaveForRefusing: Row<Suspect> = (link, view) => {
   const { sinceMs } = link.suspicion, others = othersOf(link, view);
   const isLost = stateOf(link, sinceMs) === "unreachable" && others.every((other) => stateOf(other, sinceMs));
@@ -55,7 +58,10 @@ export const probeInTurn: Row<Suspect> = (link, view) => {
   return act("probe", nextToProbe(links, sinceMs, view.nowMs, Math.max(STEP_MS, 2 * usualMs), SUSPICION_MS));
 };
 
-/** An election would be over. A load balancer may not have noticed the failure yet, so trials are repeated, at a growing interval. */
+/**
+ * Opens a trial connection once an election would have ended. A load balancer may not have noticed the failure yet, so
+ * trials are repeated at a growing interval.
+ */
 export const openTrial: Row<Suspect> = ({ suspicion: { sinceMs, usualMs, trialCount, trialMs } }, view) => {
   const { endpoints, nowMs } = view;
   const intervalMs = trialCount === 0 ? ELECTION_MS : Math.min(IDLE_MS, SUSPICION_MS + (nowMs - sinceMs) / 8);
@@ -63,17 +69,17 @@ export const openTrial: Row<Suspect> = ({ suspicion: { sinceMs, usualMs, trialCo
   return act("connect", isDue && endpoints[trialCount % endpoints.length]);
 };
 
-/** The rival has not served again yet, so the cluster may have stopped serving as a whole. */
+/** Waits for the rival's second probe, since the whole cluster may have stopped serving. */
 export const awaitSecondProbe: Row<Suspect> = ({ suspicion: { challenge } }) =>
   challenge!.rival.lastProbe === challenge!.probe ? "wait" : undefined;
 
-/** The suspect may be only slower than its rival. */
+/** Gives the suspect's probe extra time, since the suspect may merely be slower than its rival. */
 export const awaitMargin: Row<Suspect> = ({ suspicion: { challenge, usualMs } }, { nowMs }) => {
   const { rival, sinceMs } = challenge!;
   return nowMs < sinceMs + STEP_MS + MARGIN * Math.max(rival.lastProbe.latencyMs, usualMs) ? "wait" : undefined;
 };
 
-/** Data still arrives, so the suspect's probe may only be waiting behind it. */
+/** Keeps a suspect on which data still arrives, since its probe may only be queued behind that data. */
 export const keepReading: Row<Suspect> = (link) => {
   const { sinceMs, challenge } = link.suspicion;
   return act("keep", stateOf(link, sinceMs) !== "refusing" && link.readCount > challenge!.readCount && link);

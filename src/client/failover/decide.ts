@@ -1,9 +1,10 @@
 /**
- * What failover does next for a waiting call or a connection: a pure function of the facts and the time. `tableOf` chooses a
- * table, and the first of its rows that applies counts. Without one, nothing happens.
+ * Decides what failover does next for a waiting call or a connection, as a pure function of the recorded facts and the
+ * time. `tableOf` selects a decision table, and the first row that applies wins. If none applies, nothing happens.
  *
- * A timeout alone cannot tell a failed member from a slow request, a slow link or an election, so only a rival makes calls
- * move. A new connection to the same URL is one too, since a load balancer may pass it to another member.
+ * A timeout alone cannot tell a failed member from a slow request, a slow link or an election. So calls leave a
+ * suspected connection only for a rival: another connection that does serve a probe. A new connection to the same URL
+ * can be a rival too, since a load balancer may route it to another member.
  */
 
 import * as call from "./call_rows.ts";
@@ -52,7 +53,7 @@ const CHALLENGED: Table<Suspect> = [
 
 export function decide<Own extends Link>(subject: WaitingCall | Own, view: View<Own>): Action<Own> | undefined {
   for (const row of tableOf(subject, view)) {
-    // The table is the one for this kind of subject, and its rows name only links of the view.
+    // The casts are safe: the table matches the kind of subject, and its rows return only links from `view`.
     const verdict = row(subject as never, view) as Action<Own> | "wait" | undefined;
     if (verdict) return verdict === "wait" ? undefined : verdict;
   }
@@ -62,7 +63,7 @@ export function decide<Own extends Link>(subject: WaitingCall | Own, view: View<
 export function tableOf(subject: WaitingCall | Link, view: View): Table<never> {
   if ("need" in subject) {
     if (subject.isFollowing) return FOLLOWING_READ;
-    // Where `fetch` may resend, a write needs a member that has just served, even if there is only one URL.
+    // If `fetch` may resend by itself, a write goes only to a member that has just responded, even with one URL.
     const needsProof = subject.need !== "connection" && view.current.transport.trustMs !== undefined;
     return view.endpoints.length > 1 || needsProof ? CALL_WITH_CHOICE : CALL_TO_ONE_URL;
   }

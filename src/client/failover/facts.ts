@@ -1,31 +1,36 @@
-/** What failover decides by. Times are milliseconds on the clock of `Endpoints`, which stands still while the process is busy. */
+/**
+ * The constants and per-connection facts on which failover decisions are based. Times are milliseconds on the clock of
+ * `Endpoints`, which stands still while the process is busy.
+ */
 
 import type { EtcdError } from "../error.ts";
 import type { CallListener, Transport } from "../transport.ts";
 import type { HedgedCall } from "./hedged_call.ts";
 
-/** The head start that each endpoint has on the next one (as in RFC 8305), and the interval of decisions. */
+/** The delay between the probes of successive endpoints (as in RFC 8305), and the interval between decisions. */
 export const STEP_MS = 150;
-/** A response, also that to a probe, is overdue after this time. */
+/** A response to a call or a probe is overdue after this time. */
 export const SUSPICION_MS = 400;
 /** An ordinary election is over after this time. Acting sooner would cost every client a handshake. */
 export const ELECTION_MS = 2000;
 /** The next message of a stream is overdue after this time. A member that can serve sends a heartbeat every 2 s. */
 export const IDLE_MS = 2500;
-/** A connection is trusted for this time after a response. Measured latencies count for twice as long. */
+/** A connection is trusted for this long after a response. A measured latency stays valid for twice as long. */
 export const RECENT_MS = 5000;
-/** Waits last this many times the latency of a probe, so that overload causes few probes, moves and handshakes. */
+/** Waits scale with the probe latency by this factor, so that overload causes few probes, failovers and handshakes. */
 export const MARGIN = 4;
 
 /**
- * What a call needs before it is sent. A repeatable one can move later, so any "connection" will do. The others need a
- * member with a "quorum", or only a "response" if a member without one would serve or refuse them at once. A silent one does neither.
+ * What a call needs from a member before it is sent:
+ * - "connection": nothing more, because the call is repeatable and can fail over later.
+ * - "response": the member must not be silent. Even without a quorum it serves or refuses the call at once.
+ * - "quorum": the member must be in contact with a quorum.
  */
 export type Need = "connection" | "response" | "quorum";
 
 export interface WaitingCall {
   readonly need: Need;
-  /** It could be sent, but earlier calls wait. */
+  /** The call could be sent at once, but is queued behind earlier calls. */
   readonly isFollowing: boolean;
   readonly sinceMs: number;
 }
@@ -34,10 +39,10 @@ export interface OpenCall {
   readonly listener: CallListener;
   readonly call: HedgedCall;
   readonly path: string;
-  /** When it was opened, or got its last byte. */
+  /** When the call was opened or last made progress. */
   sinceMs: number;
   hedgedMs: number;
-  /** The time that its request may take on a slow link. */
+  /** The time that uploading the request may take on a slow link. */
   uploadMs: number;
   hasResponded: boolean;
 }
@@ -49,43 +54,52 @@ export interface ProbeResult {
 
 export interface Probe extends ProbeResult {
   readonly endedMs: number;
-  /** 0 unless it has served. */
+  /** The latency of a successful probe, or 0 if the probe failed. */
   readonly latencyMs: number;
-  /** The lower latency of this probe and the one before. An election delays one probe, and overload all. */
+  /** The lower latency of the last two probes. This ignores an election, which delays only one, but shows overload. */
   readonly usualMs: number;
 }
 
 export interface Suspicion {
   readonly sinceMs: number;
   readonly usualMs: number;
-  /** The connection was not trusted even before. */
+  /** The connection had had no recent response when the suspicion began. */
   readonly wasQuiet: boolean;
-  /** The new connections that it has tried, and when it opened the last. */
+  /** The number of trial connections opened during this suspicion, and the time of the last one. */
   trialCount: number;
   trialMs: number;
-  /** The `probe` that `rival` has served, and the suspect's `readCount` at that time. */
+  /** Set once another connection, `rival`, has served `probe`. `readCount` is the suspect's count at that time. */
   challenge?: { readonly rival: Link; readonly probe: Probe; readonly sinceMs: number; readonly readCount: number };
 }
 
-/** A connection. One on "trial" may replace that of its endpoint, which is then "retired", and completes its calls. */
+/**
+ * A connection as `decide` sees it. Each URL has one with the role "endpoint". A "trial" connection may replace it. The
+ * old one is then "retired", and closes after its remaining calls.
+ */
 export interface Link {
   readonly role: "endpoint" | "trial" | "retired" | "closed";
   readonly transport: Pick<Transport, "isConnected" | "isSpread" | "isInPage" | "trustMs" | "canListen">;
   readonly calls: ReadonlySet<OpenCall>;
   readonly suspicion: Suspicion | undefined;
   readonly lastProbe: Probe;
-  /** When the probe began that is under way, or Infinity. */
+  /** The start time of the probe in flight, or Infinity if there is none. */
   readonly askedMs: number;
-  /** Since when a response is due, or Infinity. It stays due after a deadline, or short ones would hide a silent member. */
+  /**
+   * The time since which a response is due, or Infinity. A call that hits its deadline does not reset this, or short
+   * deadlines would hide a silent member.
+   */
   readonly owedMs: number;
   readonly usedMs: number;
-  /** When its last suspicion ended. */
+  /** When the last suspicion of this connection ended. */
   readonly checkedMs: number;
-  /** The slowest recent call that made progress. A failed member responds at once or never, so this shows a queue. */
+  /**
+   * The slowest recent call that made progress. A failed member responds at once or never, so a slow response indicates
+   * queueing.
+   */
   readonly slowest: { readonly endedMs: number; readonly latencyMs: number };
-  /** It has responded lately, and has not failed or been suspected since. */
+  /** The connection has responded recently, and has not failed or been suspected since. */
   readonly isTrusted: boolean;
-  /** Grows while a probe may only be waiting behind other requests and responses. */
+  /** A counter that grows while other traffic makes progress. A late probe may then just be queued behind it. */
   readonly readCount: number;
 }
 
@@ -94,9 +108,9 @@ export type Suspect = Link & { readonly suspicion: Suspicion };
 export interface View<Own extends Link = Link> {
   readonly nowMs: number;
   readonly current: Own;
-  /** One for each URL, the most promising first. */
+  /** One connection per URL, in order of preference. */
   readonly endpoints: readonly Own[];
-  /** All that are not closed. */
+  /** All open connections, including trial and retired ones. */
   readonly links: readonly Own[];
   readonly expectsHeartbeats: boolean;
 }

@@ -1,17 +1,18 @@
 /**
- * Where calls reach different members, a slow call looks like one at a silent member. Canceling it would waste the member's work
- * and the call's place in a queue. So it continues beside one copy, and the first response counts.
+ * Hedged requests. If the calls of one transport can reach different members, a slow call looks the same as one at a
+ * silent member. Canceling it would waste the member's work and the call's place in a queue. So a copy is sent while
+ * the call continues, and the first response wins.
  */
 
 import { isInterruption } from "../error.ts";
 import type { CallListener, TransportCall } from "../transport.ts";
 
 export interface HedgedCall extends TransportCall {
-  /** Sends a copy, in place of an earlier one. Undefined once a response has begun. */
+  /** Sends a copy of the request, and cancels any earlier copy. The method is unset once a response has begun. */
   hedge?(): void;
 }
 
-/** For a repeatable unary call. `onOvertaken` is called if a copy wins. */
+/** Opens a repeatable unary call that can be hedged. `onOvertaken` is called if a copy responds first. */
 export function openHedged(
   open: (listener: CallListener) => TransportCall,
   listener: CallListener,

@@ -4,12 +4,13 @@
  *
  * Invariants
  * 1. Writes are sent in the order of their calls, also after a wait or a retry (`WriteOrder`).
- * 2. An idle client sends no probe while its member sends heartbeats. etcd sends none, so there an idle watch causes probes.
- * 3. No call waits that the member could serve or refuse at once, with one exception. A write that reaches a silent member can
- *    neither complete nor be repeated, so it may wait for one probe on a quiet connection that gets no heartbeats.
- *    Reads wait with it, so that the program sees the same order as without the probe.
- * 4. Whatever its options, a write goes to a member that is suspected of silence only after two elections have brought no
- *    other. A page with one URL cannot choose, and is exempt.
+ * 2. An idle client sends no probe while its member sends heartbeats. etcd sends none, so there an idle watch causes
+ *    probes.
+ * 3. A call that the member could serve or refuse at once is never delayed, with one exception. A write that reaches a
+ *    silent member can neither complete nor be repeated, so it may wait for one probe on a quiet connection that gets
+ *    no heartbeats. Reads wait with it, so that the program sees the same order as without the probe.
+ * 4. Whatever its options, a write goes to a member that is suspected of silence only if no other is found in the time
+ *    of two elections. A web page with one URL cannot choose its connection, and is exempt.
  *
  * Read in this order: facts, decide, row, call_rows, connection_rows, patience, probe, hedged_call, connection,
  * write_order, attempt, endpoints.

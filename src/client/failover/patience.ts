@@ -1,8 +1,8 @@
-/** How long open calls wait for a silent member. Pure, as part of `decide`. */
+/** Computes how long open calls wait for a silent member: their patience. The functions are pure, like `decide`. */
 
 import { ELECTION_MS, IDLE_MS, type Link, MARGIN, type OpenCall, RECENT_MS, SUSPICION_MS, type View } from "./facts.ts";
 
-/** The patience of a call that cannot be made elsewhere. A member that has only paused may still complete it. */
+/** How long a non-repeatable call waits for a silent member, which may only have paused and still complete it. */
 const PATIENCE_MS = 15_000;
 /** The methods that respond within seconds. Others, such as a defragmentation, may take any time. */
 export const PROMPT = /\.(KV|Lease|Auth|Watch)\/(?!Compact)/;
@@ -15,7 +15,10 @@ export function slowestLatencyMs({ slowest }: Link, atMs: number): number {
   return atMs < slowest.endedMs + 2 * RECENT_MS ? slowest.latencyMs : 0;
 }
 
-/** A member without a leader, or with a stalled disk, may respond to only some calls, so each counts by itself. */
+/**
+ * Whether a response or heartbeat is overdue. Each call is checked separately, because a member without a leader, or
+ * with a stalled disk, may respond to only some calls.
+ */
 export function isOverdue(link: Link, { nowMs, expectsHeartbeats }: View): boolean {
   const slowMs = 2 * usualLatencyMs(link, nowMs), dueMs = Math.max(SUSPICION_MS, slowMs);
   const idleMs = expectsHeartbeats ? IDLE_MS + slowMs : Infinity;
@@ -26,17 +29,22 @@ export function isOverdue(link: Link, { nowMs, expectsHeartbeats }: View): boole
   return nowMs >= link.owedMs + dueMs;
 }
 
-/** Another connection serves: the calls that have waited here for longer than their patience, or were never sent. */
+/**
+ * Returns the calls to abandon when failover leaves `link`: unsent ones, and ones that have exceeded their patience.
+ */
 export function expiredCalls(link: Link, { nowMs, endpoints }: View): OpenCall[] {
   const longMs = longPatience(link), isBalanced = link.transport.isSpread && endpoints.length === 1;
   return [...link.calls].filter((open) => {
     const { call, sinceMs, uploadMs, listener: { patienceMs = longMs(open), silenceMsMax } } = open;
-    // A stream whose heartbeats arrive is at another member than the silent calls of its pool.
+    // Keep a stream that still gets heartbeats: it is connected to another member than the pool's silent calls.
     return call.isUnsent?.() || nowMs >= sinceMs + uploadMs + (isBalanced && silenceMsMax ? IDLE_MS : patienceMs);
   });
 }
 
-/** A probe through a pool has succeeded: the calls that are so late that they may have reached another, silent member. */
+/**
+ * Returns the calls on a pool that are still very late although a probe has succeeded. They may have reached a
+ * different, silent member.
+ */
 export function strayCalls(link: Link, { nowMs, endpoints }: View): OpenCall[] {
   const longMs = longPatience(link);
   return [...link.transport.isSpread ? link.calls : []].filter((open) => {
@@ -44,16 +52,19 @@ export function strayCalls(link: Link, { nowMs, endpoints }: View): OpenCall[] {
     const sentMs = Math.max(sinceMs, open.hedgedMs);
     const silentMs = nowMs - sentMs - open.uploadMs - MARGIN * link.lastProbe.latencyMs;
     if (!PROMPT.test(path)) return false;
-    // After an election, heartbeats resume at about the time at which the probe succeeds.
+    // Count only the silence before the suspicion: after an election, heartbeats resume about when the probe succeeds.
     if (open.hasResponded) return silentMs - (nowMs - link.suspicion!.sinceMs) >= silenceMsMax;
-    // Each of several URLs is most likely one member, where the call is only slow. A lease hedges its renewals itself.
+    // With several URLs, each is most likely a single member, so the call is merely slow and gets the long wait. So
+    // does a renewal, because `Lease` hedges those itself.
     if (endpoints.length > 1 || path.endsWith("KeepAlive")) return silentMs >= Math.max(longMs(open), patienceMs);
-    // Each copy waits longer than the one before.
+    // Each hedged copy waits longer than the previous one.
     return silentMs >= Math.max(ELECTION_MS + (sentMs - sinceMs) / 3, patienceMs, 2 * slowestLatencyMs(link, sentMs));
   });
 }
 
-/** The patience of the calls that cannot be made elsewhere. Each may wait behind all other requests and responses. */
+/**
+ * Computes how long each non-repeatable call waits. It adds time for the other traffic that may be queued before it.
+ */
 function longPatience(link: Link): (open: OpenCall) => number {
   let ms = PATIENCE_MS;
   for (const open of link.calls) ms += open.uploadMs;

@@ -1,4 +1,4 @@
-/** Asks whether a member can serve a linearizable read. One whose disk has stalled still responds to a plain health check. */
+/** Probes whether a member can serve a linearizable read. A plain health check would pass even with a stalled disk. */
 
 import { utf8 } from "../../base/bytes.ts";
 import { EtcdError, type StatusName } from "../error.ts";
@@ -6,13 +6,18 @@ import { ETCDSERVERPB_CLUSTER_MEMBER_LIST, GRPC_HEALTH_V1_HEALTH_CHECK } from ".
 import { callUnary, REQUIRES_LEADER, type Transport } from "../transport.ts";
 import { type ProbeResult, RECENT_MS, SUSPICION_MS } from "./facts.ts";
 
-/** A health check of the service "linearizable". It needs no login, and is exempt from rate limits and the audit log. */
+/**
+ * A health check of the service "linearizable". It needs no login, and is exempt from rate limits and the audit log.
+ */
 const PROBE = utf8("\n\x0clinearizable");
-/** For etcd, which knows no such service: a linearizable member list. It completes the read before it checks the login. */
+/**
+ * etcd lacks that health service, so it is probed with a linearizable MemberList, which completes the read before it
+ * checks the login.
+ */
 const ETCD_PROBE = Uint8Array.of(8, 1);
 const ACCESS_REFUSALS: readonly StatusName[] = ["INVALID_ARGUMENT", "UNAUTHENTICATED", "PERMISSION_DENIED"];
 
-/** It waits for as long as the `aheadCount` of its connection grows, and does not reopen one that is closed. */
+/** Sends one probe. Its timeout is extended while `owner.aheadCount` grows. It never reopens a closed connection. */
 export async function ask(transport: Transport, owner = { role: "", aheadCount: 0 }): Promise<ProbeResult> {
   const isNew = transport.isConnected === false, expiry = new AbortController(), { signal } = expiry;
   let timer: ReturnType<typeof setTimeout> | undefined;
@@ -33,7 +38,7 @@ export async function ask(transport: Transport, owner = { role: "", aheadCount: 
     const error = signal.aborted ? silenceOf(transport, signal.reason) : thrown as EtcdError;
     const { code, status, reason } = error;
     if (code !== status && !ACCESS_REFUSALS.includes(status)) return { outcome: "refusing", error };
-    // Only a member gives a reason, and a handshake is a response too.
+    // The member has responded if the error has a reason, which only members give, or if the handshake has completed.
     const hasResponded = reason !== status || (isNew && transport.isConnected);
     if (status === "UNAVAILABLE") return { outcome: hasResponded ? "refusing" : "unreachable", error };
     // Any other error counts as success, since a proxy may not pass the probe on.
@@ -50,7 +55,10 @@ export function silenceOf({ endpoint }: Transport, cause: Error, isUnsent?: bool
   });
 }
 
-/** For the gRPC proxy: whether a member can serve a linearizable read. Rejects with an EtcdError if it does not respond. */
+/**
+ * Tells the gRPC proxy whether a member can serve a linearizable read. Rejects with an EtcdError if it does not
+ * respond.
+ */
 export async function probe(transport: Transport): Promise<boolean> {
   const { outcome, error } = await ask(transport);
   if (outcome === "unreachable") throw error;

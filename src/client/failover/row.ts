@@ -1,4 +1,4 @@
-/** What the rows of decide.ts have in common. */
+/** The types and helpers that the rows of the decision tables (decide.ts) share. */
 
 import { type Link, type OpenCall, type Probe, SUSPICION_MS, type View } from "./facts.ts";
 
@@ -19,15 +19,17 @@ export interface Action<Own extends Link = Link> {
   readonly calls?: readonly OpenCall[];
 }
 
-/** Returns undefined if the row does not apply. With "wait" it applies, and nothing is to be done now. */
+/**
+ * One rule of a decision table. It returns an action, "wait" to stop without one, or undefined if it does not apply.
+ */
 export type Row<Subject> = (subject: Subject, view: View) => Action | "wait" | undefined;
 
-/** Undefined without a link, so that a row can give its condition as `condition && link`. */
+/** Builds an action, or returns undefined if `link` is falsy, so that a row can pass `condition && link`. */
 export function act(kind: Action["kind"], link: Link | false | undefined, calls?: OpenCall[]): Action | undefined {
   return link ? { kind, link, calls } : undefined;
 }
 
-/** What a probe has shown since `sinceMs`, if anything. */
+/** Returns the outcome of the last probe, unless that probe ended before `sinceMs`. */
 export function stateOf({ lastProbe }: Link, sinceMs: number): Probe["outcome"] | undefined {
   return lastProbe.endedMs >= sinceMs ? lastProbe.outcome : undefined;
 }
@@ -36,7 +38,10 @@ export function isLate({ askedMs, isTrusted }: Link, nowMs: number): boolean {
   return nowMs >= askedMs + SUSPICION_MS && !isTrusted;
 }
 
-/** Each has a head start on the next, unless it fails sooner. One that has failed is probed again after `againMs`. */
+/**
+ * Returns the link whose probe is due. Probes start `headStartMs` apart, or sooner if the previous link has failed. A
+ * link that has failed is probed again after `againMs`.
+ */
 export function nextToProbe<Own extends Link>(
   links: readonly Own[],
   sinceMs: number,

@@ -1,6 +1,6 @@
 /**
  * The client's side of HTTP/2 (RFC 9113), as far as gRPC needs it. node:http2 could do it, but takes 10 ms to load and
- * connect, as long as the whole of `etcdctl get`; this takes one.
+ * connect, as long as the whole of `etcdctl get`; this implementation takes 1 ms.
  */
 
 import { concatBytes } from "../../base/bytes.ts";
@@ -23,21 +23,24 @@ import { openSocket, type Socket } from "./socket.ts";
 import { Http2ClientStream, type StreamEnd, type StreamListener } from "./stream.ts";
 import type { Target } from "./target.ts";
 
-/** Bytes: less than a full TCP segment, and more than the pings and short responses that a stalled member still sends. */
+/**
+ * A read of this many bytes counts as bulk data. It is less than a full TCP segment, and more than the pings and short
+ * responses that a stalled member still sends.
+ */
 const BULK_READ_SIZE = 1000;
 
 /** Size of a header block that a server may send; a larger one ends the connection. */
 const CLIENT_HEADERS_SIZE_MAX = 64 * 1024;
-/** Methods whose encoded headers a connection keeps (etcd has 50). */
+/** The maximum number of RPC paths whose encoded headers a connection caches. etcd has 50. */
 const CLIENT_PATHS_MAX = 100;
-/** Milliseconds between looks whether a silent connection is alive (grpc-go asks no more often), and for the response. */
+/** The minimum interval between keepalive pings (the same as grpc-go's), and the default timeout of a ping. */
 const CLIENT_PING_MS = 10_000;
 const CLIENT_PING_TIMEOUT_MS = 6000;
 
-/** With a lower limit on streams, calls need all of them. */
+/** The heartbeat stream is opened only if this many streams are free, so that it does not displace a call. */
 const BACKGROUND_STREAMS_MIN = 100;
 
-/** Streams have 31 bits for their number, and clients the odd ones. */
+/** Stream IDs have 31 bits. A client uses the odd ones. */
 const STREAM_ID_MAX = 2 ** 31 - 1;
 
 export interface ConnectionOptions {
@@ -45,9 +48,9 @@ export interface ConnectionOptions {
   readonly pings?: { readonly intervalMs?: number; readonly timeoutMs?: number; readonly isAlways?: boolean };
   /** Milliseconds that connecting may take, including the handshake. */
   readonly connectTimeoutMs?: number;
-  /** Bytes that a server may send on a call that is paused at its first bytes. Default and maximum: 4 MiB. */
+  /** The initial flow-control window of each call, in bytes. Default and maximum: 4 MiB. */
   readonly firstWindowSize?: number;
-  /** @internal An attempt to connect must end with `close`. On Bun it would otherwise keep the process alive. */
+  /** @internal Makes `close` cancel a pending connect, which on Bun would otherwise keep the process alive. */
   readonly isCancelable?: boolean;
 }
 
@@ -55,30 +58,32 @@ export class Http2ClientConnection {
   readonly #socket: Socket;
   readonly #authority: string;
   readonly #scheme: string;
-  /** What every call says beside its path. */
+  /** The headers that every call sends. */
   readonly #constantHeaders: Headers;
-  /** By path: the encoded headers that all its calls have. */
+  /** A cache of the encoded common headers, by RPC path. */
   readonly #blocks = new Map<string, Uint8Array>();
   readonly #onClosed: () => void;
   readonly #headers = new HeaderDecoder();
   readonly #streams = new Map<number, Http2ClientStream>();
-  /** Streams that the server does not take yet: no byte of them was sent, so they may as well be made elsewhere. */
+  /** Streams that wait for the server's stream limit. None of their bytes was sent, so they are safe to retry. */
   readonly #queued = new Set<Http2ClientStream>();
-  /** None before the server's settings have come, since only they prove that it speaks HTTP/2. */
+  /**
+   * The server's stream limit. It is 0 until SETTINGS arrives, since only that proves that the server speaks HTTP/2.
+   */
   #streamsMax = 0;
   #nextId = 1;
-  /** Of the one stream that does not count as a call, even after its end. 0: there has been none. */
+  /** The ID of the background stream, which does not count as a call. It is 0 before that opens, and is never reset. */
   #backgroundId = 0;
-  /** Frames of this turn, which leave with one call of the system. */
+  /** Frames that the next microtask writes with a single system call. */
   #outbox: Uint8Array[] = [];
   #isReady = false;
   #sendWindow = DEFAULT_WINDOW_SIZE;
   #initialWindow = DEFAULT_WINDOW_SIZE;
   #frameSizeMax = DEFAULT_FRAME_SIZE;
   #owed = 0;
-  /** The beginning of a frame whose rest has not come. */
+  /** The start of an incomplete frame from the previous read. */
   #rest: Uint8Array = new Uint8Array(0);
-  /** Parts of a header block that continues. */
+  /** A header block that awaits CONTINUATION frames. */
   #block: { readonly id: number; readonly isLast: boolean; bytes: Uint8Array } | undefined;
   readonly #pingMs: number;
   readonly #pingTimeoutMs: number;
@@ -90,7 +95,7 @@ export class Http2ClientConnection {
   #isClosed = false;
   /** Callers of `established` that wait. */
   readonly #onEstablished: ((error: Error | undefined) => void)[] = [];
-  /** The server wants no further streams here, or the connection is gone. */
+  /** Set once the connection takes no new streams, as after a GOAWAY or when it is closed. */
   isEnding = false;
   readCount = 0;
   readonly firstWindowSize: number;
@@ -116,7 +121,7 @@ export class Http2ClientConnection {
     }, options.isCancelable);
   }
 
-  /** The first call goes along, if it may be made again: a whole `get` then waits for the server once, not twice. */
+  /** Sends the preface. A repeatable first call goes with it, which saves `keelson get` one round trip. */
   #greet(): void {
     this.#write(greetingBytes(this.firstWindowSize));
     const [first] = this.#queued;
@@ -125,12 +130,12 @@ export class Http2ClientConnection {
     this.#begin(first);
   }
 
-  /** Whether a new call would leave at once. */
+  /** Whether the connection is established and takes new calls. */
   get isUsable(): boolean {
     return this.#isReady && !this.isEnding;
   }
 
-  /** Resolves once the server's settings have arrived, or else to the reason why they will not. */
+  /** Resolves to undefined once the server's SETTINGS frame has arrived, or to the error if connecting fails. */
   established(): Promise<Error | undefined> {
     return this.#isReady ? Promise.resolve(undefined) : new Promise((resolve) => this.#onEstablished.push(resolve));
   }
@@ -205,7 +210,7 @@ export class Http2ClientConnection {
     if (this.#nextId > STREAM_ID_MAX) this.#takeNoMore(new Error("the connection has run out of stream IDs"));
   }
 
-  /** Sends of a stream what the windows allow. */
+  /** Sends as much of a stream's pending data as the flow-control windows allow. */
   flush(stream: Http2ClientStream): void {
     while (stream.unsent.length > 0 && this.#streams.has(stream.id)) {
       const first = stream.unsent[0];
@@ -223,7 +228,7 @@ export class Http2ClientConnection {
     }
   }
 
-  /** Ends a stream from this side; its listener hears no more. */
+  /** Cancels a stream. Its listener is not called again. */
   reset(stream: Http2ClientStream, code: number): void {
     if (this.#streams.delete(stream.id)) this.#writeFrame(FrameType.RST_STREAM, 0, stream.id, uint32(code));
     else if (!this.#queued.delete(stream)) return;
@@ -346,7 +351,7 @@ export class Http2ClientConnection {
   #takeHeaders(): void {
     const { id, isLast, bytes } = this.#block!;
     this.#block = undefined;
-    // Also if no call waits for them any more: later blocks may refer to this one.
+    // Decode the block even if its stream is gone, because it may update the HPACK table that later blocks use.
     const headers = this.#headers.decode(bytes);
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
@@ -369,7 +374,7 @@ export class Http2ClientConnection {
       }
     }
     this.#writeFrame(FrameType.SETTINGS, Flag.ACK, 0, new Uint8Array(0));
-    // Connecting has taken no longer than it may.
+    // Cancel the connect timeout.
     if (!this.#isReady) this.#stopTimer();
     this.#isReady = true;
     this.#streamsMax = streamsMax;
@@ -384,7 +389,7 @@ export class Http2ClientConnection {
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
     const isUnfinished = cause.kind === "complete" && stream.unsent.length > 0;
-    // The server has responded before it had read everything.
+    // The server has responded before the whole request was sent, so reset the stream instead of sending the rest.
     if (isUnfinished) this.#writeFrame(FrameType.RST_STREAM, 0, id, uint32(ErrorCode.NO_ERROR));
     this.#streams.delete(id);
     stream.listener.onClose(cause);
@@ -394,14 +399,14 @@ export class Http2ClientConnection {
   #onStreamEnded(): void {
     this.#beginQueued();
     if (this.#callCount + this.#queued.size > 0) return;
-    // An idle connection keeps no program from ending.
+    // An idle connection must not keep the process alive.
     if (this.#isReady && !this.#needsPings) this.#stopTimer();
     this.#unrefIdleTimer();
     this.#socket.unref();
     this.#endIfIdle();
   }
 
-  /** New calls need another connection. */
+  /** Stops taking new streams, and fails the queued ones as unsent, so that they are retried on another connection. */
   #takeNoMore(error: Error): void {
     this.isEnding = true;
     const streams = [...this.#queued];
@@ -423,7 +428,7 @@ export class Http2ClientConnection {
     return this.#callCount > 0 || this.#isAlwaysWatched || this.#isResponseDue;
   }
 
-  /** Asks a silent server for a sign of life. */
+  /** Schedules a keepalive ping for a silent server, and fails the connection if the ping times out. */
   #watchOver(): void {
     if (this.#timer !== undefined || this.#isClosed) return;
     this.#hasHeard = false;
@@ -464,7 +469,7 @@ export class Http2ClientConnection {
     this.#takeNoMore(error);
     const streams = [...this.#streams.values()];
     this.#streams.clear();
-    // Before the server's first word there is only what may be made again.
+    // Only a repeatable call is sent before the server's SETTINGS, so it is safe to report it as unsent.
     const isUnseen = !this.#isReady;
     for (const { listener } of streams) listener.onClose({ kind: "lost", isUnseen, error });
   }

@@ -22,7 +22,7 @@ export function frameBytes(type: number, flags: number, id: number, body: Uint8A
   return frame;
 }
 
-/** What a client says first: its settings, and how much the server may send on the whole connection. */
+/** Returns the client's preface, its SETTINGS, and a WINDOW_UPDATE that enlarges the connection's window. */
 export function greetingBytes(streamWindowSize: number): Uint8Array {
   const settings = [
     [Setting.ENABLE_PUSH, 0],

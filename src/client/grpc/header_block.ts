@@ -1,13 +1,13 @@
 /**
- * Header blocks (RFC 7541) for a client. The engine's decoder is made for many requests a second, and its tables take 5 ms to
- * build; this one builds none, and reads the few headers of a response bit by bit.
+ * HPACK (RFC 7541) for the client. The server's decoder is built for throughput, and its lookup tables take 5 ms to set
+ * up. This decoder needs no such tables, and reads the few headers of a response bit by bit.
  */
 
 import { bytesFromLatin1, concatBytes, latin1 } from "../../base/bytes.ts";
 import { DEFAULT_HEADER_TABLE_SIZE, HUFFMAN_CODE_LENGTHS, STATIC_FIELDS } from "../../transport/rpc/common/mod.ts";
 import type { Headers } from "../transport.ts";
 
-/** Literal fields, without Huffman's code (section 6.2.2). Texts have one UTF-16 unit per byte. */
+/** Encodes literal fields without Huffman coding (section 6.2.2). The strings are Latin-1. */
 export function encodeHeaders(headers: Headers): Uint8Array {
   const parts: Uint8Array[] = [];
   for (const [name, value] of headers) {
@@ -26,17 +26,17 @@ function lengthPrefix(length: number): Uint8Array {
   return new Uint8Array([...bytes, rest]);
 }
 
-/** Each entry of the table counts so many bytes beside its texts (section 4.1). */
+/** The bytes that a dynamic table entry counts in addition to its name and value (section 4.1). */
 const ENTRY_OVERHEAD = 32;
 
-/** What the server has told to remember: one for each connection, which reads every block, in order. */
+/** Holds the dynamic table of one connection, so it must decode every header block of that connection, in order. */
 export class HeaderDecoder {
-  /** The newest first. */
+  /** The dynamic table, with the newest entry first. */
   readonly #entries: (readonly [name: string, value: string])[] = [];
   #size = 0;
   #sizeMax = DEFAULT_HEADER_TABLE_SIZE;
 
-  /** Throws an Error for a block that cannot be decoded. Of a repeated name the last value counts. */
+  /** Throws an Error for a malformed block. If a name is repeated, its last value wins. */
   decode(block: Uint8Array): Map<string, string> {
     const headers = new Map<string, string>();
     let position = 0;
@@ -97,7 +97,7 @@ export class HeaderDecoder {
   }
 }
 
-/** By length of the code: the first code, and the symbols in the order of their codes. */
+/** The canonical Huffman code, indexed by code length: each length's first code, and its symbols in code order. */
 let codes: { readonly first: number; readonly symbols: readonly number[] }[] | undefined;
 
 function codesByLength() {
@@ -111,7 +111,7 @@ function codesByLength() {
   });
 }
 
-/** What is left at the end is padding: less than eight bits, all ones. */
+/** Decodes a Huffman-coded string. Leftover bits must be padding: fewer than eight, and all ones. */
 function huffmanText(bytes: Uint8Array): string {
   codes ??= codesByLength();
   let text = "", code = 0, length = 0;

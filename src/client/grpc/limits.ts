@@ -1,4 +1,4 @@
 /** Limits shared by several files of this folder. */
 
-/** Bytes that a server may send ahead on a connection, and on one call, before they are taken. */
+/** The HTTP/2 receive window in bytes, both of a connection and of each stream. */
 export const CLIENT_WINDOW_SIZE = 4 * 1024 * 1024;

@@ -26,8 +26,8 @@ const OPTIONS = CONNECT_OPTIONS.with({
 }, { ssl: "did you mean tls?" });
 
 /**
- * From `keelson/grpc`: a client over gRPC, for Keelson and etcd. An endpoint is "host:port", or a URL of scheme http, https,
- * unix or unixs. It connects with the first request.
+ * From `keelson/grpc`: a client over gRPC, for Keelson and etcd. An endpoint is "host:port", or a URL of scheme http,
+ * https, unix or unixs. It connects with the first request.
  */
 export function connect(endpoints: string | readonly string[], options: ClientOptions & GrpcOptions = {}): Client {
   OPTIONS.check(options);
@@ -35,13 +35,13 @@ export function connect(endpoints: string | readonly string[], options: ClientOp
   return new Client(openTransports(list, { ...options, isCancelable: true }, true), settings);
 }
 
-/** Throws an EtcdError for what is no endpoint. */
+/** Throws an EtcdError for an invalid endpoint. */
 export function openTransports(
   endpoints: readonly string[],
   options: GrpcOptions,
   explains: boolean = false,
 ): GrpcTransport[] {
-  // 0 stands for one attempt, not for one without time.
+  // With 0, the client makes one attempt and does not retry. That attempt still has the usual timeout.
   const connectTimeoutMs = options.connectTimeoutMs || CLIENT_CONNECT_MS;
   return endpoints.map((endpoint) => new GrpcTransport(endpoint, { ...options, connectTimeoutMs }, explains));
 }

@@ -1,6 +1,6 @@
 /**
- * A connection to a server. In Bun one without TLS is Bun's own, since loading node:net takes a third of the time that a
- * whole `get` on the command line may take; everything else is node's, which Node, Bun and Deno have.
+ * The socket to a server. On Bun, a connection without TLS can use `Bun.connect`, because loading node:net takes a
+ * third of the time budget of `keelson get`. All other connections use node:net, which Node, Bun and Deno have.
  */
 
 import type { Socket as NodeSocket } from "node:net";
@@ -10,16 +10,16 @@ import type { Target } from "./target.ts";
 
 export interface SocketListener {
   onOpen(): void;
-  /** The bytes belong to the listener only until it returns. */
+  /** The bytes are valid only during the call. */
   onData(bytes: Uint8Array): void;
-  /** Once, also where the connection never came about. */
+  /** Called once, even if the connection was never established. */
   onClose(error: Error | undefined): void;
 }
 
 export interface Socket {
-  /** The bytes belong to the socket from now on. */
+  /** The socket takes ownership of the bytes, so the caller must not change them. */
   write(bytes: Uint8Array): void;
-  /** Whether the program continues for as long as the connection is open. It does at first. */
+  /** `ref` makes the open socket keep the process alive, which is the default. `unref` undoes that. */
   ref(): void;
   unref(): void;
   /** Ends the connection; `onClose` may follow. */
@@ -27,8 +27,9 @@ export interface Socket {
 }
 
 /**
- * Sockets that were destroyed while `Bun.connect` was pending. It cannot be canceled, so each keeps its descriptor until the
- * kernel gives up. Meanwhile connections use node:net, so that retries against a dead machine add no more of them.
+ * Sockets that were destroyed while `Bun.connect` was pending. It cannot be canceled, so each keeps its descriptor
+ * until the kernel gives up. Meanwhile connections use node:net, so that retries against a dead machine add no more of
+ * them.
  */
 const abandoned = new Set<BunSocket>();
 
@@ -65,7 +66,7 @@ class BunSocket implements Socket {
       end: (socket) => void socket.end(),
       close: (_socket, error) => close(error),
       error: (_socket, error) => close(error),
-      // For a Unix socket Bun calls this before `connect` returns, when no call is waiting yet.
+      // Defer the error: for a Unix socket, Bun calls this before `connect` returns, when no call is waiting yet.
       connectError: (_socket, error) => queueMicrotask(() => close(error)),
     };
     const connected = target.path === undefined
@@ -121,13 +122,13 @@ class NodeStreamSocket implements Socket {
     const at = path === undefined ? { host, port } : { path };
     const net = await import("node:net");
     let socket: NodeSocket;
-    /** Resolves if the server is trusted, where the runtime does not decide that alone. */
+    /** Set if `tls.verify` has the last word on the certificate. It rejects if the server is not trusted. */
     let verified: (() => Promise<void>) | undefined;
     if (tls === undefined) {
       socket = net.connect(at);
     } else {
       const { checkServerIdentity, connect } = await import("node:tls");
-      // An address may not be asked for by name (RFC 6066, section 3).
+      // An IP address must not be sent as the SNI name (RFC 6066, section 3).
       const servername = tls.serverName ?? (path === undefined ? host : "localhost");
       const verify = tls.skipsVerification !== true && "Bun" in globalThis ? tls.verify : undefined;
       const secure = socket = connect({
@@ -141,8 +142,8 @@ class NodeStreamSocket implements Socket {
         } satisfies ConnectionOptions),
         ALPNProtocols: ["h2"],
         ca: tls.ca,
-        // As for etcd's clients, `ca` may hold an intermediate CA without its root. Without `ca`, this option would make
-        // Node.js 20 ignore NODE_EXTRA_CA_CERTS.
+        // As for etcd's clients, `ca` may hold an intermediate CA without its root. Without `ca`, this option would
+        // make Node.js 20 ignore NODE_EXTRA_CA_CERTS.
         allowPartialTrustChain: tls.ca !== undefined || !globalThis.process.versions.node.startsWith("20."),
         cert: tls.cert,
         key: tls.key,
@@ -150,7 +151,7 @@ class NodeStreamSocket implements Socket {
       });
       verified = verify && (async () => {
         const chain = chainOf(secure);
-        // Verifying every chain twice would slow every command down.
+        // Call `verify` only in doubtful cases, because verifying every chain twice would slow down every command.
         if (!secure.authorized || chain.some(mayHaveSha1Signature)) {
           await verify(chain.map(({ raw }) => raw), servername);
         }
@@ -195,7 +196,7 @@ class NodeStreamSocket implements Socket {
   }
 }
 
-/** A root names itself as its issuer. */
+/** A certificate as the runtime reports it. A root's `issuerCertificate` is the root itself. */
 interface Presented {
   readonly raw: Buffer;
   readonly issuerCertificate?: Presented;
@@ -211,16 +212,19 @@ function chainOf(socket: TLSSocket): Presented[] {
   return [...chain, ...others.map((der) => ({ raw: globalThis.Buffer.from(der) }))];
 }
 
-/** The object identifiers, in DER, of RSA (two) and ECDSA with SHA-1. The runtime accepts them; Go does not. */
+/** The DER-encoded OIDs of SHA-1 signatures: two for RSA, one for ECDSA. The runtime accepts these, but Go does not. */
 const SHA1_SIGNATURES = ["06092a864886f70d010105", "06052b0e03021d", "06072a8648ce3d0401"];
 
-/** A match elsewhere in the certificate only costs a second verification. A root's own signature does not count. */
+/**
+ * Searches a certificate's bytes for a SHA-1 OID. A false match only costs a second verification. A root's
+ * self-signature is ignored.
+ */
 function mayHaveSha1Signature(certificate: Presented): boolean {
   return certificate.issuerCertificate !== certificate &&
     SHA1_SIGNATURES.some((id) => certificate.raw.includes(id, 0, "hex"));
 }
 
-/** With a code like the runtime's own, by which callers know that a retry cannot help. */
+/** Adds an error code like the runtime's certificate errors have, which tells callers that a retry cannot help. */
 function rejectedCertificate(cause: Error): Error {
   return Object.assign(new Error(cause.message, { cause }), { code: "CERT_REJECTED" });
 }

@@ -3,11 +3,11 @@
 import { ErrorCode } from "../../transport/rpc/common/mod.ts";
 import { CLIENT_WINDOW_SIZE } from "./limits.ts";
 
-/** Hears of one stream. Nothing follows `onClose`. */
+/** Receives the events of one stream. `onClose` is the last call. */
 export interface StreamListener {
-  /** Headers, and trailers where `isLast`. */
+  /** Receives the response headers, or the trailers if `isLast` is set. */
   onHeaders(headers: ReadonlyMap<string, string>, isLast: boolean): void;
-  /** The bytes belong to the listener only until it returns. */
+  /** The bytes are valid only during the call. */
   onData(bytes: Uint8Array): void;
   /** The server has read a part of a large request. */
   onTaken?(): void;
@@ -16,7 +16,7 @@ export interface StreamListener {
 
 export interface StreamEnd {
   readonly kind: "complete" | "reset" | "lost";
-  /** The server has not looked at the request. */
+  /** The server has not processed the request, so it is safe to retry. */
   readonly isUnseen: boolean;
   readonly error?: Error;
 }
@@ -36,18 +36,18 @@ interface Unsent {
 }
 
 export class Http2ClientStream {
-  /** 0: not begun, since the server takes no more streams at present. */
+  /** The stream ID. It is 0 while the stream is queued and nothing has been sent. */
   id = 0;
   readonly listener: StreamListener;
   readonly headers: Uint8Array;
   readonly isRepeatable: boolean;
   readonly #connection: StreamOwner;
-  /** Bytes that the server still takes. */
+  /** The number of bytes that flow control still allows this stream to send. */
   sendWindow: number;
   readonly unsent: Unsent[] = [];
-  /** Bytes taken from the server's window that it has not got back. */
+  /** The number of received bytes that no WINDOW_UPDATE has acknowledged yet. */
   #owed = 0;
-  /** The first WINDOW_UPDATE widens it to CLIENT_WINDOW_SIZE. */
+  /** The size of the receive window. The first WINDOW_UPDATE widens it to CLIENT_WINDOW_SIZE. */
   #windowSize: number;
   #isPaused = false;
 
@@ -66,7 +66,7 @@ export class Http2ClientStream {
     this.#windowSize = connection.firstWindowSize;
   }
 
-  /** The bytes are held on to until they are sent. */
+  /** The bytes are not copied, so the caller must not change them afterwards. */
   write(bytes: Uint8Array, isLast: boolean): void {
     this.unsent.push({ bytes, offset: 0, isLast });
     this.#connection.flush(this);
@@ -76,7 +76,7 @@ export class Http2ClientStream {
     this.#connection.reset(this, ErrorCode.CANCEL);
   }
 
-  /** The server may continue for as long as its window lasts. */
+  /** Stops sending window updates. Data still arrives until the server has used up the window. */
   pause(): void {
     this.#isPaused = true;
   }

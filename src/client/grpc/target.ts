@@ -12,23 +12,23 @@ export interface TlsOptions {
   /** Accepts any certificate: for tests only. */
   readonly skipsVerification?: boolean;
   /**
-   * @internal Verifies a chain (DER, the leaf first) that the runtime has refused for `host`, or that has a SHA-1 signature, and
-   * throws to refuse it. Used on Bun only.
+   * @internal Verifies a chain (DER, the leaf first) that the runtime has refused for `host`, or that has a SHA-1
+   * signature, and throws to refuse it. Used on Bun only.
    */
   verify?(certificates: readonly Uint8Array[], host: string): void | Promise<void>;
 }
 
 const DEFAULT_PORT = 2379;
 
-/** Where an endpoint is. */
+/** A parsed endpoint. */
 export interface Target {
   readonly host: string;
   readonly port: number;
-  /** Of a Unix socket. */
+  /** The path, if the endpoint is a Unix socket. */
   readonly path?: string;
-  /** What HTTP/2 names the server by. */
+  /** The value of HTTP/2's `:authority` header. */
   readonly authority: string;
-  /** Undefined: without TLS. */
+  /** Undefined for a connection without TLS. */
   readonly tls: TlsOptions | undefined;
 }
 
@@ -38,8 +38,9 @@ const HTTP = /^(https?):\/\/(?:[^/?#]*@)?([^/?#]*)/i;
 const HOST_AND_PORT = /^(?:\[([^\]]+)\]|([^:/[\]\s]*))(?::(\d+))?\/?$/;
 
 /**
- * Takes what etcd's client takes: "host:port", ":port", http:// and https:// URLs, and "unix:path" or "unixs:path" with or
- * without "//". Unless the scheme is http, https or unixs, TLS is used if there are settings for it. Throws an EtcdError.
+ * Takes what etcd's client takes: "host:port", ":port", http:// and https:// URLs, and "unix:path" or "unixs:path" with
+ * or without "//". Unless the scheme is http, https or unixs, TLS is used if there are settings for it. Throws an
+ * EtcdError.
  */
 export function targetOf(endpoint: string, tls: TlsOptions | undefined): Target {
   const [, name, address = endpoint] = UNIX.exec(endpoint) ?? HTTP.exec(endpoint) ?? [];
@@ -58,7 +59,7 @@ export function targetOf(endpoint: string, tls: TlsOptions | undefined): Target 
   }
   // A URL escapes the "%" before an IPv6 zone.
   const host = match[1]?.replace("%25", "%") ?? (match[2] || "localhost");
-  // A URL without port means that of its scheme, a host alone etcd's.
+  // The default port is the scheme's for a URL, and 2379 for a bare host.
   const port = Number(match[3] ?? (scheme === undefined ? DEFAULT_PORT : scheme === "https" ? 443 : 80));
   return { host, port, authority: `${match[1] === undefined ? host : `[${host}]`}:${port}`, tls: secured };
 }

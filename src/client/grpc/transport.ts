@@ -1,4 +1,7 @@
-/** gRPC over HTTP/2: each message behind a byte 0 (not compressed) and its size, u32; the status in the trailers. */
+/**
+ * gRPC over HTTP/2. Each message is prefixed with a zero byte (uncompressed) and a u32 length. The status is in the
+ * trailers.
+ */
 
 import { bytesFromBase64, equalBytes, utf8 } from "../../base/bytes.ts";
 import { detailsOf, type ErrorDetails } from "../../base/errors/details.ts";
@@ -21,7 +24,7 @@ import type { StreamEnd, StreamListener } from "./stream.ts";
 import { type Target, targetOf, type TlsOptions } from "./target.ts";
 
 const FIRST_SIZE = 64 * 1024;
-/** The messages of a health watch of the service "heartbeats". */
+/** The encoded Health/Watch request for the service "heartbeats", and its SERVING response. */
 const HEARTBEATS = utf8("\n\nheartbeats"), SERVING = Uint8Array.of(8, 1);
 const GRPC_HEADERS: Headers = [["content-type", "application/grpc"], ["te", "trailers"], [
   "user-agent",
@@ -43,15 +46,15 @@ export class GrpcTransport implements Transport {
   readonly #options: GrpcOptions;
   readonly #describe: (error: Error) => string;
   #connection: Http2ClientConnection | undefined;
-  /** Also those that take no new calls, and complete the old ones. */
+  /** All open connections, including draining ones that only complete their calls. */
   readonly #connections = new Set<Http2ClientConnection>();
   #connectionCount = 0;
-  /** A connection has been established. */
+  /** Whether a connection to this endpoint has ever been established. */
   #hasResponded = false;
   #isSpread = false;
   readonly #explains: boolean;
 
-  /** Throws an EtcdError for what is no endpoint. Only if it `explains` do errors name the endpoint and a remedy. */
+  /** Throws an EtcdError for an invalid endpoint. With `explains`, connection errors name the endpoint and a remedy. */
   constructor(endpoint: string, options: GrpcOptions = {}, explains: boolean = false) {
     this.#describe = (error) => explains ? failureText(error, endpoint, this.#hasResponded) : error.message;
     this.endpoint = endpoint;
@@ -149,19 +152,19 @@ export class GrpcTransport implements Transport {
   }
 }
 
-/** Cuts the messages out of a response, and reads its status. */
+/** Splits a response stream into gRPC messages, and reads its status. */
 class ResponseReader implements StreamListener {
   readonly #listener: CallListener;
   readonly #sizeMax: number;
   readonly #describe: (error: Error) => string;
   #headers: ReadonlyMap<string, string> = new Map();
   #trailers: ReadonlyMap<string, string> | undefined;
-  /** The message that comes, with its prefix, as far as it has come. */
+  /** The buffer for the incoming message, including its prefix. `#size` bytes of it are filled. */
   #message = new Uint8Array(PREFIX_SIZE);
   #size = 0;
-  /** Size of all of it; of the prefix, until that is there. */
+  /** The size of the incoming message with its prefix, or just PREFIX_SIZE until the prefix has arrived. */
   #wanted = PREFIX_SIZE;
-  /** The listener hears no more, not even of the rest of the current frame. */
+  /** Once this is set, the listener is not called again, even for the rest of the current frame. */
   isOver = false;
   onRefused: () => void = () => {};
   onProxied: (() => void) | undefined;
@@ -173,14 +176,14 @@ class ResponseReader implements StreamListener {
   }
 
   onHeaders(headers: ReadonlyMap<string, string>, isLast: boolean): void {
-    // nginx and Envoy name themselves, and members do not.
+    // A `server` header reveals a proxy: nginx and Envoy send one, and members do not.
     if (headers.has("server")) this.onProxied?.();
     if (isLast) this.#trailers = headers;
     else this.#headers = headers;
   }
 
   onData(bytes: Uint8Array): void {
-    // A proxy's error page.
+    // Ignore the body of a proxy's error page.
     if (this.#headers.get(":status") !== "200") return;
     for (let offset = 0; offset < bytes.length && !this.isOver;) {
       if (this.#size === this.#message.length) this.#grow();
@@ -195,11 +198,11 @@ class ResponseReader implements StreamListener {
   }
 
   onTaken(): void {
-    // A hedged call would take it for the beginning of the response.
+    // A repeatable call may be hedged, and would then mistake upload progress for the start of the response.
     if (!this.#listener.isRepeatable) this.#listener.onProgress?.();
   }
 
-  /** Takes no more memory than twice what has come: a prefix alone proves nothing. */
+  /** Doubles the buffer as data arrives, so that a false length prefix cannot cause a huge allocation. */
   #grow(): void {
     const grown = new Uint8Array(Math.min(this.#wanted, Math.max(FIRST_SIZE, 2 * this.#size)));
     grown.set(this.#message);

@@ -7,23 +7,24 @@ import { type Value, yamlText } from "./yaml.ts";
 const MAGIC = "k8s\0";
 
 /**
- * Code of a field: what it is ("s" text, "i" integer, "b" boolean, "d" fraction, "y" bytes, "T" time, "D" duration,
- * "Q" quantity, "I" number or text, "R" JSON, ":Type" message), behind "*" for a list, "%" for a map, "@" for a list in a
- * message of its own, "!" where what is empty is not the same as nothing.
+ * A field of a Kubernetes type. `code` gives its type: "s" string, "i" integer, "b" boolean, "d" double, "y" bytes, "T"
+ * time, "D" duration, "Q" quantity, "I" integer or string, "R" raw JSON, or ":Type" for a message. It may be prefixed
+ * with "*" for a list, "%" for a map, "@" for a list wrapped in a message, or "!" if an empty value differs from an
+ * absent one.
  */
 interface Field {
-  /** Empty: the fields of the message stand among those around it. */
+  /** The name is empty for an inlined message, whose fields are shown as fields of its parent. */
   readonly name: string;
   readonly code: string;
 }
 
 type Fields = ReadonlyMap<number, Field>;
 
-/** The table by type, and the types that were looked at. */
+/** `types` maps each type to its unparsed line of the table, and `known` caches the parsed ones. */
 let types: ReadonlyMap<string, string> | undefined;
 const known = new Map<string, Fields | undefined>();
 
-/** Fields by number. Undefined: a type that the table does not have. */
+/** Returns a type's fields by number, or undefined if the table lacks the type. */
 function fieldsOf(type: string): Fields | undefined {
   if (!known.has(type)) known.set(type, readFields(type));
   return known.get(type);
@@ -41,7 +42,7 @@ function readFields(type: string): Fields | undefined {
   }, new Map<number, Field>());
 }
 
-/** Undefined: it is no object of Kubernetes, or of a type that is not known. */
+/** Decodes a stored Kubernetes object to YAML. Returns undefined for other values, and for unknown types. */
 export function kubernetesText(value: Uint8Array): string | undefined {
   if (utf8Text(value.subarray(0, MAGIC.length)) !== MAGIC) return undefined;
   try {
@@ -54,18 +55,18 @@ export function kubernetesText(value: Uint8Array): string | undefined {
         else if (number === 2) kind = utf8Text(inner.view());
       }
     }
-    // "apps/v1", "rbac.authorization.k8s.io/v1", "v1".
+    // `apiVersion` is for example "apps/v1", "rbac.authorization.k8s.io/v1" or just "v1".
     const [version, group = "core"] = apiVersion.split("/").reverse();
     const type = `${group.split(".")[0]}/${version}.${kind}`;
     return fieldsOf(type) === undefined ? undefined : yamlText({ apiVersion, kind, ...message(type, raw) });
   } catch (error) {
-    // Damaged, or nested deeper than we can follow.
+    // The value is malformed, or nested deeply enough to overflow the stack.
     if (error instanceof WireError || error instanceof RangeError) return undefined;
     throw error;
   }
 }
 
-/** The fields of a message one after the other, with a reader at their values; what is not read is passed over. */
+/** Yields each field's number, with a reader at its value. A value that the caller does not read is skipped. */
 function* fieldsIn(bytes: Uint8Array): Generator<[number: number, reader: WireReader]> {
   const reader = new WireReader(bytes);
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
@@ -96,7 +97,7 @@ function message(type: string, bytes: Uint8Array): { [name: string]: Value } {
       }
       (shown[name] ??= {} as { [key: string]: Value })[key as keyof Value] = value as never;
     } else {
-      // Kubernetes writes what is empty, too; its own tools do not show it.
+      // Kubernetes also encodes empty fields. They are omitted here, as its own tools omit them.
       const value = valueOf(code, reader);
       if (!isEmpty(value)) shown[name] = value;
     }
@@ -127,7 +128,7 @@ function valueOf(code: string, reader: WireReader): Value {
   }
 }
 
-/** Messages that JSON shows as one value. */
+/** Decodes a message that Kubernetes' JSON shows as a single value, such as a time or a quantity. */
 function specialOf(code: string, bytes: Uint8Array): Value {
   const numbers = new Map<number, number>();
   const texts = new Map<number, Uint8Array>();

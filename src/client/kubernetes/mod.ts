@@ -1,7 +1,7 @@
 /**
- * Kubernetes' objects as it keeps them in etcd (`k8s\0`, then protobuf), for people: with the names of all fields, as YAML.
+ * Decodes the objects that Kubernetes stores in etcd (`k8s\0`, then protobuf) to readable YAML with field names.
  *
- * Knows the fields from a table that proto/kubernetes.ts generates. What is not in it is left to the caller.
+ * Knows the fields from a table that proto/kubernetes.ts generates. Types that it lacks are not decoded.
  *
  * Read in this order: table, decode, yaml.
  */

@@ -1,8 +1,8 @@
-/** Values as YAML, for people to read: a library would take longer to load than a whole `get`. */
+/** A minimal YAML writer for display. A library would take longer to load than a whole `keelson get` takes. */
 
 export type Value = string | number | boolean | null | Value[] | { [name: string]: Value };
 
-/** Texts that YAML takes for themselves; all others are quoted as in JSON, which YAML holds. */
+/** Matches strings that need no quotes in YAML. All others are quoted as in JSON, which is valid YAML. */
 const PLAIN = /^(?!(?:true|false|null|yes|no|on|off|y|n)$)[a-z_/](?:[\w./@$+-]|:(?=\S)| (?=\w))*$/i;
 
 export function yamlText(value: Value): string {
@@ -29,7 +29,7 @@ function lines(value: Value): string[] {
   return [scalar(value)];
 }
 
-/** Lines of text as they are. */
+/** Formats a multi-line string as a literal block scalar. */
 function block(key: string, text: string): string[] {
   const isEnded = text.endsWith("\n");
   const body = (isEnded ? text.slice(0, -1) : text).split("\n");

@@ -12,7 +12,7 @@ export interface LeaderOptions extends CallOptions {
   readonly hasVacancies: boolean;
 }
 
-/** A leader election. Its keys are those of Go's `concurrency` package. */
+/** A leader election. It uses the same keys as the `concurrency` package of etcd's Go client. */
 export interface Election {
   /** Resolves once this client leads; others see `value`. */
   campaign(value: Bytes, options?: HoldOptions): Promise<Held>;
@@ -20,7 +20,7 @@ export interface Election {
   observe(options?: CallOptions): AsyncGenerator<Entry, void, undefined>;
 }
 
-// Programs implement `Election`, as for tests, so that interface cannot gain a method.
+// Programs implement `Election`, for example as a mock, so adding a method to it would break them.
 
 /** The `Election` that a client returns. */
 export interface ClientElection extends Election {

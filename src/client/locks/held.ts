@@ -1,4 +1,4 @@
-/** What a client holds alone: a lock, or a leadership. */
+/** The handle of an acquired lock or leadership. */
 
 import { markAsHandle } from "../../base/handle.ts";
 import { rawText } from "../../base/text/raw_text.ts";
@@ -16,7 +16,7 @@ const TTL = 10;
 export interface HoldOptions extends CallOptions {
   /** The lock or leadership ends with this lease. Default: a lease of its own, which is revoked with it. */
   readonly lease?: Lease;
-  /** Seconds for which it outlives a process that has died, if it has a lease of its own. Default: 10. */
+  /** Seconds for which the lock outlives a process that has died. It is ignored with `lease`. Default: 10. */
   readonly ttl?: number;
 }
 
@@ -32,8 +32,8 @@ export class Held implements AsyncDisposable {
   readonly #candidacy: Candidacy;
   readonly #ownsLease: boolean;
   /**
-   * For transactions that must happen only while this is held. A process that was paused for longer than the TTL learns of
-   * the loss too late; a transaction with this condition then fails.
+   * A transaction condition that is true only while the lock is held. A process that was paused for longer than the TTL
+   * learns of the loss too late; a transaction with this condition then fails.
    */
   readonly condition: Condition;
 
@@ -45,13 +45,13 @@ export class Held implements AsyncDisposable {
     this.#candidacy = candidacy;
     this.#ownsLease = ownsLease;
     this.condition = candidacy.condition;
-    // What is lost must not keep its own lease, or keep other candidates waiting.
+    // Release a lost lock too, so that its own lease is revoked and other candidates stop waiting.
     this.lost.addEventListener("abort", () => {
       if (this.lost.reason.status !== "CANCELED") this.release().catch(() => {});
     });
   }
 
-  /** The key that represents it: the name, a slash and the lease's ID. */
+  /** The key of the lock or leadership: its name, a slash and the lease's ID. */
   get key(): string {
     return rawText(this.#candidacy.key);
   }
@@ -67,9 +67,12 @@ export class Held implements AsyncDisposable {
     await this.#candidacy.proclaim(toBytes(value, "value"), options);
   }
 
-  /** Lets the next candidate in. With the option `lease`, it waits through an outage until the key is deleted or the lease ends. */
+  /**
+   * Releases the lock or leadership. With the option `lease`, it waits through an outage until the key is deleted or
+   * the lease ends.
+   */
   async release(): Promise<void> {
-    // With the lease its key goes.
+    // Revoking the lease also deletes the key.
     if (this.#ownsLease) await this.#candidacy.afterProclamations(() => this.#candidacy.lease.revoke());
     else await this.#candidacy.leave();
   }
@@ -79,7 +82,7 @@ export class Held implements AsyncDisposable {
   }
 }
 
-/** Resolves when it is this client's turn. Rejects with an EtcdError. */
+/** Resolves once this client holds the lock or leadership. Rejects with an EtcdError. */
 export async function hold(caller: Caller, name: string, value: Bytes, options: HoldOptions = {}): Promise<Held> {
   const bytes = toBytes(value, "value");
   return (await compete(caller, name, options, (candidacy) => candidacy.win(bytes, options)))!;

@@ -1,6 +1,6 @@
 /**
- * A request to queue for a lock may be applied after its candidate has left, as by a member that was paused. Its key would block
- * all other candidates for as long as its lease is renewed, so it is deleted when it appears.
+ * A request to queue for a lock may be applied after its candidate has left, as by a member that was paused. Its key
+ * would block all other candidates for as long as its lease is renewed, so it is deleted when it appears.
  */
 
 import type { Caller } from "../caller.ts";
@@ -9,13 +9,16 @@ import { KV } from "../messages/mod.ts";
 import { createRevision } from "../txn.ts";
 import { readAll, waitForEvent } from "../watch.ts";
 
-/** A candidate's key is its own: what it does there does the same when it is done twice. */
+/** A transaction on a candidate's own key is idempotent, so it may be retried. */
 export const OWN_TXN = { ...KV.txn, isRepeatable: true };
 
-/** By lease and name: how many requests may still create the key. */
+/** For each lease and lock name, the number of requests with an unknown outcome that may still create the key. */
 const outstanding = new WeakMap<Lease, Map<string, number>>();
 
-/** Call it for each request to create `key`, the place of `lease` in the queue for `name`, whose outcome is unknown. */
+/**
+ * Watches for `key`, and deletes it if it appears while no candidate owns it. Call this for each request to create the
+ * key whose outcome is unknown.
+ */
 export function expectLateKey(caller: Caller, lease: Lease, name: string, key: Uint8Array): void {
   const counts = outstanding.get(lease) ?? new Map<string, number>();
   outstanding.set(lease, counts);
@@ -25,7 +28,7 @@ export function expectLateKey(caller: Caller, lease: Lease, name: string, key: U
   const deleteAll = async () => {
     const signal = lease.lost;
     for (;;) {
-      // While this has the turn, no candidate owns the key.
+      // Holding the key's mutex ensures that no candidate in this process owns the key that is deleted.
       const letNextIn = await lease.takeKey(name, signal);
       const { kvs, header } = await deleteKey(caller, key, signal).finally(letNextIn);
       counts.set(name, counts.get(name)! - kvs.length);
@@ -33,11 +36,11 @@ export function expectLateKey(caller: Caller, lease: Lease, name: string, key: U
       await waitForEvent(caller, key, header!, signal, () => true);
     }
   };
-  // The lease has ended, or the user has no access to the key.
+  // The loop fails only if the lease has ended, or the user has no access to the key.
   deleteAll().catch(() => counts.delete(name));
 }
 
-/** Resolves to the read that came before. */
+/** Deletes the key if it exists. Resolves to the response of the read before the deletion. */
 async function deleteKey(caller: Caller, key: Uint8Array, signal: AbortSignal) {
   const found = await readAll(caller, { key }, { signal });
   for (const { create_revision } of found.kvs) {
@@ -46,7 +49,10 @@ async function deleteKey(caller: Caller, key: Uint8Array, signal: AbortSignal) {
   return found;
 }
 
-/** Outlasts an outage. The comparison keeps an attempt that arrives late from deleting the next candidate's key. */
+/**
+ * Deletes `key` if it was created at `revision`, and retries through an outage. The comparison keeps a delayed attempt
+ * from deleting the next candidate's key.
+ */
 export async function deleteCreatedAt(
   caller: Caller,
   key: Uint8Array,

@@ -1,6 +1,6 @@
 /**
- * Locks and elections with the keys of Go's `concurrency` package, so that programs of both kinds can share them: each
- * candidate has a key "<name>/<lease in hexadecimal>", and the one that was made first holds it.
+ * Locks and elections that interoperate with the `concurrency` package of etcd's Go client. Each candidate writes a key
+ * "<name>/<lease in hexadecimal>", and the key with the lowest create revision holds the lock.
  */
 
 import { equalBytes } from "../../base/bytes.ts";
@@ -22,29 +22,29 @@ import { type Condition, createRevision, modRevision } from "../txn.ts";
 import { anyOf, listen, pause, throwIfAborted, unlessAborted, unlisten } from "../waiting.ts";
 import { checking, EVENT_DELETE, readAll, waitForDelete, watchResponses } from "../watch.ts";
 
-/** Milliseconds before a winner watches its key, so that a short turn costs no watch, and before it tries again. */
+/** The delay before a holder watches its key, which saves the watch for a briefly held lock, and the retry delay. */
 const GUARD_DELAY_MS = 100, GUARD_RETRY_MS = 1000;
 
-/** The request for the key that holds `name`. */
+/** Builds the request that reads the oldest key under `name`, which is the holder's. */
 export function firstOf(name: string): Init<RangeRequest> & ReturnType<typeof prefixRange> {
   return { ...prefixRange(toBytes(`${name}/`)), limit: 1n, sort_order: ASCEND, sort_target: SORT_BY_CREATE };
 }
 
-/** A place in the queue for a name, held as long as its lease. */
+/** One candidate's place in the queue of a lock or election. It lasts no longer than its lease. */
 export class Candidacy {
   readonly key: Uint8Array;
   readonly lease: Lease;
   readonly #caller: Caller;
   readonly #name: string;
   readonly #proclamations: Turns;
-  /** Of its key. 0: there is none, or the server's response was lost. */
+  /** The create revision of the candidate's key. It is 0 if there is no key, or if the server's response was lost. */
   #createRevision = 0n;
-  /** Of its key, as last seen after a change of the value. */
+  /** The key's mod revision as last seen by `proclaim`, or 0 before that. */
   #modRevision = 0n;
   #letNextIn = () => {};
-  /** Undefined while there may be a key that is wanted. */
+  /** The pending or completed removal of the key. It is undefined while the candidate waits for or holds the lock. */
   #leaving: Promise<void> | undefined = Promise.resolve();
-  /** Ends a turn that was won. */
+  /** The controller behind `lost`. It is replaced each time the lock is won. */
   #turn = new AbortController();
 
   constructor(caller: Caller, name: string, lease: Lease) {
@@ -55,7 +55,7 @@ export class Candidacy {
     this.key = toBytes(`${name}/${lease.id.toString(16)}`);
   }
 
-  /** True for as long as this candidate keeps its place. */
+  /** A transaction condition that is true for as long as this candidate's key exists. */
   get condition(): Condition {
     return createRevision(this.key).is(Number(this.#createRevision));
   }
@@ -65,12 +65,15 @@ export class Candidacy {
     return this.#turn.signal;
   }
 
-  /** Resolves, with the revision of that, when this candidate is the first. Rejects with an EtcdError, out of the queue. */
+  /**
+   * Waits for the lock, and resolves to the revision at which it was won. On failure, leaves the queue and rejects with
+   * an EtcdError.
+   */
   win(value: Uint8Array, { signal }: CallOptions = {}): Promise<bigint> {
     return this.#contend(signal, (ends) => this.#queue(value, ends));
   }
 
-  /** Resolves to whether this candidate is the first. It joins no queue. Rejects with an EtcdError. */
+  /** Takes the lock only if it is free, and resolves to whether it did. Rejects with an EtcdError. */
   async tryWin(options: CallOptions): Promise<boolean> {
     if (this.lease.hasLine(this.#name)) return false;
     return await this.#contend(options.signal, (signal) => this.#claim({ ...options, signal }));
@@ -87,13 +90,16 @@ export class Candidacy {
       else await this.leave({ signal });
       return won;
     } catch (error) {
-      // A caller that has given up need not wait for that.
+      // Leave the queue in the background, so that a caller that has given up does not wait for the deletion.
       this.leave().catch(() => {});
       throw error;
     }
   }
 
-  /** A key in the queue, however short-lived, would make another such attempt fail although no candidate holds the name. */
+  /**
+   * Creates the key only if the queue is empty. Queueing and then leaving would not do: even a short-lived key could
+   * make another `tryLock` fail although no candidate holds the lock.
+   */
   async #claim(options: CallOptions): Promise<boolean> {
     const { key } = this, first = firstOf(this.#name);
     const { succeeded, header, responses } = await this.#caller.call(
@@ -123,7 +129,7 @@ export class Candidacy {
         await this.#untilRemoved(signal);
         turn.abort(new EtcdError("ABORTED", "the key of the lock or leadership was deleted"));
       } catch {
-        // Meanwhile the lease still guards it.
+        // Retry the watch. Until then, the end of the lease still aborts `lost`.
       }
     }
     unlisten(lost, onLost);
@@ -167,12 +173,12 @@ export class Candidacy {
     }
   }
 
-  /** Whether its key still exists. */
+  /** Whether the candidate's key still exists. */
   async isQueued(options?: CallOptions): Promise<boolean> {
     return await this.#queuedAt(options) !== undefined;
   }
 
-  /** Resolves when its key has been deleted. Rejects with an EtcdError if the lease ends first. */
+  /** Resolves when the candidate's key has been deleted. Rejects with an EtcdError if the lease ends first. */
   untilRemoved(): Promise<void> {
     return this.#untilRemoved(this.lease.lost);
   }
@@ -183,18 +189,18 @@ export class Candidacy {
     }
   }
 
-  /** Undefined if the key is gone. */
+  /** Reads the candidate's key. Returns the response header if the key still exists, and otherwise undefined. */
   async #queuedAt(options: CallOptions | undefined): Promise<ResponseHeader | undefined> {
     const { kvs, header } = await this.#caller.call(KV.range, { key: this.key }, options);
     return kvs[0]?.create_revision === this.#createRevision ? header : undefined;
   }
 
-  /** Changes the value, for those who observe. */
+  /** Changes the value that observers of the election see. */
   proclaim(value: Uint8Array, options?: CallOptions): Promise<void> {
     return this.#proclamations.run(options, (queued) => this.#write(value, queued));
   }
 
-  /** The mod revision keeps an attempt that arrives late from undoing a later change. */
+  /** Compares the key's mod revision, so that a delayed attempt cannot overwrite a later value. */
   async #write(value: Uint8Array, options: QueuedOptions): Promise<void> {
     const { key } = this;
     for (;;) {
@@ -211,12 +217,15 @@ export class Candidacy {
     }
   }
 
-  /** Lets the next one in. It outlasts an outage, and `signal` too: a key that stays on a renewed lease blocks all others. */
+  /**
+   * Deletes the candidate's key. The deletion continues through an outage and after `signal` aborts, because a key that
+   * stays on a renewed lease blocks all other candidates.
+   */
   leave({ signal }: CallOptions = {}): Promise<void> {
     const { lost } = this.lease;
     this.#endTurn();
     this.#leaving ??= this.afterProclamations(() => this.#deleteKey()).catch((error) => {
-      // The key goes with its lease.
+      // The lease has ended, which deletes the key anyway.
       if (lost.aborted) return;
       this.#leaving = undefined;
       throw error;
@@ -224,7 +233,10 @@ export class Candidacy {
     return unlessAborted(this.#leaving, signal);
   }
 
-  /** @internal `remove` would make the proclamations fail that were called before it, so it waits. `lost` does not. */
+  /**
+   * @internal Runs `remove` after the pending `proclaim` calls, which would otherwise fail. `lost` is aborted without
+   * waiting for them.
+   */
   async afterProclamations(remove: () => Promise<void>): Promise<void> {
     if (this.#proclamations.isTaken("")) {
       this.#endTurn();
@@ -237,7 +249,7 @@ export class Candidacy {
     this.#turn.abort(new EtcdError("CANCELED", "the lock or leadership was released"));
   }
 
-  /** Without a response to the request that queues, `expectLateKey` deletes the key. */
+  /** If the request that creates the key got no response, this does nothing, and `expectLateKey` deletes the key. */
   async #deleteKey(): Promise<void> {
     if (this.#createRevision !== 0n) {
       await deleteCreatedAt(this.#caller, this.key, this.#createRevision, this.lease.lost);
@@ -246,8 +258,8 @@ export class Candidacy {
 }
 
 /**
- * Who is the first for `name`, now and whenever that, or what the first proclaims, changes. With `hasVacancies`, a response
- * without a key says that there is none. The other `options` are for the first read.
+ * Yields the leader of the election `name`, at once and whenever the leader or its value changes. With `hasVacancies`,
+ * a response without a key says that there is none. The other `options` are for the first read.
  */
 export async function* observeLeader(
   caller: Caller,
@@ -262,11 +274,11 @@ export async function* observeLeader(
     response = await readAll(caller, first, { signal }), isFirst = false
   ) {
     const [leader] = response.kvs;
-    // A replaced store may repeat a revision.
+    // Compare the lease too, because a restored or replaced cluster may reuse a revision.
     const isShown = leader?.mod_revision === shown?.mod_revision && leader?.lease === shown?.lease;
     if ((isFirst || !isShown) && (leader !== undefined || options?.hasVacancies)) yield response;
     shown = leader;
-    // The next change of the leader's own key; without a leader, of any.
+    // Watch the leader's key or, if there is no leader, all keys of the election.
     const watched = leader === undefined ? range : { key: leader.key };
     const create = { ...watched, start_revision: response.header!.revision + 1n };
     const responses = watchResponses(caller, create, checking(caller, watched.key, response.header, { signal }));

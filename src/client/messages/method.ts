@@ -3,7 +3,7 @@
 import type { Schema } from "./schema.ts";
 
 export interface Method<Request, Response> {
-  /** "/PACKAGE.SERVICE/METHOD" */
+  /** The RPC's path, in the form "/PACKAGE.SERVICE/METHOD". */
   readonly path: string;
   readonly request: Schema<Request>;
   readonly response: Schema<Response>;

@@ -9,5 +9,5 @@
 export * from "./gen/tables.ts";
 export * from "./gen/methods.ts";
 export { type Method } from "./method.ts";
-// With `declaration`, a project must be able to name every part of a response's inferred type.
+// These types are exported because a project with tsc's `declaration` must be able to name a response's inferred type.
 export { type Field, type Init, type MessageOf, type Schema } from "./schema.ts";

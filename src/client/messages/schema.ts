@@ -1,6 +1,6 @@
 /**
- * Protobuf messages by a table of their fields. Generated code would do the same, but loading its descriptors takes 25 ms:
- * longer than a whole `get` on the command line may take, and most of what a page would download for this client.
+ * Encodes and decodes protobuf messages from tables of their fields. The usual generated code needs descriptors, which
+ * take 25 ms to load, longer than a whole `keelson get` may take, and would make up most of the browser bundle.
  */
 
 import { markAsHandle } from "../../base/handle.ts";
@@ -30,15 +30,15 @@ export type FieldType =
   | "bytes"
   | "message";
 
-/** One field. Integers of 64 bits are bigints: ids of leases and members need all of them. */
+/** One field of a message. 64-bit integers are bigints, because lease and member IDs use all 64 bits. */
 export interface Field<Value> {
   readonly number: number;
   readonly type: FieldType;
   readonly isRepeated: boolean;
-  /** Part of a oneof: written even where it is zero, and undefined where it is absent. */
+  /** An optional or oneof field is encoded even if it is zero, and decodes to undefined if it is absent. */
   readonly isOptional: boolean;
   readonly schema?: () => Schema<unknown>;
-  /** Only for the compiler. */
+  /** Carries the field's type for the compiler. It is never set. */
   readonly value?: Value;
 }
 
@@ -79,7 +79,7 @@ export function repeated<Value>(one: Field<Value>): Field<readonly NonNullable<V
   return { number: one.number, type: one.type, schema: one.schema, isRepeated: true, isOptional: false };
 }
 
-/** A field of a oneof that is no message. */
+/** Declares a scalar field that is optional or part of a oneof. */
 export function optional<Value>(one: Field<Value>): Field<Value | undefined> {
   return { number: one.number, type: one.type, isRepeated: false, isOptional: true };
 }
@@ -87,7 +87,7 @@ export function optional<Value>(one: Field<Value>): Field<Value | undefined> {
 /** The message type of a schema. */
 export type Of<Made> = Made extends Schema<infer Message> ? Message : never;
 
-/** `table` is made for the first message: a command uses two of a hundred. */
+/** Declares a message. `table` is called on first use, because a command needs only two of a hundred messages. */
 export function schema<Table extends Fields>(name: string, table: () => Table): Schema<MessageOf<Table>> {
   return new Schema(name, table);
 }
@@ -115,7 +115,7 @@ const DEFAULTS: Readonly<Record<FieldType, unknown>> = {
 interface Layout {
   readonly fields: readonly (readonly [name: string, field: AnyField])[];
   readonly byNumber: ReadonlyMap<number, readonly [name: string, field: AnyField]>;
-  /** A message of which nothing was sent. */
+  /** The default values of all fields. */
   readonly empty: Values;
 }
 
@@ -129,7 +129,7 @@ function layoutOf(table: Fields): Layout {
 }
 
 export class Schema<Message> {
-  /** Without package: "RangeRequest". */
+  /** The message's name without its package, such as "RangeRequest". */
   readonly name: string;
   readonly #table: () => Fields;
   #layout: Layout | undefined;
@@ -147,12 +147,12 @@ export class Schema<Message> {
     return this.#layout ??= layoutOf(this.#table());
   }
 
-  /** Names are those of the protocol, which etcd's JSON shows as well; in the order of their numbers. */
+  /** The fields in the order of their numbers, with the names that the .proto files and etcd's JSON use. */
   get fields(): Layout["fields"] {
     return this.#prepared().fields;
   }
 
-  /** Bytes fields are views of `source`. Throws a WireError for what is malformed. */
+  /** Decoded bytes fields are views of `source`. Throws a WireError for malformed input. */
   decode(source: Uint8Array): Message {
     const { byNumber, empty } = this.#prepared();
     const reader = new Reader(source);

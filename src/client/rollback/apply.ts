@@ -2,8 +2,9 @@
  * Executes a plan in an order that is safe whatever stops it: creates, then updates, then deletes. Until the updates
  * begin, every key of the present state is intact, and undoing only deletes, which no limit refuses.
  *
- * A tenant's quota of bytes or keys may not hold both states. Once the server says so, each of that tenant's transactions
- * also deletes as much as its puts add. If it is refused for anything else, it has deleted nothing.
+ * A tenant's quota of bytes or keys may not hold both states. Once the server refuses a put for that reason, each of
+ * that tenant's transactions also deletes as much as its puts add. A transaction that is refused for another reason has
+ * deleted nothing.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -14,7 +15,7 @@ import type { Plan } from "./plan.ts";
 import { type Cluster, type TenantLimit, tenantLimitOf } from "./requests.ts";
 import { type Conflict, type Outcome, requestSizeOf, Writer } from "./writer.ts";
 
-/** Transactions in flight. They share WAL syncs, and leave the cluster responsive for its other clients. */
+/** The maximum number of transactions in flight: enough to share WAL syncs, but not to slow down other clients. */
 const IN_FLIGHT_MAX = 8;
 
 export interface ApplyOptions {
@@ -61,7 +62,7 @@ class Execution {
     this.#options = options;
   }
 
-  /** Each exchange ends all puts of one tenant, so the loop ends. */
+  /** Writes the selected changes. The loop terminates, because each `#exchange` finishes all puts of one tenant. */
   async write(isSelected: Selector): Promise<void> {
     for (let failure; (failure = await this.#writeConcurrently(isSelected)) !== undefined;) {
       const { error, batch } = failure;
@@ -120,7 +121,8 @@ class Execution {
         limits.clear();
       } catch (error) {
         const limit = tenantLimitOf(error);
-        // A delete that met a conflict has freed nothing. Otherwise more deletes would only empty the prefix.
+        // Retry the same limit only after progress or a conflict, since a conflicting delete has freed nothing.
+        // Otherwise more deletes would only empty the prefix.
         const hasChanged = writer.outcome.conflicts > conflicts || pending().length < puts.length;
         if (limit === undefined || (limits.has(limit) && !hasChanged)) throw error;
         limits.add(limit);
@@ -128,7 +130,9 @@ class Execution {
     }
   }
 
-  /** The changes that are not settled. A batch has one tenant, so a refusal tells which one is at its quota. */
+  /**
+   * Yields the unsettled changes in batches. Each batch has one tenant, so a refusal shows which one is at its quota.
+   */
   async *#batches(isSelected: Selector): AsyncGenerator<Change[], void> {
     let batch: Change[] = [], size = 0, tenant: string | undefined;
     for await (const page of this.#plan.spool.read()) {
@@ -146,7 +150,7 @@ class Execution {
         size += requestSizeOf(change);
         tenant = own;
       }
-      // Sparse changes would otherwise keep one page each in memory.
+      // Copy the changes that carry over to the next page. Otherwise each could keep a whole page in memory.
       for (let index = carried; index < batch.length; index++) batch[index] = copyOf(batch[index]);
     }
     if (batch.length > 0) yield batch;
@@ -163,9 +167,9 @@ class Reserve {
   }
 
   /**
-   * One transaction of the first puts, each after the deletes that free what it adds to `limits`. The first put is in it
-   * even if its deletes do not fit: the server checks a tenant's limits before the number of operations, so the writer
-   * splits it only if the whole would be admitted.
+   * Builds one transaction from the first `puts`. Each put is preceded by deletes that offset what it adds to `limits`.
+   * The first put is included even if its deletes make the transaction too long. That is safe: the server checks a
+   * tenant's limits before the number of operations, so the writer splits it only if the whole fits the quota.
    */
   async balance(puts: readonly Change[], limits: ReadonlySet<TenantLimit>, writer: Writer): Promise<Change[]> {
     this.#read = this.#read.filter((change) => !writer.isSettled(change));

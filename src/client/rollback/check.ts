@@ -1,4 +1,4 @@
-/** What would stop a plan halfway, and what looks like a mistake. The server judges the plan's totals; nothing is written. */
+/** Checks, without writing, whether a plan would fail halfway or looks like a mistake. The server judges its totals. */
 
 import { Namespaces } from "../messages/mod.ts";
 import { EtcdError } from "../mod.ts";
@@ -9,13 +9,13 @@ import { PrefixCheck } from "./prefix_check.ts";
 import { callPatiently, type Cluster, ifOffered, isTooLarge } from "./requests.ts";
 import { sizeOf } from "./source.ts";
 
-/** What one CheckPlanRequest may have, of parts and of leases. */
+/** The maximum number of parts, and of leases, in one CheckPlanRequest. */
 const PARTS_MAX = 20_000;
 
 const UNCHECKED =
   "Not checked: the quota, alarms, namespace limits, memory, disk, write permissions and the request size";
 
-/** Sentences for the user. */
+/** The results of the check, as sentences for the user. */
 export interface Findings {
   /** The plan would fail, or stop all other clients. */
   readonly obstacles: readonly string[];
@@ -25,7 +25,10 @@ export interface Findings {
   readonly warnings: readonly string[];
 }
 
-/** Other clients write on, so a plan without obstacles can still fail. Rejects with EtcdError, and what the spool throws. */
+/**
+ * Other clients keep writing, so a plan without obstacles can still fail. Rejects with EtcdError, and what the spool
+ * throws.
+ */
 export async function checkPlan(
   cluster: Cluster,
   plan: Plan,
@@ -76,7 +79,7 @@ class Totals {
     this.#layout = layout;
   }
 
-  /** It stops growing one beyond the limit, which the server then refuses. */
+  /** Adds a change to the totals. It stops once they exceed PARTS_MAX, since the server then refuses the request. */
   add(change: Change): void {
     if (Math.max(this.#parts.size, this.#leases.size) > PARTS_MAX) return;
     const { key, before, after } = change, id = this.#layout.partOf(key);

@@ -7,10 +7,10 @@ import { sizeOf, type Stored, type Versioned } from "./source.ts";
 /** At least one of `before` and `after` is set. */
 export interface Change {
   readonly key: Uint8Array;
-  /** At the plan's base revision. */
+  /** The key's state at the plan's base revision. */
   readonly before: Versioned | undefined;
   readonly after: Stored | undefined;
-  /** Its position in a spool. */
+  /** The position of the change in its spool. */
   readonly index?: number | undefined;
 }
 
@@ -29,7 +29,10 @@ export function isSame(a: Stored | undefined, b: Stored | undefined): boolean {
   return a === undefined || b === undefined ? a === b : a.lease === b.lease && equalBytes(a.value, b.value);
 }
 
-/** Keelson's own keys belong to no wider prefix: rolling back all keys must not undo a quota. */
+/**
+ * Whether a plan for `prefix` may change `key`. Keelson's reserved keys must be selected explicitly, so that rolling
+ * back all keys does not undo a quota.
+ */
 export function isManaged(prefix: Uint8Array, key: Uint8Array): boolean {
   return !startsWith(key, RESERVED_PREFIX) || startsWith(prefix, RESERVED_PREFIX);
 }
@@ -80,7 +83,7 @@ class Cursor<Item> {
     return !this.#isDone && this.#index === this.#page.length;
   }
 
-  /** Undefined at the end. */
+  /** The current item, or undefined at the end of the stream. */
   get item(): Item | undefined {
     return this.#page[this.#index];
   }
@@ -103,7 +106,7 @@ class Cursor<Item> {
   }
 }
 
-/** A change that does not keep the pages of its bytes in memory. */
+/** Copies a change's bytes, so that it does not keep the whole page that it came from in memory. */
 export function copyOf(change: Change): Change {
   const key = new Uint8Array(change.key);
   const copy = ({ value, lease }: Stored) => ({ key, value: new Uint8Array(value), lease });

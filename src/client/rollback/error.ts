@@ -6,7 +6,7 @@ export type RollbackErrorKind =
   /** The revision that the plan compares with is compacted. */
   | "base_compacted"
   | "future"
-  /** etcd's revision is beyond 2^53, where a number would name another one. */
+  /** etcd's revision exceeds 2^53, so a JavaScript number cannot represent it exactly. */
   | "revision_too_large"
   /** The server records no times: etcd, or an older Keelson. */
   | "no_times"

@@ -1,4 +1,7 @@
-/** Which keys of a prefix the server treats alike. The server says so; the client knows no limits and no permissions. */
+/**
+ * Groups the keys of a prefix by tenant and permission. The server reports the groups, because the client knows neither
+ * limits nor permissions.
+ */
 
 import { latin1 } from "../../base/bytes.ts";
 import { type CheckPlanResponse, Namespaces } from "../messages/mod.ts";
@@ -6,12 +9,14 @@ import { callPatiently, type Cluster, ifOffered } from "./requests.ts";
 
 export class Layout {
   readonly #prefixSize: number;
-  /** In Latin-1, without the prefix, ascending. */
+  /**
+   * The namespaces' prefixes as sorted Latin-1 strings, relative to the plan's prefix. `#boundaries` has the same form.
+   */
   readonly #scopes: readonly string[];
   readonly #boundaries: readonly string[];
   readonly #isEach: readonly boolean[];
 
-  /** Without a response, all keys are alike. */
+  /** Without a response from the server, all keys form one group. */
   constructor(prefix: Uint8Array, { scopes = [], boundaries = [] }: Partial<CheckPlanResponse> = {}) {
     this.#prefixSize = prefix.length;
     this.#scopes = scopes.map(({ prefix }) => latin1(prefix));
@@ -19,13 +24,15 @@ export class Layout {
     this.#boundaries = boundaries.map((key) => latin1(key));
   }
 
-  /** Undefined: the server cannot judge plans. Rejects with EtcdError. */
+  /** Fetches the layout. Resolves to undefined if the server lacks CheckPlan. Rejects with EtcdError. */
   static async read(cluster: Cluster, prefix: Uint8Array): Promise<Layout | undefined> {
     const response = await ifOffered(callPatiently(cluster, Namespaces.checkPlan, { prefix }));
     return response && new Layout(prefix, response);
   }
 
-  /** The prefix of the key's tenant, in Latin-1. Undefined if the key has none, or the one of all keys. */
+  /**
+   * Returns the Latin-1 prefix of the key's tenant, or undefined if it has none or one tenant covers the whole plan.
+   */
   tenantOf(key: Uint8Array): string | undefined {
     if (this.#scopes.length === 0) return undefined;
     const text = latin1(key), name = text.slice(this.#prefixSize);
@@ -35,7 +42,7 @@ export class Layout {
     return text.slice(0, this.#prefixSize + (childEnd || scope.length));
   }
 
-  /** Equal for keys with the same tenant and the same permission. */
+  /** Returns an ID that is equal for keys with the same tenant and the same permission. */
   partOf(key: Uint8Array): string {
     return `${countUpTo(this.#boundaries, latin1(key.subarray(this.#prefixSize)))} ${this.tenantOf(key) ?? ""}`;
   }

@@ -1,23 +1,23 @@
-/** Applies the lease rule (`conditional_write.ts`) to many changes, and finds out for it which leases still exist. */
+/** Applies the lease rule (`conditional_write.ts`) to many changes, and looks up which of their leases still exist. */
 
 import { Lease } from "../messages/mod.ts";
 import { judgeLease, type LeasePolicy } from "../mod.ts";
 import { type Change, isSame } from "./difference.ts";
 import { callPatiently, type Cluster } from "./requests.ts";
 
-/** Leases whose state is remembered, and lookups in flight. */
+/** Limits on the number of cached lease states, and of concurrent TimeToLive requests. */
 const KNOWN_LEASES_MAX = 65_536;
 const LOOKUPS_MAX = 32;
 
 export interface Skipped extends Change {
-  /** The part of the policy that has skipped it. */
+  /** The field of the lease policy that caused the skip. */
   readonly reason: keyof LeasePolicy;
 }
 
 export interface Resolved {
   readonly changes: Change[];
   readonly skipped: Skipped[];
-  /** Of `changes`, those that lost their lease. */
+  /** The number of `changes` that will be written without their lease. */
   readonly detachedCount: number;
 }
 

@@ -1,13 +1,14 @@
 /**
- * Makes the keys of a prefix equal to an earlier state, in a running cluster: the engine of `keelson rollback`, `import`,
- * and the console's rollback, Undo and Restore. It writes with etcd's RPCs, so it works against etcd and in browsers.
+ * Makes the keys of a prefix equal to an earlier state, in a running cluster: the engine of `keelson rollback`,
+ * `import`, and the console's rollback, Undo and Restore. It writes with etcd's RPCs, so it works against etcd and in
+ * browsers.
  *
  *     const plan = await planRollback(client, historySource(client, prefix, revision), { prefix });
  *     const { obstacles, doubts } = await checkPlan(client, plan);
  *     const outcome = await applyPlan(client, plan);
  *
- * Knows nothing of files, backups, flags, screens, or the server's limits. Its caller supplies the spool and the clock, and it
- * uses no randomness, so the simulation runs it.
+ * Knows nothing of files, backups, flags, screens, or the server's limits. Its caller supplies the spool and the clock,
+ * and it uses no randomness, so the simulation runs it.
  *
  * Invariants
  * 1. Planning and checking change no key. Planning reads the whole source, and spools both states of every change, so
@@ -20,7 +21,8 @@
  * The plan is a merge of two sorted streams, the present and the wanted state. Its transactions compare mod revisions.
  * The server's `PlanCheck` judges the plan's totals, and asks about capacity only through `forecastCapacity`.
  *
- * Read: source, difference, leases, spool, plan, layout, check, writer, apply, replan.
+ * Read: error, requests, source, moment, difference, leases, spool, plan, notes, layout, tenants, prefix_check, check,
+ * writer, apply, replan.
  */
 
 export { type ApplyOptions, applyPlan } from "./apply.ts";

@@ -1,4 +1,4 @@
-/** The revision of a time, from the times that Keelson members record. */
+/** Finds the revision at a given time, from the timestamps that Keelson members record. */
 
 import { timeText } from "../../base/text/time_text.ts";
 import { EtcdError } from "../mod.ts";
@@ -12,11 +12,11 @@ const CLOCK_SKEW_MS = 2000;
 export interface Moment {
   /** The newest revision that a member had recorded by that time: never a later state. */
   readonly revision: number;
-  /** A sentence, if the cluster may have been at a later revision. */
+  /** A warning for the user, if the cluster may have been at a later revision at that time. */
   readonly caveat: string | undefined;
 }
 
-/** `ms`: since 1970. Rejects with RollbackError and EtcdError. */
+/** `ms` is a Unix time in milliseconds. Rejects with RollbackError and EtcdError. */
 export async function momentAt(cluster: Cluster, ms: number): Promise<Moment> {
   const found = await callFirst(cluster, Inspect.revisionAt, { time_ms: BigInt(Math.floor(ms)) }).catch((error) => {
     if (!(error instanceof EtcdError) || error.status !== "UNIMPLEMENTED") throw error;

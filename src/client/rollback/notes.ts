@@ -9,7 +9,7 @@ export function keyCountText(count: number): string {
   return `${count} ${count === 1 ? "key" : "keys"}`;
 }
 
-/** One sentence each. `advice` says how to change the keys that the lease rule skips. */
+/** Returns the notes for a preview. `advice` says how to change the keys that the lease rule skips. */
 export function planNotes(summary: Summary, advice: Readonly<Record<keyof LeasePolicy, string>>): string[] {
   const notes: readonly (readonly [count: number, text: string])[] = [
     [summary.leaseKept, "will be attached to the original lease, which still exists."],

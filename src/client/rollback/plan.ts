@@ -11,15 +11,15 @@ import { currentRevision, historySource, sizeOf, type Source, type Stored, type 
 import { MemorySpool, type Spool } from "./spool.ts";
 
 export interface PlanOptions {
-  /** Empty: all keys. */
+  /** An empty prefix selects all keys. */
   readonly prefix: Uint8Array;
   /** Default: SKIP_LEASED. */
   readonly leases?: LeasePolicy;
   /** Keys that the source lacks are kept. Default: they are deleted. */
   readonly keepsOtherKeys?: boolean;
-  /** Keys that changed after it are not written. Default: the current revision. */
+  /** Keys that changed after this revision are not written. Default: the current revision. */
   readonly baseRevision?: number | undefined;
-  /** An empty one. Default: in memory. */
+  /** An empty spool that receives the plan's changes. Default: a MemorySpool. */
   readonly spool?: Spool;
   readonly signal?: AbortSignal;
   /** Called in key order. The bytes are views of a whole page: copy what is kept. */
@@ -29,7 +29,7 @@ export interface PlanOptions {
   readonly onProgress?: (summary: Readonly<Summary>) => void;
 }
 
-/** Numbers of keys, unless named as sizes. */
+/** The totals of a plan. Fields that end in "Size" are bytes, and all others count keys. */
 export interface Summary {
   create: number;
   update: number;
@@ -40,26 +40,32 @@ export interface Summary {
   /** Bytes of keys and values to write, and by how much the live data grows (negative: shrinks). */
   writeSize: number;
   growthSize: number;
-  /** Put on their live lease again, as the user has asked. */
+  /** Keys that are reattached to their live lease, at the user's request. */
   leaseKept: number;
-  /** Left alone, because they are not on their lease: it has expired, or it is alive. */
+  /** Keys skipped because their old lease has expired, and keys skipped because they would rejoin a live lease. */
   leaseSkipped: number;
   liveLeaseSkipped: number;
-  /** Written without their lease, as the user has asked. */
+  /** Keys that are written without their lease, at the user's request. */
   leaseDetached: number;
-  /** Now on a lease, as the locks of running clients are: left alone, or deleted or taken off it, as the user has asked. */
+  /**
+   * Both count keys that are on a lease now, such as held locks. `heldSkipped` keys are left alone, and `leaseTaken`
+   * keys are deleted or detached at the user's request.
+   */
   heldSkipped: number;
   leaseTaken: number;
   /** Keelson's own keys that differ, and are left alone. */
   reserved: number;
-  /** Of an earlier plan that is continued or undone: in the wanted state, or changed by other clients and left alone. */
+  /**
+   * When a plan is continued or undone, these count the keys that are already in the wanted state, and the keys that
+   * are skipped because other clients have changed them.
+   */
   alreadyDone: number;
   conflicts: number;
 }
 
 export interface Plan {
   readonly prefix: Uint8Array;
-  /** The state that was compared. */
+  /** The revision of the cluster with which the source was compared. */
   readonly baseRevision: number;
   readonly summary: Readonly<Summary>;
   /** Keys to create, update or delete. */
@@ -79,7 +85,9 @@ export async function planRollback(cluster: Cluster, source: Source, options: Pl
   });
 }
 
-/** `keys`: in order. Creates those that are absent when it is applied; the others count as conflicts or as done. */
+/**
+ * Plans the creation of `keys`, which must be sorted. A key that turns out to exist counts as a conflict or as done.
+ */
 export function planCreation(cluster: Cluster, keys: readonly Stored[], leases: LeasePolicy): Promise<Plan> {
   return planOf(cluster, { prefix: new Uint8Array(0), baseRevision: 0, leases }, async function* () {
     yield keys.map((after) => ({ key: after.key, before: undefined, after }));
@@ -127,7 +135,7 @@ export async function* baseState(
   }
 }
 
-/** Counts the pairs that need no change. */
+/** Returns whether the key must be changed, and updates the counts in `summary` for keys that need no change. */
 function isToChange({ key, before, after }: Change, options: PlanOptions, summary: Summary): boolean {
   if (after === undefined && options.keepsOtherKeys) return false;
   const isEqual = isSame(before, after);

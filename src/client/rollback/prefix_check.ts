@@ -1,4 +1,4 @@
-/** Whether a prefix selects more than its user probably means: the one check of every command that takes a prefix. */
+/** Detects a prefix that selects more keys than the user probably intends. The commands that take a prefix share it. */
 
 import { bytesFromLatin1, equalBytes, latin1, startsWith } from "../../base/bytes.ts";
 import { keyText } from "../../base/text/key_text.ts";
@@ -8,18 +8,18 @@ import { callPatiently, type Cluster, ifOffered } from "./requests.ts";
 import { readTenants } from "./tenants.ts";
 
 const SLASH = 0x2f;
-/** Tenants that a text names. */
+/** The maximum number of tenants that a warning lists. */
 const NAMED_MAX = 3;
 
 export class PrefixCheck {
   readonly #prefix: Uint8Array;
   #layout: Layout | undefined;
   #isTenant = false;
-  /** The prefixes of the tenants within it that have keys, or will, in Latin-1. */
+  /** The Latin-1 prefixes of the tenants under the prefix that have keys or will get some. */
   readonly #covered = new Set<string>();
   #sibling: string | undefined;
 
-  /** Without a cluster it knows no tenants. */
+  /** Creates a check that knows no tenants. `PrefixCheck.in` also loads them from a cluster. */
   constructor(prefix: Uint8Array) {
     this.#prefix = prefix;
   }
@@ -37,7 +37,7 @@ export class PrefixCheck {
     return check;
   }
 
-  /** A key that the command changes or exports. */
+  /** Records a key that the command changes or exports. */
   add(key: Uint8Array): void {
     const prefix = this.#prefix, tenant = this.#layout?.tenantOf(key);
     if (tenant !== undefined) this.#covered.add(tenant);
@@ -45,7 +45,7 @@ export class PrefixCheck {
     if (this.#isOpenEnded && key.indexOf(SLASH, prefix.length) > prefix.length) this.#sibling ??= keyText(key);
   }
 
-  /** A sentence, if the prefix is probably a mistake. `isHarmless`: no existing key is changed or disclosed. */
+  /** Returns a warning if the prefix looks wrong. `isHarmless` means that no existing key is changed or disclosed. */
   doubt(isHarmless: boolean): string | undefined {
     if (this.#isTenant) return undefined;
     const text = keyText(this.#prefix), ofTenants = this.tenantsDoubt();
@@ -56,7 +56,7 @@ export class PrefixCheck {
     return text === "/" && !isHarmless ? 'The prefix is "/", as it would be with an unset shell variable.' : undefined;
   }
 
-  /** A sentence, if the prefix covers several tenants. */
+  /** Returns a warning if the prefix covers several tenants. */
   tenantsDoubt(): string | undefined {
     const text = keyText(this.#prefix), { size } = this.#covered;
     if (this.#isTenant || size <= 1) return undefined;

@@ -24,15 +24,18 @@ export interface ReplanOptions extends Omit<PlanOptions, "prefix" | "keepsOtherK
   readonly onConflict?: (conflict: Conflict) => void;
 }
 
-/** The keys of a prefix, in Latin-1, that were deleted after one revision and up to another; undefined: not known. */
+/**
+ * Returns the Latin-1 keys under `prefix` that were deleted in the revisions (after, upTo], or undefined if unknown.
+ */
 export type Deletions = (prefix: Uint8Array, after: number, upTo: number) => Promise<ReadonlySet<string> | undefined>;
 
 /** "done": the key is in the wanted state. "ignored": the earlier plan has nothing to do with its state. */
 type Verdict = "write" | "done" | "ignored" | "conflict" | "uncertain";
 
 /**
- * What remains of a plan. A key to create that is absent looks the same whether it was never written, or written and
- * then deleted by a client. `deletions` tells the two apart; without it, every key that was sent counts as deleted.
+ * Plans the changes that remain of an interrupted plan. A key to create that is absent looks the same whether it was
+ * never written, or written and then deleted by a client. `deletions` tells the two apart; without it, every key that
+ * was sent counts as deleted.
  */
 export async function planRest(
   cluster: Cluster,
@@ -52,20 +55,21 @@ export async function planRest(
   return { ...plan, baseRevision: earlier.baseRevision };
 }
 
-/** A new plan that returns the keys that the earlier one has written, unless other clients have changed them since. */
+/** Plans to revert the keys that the earlier plan has written, unless other clients have changed them since. */
 export async function planUndo(cluster: Cluster, earlier: EarlierPlan, options: ReplanOptions): Promise<Plan> {
   const revision = options.baseRevision ?? await currentRevision(cluster, earlier.prefix);
   return await replan(cluster, earlier, revision, options, ({ before }) => before, (change, now) => {
-    // It was written without its lease if that expired after the preview.
+    // The key may have been written without its lease, if the lease expired after the preview.
     const { after } = change;
     const isAsPlanned = isSame(now, after) || (after !== undefined && isSame(now, { ...after, lease: 0n }));
     if (earlier.spool.wasSent(change)) return isAsPlanned ? "write" : "conflict";
-    // A later command may have finished the plan with a file of its own. The user must learn that its writes stay.
+    // This plan never sent the change, but a later command with its own plan file may have. Report that as a conflict,
+    // so that the user learns that the write is not undone.
     return isAsPlanned ? "conflict" : "ignored";
   });
 }
 
-/** A new plan that gives all keys of the earlier one their state before or after it, whatever clients have written. */
+/** Plans to set all keys of the earlier plan to their "before" or "after" state, overwriting other clients' changes. */
 export async function planOverwrite(
   cluster: Cluster,
   earlier: EarlierPlan,
@@ -93,7 +97,8 @@ function replan(
       for (const { key, before: now, after: change } of page) {
         const after = change && wantedOf(change);
         const verdict = change === undefined ? "ignored" : isSame(now, after) ? "done" : judge(change, now);
-        // A key that is left alone stays, so the prefix is not emptied.
+        // Count the keys that will exist afterwards, including skipped ones, so that the preview warns of an emptied
+        // prefix only if none remains.
         if ((verdict === "write" ? after : now) !== undefined) summary.sourceCount++;
         if (verdict === "write") changes.push({ key, before: now, after, index: change!.index });
         else if (verdict === "done") summary.alreadyDone++;

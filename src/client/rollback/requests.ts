@@ -1,11 +1,11 @@
-/** Requests with a deadline, and retries for failures that pass: elections, lost connections, rate limits. */
+/** Requests with a deadline, and retries for transient failures: elections, lost connections, rate limits. */
 
 import { Backoff } from "../../base/backoff.ts";
 import { isOutcomeUnknown, isThrottled } from "../error.ts";
 import { abortError, type Caller, type ErrorReason, EtcdError } from "../mod.ts";
 import type { Init, Method } from "../messages/mod.ts";
 
-/** All that this module knows of time. A member's `Clock` is one. */
+/** The only source of time in this module. A member's `Clock` implements it. */
 export interface Timers {
   monotonicMs(): number;
   after(delayMs: number, callback: () => void): { cancel(): void };
@@ -24,10 +24,10 @@ const REAL_TIME: Timers = {
 
 /** Deadline of one request. */
 const REQUEST_MS_MAX = 30_000;
-/** How long an unavailable cluster is retried, and how long one that asks to slow down. */
+/** How long a request is retried while the cluster is unavailable, and while it is rate limited. */
 const UNAVAILABLE_MS_MAX = 20_000;
 const THROTTLED_MS_MAX = 300_000;
-/** The wait between two attempts doubles from the first to the second. */
+/** The bounds of the exponential backoff between attempts. */
 const RETRY_MS_MIN = 20;
 const RETRY_MS_MAX = 1000;
 
@@ -42,7 +42,7 @@ export function callOnce<Request, Response>(
   return cluster.call(method, request, { signal: deadline.signal, isMaintenance: true }).finally(() => timer.cancel());
 }
 
-/** Only for requests that may be executed twice. `signal` prevents further attempts, and lets the current one finish. */
+/** Calls an idempotent RPC with retries. `signal` prevents further attempts, but lets the current one finish. */
 export function callPatiently<Request, Response>(
   cluster: Cluster,
   method: Method<Request, Response>,
@@ -52,7 +52,7 @@ export function callPatiently<Request, Response>(
   return withRetries(cluster, () => callOnce(cluster, method, request), signal);
 }
 
-/** For a first request: it waits out a rate limit, but fails at once if the cluster cannot be reached. */
+/** Makes a command's first request. It waits out a rate limit, but fails at once if the cluster is unreachable. */
 export function callFirst<Request, Response>(
   cluster: Cluster,
   method: Method<Request, Response>,
@@ -79,7 +79,7 @@ export async function withRetries<Result>(
   }
 }
 
-/** Undefined if the server, or a proxy before it, does not have the method. */
+/** Awaits a call. Resolves to undefined if the server, or a proxy in front of it, does not implement the RPC. */
 export async function ifOffered<Result>(call: Promise<Result>): Promise<Result | undefined> {
   try {
     return await call;
@@ -95,7 +95,10 @@ function patienceMs(error: unknown, unavailableMsMax: number): number {
   return error.status === "UNAVAILABLE" || error.status === "DEADLINE_EXCEEDED" ? unavailableMsMax : 0;
 }
 
-/** The request may have been executed, or may still be. After a refusal for its size, a read shows what has happened. */
+/**
+ * Whether the request may have been executed, or may still be. Size and quota errors do not count, because a read
+ * afterwards shows the outcome.
+ */
 export function isUndecided(error: unknown): boolean {
   return error instanceof EtcdError && isOutcomeUnknown(error) && !isTooLarge(error) && !isOverQuota(error);
 }
@@ -104,7 +107,7 @@ export function hasReason(error: unknown, ...reasons: ErrorReason[]): boolean {
   return error instanceof EtcdError && reasons.includes(error.reason);
 }
 
-/** The cluster's quota, a namespace's quota or share, or the members' memory or disks: waiting does not help. */
+/** Whether a quota, a namespace's share, or the members' memory or disk space is exhausted. Waiting does not help. */
 export function isOverQuota(error: unknown): error is EtcdError {
   return hasReason(error, "DATABASE_SPACE_EXCEEDED", "NAMESPACE_QUOTA_EXCEEDED", "NAMESPACE_SHARE_EXCEEDED") ||
     hasReason(error, "DISK_FULL", "MEMORY_FULL", "NO_QUORUM_SPACE");
@@ -113,7 +116,7 @@ export function isOverQuota(error: unknown): error is EtcdError {
 /** The limits that a delete relieves at once. All others count the history too. */
 export type TenantLimit = "bytes" | "keys";
 
-/** `error` is what `Writer.write` has thrown. */
+/** Returns the tenant limit, if any, that has caused an error of `Writer.write`. */
 export function tenantLimitOf(error: unknown): TenantLimit | undefined {
   const cause = error instanceof Error ? error.cause : undefined;
   const limit = isOverQuota(cause) ? cause.metadata.limit : undefined;

@@ -1,4 +1,4 @@
-/** The state to go back to, and the cluster's own history as one such source. */
+/** Defines a source of the state to restore, and implements one that reads the cluster's own history. */
 
 import { successor } from "../../base/bytes.ts";
 import { prefixRange } from "../mod.ts";
@@ -9,7 +9,7 @@ import { callFirst, callOnce, type Cluster, hasReason, isOutOfBuffers, isTooLarg
 export interface Stored {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** 0n: none. */
+  /** The lease ID, or 0n if the key has none. */
   readonly lease: bigint;
 }
 
@@ -20,13 +20,16 @@ export interface Versioned extends Stored {
   readonly mod_revision: bigint;
 }
 
-/** Bytes that a page should have. Range limits only the number of keys, which is adapted from page to page. */
+/** The target size of a page in bytes. Range can limit only the number of keys, so that is adapted for each page. */
 const PAGE_SIZE = 4 * 1024 * 1024;
 const FIRST_PAGE_KEYS = 16;
 const PAGE_KEYS_MAX = 10_000;
 const PAGE_GROWTH_MAX = 8;
 
-/** By a linearizable read, which needs permission for the whole prefix. Rejects with RollbackError and EtcdError. */
+/**
+ * Returns the header of a linearizable read, which needs permission for the whole prefix. Rejects with RollbackError
+ * and EtcdError.
+ */
 export async function currentHeader(cluster: Cluster, prefix: Uint8Array): Promise<ResponseHeader> {
   const request = { ...prefixRange(prefix), limit: 1n, keys_only: true };
   try {
@@ -68,7 +71,7 @@ export function historySource(cluster: Cluster, prefix: Uint8Array, revision: nu
       const page = withRetries(cluster, () => attempt(key), signal).catch((error) =>
         Promise.reject(readError(error, revision))
       );
-      // The next page is read ahead, and the consumer may stop before it.
+      // Avoid an unhandled rejection: the page is prefetched, and the consumer may stop without awaiting it.
       page.catch(() => {});
       return page;
     };

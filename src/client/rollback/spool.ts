@@ -5,13 +5,13 @@ import { RollbackError } from "./error.ts";
 import { sizeOf } from "./source.ts";
 
 export interface Spool {
-  /** In key order. The bytes may be views of a larger page. */
+  /** Appends changes, which must come in key order. Their bytes may be views of a larger page. */
   append(changes: readonly Change[]): Promise<void> | void;
   /** Yields the changes with their `index`. */
   read(): AsyncIterable<readonly Change[]> | Iterable<readonly Change[]>;
   /** Whether a run may have written the change. */
   wasSent(change: Change): boolean;
-  /** Resolves when that would survive a crash, as far as the spool does. */
+  /** Marks changes as sent or unsent. A spool on disk resolves only once the marks are durable. */
   setSent(changes: readonly Change[], isSent: boolean): Promise<void> | void;
 }
 
@@ -19,7 +19,7 @@ const MEMORY_SIZE_MAX = 512 * 1024 * 1024;
 /** Estimated memory of a change besides its bytes. */
 const CHANGE_OVERHEAD = 512;
 
-/** For a browser, which has no files. */
+/** A spool in memory, for browsers, which cannot write a plan file. */
 export class MemorySpool implements Spool {
   readonly #changes: Change[] = [];
   readonly #sent = new Set<number>();
@@ -46,10 +46,10 @@ export class MemorySpool implements Spool {
   }
 }
 
-/** Some of another spool's changes, which must be appended with their `index`. What is sent is recorded there. */
+/** A subset of another spool, which also keeps the sent marks. Changes must be appended with their `index` there. */
 export class Selection implements Spool {
   readonly #all: Spool;
-  /** Ascending. */
+  /** The indexes of the selected changes, in ascending order. */
   readonly #indexes: number[] = [];
 
   constructor(all: Spool) {

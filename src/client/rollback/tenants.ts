@@ -5,11 +5,11 @@ import type { Init, NamespaceChild, NamespaceUsageRequest, NamespaceUsageRespons
 export interface Tenants {
   /** Ordered by prefix. */
   readonly tenants: readonly NamespaceChild[];
-  /** The cluster's quota; a limit of 0 is none. */
+  /** The usage of the cluster's quota, in bytes. A limit of 0 means no quota. */
   readonly space: { readonly used: number; readonly limit: number };
 }
 
-/** All pages of `Namespaces.usage`, which `call` makes. */
+/** Reads all pages of `Namespaces.usage`, and sends each request through `call`. */
 export async function readTenants(
   call: (request: Init<NamespaceUsageRequest>) => Promise<NamespaceUsageResponse>,
   prefix: Uint8Array,

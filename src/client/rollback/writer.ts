@@ -24,21 +24,24 @@ import {
 } from "./requests.ts";
 import { sizeOf, type Versioned } from "./source.ts";
 
-/** etcd's default --max-txn-ops, and a third of its --max-request-bytes. A server with lower limits lowers them. */
+/**
+ * The initial batch limits: etcd's default --max-txn-ops, and a third of its default --max-request-bytes. The writer
+ * lowers them if the server refuses a batch.
+ */
 const BATCH_KEYS_MAX = 128;
 const BATCH_SIZE_MAX = 512 * 1024;
-/** Upper estimate of the encoding around one key's comparison and operation. */
+/** An upper estimate of the protobuf overhead, in bytes, of one key's comparison and operation. */
 const OPERATION_OVERHEAD = 64;
 
-/** Numbers of keys. */
+/** The number of keys with each outcome. */
 export interface Outcome {
   create: number;
   update: number;
   delete: number;
-  /** Found in the wanted state: written by an interrupted run, or by a request whose response was lost. */
+  /** Keys already in the wanted state, written by an interrupted run or by a request whose response was lost. */
   alreadyDone: number;
   conflicts: number;
-  /** Their lease expired after planning: left alone, or written without one. */
+  /** Keys whose lease expired after planning, and which were therefore skipped or written without a lease. */
   leaseSkipped: number;
   leaseDetached: number;
 }
@@ -46,11 +49,11 @@ export interface Outcome {
 /** A key that another client changed after the plan's base revision. */
 export interface Conflict {
   readonly key: Uint8Array;
-  /** Of that change; 0: it was a deletion. */
+  /** The revision of the other client's write, or 0 if it deleted the key. */
   readonly revision: number;
-  /** False: the key was left alone. True only for a value that fits into no transaction. */
+  /** Whether the other client's change was overwritten. That happens only for a value too large for a transaction. */
   readonly isOverwritten: boolean;
-  /** It is absent, and the history no longer says whether it was deleted or never written. */
+  /** The key is absent, and the history no longer says whether it was deleted or never written. */
   readonly isUncertain?: boolean;
 }
 
@@ -71,7 +74,7 @@ export class Writer {
   readonly #options: WriterOptions;
   #keysMax = BATCH_KEYS_MAX;
   #sizeMax = BATCH_SIZE_MAX;
-  /** By index in the spool. */
+  /** One flag per change, by its index in the spool. */
   #isSettled = new Uint8Array(0);
   /** Writes that got no response, and may still be applied. */
   #undecidedCount = 0;
@@ -91,7 +94,10 @@ export class Writer {
     return this.#isSettled[index!] === 1;
   }
 
-  /** Settles every change, unless it rejects: with RollbackError or EtcdError. `signal` prevents further attempts. */
+  /**
+   * Writes a batch, and counts each change in `outcome`. Rejects with RollbackError or EtcdError. `signal` prevents
+   * further attempts.
+   */
   async write(batch: readonly Change[], signal: AbortSignal | undefined): Promise<void> {
     const { spool } = this.#options.plan, undecidedCount = this.#undecidedCount;
     await spool.setSent(batch, true);
@@ -99,7 +105,8 @@ export class Writer {
       await this.#write(batch, signal);
     } catch (error) {
       if (this.#undecidedCount > undecidedCount) throw error;
-      // What a refusal has left unwritten must not count as deleted later. If that cannot be read, it is reported then.
+      // Clear the sent marks of the changes that the refusal has left unwritten, or a later run would take their absent
+      // keys for deleted. If this read fails, the marks stay, and that run reports the keys.
       const states = await this.#read(batch, undefined).catch(() => undefined);
       const isUnwritten = (change: Change, at: number): boolean =>
         states !== undefined && !this.isSettled(change) && isUnchanged(change, states[at]);
@@ -126,7 +133,7 @@ export class Writer {
     let mayBeApplied = false;
     try {
       const request = conditionalWrite(batch.map(writeOf), leases);
-      // A repeated transaction fails its own comparisons, so it may be sent again.
+      // Retrying is safe, because a transaction that was already applied fails its comparisons the second time.
       const send = () =>
         this.#send(KV.txn, request).catch((error) => {
           mayBeApplied ||= isUndecided(error);
@@ -147,11 +154,12 @@ export class Writer {
       return batch.slice(half);
     }
     const states = await this.#read(batch, signal);
-    // If an attempt without a response has written one key, it has written all: one that is absent was deleted since.
+    // A transaction is atomic. If an attempt without a response has written one key, it has written all of them, so a
+    // key that is absent now was deleted afterwards.
     const wasApplied = mayBeApplied && batch.some(({ after }, at) => after !== undefined && isSame(states[at], after));
     const remaining = batch.filter((change, at) => this.#isPending(change, states[at], wasApplied));
     if (remaining.length < batch.length) return remaining;
-    // A key was created and deleted again before it could be read. Halving finds it.
+    // A comparison failed although all keys look unchanged, so one was created and deleted again. Bisect to find it.
     if (batch.length === 1) this.#conflict(batch[0], undefined);
     else await this.#write(batch.slice(0, batch.length >> 1), signal);
     return batch.slice(Math.max(1, batch.length >> 1));
@@ -166,7 +174,7 @@ export class Writer {
     }
   }
 
-  /** Whether the key is as the plan saw it. Otherwise it is settled. */
+  /** Whether the key is still as the plan saw it. If not, this counts the change as already done or as a conflict. */
   #isPending(change: Change, now: Versioned | undefined, wasApplied = false): boolean {
     if (isUnchanged(change, now) && !(wasApplied && now === undefined)) return true;
     if (isSame(now, change.after)) this.#settle(change, "alreadyDone");
@@ -206,8 +214,8 @@ export class Writer {
   }
 
   /**
-   * A value within a few bytes of the request limit fits into a Put but into no transaction. The key is checked before the
-   * Put, and the history afterwards shows whether a write came between the two.
+   * A value within a few bytes of the request limit fits into a Put but into no transaction. The key is checked before
+   * the Put, and the history afterwards shows whether a write came between the two.
    */
   async #writeUnguarded(change: Change, signal: AbortSignal | undefined): Promise<void> {
     const { key, before, after } = change;

@@ -1,9 +1,15 @@
-/** What an update reads is written again, including the fields that its program does not know. So reading must lose nothing. */
+/**
+ * Detects lossy JSON parsing. An update writes back all that it has read, including fields that the program does not
+ * know, so parsing must lose nothing.
+ */
 
 import { equalBytes, utf8 } from "../../base/bytes.ts";
 import type { Entry } from "../entry.ts";
 
-/** Says what `JSON.parse` and `JSON.stringify` would change in an entry that holds JSON. Undefined: at most its notation. */
+/**
+ * Describes what `JSON.parse` and `JSON.stringify` would change in a value, or returns undefined if only its notation
+ * would change.
+ */
 export function roundTripLoss(entry: Entry): string | undefined {
   const text = entry.text();
   if (!equalBytes(utf8(text), entry.bytes)) return "bytes that are not UTF-8";
@@ -12,7 +18,7 @@ export function roundTripLoss(entry: Entry): string | undefined {
   return rounded && `the number ${rounded}, which JavaScript rounds to ${Number(rounded)}`;
 }
 
-/** The significant ones: 1.50, 0.15e1 and 1.5 have the same. */
+/** Returns a number's significant digits, which are the same for 1.50, 0.15e1 and 1.5. */
 function digitsOf(number: string): string {
   return /[1-9]\d*/.exec(number.replace(/e.*|\./gi, ""))?.[0].replace(/(?<!0)0+$/, "") ?? "";
 }

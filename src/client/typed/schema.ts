@@ -18,7 +18,7 @@ export interface ValueIssue {
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
 
-/** A value is not JSON, or does not match the schema of a `View`. If it was to be written, it was not. */
+/** A value is not JSON, or does not match the schema of a `View`. A write that fails with it has changed nothing. */
 export class ValueError extends Error {
   /** The whole key, with the view's prefix. */
   readonly key: string;
@@ -37,7 +37,10 @@ export class ValueError extends Error {
   }
 }
 
-/** What the schema makes of the JSON that `text` returns: a promise only if the schema is async. Never throws or rejects. */
+/**
+ * Parses and validates the JSON that `text` returns. The result is a promise only if the schema is async. Errors are
+ * returned, never thrown.
+ */
 export function parse<Output>(
   schema: ValueSchema<unknown, Output>,
   key: string,

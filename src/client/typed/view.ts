@@ -71,8 +71,9 @@ export class View<Input, Output = Input> {
   }
 
   /**
-   * As the client's `update`. `change` gets the value as it is stored, once the schema has accepted it, and returns the whole new
-   * one. Resolves to the schema's output for that. Rejects with a ValueError if JavaScript would round a stored number.
+   * As the client's `update`. `change` gets the value as it is stored, once the schema has accepted it, and returns the
+   * whole new one. Resolves to the schema's output for that. Rejects with a ValueError if JavaScript would round a
+   * stored number.
    */
   update(
     name: string,
@@ -94,11 +95,11 @@ export class View<Input, Output = Input> {
   ): Promise<Output | undefined> {
     const key = this.#keyOf(name);
     if (typeof change !== "function") throw wrongType("the update", "a function", change, "to set a value, use put");
-    // It is parsed before the write, so that no schema can delay or fail an update that is applied.
+    // The result is parsed before the write, so that the schema cannot delay or fail an update that was applied.
     let result: Output | undefined;
     const step = async (entry: Entry | undefined) => {
       result = entry && await this.#valueOf(entry);
-      // The schema's output could not be written back: it may lack fields, or have transformed ones.
+      // `change` gets the stored JSON, because the schema's output may have dropped or transformed fields.
       const value = await change(entry?.json<Input>());
       if (value === SKIP) return SKIP;
       result = undefined;
@@ -138,7 +139,9 @@ export class View<Input, Output = Input> {
     return accepted(await parse(this.#schema, entry.key, () => entry.text()));
   }
 
-  /** It checks what readers will parse: JSON turns NaN into null, and a Date into a string. */
+  /**
+   * Serializes a value and validates it as readers will parse it: JSON turns NaN into null, and a Date into a string.
+   */
   #encoded(key: string, value: unknown): { text: string; output: ReturnType<typeof parse<Output>> } {
     let text = "";
     const output = parse(this.#schema, key, () => text = JSON.stringify(value));

@@ -1,4 +1,4 @@
-/** Watchers that share one stream. When it is lost they continue over the next, wherever a server responds. */
+/** Watchers that share one stream. If the stream is lost, they resume on a new one at any endpoint that responds. */
 
 import { CLIENT_RETRY_MS } from "../../base/limits.ts";
 import { ABANDONED, type Endpoints, SUSPICION_MS } from "../failover/mod.ts";
@@ -14,24 +14,27 @@ const PAUSE_STEPS_MAX = 20;
 
 export type GroupParent = Pick<WatchStreamListener, "change"> & Pick<WatcherOwner, "follow">;
 
-/** It ends with its last watcher. */
+/** A group closes its stream when its last watcher leaves. */
 export class WatchGroup implements WatcherOwner {
   readonly watchers = new Set<Watcher>();
-  /** False once its stream has rejected watchers, as for an expired token. Those that it has created continue. */
+  /** False once the stream has rejected a new watcher, for example for an expired token. Existing watchers continue. */
   takesWatchers = true;
   readonly #endpoints: Endpoints;
   readonly #login: Login;
   readonly #parent: GroupParent;
   readonly #emptied = new AbortController();
   #stream: WatchStream | undefined;
-  /** Doubles with each stream that is left before its first response, so that a slow cluster gets to respond. */
+  /**
+   * How long a new stream waits for a silent member. It doubles with each abandoned stream, so that a slow cluster gets
+   * time to respond.
+   */
   #patienceMs = SUSPICION_MS;
 
   constructor(endpoints: Endpoints, login: Login, parent: GroupParent) {
     this.#endpoints = endpoints;
     this.#login = login;
     this.#parent = parent;
-    // It rejects once the group is empty.
+    // `#run` rejects when the group becomes empty, which is its normal end.
     this.#run().catch(() => {});
   }
 
@@ -105,7 +108,10 @@ export class WatchGroup implements WatcherOwner {
     });
   }
 
-  /** A watcher waits for as long as it takes, but not before a server has responded to it. */
+  /**
+   * Fails a watcher if retrying cannot help. A watcher that has begun waits out any outage, while a new one gives up
+   * after the connect timeout.
+   */
   #endIfHopeless(watcher: Watcher, error: EtcdError): void {
     const isOfEndpoint = watcher.waitsForReady
       ? isInterruption(error) || !isRefusal(error)
@@ -116,7 +122,10 @@ export class WatchGroup implements WatcherOwner {
   }
 }
 
-/** A member gives a reason. A proxy's bare status says nothing of the watch, unless it denies access. */
+/**
+ * Whether the watch itself was refused. Members give a reason, and a proxy's bare status counts only if it is
+ * UNAUTHENTICATED.
+ */
 function isRefusal({ status, reason }: EtcdError): boolean {
   return reason !== status || status === "UNAUTHENTICATED";
 }

@@ -3,18 +3,20 @@ import { isTokenError } from "../login.ts";
 import type { WatchResponse } from "../messages/mod.ts";
 import type { Watcher } from "./watcher.ts";
 
-/** Which watcher has which id on one stream. */
+/** Maps the watch IDs of one stream to their watchers. */
 export class WatchRoutes {
   readonly #watchers = new Map<bigint, Watcher>();
   readonly #ids = new Map<Watcher, bigint>();
-  /** Requested and not yet confirmed, in the order in which servers respond. Undefined if it has been closed. */
+  /**
+   * The watchers whose creation is not confirmed yet, in request order. An entry is undefined if its watcher has left.
+   */
   readonly #asked: (Watcher | undefined)[] = [];
   readonly #onRejected: (watcher: Watcher) => void;
   readonly #keepsToken: boolean;
 
   /**
-   * `onRejected` gets a watcher that needs another stream while others are running: the member is full, or the stream's token
-   * is old. `keepsToken`: the stream cannot use a newer one.
+   * `onRejected` gets a watcher that needs another stream while others are running: the member is full, or the stream's
+   * token is old. `keepsToken` means that the stream cannot switch to a newer token.
    */
   constructor(onRejected: (watcher: Watcher) => void, keepsToken: boolean) {
     this.#onRejected = onRejected;
@@ -29,12 +31,12 @@ export class WatchRoutes {
     this.#asked.push(watcher);
   }
 
-  /** Stops waiting for the watchers that were asked for, and returns them. No further one may be asked for. */
+  /** Stops waiting for the unconfirmed watchers, and returns them. `ask` must not be called afterwards. */
   giveUp(): (Watcher | undefined)[] {
     return this.#asked.splice(0);
   }
 
-  /** Returns the id that the server should forget. Undefined: it has given none yet. */
+  /** Removes a watcher. Returns the watch ID to cancel on the server, or undefined if it has none yet. */
   remove(watcher: Watcher): bigint | undefined {
     const id = this.#ids.get(watcher);
     if (id === undefined) {
@@ -48,8 +50,8 @@ export class WatchRoutes {
   }
 
   /**
-   * Passes a response on, whose message had `size` bytes. Returns an id that the server should forget. Throws an EtcdError
-   * where the stream needs another token.
+   * Routes a response of `size` bytes to its watcher. Returns a watch ID to cancel on the server, if any. Throws an
+   * EtcdError if the stream needs a new token.
    */
   receive(response: WatchResponse, size: number): bigint | undefined {
     const { watch_id: id, created, canceled } = response;
@@ -72,7 +74,7 @@ export class WatchRoutes {
       }
       return undefined;
     }
-    // The response to a request about progress is for all.
+    // The response to a progress request has the ID -1, and applies to all watchers.
     if (id === -1n) {
       for (const watcher of this.#ids.keys()) watcher.onResponse(this, response, 0);
       return undefined;

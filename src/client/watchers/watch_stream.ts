@@ -1,4 +1,4 @@
-/** Streams that hold the watchers of a group: in both directions, as etcd has them, and over Connect. */
+/** The two kinds of watch stream: etcd's bidirectional gRPC stream, and Keelson's server stream over Connect. */
 
 import { WireError } from "../../base/varint.ts";
 import { EtcdError } from "../error.ts";
@@ -16,18 +16,18 @@ import { type CallListener, type Headers, randomId, type Transport, type Transpo
 import { isAtWatcherLimit, type Watcher, type WatcherOwner } from "./watcher.ts";
 import { WatchRoutes } from "./watch_routes.ts";
 
-/** Milliseconds of silence after which a stream of Connect counts as lost. (The server breaks it every 15 s.) */
+/** A Connect stream counts as lost after this much silence. The server sends a heartbeat at least every 15 s. */
 const CLIENT_SILENCE_MS = 20_000;
 /** Milliseconds after which a frequent heartbeat, due every 2 s, is overdue. */
 const HEARTBEAT_OVERDUE_MS = 3000;
 /** Milliseconds that a server gets to notice a canceled stream, and to stop counting its watchers. */
 const RELEASE_MS = 200;
 
-/** A call of `Change` may have 64 KiB. A create takes less than `CREATE_SIZE` bytes beside its keys. */
+/** These keep a `Change` request within 64 KiB. A create takes less than CREATE_SIZE bytes in addition to its keys. */
 const CHANGE_CANCELS_MAX = 2048, CHANGE_CREATES_SIZE = 48 * 1024, CREATE_SIZE = 48;
 
 export interface WatchStream extends WatcherOwner {
-  /** Asks the server to tell all watchers how far they are. */
+  /** Requests a progress notification for all watchers. */
   requestProgress(): void;
   cancel(): void;
 }
@@ -39,11 +39,11 @@ export interface WatchStreamListener {
   readonly expectsHeartbeats: boolean;
   /** The server has sent something. */
   onAlive(): void;
-  /** Calls `Change`, through outages and rate limits. Rejects with other EtcdErrors. */
+  /** Calls `Change`, and retries through outages and rate limits. Rejects with any other EtcdError. */
   change(request: Init<WatchChangeRequest>, signal: AbortSignal, onAttempt: () => void): Promise<unknown>;
   /** These watchers, and all later ones, need another stream. */
   onRejected(watchers: readonly (Watcher | undefined)[]): void;
-  /** The stream is lost, or refused. Nothing follows. */
+  /** Called last, when the stream is lost or refused. */
   onEnd(error: EtcdError): void;
 }
 
@@ -55,7 +55,7 @@ export function openWatchStream(transport: Transport, headers: Headers, listener
 
 const ENDED = new EtcdError("UNAVAILABLE", "the server ended the watch stream");
 
-/** What to end a stream with, for a message that cannot be taken. */
+/** Converts an error in handling a response to the EtcdError that ends the stream. Unexpected errors are rethrown. */
 function failureOf(error: unknown): EtcdError {
   if (error instanceof EtcdError) return error;
   if (!(error instanceof WireError)) throw error;
@@ -67,12 +67,13 @@ class EtcdWatchStream implements WatchStream, CallListener {
   readonly #call: TransportCall;
   readonly #listener: WatchStreamListener;
   readonly #routes = new WatchRoutes((watcher) => this.#listener.onRejected([watcher]), true);
-  /** To be asked for when the server has responded. */
+  /** Watchers whose create request has not been sent yet. */
   readonly #waiting = new Set<Watcher>();
   #lastId = 0n;
   /**
-   * Servers give a watcher the id that was asked for, and respond in order, so that all can be asked for at once. etcd's
-   * grpc-proxy counts by itself, from 0, and responds in any order: there one waits for the other.
+   * Whether create requests can be pipelined. Members use the requested watch ID and respond in order. etcd's
+   * grpc-proxy assigns its own IDs from 0 and responds in any order, so there each create must wait for the previous
+   * one.
    */
   #isOrdered = false;
 
@@ -118,7 +119,7 @@ class EtcdWatchStream implements WatchStream, CallListener {
   }
 
   onMessage(message: Uint8Array): void {
-    // A heartbeat. etcd ignores the request for them.
+    // An empty message is a heartbeat. Heartbeats are expected only after the first one, because etcd sends none.
     if (message.length === 0) return void (this.silenceMsMax = HEARTBEAT_OVERDUE_MS);
     try {
       const response = WatchResponse.decode(message);
@@ -143,28 +144,29 @@ class EtcdWatchStream implements WatchStream, CallListener {
 }
 
 /**
- * A stream of keelson.v1. `fetch` sends nothing after the first response, so further requests travel as calls of `Change`, one
- * at a time. If the server cannot change the stream, it is reopened, and each watcher continues from where it is.
+ * A stream of keelson.v1. `fetch` sends nothing after the first response, so further requests travel as calls of
+ * `Change`, one at a time. If the server cannot change the stream, it is reopened, and each watcher continues from
+ * where it is.
  */
 class ConnectWatchStream implements WatchStream, CallListener {
   silenceMsMax: number | undefined;
   readonly #open: () => TransportCall;
   readonly #listener: WatchStreamListener;
   readonly #watchers = new Set<Watcher>();
-  /** What the server has not been told yet. */
+  /** The creations and cancellations that have not been sent to the server yet. */
   readonly #waiting = new Set<Watcher>();
   #cancels: bigint[] = [];
   #call: TransportCall | undefined;
   #routes = this.#newRoutes();
   #lastId = 0n;
-  /** What `Change` needs. Without `member_id` the server has not offered it. */
+  /** Identifies the stream in `Change` requests. `member_id` is missing unless the server has offered `Change`. */
   #address: { stream_id: Uint8Array; sequence: bigint; member_id?: bigint } | undefined;
   /** The call of `Change` that is under way, and when its last attempt began. */
   #change: { readonly ended: AbortController; sentMs: number } | undefined;
   /** A watcher was refused at a limit, perhaps because the server still counted those of a canceled stream. */
   #isRetrying = false;
   #heardMs = 0;
-  /** Opens it if that is due, and otherwise watches for silence. */
+  /** The timer that opens the stream or, once it is open, detects silence. */
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(transport: Transport, headers: Headers, listener: WatchStreamListener) {
@@ -205,7 +207,7 @@ class ConnectWatchStream implements WatchStream, CallListener {
     else void this.#sendChange();
   }
 
-  /** The requests for waiting watchers, until they have about `sizeMax` bytes. */
+  /** Builds create requests for the waiting watchers, up to about `sizeMax` bytes. */
   #ask(sizeMax: number): Init<WatchCreateRequest>[] {
     const creates = [];
     for (const watcher of this.#waiting) {
@@ -232,7 +234,7 @@ class ConnectWatchStream implements WatchStream, CallListener {
       if (signal.aborted) return;
       const { status } = error as EtcdError;
       if (status === "NOT_FOUND" || status === "UNIMPLEMENTED") return this.#reopenAfter(0);
-      // As for a token that cannot be renewed, which is no reason to end the running watchers.
+      // An error such as an unrenewable token must not end the running watchers, so only the new ones are rejected.
       if (creates.length > 0) this.#listener.onRejected([...this.#routes.giveUp(), ...this.#waiting]);
     }
     if (signal.aborted) return;
@@ -246,7 +248,7 @@ class ConnectWatchStream implements WatchStream, CallListener {
       this.#routes = this.#newRoutes();
       this.#cancels = [];
       this.silenceMsMax = undefined;
-      // With equal IDs, the server encodes an event once for all its clients.
+      // Restart the IDs, because the server encodes an event only once for all clients that use the same watch ID.
       this.#lastId = 0n;
       for (const watcher of this.#watchers) this.#waiting.add(watcher);
       const { stream_id } = this.#address = { stream_id: randomId(), sequence: 0n };
@@ -275,7 +277,7 @@ class ConnectWatchStream implements WatchStream, CallListener {
     try {
       const { response, heartbeat, member_id, frequent_heartbeats } = KeelsonWatchResponse.decode(message);
       if (frequent_heartbeats) this.silenceMsMax = HEARTBEAT_OVERDUE_MS;
-      // It comes before any watcher is accepted, so it proves no more than the connection.
+      // This message arrives before any watcher is accepted, so it does not count as `onAlive`.
       if (member_id !== undefined) return void (address.member_id = member_id);
       const mayRetry = response?.canceled && address.sequence === 0n && !this.#isRetrying;
       if (mayRetry && isAtWatcherLimit(response)) {
@@ -297,7 +299,7 @@ class ConnectWatchStream implements WatchStream, CallListener {
     this.#listener.onEnd(error ?? ENDED);
   }
 
-  /** Nothing: the server tells by itself. */
+  /** Does nothing, because the server's heartbeats already report progress. */
   requestProgress(): void {}
 
   cancel(): void {

@@ -2,10 +2,10 @@ import { abortError, EtcdError, refusalOf } from "../error.ts";
 import type { Event, Init, ResponseHeader, WatchCreateRequest, WatchResponse } from "../messages/mod.ts";
 import { listen, unlisten } from "../waiting.ts";
 
-/** Bytes of a watch that wait to be taken; with more it leaves its stream, and later continues from the server's history. */
+/** With more unread bytes than this, a watcher leaves its stream, and later resumes from the server's history. */
 const CLIENT_WATCH_QUEUE_SIZE = 4 * 1024 * 1024;
 
-/** Milliseconds before a watcher that could not resume at a limit asks again. */
+/** The retry delay for a watcher that could not resume because of a limit on watchers. */
 const RESUME_MS = 1000;
 
 /** Whether a watcher is refused at the limit of its namespace or its client. */
@@ -26,16 +26,16 @@ export interface WatcherOptions {
   readonly requiresLeader?: boolean;
   /** Waits for unreachable servers from the start, as every watcher does once it has begun. */
   readonly waitsForReady?: boolean;
-  /** With it the watcher notices that the store was replaced, and then ends as if its history were compacted. */
+  /** If set, the watcher detects that the store was replaced, and then ends as if its history were compacted. */
   readonly premise?: Premise;
   /** Called with true whenever a server has created the watcher, and with false when its stream has failed. */
   readonly onLink?: (isLinked: boolean) => void;
 }
 
 export interface Premise {
-  /** Of the response from which the watcher continues. */
+  /** The header of the read from which the watcher continues. */
   readonly since?: ResponseHeader;
-  /** The cluster's revision by a linearizable read, which tells a store that went back from a member that lags. */
+  /** Reads the cluster's revision linearizably, to distinguish a store that was rolled back from a member that lags. */
   revisionNow(): Promise<bigint>;
 }
 
@@ -43,8 +43,8 @@ export interface Premise {
  * A watcher as its reader sees it: one sequence of responses, whatever streams they have come over. It knows the first
  * revision that has not arrived, from which any server can continue.
  *
- * A reader that is slower than the server does not hold up the others on the stream: its watcher leaves the stream until
- * the reader has caught up with what has arrived, and then continues from the server's history.
+ * A reader that is slower than the server does not hold up the others on the stream: its watcher leaves the stream
+ * until the reader has caught up with what has arrived, and then continues from the server's history.
  */
 export class Watcher {
   readonly create: Init<WatchCreateRequest>;
@@ -52,7 +52,7 @@ export class Watcher {
   readonly #owner: WatcherOwner;
   readonly #signal: AbortSignal | undefined;
   readonly #onAbort = () => this.close(abortError(this.#signal!));
-  /** The first revision that has not arrived. 0: all that comes after the watcher was created on a server. */
+  /** The first revision that has not arrived yet. 0 means that the watch starts whenever a server creates it. */
   next: bigint;
   /** Resolves to `next` once a server has created the watcher. Rejects with the error that ended it before. */
   readonly begun: Promise<bigint>;
@@ -60,17 +60,17 @@ export class Watcher {
   waitsForReady: boolean;
   readonly #premise: Premise | undefined;
   readonly #onLink: WatcherOptions["onLink"];
-  /** The store that it follows, and a revision that this store has reached. 0: unknown. */
+  /** The ID of the watched cluster, and the highest revision seen there. Each is 0 while it is unknown. */
   #clusterId: bigint;
   #reached: bigint;
   readonly openedMs: number = performance.now();
-  /** The stream that delivers; what others still bring is ignored. */
+  /** The watcher's current stream. Late responses from other streams are ignored. */
   #source: object | undefined;
   #arrived: { readonly response: WatchResponse; readonly size: number }[] = [];
-  /** Index in `#arrived` of what is read next. */
+  /** The index in `#arrived` of the next response to read. */
   #position = 0;
   #unreadSize = 0;
-  /** Events of a revision whose rest has not come. */
+  /** The events of a fragmented revision that is not complete yet. */
   #parts: Event[] = [];
   #isAway = false;
   #hasBegun = false;
@@ -89,7 +89,7 @@ export class Watcher {
     this.#reached = options.premise?.since?.revision ?? 0n;
     this.next = create.start_revision ?? 0n;
     this.begun = new Promise((resolve, reject) => this.#settle = { resolve, reject });
-    // Most readers hear of the error from `read`.
+    // Avoid an unhandled rejection. Most readers never await `begun`, and get the error from `read`.
     this.begun.catch(() => {});
     this.#signal = options.signal;
     if (this.#signal?.aborted) this.#onAbort();
@@ -100,11 +100,11 @@ export class Watcher {
     return this.#end !== undefined;
   }
 
-  /** A server has created it on the stream `source`. */
+  /** Called when a server has created the watcher on the stream `source`. */
   onCreated(source: object, response: WatchResponse): void {
     if (this.#isAway || this.#end !== undefined) return;
     this.#source = source;
-    // They come again, as this stream begins with `next`.
+    // Drop any incomplete revision, because the new stream starts at `next` and sends it again.
     this.#parts = [];
     if (this.next === 0n) this.next = response.header!.revision + 1n;
     this.#hasBegun = this.waitsForReady = true;
@@ -122,9 +122,9 @@ export class Watcher {
     const { cluster_id: clusterId, revision } = response.header!, reached = this.#reached;
     const end = () => this.hasEnded || this.onCanceled({ ...response, canceled: true, compact_revision: this.next });
     if (clusterId !== 0n && this.#clusterId !== 0n && clusterId !== this.#clusterId) return void end();
-    // If the read is refused the doubt remains, and reading everything again settles it.
+    // If the read fails, assume that the store was replaced. The reader then reads all keys again, which is safe.
     if (revision < reached) premise.revisionNow().then((now) => now < reached && end(), end);
-    // A gRPC proxy makes up a header without an ID, whose revision may not exist yet.
+    // A gRPC proxy synthesizes a header without a cluster ID, and its revision may not exist yet.
     if (clusterId === 0n) return;
     this.#clusterId = clusterId;
     if (revision > reached) this.#reached = revision;
@@ -165,8 +165,8 @@ export class Watcher {
   }
 
   /**
-   * The server has ended it: `response` is the last one. But one that has run before waits for room within a limit, since the
-   * server counts the watchers of a lost stream until it notices the loss.
+   * Handles a cancellation by the server, which normally ends the watcher with `response`. A resuming watcher that hits
+   * a watcher limit retries instead, because the server counts a lost stream's watchers until it notices the loss.
    */
   onCanceled(response: WatchResponse): void {
     if (!this.#hasBegun || !isAtWatcherLimit(response)) {
@@ -190,7 +190,7 @@ export class Watcher {
     this.#wake?.();
   }
 
-  /** Ends it. Its reader first gets what has arrived, then `error` where there is one. */
+  /** Ends the watcher. Its reader first gets the buffered responses, and then `error`, if any. */
   fail(error: Error | undefined): void {
     if (this.#end !== undefined) return;
     this.#end = { error };
@@ -202,14 +202,17 @@ export class Watcher {
     this.#wake?.();
   }
 
-  /** Ends it at once: its reader gets nothing more, but `error` where there is one. */
+  /** Ends the watcher and drops the buffered responses. Its reader gets only `error`, if any. */
   close(error?: Error): void {
     this.#arrived = [];
     this.#position = 0;
     this.fail(error);
   }
 
-  /** The next response; the last one is `canceled` where the server has ended the watcher. Undefined: there are no more. */
+  /**
+   * Resolves to the next response, or to undefined at the end. If the server has canceled the watcher, the last
+   * response has `canceled` set.
+   */
   async read(): Promise<WatchResponse | undefined> {
     while (this.#position === this.#arrived.length) {
       if (this.#end?.error !== undefined) throw this.#end.error;

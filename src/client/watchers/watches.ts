@@ -1,4 +1,7 @@
-/** All watchers share a stream. One that a running stream cannot take gets a new one, so that it restarts no other. */
+/**
+ * Assigns a client's watchers to streams. They normally share one. A watcher that the running stream rejects gets a new
+ * stream, so that the other watchers are not restarted.
+ */
 
 import type { Endpoints } from "../failover/mod.ts";
 import { abortError } from "../error.ts";
@@ -12,9 +15,9 @@ export class Watches implements WatcherOwner {
   readonly #endpoints: Endpoints;
   readonly #login: Login;
   readonly #parent: GroupParent;
-  /** None is empty. */
+  /** The groups, each of which has at least one watcher. */
   readonly #groups = new Set<WatchGroup>();
-  /** Of the watchers that want to be on a stream. */
+  /** The group of each watcher, except watchers that have left their stream until their reader catches up. */
   readonly #groupOf = new Map<Watcher, WatchGroup>();
 
   constructor(endpoints: Endpoints, login: Login, change: GroupParent["change"]) {
@@ -50,7 +53,7 @@ export class Watches implements WatcherOwner {
     if (group.watchers.size === 0) this.#groups.delete(group);
   }
 
-  /** Asks the server to tell all watchers how far they are. Over Connect it does so by itself. */
+  /** Requests a progress notification for all watchers. Over Connect, the server sends them unasked. */
   requestProgress(): void {
     for (const group of this.#groups) group.requestProgress();
   }
