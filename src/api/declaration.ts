@@ -57,7 +57,9 @@ export interface Declaration<Request, Response> {
    * The method is served despite the limits on connections, calls and request rate, and despite a blocked audit log.
    */
   readonly isExemptFromLimits?: true;
-  /** A call may wait for other clients without a time limit. Its handler must count the memory of the request itself. */
+  /**
+   * A call may wait for other clients without a time limit. Its handler must count the memory of the request itself.
+   */
   readonly mayBlock?: true;
   /**
    * Over Connect and gRPC-Web, the method bypasses Connect's router, which would triple its cost. Every `encoded`

@@ -1,4 +1,6 @@
-/** The types of the table that `implement` takes: a declaration and a handler for each method of a generated service. */
+/**
+ * The types of the table that `implement` takes: a declaration and a handler for each method of a generated service.
+ */
 import type { DescMethod, DescService, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import type { Caller } from "../member/mod.ts";
 import type { Call, RpcError, StreamCall, UnaryCall } from "../transport/rpc/call/mod.ts";
@@ -40,7 +42,10 @@ type ResponseOf<Result> = Result extends PendingResponse<infer Response> ? Respo
   : Result extends AsyncIterable<infer Response> ? Response
   : Result;
 
-/** The names in `Given`, at any depth, that `Shape` lacks. A generated message has none, and an untyped shape allows all. */
+/**
+ * The names in `Given`, at any depth, that `Shape` lacks. A generated message has none, and an untyped shape allows
+ * all.
+ */
 type UnknownFields<Given, Shape> = Given extends Uint8Array | { $typeName: string } ? never
   : [keyof NonNullable<Shape>] extends [never] ? never
   : Given extends readonly (infer Item)[] ? UnknownFields<Item, Extract<Shape, readonly unknown[]>[number]>
@@ -94,7 +99,9 @@ export interface EncodedMethod<Kind extends DescMethod["methodKind"], Parts, Req
   };
 }
 
-/** Registers the listener for the requests of a stream. A request and its bytes are valid until the listener returns. */
+/**
+ * Registers the listener for the requests of a stream. A request and its bytes are valid until the listener returns.
+ */
 export type OnRequest<Request> = (listener: (request: Request, bytes: Uint8Array) => void) => void;
 
 export interface EncodedHandlers<Request, Parts> {

@@ -43,7 +43,9 @@ export function requestsOf<Request>(call: StreamCall, read: (bytes: Uint8Array) 
   })();
 }
 
-/** Sends the responses no faster than the client reads them, and ends the call. Rejects with what `responses` throws. */
+/**
+ * Sends the responses no faster than the client reads them, and ends the call. Rejects with what `responses` throws.
+ */
 export async function sendAll<Response>(
   call: StreamCall,
   responses: AsyncIterable<Response>,

@@ -1,9 +1,9 @@
 /**
- * etcd's and Keelson's services, each an implementation of its generated descriptor. `implement` turns them into `Method`s,
- * which every transport calls: native gRPC, Connect, gRPC-Web and the JSON gateway.
+ * etcd's and Keelson's services, each an implementation of its generated descriptor. `implement` turns them into
+ * `Method`s, which every transport calls: native gRPC, Connect, gRPC-Web and the JSON gateway.
  *
- * It knows nothing of transports, and holds no state beyond open calls. It reaches keys, leases and watches only through the
- * member's facade.
+ * It knows nothing of transports, and holds no state beyond open calls. It reaches keys, leases and watches only
+ * through the member's facade.
  *
  * Invariants
  * 1. A request gets exactly one response. If its call ends early, the MVCC records that it holds are released.

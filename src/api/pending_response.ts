@@ -1,9 +1,9 @@
 import type { RpcError } from "../transport/rpc/call/mod.ts";
 
 /**
- * What a handler returns for a request that it has proposed. Unlike a promise, it delivers the response while the entry is
- * applied. So responses leave in the order of their entries, and a header's revision and a slow call's phases are those of
- * that entry.
+ * What a handler returns for a request that it has proposed. Unlike a promise, it delivers the response while the entry
+ * is applied. So responses leave in the order of their entries, and a header's revision and a slow call's phases are
+ * those of that entry.
  */
 export class PendingResponse<Response> {
   #result: Response | RpcError | undefined = undefined;

@@ -17,7 +17,8 @@
  *    client leaves.
  * 4. A request is executed only once its whole body has been read. In a stream, that holds for each message.
  *
- * TLS ends below the listener, in the network: everything here sees decrypted bytes, and what the handshake established.
+ * TLS ends below the listener, in the network: everything here sees decrypted bytes, and what the handshake
+ * established.
  *
  * Read `server/` in this order: connection_limit, listener, listeners, engines, early_connections, unused_certificates,
  * client_server, operations_server, and for front threads relayed and held_stream.

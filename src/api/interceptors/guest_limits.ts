@@ -13,7 +13,9 @@ export const GRACE_STREAMS_MAX = 32, GRACE_MS = 500;
 /** UNAVAILABLE, after which clients open their stream again. */
 const REOPEN = ownError("WATCH_CREDENTIALS_EXPIRED");
 
-/** Applies the guests' limits to every unidentified caller. Renewals are not exempt for them, since they have no lease. */
+/**
+ * Applies the guests' limits to every unidentified caller. Renewals are not exempt for them, since they have no lease.
+ */
 export class GuestLimits {
   readonly #clock: Clock;
   #graceCount = 0;
@@ -31,7 +33,8 @@ export class GuestLimits {
     const limit = share.admitGuestRequest(this.#clock.monotonicMs());
     if (limit === undefined) return undefined;
     const { kind, servesGuests, servesProxies, needsNoUser } = method;
-    // The console's login form and health checks must work on a busy member. Like a login, they then count against their address.
+    // The console's login form and health checks must work on a busy member. Like a login, they then count against
+    // their address.
     if (needsNoUser || (servesProxies && isNameless(caller))) return share.admitRequest(this.#clock);
     if (servesGuests && caller.proof === "guest") {
       if (typeof limit === "string") throw tryLater("GUEST_LIMIT_EXCEEDED", { detail: limit });

@@ -17,8 +17,8 @@ import type { ServiceMethod } from "../service.ts";
 const strictDecoder = new TextDecoder("utf-8", { fatal: true });
 
 /**
- * Makes the `Method`s that transports call. In etcd's order, they refuse a call that this member cannot serve in its present
- * state, or whose metadata is invalid. They then identify the caller.
+ * Makes the `Method`s that transports call. In etcd's order, they refuse a call that this member cannot serve in its
+ * present state, or whose metadata is invalid. They then identify the caller.
  */
 export function withMetadataChecks(methods: readonly ServiceMethod[], member: Member, metrics: ApiMetrics): Method[] {
   const streams = new Streams(member), { logins } = member.facade;

@@ -1,6 +1,6 @@
 /**
- * As in etcd, every request of a user becomes a WAL entry, even a read. Its response is then as new as every acknowledged change. The
- * state machine checks the caller's permission when it applies the entry.
+ * As in etcd, every request of a user becomes a WAL entry, even a read. Its response is then as new as every
+ * acknowledged change. The state machine checks the caller's permission when it applies the entry.
  */
 import {
   type DescMessage,
@@ -148,8 +148,9 @@ export const authService = implement(Auth, ({ member: { facade } }: MemberHost) 
     audit: ({ role }) => ({ about: { role } }),
     handle: replicated(Auth.method.roleDelete, RaftOperation.AUTH_ROLE_DELETE),
   },
-  // If several ranges of a role start at the same key, etcd can add a grant beside the old one instead of replacing it. Every
-  // member must apply the entry as etcd does, so a grant that would fail to reduce access is refused before the WAL.
+  // If several ranges of a role start at the same key, etcd can add a grant beside the old one instead of replacing it.
+  // Every member must apply the entry as etcd does, so a grant that would fail to reduce access is refused before the
+  // WAL.
   roleGrantPermission: {
     access: "request",
     effect: "write",
@@ -222,8 +223,8 @@ function aboutUser({ name }: { readonly name: string }): AuditSubject {
 }
 
 /**
- * Go's client logs in before each stream. After an error with one of etcd's texts it closes its watches for good, but after
- * UNAVAILABLE with any other text it tries again.
+ * Go's client logs in before each stream. After an error with one of etcd's texts it closes its watches for good, but
+ * after UNAVAILABLE with any other text it tries again.
  */
 function loginError(reason: LoginError): RpcError {
   const error = fromLogin(reason), isTransient = error.code === Code.UNAVAILABLE || reason === "too_many_requests";

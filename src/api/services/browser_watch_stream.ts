@@ -322,7 +322,10 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
     }
   }
 
-  /** etcd responds to a progress request only if all watchers have caught up: that response is the heartbeat with a revision. */
+  /**
+   * etcd responds to a progress request only if all watchers have caught up: that response is the heartbeat with a
+   * revision.
+   */
   #heartbeat(revision: number): boolean {
     return this.#noteSent(this.sendHeartbeat(revision));
   }

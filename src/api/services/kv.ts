@@ -1,6 +1,6 @@
 /**
- * All methods but Compact are `encoded`. Their responses are copied from the stored records, and their requests enter the WAL
- * as the client has sent them.
+ * All methods but Compact are `encoded`. Their responses are copied from the stored records, and their requests enter
+ * the WAL as the client has sent them.
  */
 import { PAGE_METADATA, PAGE_SIZE_MAX } from "../../base/range_request.ts";
 import { clampInt64 } from "../../base/varint.ts";

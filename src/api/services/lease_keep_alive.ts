@@ -21,8 +21,8 @@ interface KeepAliveContext extends CallContext<StreamCall> {
 }
 
 /**
- * Sends one response per request, in order. The header is written before the renewal, so that a client never sees a renewal
- * at a revision at which the lease was already revoked.
+ * Sends one response per request, in order. The header is written before the renewal, so that a client never sees a
+ * renewal at a revision at which the lease was already revoked.
  */
 export function keepAlive(onRequest: OnRequest<LeaseKeepAliveRequest>, context: KeepAliveContext): void {
   const { facade, metrics, call, caller } = context;

@@ -2,13 +2,13 @@
  * The common part of locks and elections: a queue of keys under one prefix, each attached to its owner's lease, in
  * order of creation. The oldest key is at the head.
  *
- * A client repeats a call with the same lease, often at another member, while the first call is still deleting the key. Two
- * rules keep that deletion from removing a holder's key:
+ * A client repeats a call with the same lease, often at another member, while the first call is still deleting the key.
+ * Two rules keep that deletion from removing a holder's key:
  * 1. Every call writes the key, and deletes it only while that write is the last one.
  * 2. A call that finds the key at the head already never deletes it, since another call may have reported it as held.
  *
- * Limit: a first call that was delayed can write the key last, and delete it while its repeat waits. The repeat then fails as if
- * its lease had ended.
+ * Limit: a first call that was delayed can write the key last, and delete it while its repeat waits. The repeat then
+ * fails as if its lease had ended.
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { concatBytes, utf8 } from "../../base/bytes.ts";
@@ -118,8 +118,8 @@ export class LeaseQueue {
   }
 
   /**
-   * Waits until no key older than `createRevision` is left. Only the one just before is watched, so that a deletion wakes
-   * one waiter and not all of them. Throws when the call is cancelled.
+   * Waits until no key older than `createRevision` is left. Only the one just before is watched, so that a deletion
+   * wakes one waiter and not all of them. Throws when the call is cancelled.
    *
    * Older keys can only disappear, so any state that includes `createRevision` is new enough.
    */

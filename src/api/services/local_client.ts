@@ -161,8 +161,8 @@ function cancelReason(response: WatchResponse): RpcError {
 }
 
 /**
- * Counts the memory of a call that may wait without a time limit, or throws. Returns the function that releases it, which
- * the handler calls last: it may outlive a canceled call.
+ * Counts the memory of a call that may wait without a time limit, or throws. Returns the function that releases it,
+ * which the handler calls last: it may outlive a canceled call.
  */
 export function reserveWaitingCall({ call: { budget }, bytes }: CallContext): () => void {
   const cost = LOCAL_CLIENT_COST + bytes.length;

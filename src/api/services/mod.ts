@@ -3,10 +3,10 @@
  *
  * They know nothing of transports or interceptors.
  *
- * Read: cluster, kv (validation, kv_writes, range_stream), watch, lease (lease_keep_alive, lease_lists), maintenance (snapshot),
- * auth, namespaces. Then those that call other services: local_services, local_client, lease_queue, lock, election,
- * browser_lease, browser_watch (browser_watch_stream, prefixed_body, watch_changes; for Observe: positions, observe_call,
- * observe_state, observe_changes); health, reflection.
+ * Read: cluster, kv (validation, kv_writes, range_stream), watch, lease (lease_keep_alive, lease_lists), maintenance
+ * (snapshot), auth, namespaces. Then those that call other services: local_services, local_client, lease_queue, lock,
+ * election, browser_lease, browser_watch (browser_watch_stream, prefixed_body, watch_changes; for Observe: positions,
+ * observe_call, observe_state, observe_changes); health, reflection.
  *
  * Requests on which etcd panics are refused. These are MemberUpdate with invalid URLs, removing the only voter, and a
  * transaction that deletes all keys from some key on and then puts one of them with `ignore_value` or `ignore_lease`.

@@ -1,5 +1,6 @@
 /**
- * The positions of Observe, which are also the event IDs of `/kv?watch` (frozen: clients keep them): `CLUSTER-MARKS-REVISION`.
+ * The positions of Observe, which are also the event IDs of `/kv?watch` (frozen: clients keep them):
+ * `CLUSTER-MARKS-REVISION`.
  *
  * A cluster that is wiped or restored reuses its ID and its revisions, but its initial members get new marks
  * (cluster/membership/incarnation.ts). MARKS has, for each member, four digits of its ID and eight of its mark. A

@@ -25,7 +25,9 @@ const RESPONSE_SIZE_MAX = 256 * 1024;
 const RESPONSE_COST = 512;
 
 const OBSERVE_PATH = pathOf(BrowserWatch.method.observe);
-/** Even as JSON, and whatever `--max-request-bytes` is, this stays below the 4 MiB that gRPC clients accept by default. */
+/**
+ * Even as JSON, and whatever `--max-request-bytes` is, this stays below the 4 MiB that gRPC clients accept by default.
+ */
 const OBSERVED_FRAGMENT_SIZE = 256 * 1024;
 
 const tooMany = (detail: string): RpcError => ownError("TOO_MANY_WATCHERS", { detail });

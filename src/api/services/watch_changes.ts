@@ -1,4 +1,6 @@
-/** keelson.v1.Watch/Change: the requests that a stream of etcd's Watch would carry, for clients that cannot stream them. */
+/**
+ * keelson.v1.Watch/Change: the requests that a stream of etcd's Watch would carry, for clients that cannot stream them.
+ */
 
 import { create, toBinary } from "@bufbuild/protobuf";
 import { latin1 } from "../../base/bytes.ts";
@@ -101,7 +103,9 @@ export class WatchChanges {
   }
 }
 
-/** A certificate cannot be shown to another member. So a caller without a token must be the user who opened the stream. */
+/**
+ * A certificate cannot be shown to another member. So a caller without a token must be the user who opened the stream.
+ */
 function credentialsOf(call: Call, { proof, credential }: Caller): string {
   const token = shownToken(call);
   if (token) return BY_TOKEN + encodeURIComponent(token);

@@ -66,7 +66,8 @@ class PendingWrite<Request, Subject, Context extends WriteContext> {
       return granted?.end();
     }
 
-    // 2. Memory for the result, since an entry cannot wait for it while it is applied. A read uses its estimate at once.
+    // 2. Memory for the result, since an entry cannot wait for it while it is applied. A read uses its estimate at
+    //    once.
     let result = granted;
     if (resultSize !== undefined) {
       result ??= new Reservation(call.budget, Use.RESULT);

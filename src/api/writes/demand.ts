@@ -8,7 +8,9 @@ export interface WriteContext<OwnCall extends Call = Call> extends CallContext<O
   readonly facade: StateFacade;
 }
 
-/** A kind of request that needs admission. After a wait it is decoded and assessed again, since the state has changed. */
+/**
+ * A kind of request that needs admission. After a wait it is decoded and assessed again, since the state has changed.
+ */
 export interface Write<Request, Subject = Request, Context extends WriteContext = WriteContext> {
   readonly decode: (bytes: Uint8Array) => Request;
   /**

@@ -5,8 +5,8 @@ import type { Call } from "../../transport/rpc/call/mod.ts";
 const queues = new WeakMap<StateFacade, LongRequests>();
 
 /**
- * A member's queue of requests that take more than a time slice to decode and validate. They run one at a time, because a
- * decoded request takes many times its size.
+ * A member's queue of requests that take more than a time slice to decode and validate. They run one at a time, because
+ * a decoded request takes many times its size.
  */
 export class LongRequests {
   readonly #facade: StateFacade;
@@ -22,7 +22,9 @@ export class LongRequests {
     this.#facade = facade;
   }
 
-  /** Calls `onDone` within the last step, or rejects with what the steps throw. They are dropped if the call ends first. */
+  /**
+   * Calls `onDone` within the last step, or rejects with what the steps throw. They are dropped if the call ends first.
+   */
   run<T>(call: Call, steps: Steps<T>, onDone: (result: T) => void): Promise<void> {
     const waiting: { steps?: Steps<T> } = { steps };
     call.onCancel(() => waiting.steps = undefined);

@@ -6,7 +6,8 @@
  * Invariants
  * 1. A request that waits for admission holds only its bytes, which its transport counts.
  * 2. Nothing yields between admission and proposal, so the next admission sees this write as in flight.
- * 3. What an `Admission` holds is released once: the tenant's part when the proposal settles, the memory with the response.
+ * 3. What an `Admission` holds is released once: the tenant's part when the proposal settles, the memory with the
+ *    response.
  *
  * Read: demand, admit (long_requests), admission, proposal.
  */

@@ -1,11 +1,11 @@
 /**
- * gzip (RFC 1952) in pieces. A zlib stream would keep 256 KiB for each paused client, so every block is compressed by itself and
- * flushed to a byte boundary. Such blocks form one ordinary deflate stream:
+ * gzip (RFC 1952) in pieces. A zlib stream would keep 256 KiB for each paused client, so every block is compressed by
+ * itself and flushed to a byte boundary. Such blocks form one ordinary deflate stream:
  *
  *     header | block ... | empty final block | CRC-32 | size
  *
- * A unary protobuf response begins with its size, so its compressed bytes are held in memory. Once those reach 1 MiB, or memory
- * is short, the rest of the stream is not compressed.
+ * A unary protobuf response begins with its size, so its compressed bytes are held in memory. Once those reach 1 MiB,
+ * or memory is short, the rest of the stream is not compressed.
  */
 
 import { Buffer } from "node:buffer";

@@ -1,8 +1,8 @@
 /**
  * Calls a `Method` for an HTTP request: one pipeline for unary calls and one for streams, for every protocol.
  *
- * It knows no protocol and no transport. A `UnaryFormat` or a `StreamFormat` says how messages look (Connect, gRPC-Web, the
- * gateway's JSON, Server-Sent Events), and an `Outlet` carries the bytes.
+ * It knows no protocol and no transport. A `UnaryFormat` or a `StreamFormat` says how messages look (Connect, gRPC-Web,
+ * the gateway's JSON, Server-Sent Events), and an `Outlet` carries the bytes.
  *
  * A unary call is `readBody`, `call` and `respond`.
  *
@@ -14,9 +14,10 @@
  *
  * 4. A small message reaches the outlet within the handler's call of `send`, without a promise or a web stream.
  * 5. Equal messages are encoded once per format. Each stream is given its own messages, so sharing grants no access.
- * 6. A client that does not read holds back its handler. It keeps one shared encoding, or a few pieces of a large message. They
- *    count in the `SparePool`, never as memory in transit, and no other stream waits for them.
- * 7. A stream is admitted or refused when it begins, before anything is read for it. No later stream can take that memory.
+ * 6. A client that does not read holds back its handler. It keeps one shared encoding, or a few pieces of a large
+ *    message. They count in the `SparePool`, never as memory in transit, and no other stream waits for them.
+ * 7. A stream is admitted or refused when it begins, before anything is read for it. No later stream can take that
+ *    memory.
  * 8. An open stream keeps nothing of its request but the metadata.
  * 9. Every stream has the headers that keep proxies from buffering or compressing it.
  *
@@ -29,8 +30,8 @@
  *
  * A shared encoding counts once in the `SparePool`, however many clients have yet to read it.
  *
- * Read: calls, room, read_body, pieces, gzip; unary_format, unary; stream_format, shared_encoding, shared_pieces, metadata,
- * stream.
+ * Read: calls, room, read_body, pieces, gzip; unary_format, unary; stream_format, shared_encoding, shared_pieces,
+ * metadata, stream.
  */
 
 export { awaitResponse, type CallContext, OBSERVE_PATH } from "./calls.ts";

@@ -17,7 +17,9 @@ const PIECED_RESPONSE_COST = 256 * 1024;
 /** The copies that exist of a message while it is converted whole: read, converted, encoded and framed. */
 const CONVERSION_COPIES = 4;
 
-/** Holds `size` more bytes, and returns a promise if it has to wait for them. Fails with `error` if the wait is ended. */
+/**
+ * Holds `size` more bytes, and returns a promise if it has to wait for them. Fails with `error` if the wait is ended.
+ */
 function hold(reservation: Reservation, size: number, error: RpcError): Promise<void> | undefined {
   const take = (): undefined => {
     if (!reservation.tryHold(size)) throw error;

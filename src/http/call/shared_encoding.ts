@@ -42,8 +42,8 @@ export function sharedEncoding<Encoded extends Sized>(encoder: Encoder<Encoded>,
 }
 
 /**
- * Splits a RangeResponse after its header. Any write to the store changes the header's revision, so only the rest is worth
- * sharing. Each part is a valid RangeResponse.
+ * Splits a RangeResponse after its header. Any write to the store changes the header's revision, so only the rest is
+ * worth sharing. Each part is a valid RangeResponse.
  */
 export function splitRange(response: Uint8Array): { readonly header: Uint8Array; readonly rest: Uint8Array } {
   const reader = new WireReader(response);

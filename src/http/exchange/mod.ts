@@ -3,8 +3,8 @@
  *
  * It knows no route and no protocol.
  *
- * 1. A route may be an ordinary one of Hono's, with `c.req` and a fetch `Response`. The hot ones take the `HttpRequest` from
- *    `c.env` and return a `DirectResponse`, since the objects of fetch would add a quarter to the cost of a get.
+ * 1. A route may be an ordinary one of Hono's, with `c.req` and a fetch `Response`. The hot ones take the `HttpRequest`
+ *    from `c.env` and return a `DirectResponse`, since the objects of fetch would add a quarter to the cost of a get.
  * 2. The path is read once, as it was sent. A URL parser would resolve dot segments that a proxy's rules have not seen.
  * 3. A body ends only if it is whole, so a request that breaks off is never executed.
  * 4. Whatever is held for a request is released when its client has taken the response, or has left.

@@ -140,8 +140,8 @@ export class HttpRequest implements Lifetime, OutletListener, Pacing {
 
 /**
  * Whether a browser may have sent a request with these headers. A page cannot remove Origin from a request that writes.
- * On a GET it can suppress Referer and, in some browsers, replace User-Agent, but Accept-Language stays. Node's fetch sends
- * that too, together with a lone Sec-Fetch-Mode, which no page can produce.
+ * On a GET it can suppress Referer and, in some browsers, replace User-Agent, but Accept-Language stays. Node's fetch
+ * sends that too, together with a lone Sec-Fetch-Mode, which no page can produce.
  */
 function isFromBrowser(headers: ReadonlyMap<string, string>): boolean {
   return headers.has("origin") || headers.has("referer") || headers.has("sec-fetch-site") ||

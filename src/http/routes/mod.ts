@@ -11,8 +11,8 @@
  *     stream_format   how a stream looks
  *     errors          how an error looks
  *
- * `console/` serves the web console, `operations/` health, metrics and profiles, and `websocket/` the two kinds of WebSocket.
- * `central/` has what exists only once in a process.
+ * `console/` serves the web console, `operations/` health, metrics and profiles, and `websocket/` the two kinds of
+ * WebSocket. `central/` has what exists only once in a process.
  */
 
 export { type Central, type CentralClient, type Credentials, OwnCentral, SeenRequests } from "./central/mod.ts";

@@ -71,8 +71,9 @@ export interface ClientServerOptions extends ClientAppParts {
 export type ClientAddress = Pick<Listener, "url" | "address" | "traffic" | "isSecure" | "allowsCleartext">;
 
 /**
- * A stopping server keeps idle HTTP/1.1 connections open this long. A busy client may already have sent its next request, and
- * could not tell from a reset whether its write was applied. It gets a response with `Connection: close` instead.
+ * A stopping server keeps idle HTTP/1.1 connections open this long. A busy client may already have sent its next
+ * request, and could not tell from a reset whether its write was applied. It gets a response with `Connection: close`
+ * instead.
  */
 const IDLE_AT_STOP_MS = 100;
 

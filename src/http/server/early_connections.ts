@@ -1,6 +1,6 @@
 /**
- * Connections that arrive before the member serves. They wait, as with etcd, so that their clients prefer other members: a gRPC
- * client must not even see the server's settings.
+ * Connections that arrive before the member serves. They wait, as with etcd, so that their clients prefer other
+ * members: a gRPC client must not even see the server's settings.
  *
  * Some probes must not wait, and a connection has to be parsed to find out whether it carries one. So `StartingApp`
  * serves each connection on trial: its input is recorded, and its output is withheld. If that app responds, the output

@@ -118,7 +118,9 @@ const PROTOCOLS: Readonly<Record<Traffic, readonly string[]>> = {
 /** Limits the unsent bytes in the kernel, since watch events wait behind those of large responses: 2 ms at 1 Gbit/s. */
 const GRPC_UNSENT_SIZE_MAX = 256 * 1024;
 
-/** A connection whose first read is larger skips the `ArrivalQueue`, because only an engine counts input in the budget. */
+/**
+ * A connection whose first read is larger skips the `ArrivalQueue`, because only an engine counts input in the budget.
+ */
 const QUEUED_INPUT_SIZE_MAX = 8 * 1024;
 
 /** Milliseconds for which a connection beyond the limit waits for its request. */
@@ -270,8 +272,8 @@ class Sniffer implements ByteStreamListener {
   }
 
   /**
-   * In a burst, the connection waits before it is read. The runtime would otherwise read thousands of uploads in one iteration,
-   * and serve no other client for seconds. With TLS, the `HandshakeQueue` has that effect.
+   * In a burst, the connection waits before it is read. The runtime would otherwise read thousands of uploads in one
+   * iteration, and serve no other client for seconds. With TLS, the `HandshakeQueue` has that effect.
    */
   paceFirstRead(): void {
     const { arrivals } = this.#acceptor();

@@ -1,9 +1,9 @@
 /**
- * A ClientServer on a front thread. `divide` cuts its options into plain data for the front and methods that stay on the
- * core thread; `frontOptions` puts them together again around a relay.
+ * A ClientServer on a front thread. `divide` cuts its options into plain data for the front and methods that stay on
+ * the core thread; `frontOptions` puts them together again around a relay.
  *
- * `Central` crosses as four more methods. No transport knows of them, and they travel in the lane of the client that causes
- * them, so they are bounded and held back as that client's calls are.
+ * `Central` crosses as four more methods. No transport knows of them, and they travel in the lane of the client that
+ * causes them, so they are bounded and held back as that client's calls are.
  */
 import { Hono } from "hono";
 import { concatBytes, utf8, utf8Text } from "../../base/bytes.ts";

@@ -44,7 +44,10 @@ export class ArrivalQueue implements Job {
     };
   }
 
-  /** A connection is about to be read for the first time. It counts as beginning until the runtime has polled its socket. */
+  /**
+   * A connection is about to be read for the first time. It counts as beginning until the runtime has polled its
+   * socket.
+   */
   noteReading(): void {
     this.#beginningCount++;
     this.#clock.defer(this.#onTurn);

@@ -8,20 +8,22 @@
  * No connection, and no client with any number of connections, may take everything. `pools.ts` has the table of pools.
  *
  * How to count bytes: take them before allocating, and release the same amount once, however the call ended.
- * `Reservation` does that for one call, and can wait for space. `tryReserve` is for what cannot wait, and `reserve` for what
- * is held already.
+ * `Reservation` does that for one call, and can wait for space. `tryReserve` is for what cannot wait, and `reserve` for
+ * what is held already.
  *
  * A connection is charged to its address, and also to the last user who called on it. The operator's limits per client
  * apply to that user, or to the address if there is none.
  *
- * A connection that works for a tenant (see tenancy) gets its part of memory and time from the tenant's account instead, so
- * tenants that share a user or an address do not compete. The operator's limits per client still apply to it. All guests
- * together are such a tenant: see guests.
+ * A connection that works for a tenant (see tenancy) gets its part of memory and time from the tenant's account
+ * instead, so tenants that share a user or an address do not compete. The operator's limits per client still apply to
+ * it. All guests together are such a tenant: see guests.
  *
- * With front threads each thread has a Budget, and a connection has a share in its front's and in the core thread's. Bytes
- * and connections are added up in a `Tally`. Calls and request rates are limited by the core thread, which sees them all.
+ * With front threads each thread has a Budget, and a connection has a share in its front's and in the core thread's.
+ * Bytes and connections are added up in a `Tally`. Calls and request rates are limited by the core thread, which sees
+ * them all.
  *
- * The file is long because every check reads the private counters of a connection, which move between accounts together.
+ * The file is long because every check reads the private counters of a connection, which move between accounts
+ * together.
  */
 import { assert } from "../../base/assert.ts";
 import { addTo, allowanceOf, callsOf, chargedOf, type ClientAccount, lastingOf, transitOf } from "./client_account.ts";
@@ -296,13 +298,13 @@ export class BudgetShare implements MemoryBudget {
    * Whether a request that finds the transit pool full may take `size` from the rest of its client's share. It holds
    * `held` so far.
    *
-   * A proxy such as HAProxy stops reading a client's connection while one of its streams cannot be forwarded. If we made
-   * one of those requests wait, the others would never complete, not even the one that has the overdraft. So they are
-   * admitted with it: those on its connection, and those that the proxy sends on a connection each, as HAProxy does by default.
-   * Other connections with many requests wait their turn, or each would get a part and none would complete.
+   * A proxy such as HAProxy stops reading a client's connection while one of its streams cannot be forwarded. If we
+   * made one of those requests wait, the others would never complete, not even the one that has the overdraft. So they
+   * are admitted with it: those on its connection, and those that the proxy sends on a connection each, as HAProxy does
+   * by default. Other connections with many requests wait their turn, or each would get a part and none would complete.
    *
-   * Borrowing leaves space for what cannot wait: the first bytes of other requests, which arrive before we can pause them
-   * (one HTTP/2 connection window, at most `unreservedSizeMax`), and the responses that are on their way.
+   * Borrowing leaves space for what cannot wait: the first bytes of other requests, which arrive before we can pause
+   * them (one HTTP/2 connection window, at most `unreservedSizeMax`), and the responses that are on their way.
    */
   mayBorrow(size: number, held: number): boolean {
     const { holder } = this.#requests;
@@ -355,7 +357,10 @@ export class BudgetShare implements MemoryBudget {
     this.#change(this.#used - size);
   }
 
-  /** Counts a call that begins, and `cost` bytes for it, until `endCall`. False: there is no space, and nothing is counted. */
+  /**
+   * Counts a call that begins, and `cost` bytes for it, until `endCall`. False: there is no space, and nothing is
+   * counted.
+   */
   tryBeginCall(cost: number): boolean {
     if (cost > 0 && !this.tryReserve(cost)) return false;
     this.#countCalls(1);
@@ -447,7 +452,9 @@ export class BudgetShare implements MemoryBudget {
     if (this.#address.isOfGuests) this.setTenant(undefined);
   }
 
-  /** A guest's call has begun. The connection counts for the guests from now on, unless a user's call may be open on it. */
+  /**
+   * A guest's call has begun. The connection counts for the guests from now on, unless a user's call may be open on it.
+   */
   noteGuestCall(): void {
     if (this.#address.isOfGuests || this.#servesUsers && this.#callCount > 1) return;
     this.#servesUsers = false;
@@ -546,7 +553,9 @@ export class BudgetShare implements MemoryBudget {
     return (chargedOf(this.#client) + more) * Fraction.CALLS <= fraction * this.#budget.limits.clientBytesMax;
   }
 
-  /** A connection also gets `allowanceSize` of lasting memory and of memory in transit, however much its client holds. */
+  /**
+   * A connection also gets `allowanceSize` of lasting memory and of memory in transit, however much its client holds.
+   */
   #isWithinAllowance(held: number, more: number): boolean {
     return held + more <= this.#budget.allowanceSize && this.canOverrun(more);
   }

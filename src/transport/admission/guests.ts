@@ -1,13 +1,15 @@
 /**
  * The limits for guests. Here that means all unauthenticated callers, including those with an invalid token.
  *
- * A guest is admitted only while half of each limit is free, whichever client uses the rest. A limit on what guests hold would
- * not be enough: a transport takes memory before it knows the caller, and a proxy sends guests and users on one connection.
+ * A guest is admitted only while half of each limit is free, whichever client uses the rest. A limit on what guests
+ * hold would not be enough: a transport takes memory before it knows the caller, and a proxy sends guests and users on
+ * one connection.
  *
- * The connections that serve only guests also form one tenant. So they get one client's part of the CPU time and of the memory
- * in transit, from however many addresses. They do not count for their address, which users may share.
+ * The connections that serve only guests also form one tenant. So they get one client's part of the CPU time and of the
+ * memory in transit, from however many addresses. They do not count for their address, which users may share.
  *
- * Known limit: a connection with calls of guests and users at once counts for the user, so guests can delay that user's calls.
+ * Known limit: a connection with calls of guests and users at once counts for the user, so guests can delay that user's
+ * calls.
  */
 import { CONNECTIONS_LEFT_MAX } from "./limits.ts";
 import type { Newcomers } from "./newcomers.ts";

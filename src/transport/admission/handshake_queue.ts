@@ -5,8 +5,8 @@ import { Scheduler } from "./scheduler.ts";
 import { TimeAccount } from "./time_account.ts";
 
 /**
- * Bun continues five handshakes per event-loop iteration, the newest first. If more than that began, the older ones would
- * starve until their timeout. The fifth is left for the connections that this thread dials.
+ * Bun continues five handshakes per event-loop iteration, the newest first. If more than that began, the older ones
+ * would starve until their timeout. The fifth is left for the connections that this thread dials.
  */
 export const HANDSHAKES_PER_ITERATION = 4;
 /**
@@ -22,7 +22,10 @@ export const HANDSHAKES_OVERDUE_MAX = 8;
  */
 export const HANDSHAKE_IGNORED_MS = 500;
 
-/** "guests" are `Newcomers` that may be browsers. "others" have no client account: peers, metrics and refused connections. */
+/**
+ * "guests" are `Newcomers` that may be browsers. "others" have no client account: peers, metrics and refused
+ * connections.
+ */
 const LANES = ["clients", "guests", "others"] as const;
 type LaneName = typeof LANES[number];
 
@@ -53,8 +56,9 @@ export class HandshakeSource {
 const queues = new WeakMap<Clock, HandshakeQueue>();
 
 /**
- * The TLS handshakes that wait to begin on one thread. A few begin in each iteration, in the order of arrival, and each in its
- * source's share of CPU time. 10,000 of them take seconds, so a strict FIFO would let a crowd shut out everyone else:
+ * The TLS handshakes that wait to begin on one thread. A few begin in each iteration, in the order of arrival, and each
+ * in its source's share of CPU time. 10,000 of them take seconds, so a strict FIFO would let a crowd shut out everyone
+ * else:
  *
  * - A source has one place at a time, so a flood from one address delays only that address.
  * - Lanes take turns, so peers do not wait for clients, nor services for guests.

@@ -18,12 +18,13 @@
  * 7. Guests are refused while there is still space for users, even on a connection that they share.
  *
  * Known limits, with the default budget
- * - One client's watchers get half of it (about 250,000), and so do its open calls; those of one connection get 30%. Beyond about
- *   a thousand waiting gRPC requests, a client gets REFUSED_STREAM. One result may exceed the budget by 15 MiB.
- * - The unsent pool is filled by several hundred paused watchers of different responses near 256 KiB, about 2,500 of larger ones
- *   that they do not share, or about 8,000 blocked HTTP/2 connections. Slow readers may then be ended too.
- * - A paused gRPC watcher counts among its client's open calls. With front threads, so does an HTTP/2 watcher that pauses in an
- *   unshared response above 256 KiB, and thousands of those can make the member refuse requests.
+ * - One client's watchers get half of it (about 250,000), and so do its open calls; those of one connection get 30%.
+ *   Beyond about a thousand waiting gRPC requests, a client gets REFUSED_STREAM. One result may exceed the budget by 15
+ *   MiB.
+ * - The unsent pool is filled by several hundred paused watchers of different responses near 256 KiB, about 2,500 of
+ *   larger ones that they do not share, or about 8,000 blocked HTTP/2 connections. Slow readers may then be ended too.
+ * - A paused gRPC watcher counts among its client's open calls. With front threads, so does an HTTP/2 watcher that
+ *   pauses in an unshared response above 256 KiB, and thousands of those can make the member refuse requests.
  * - Any paused watcher may keep about 512 KiB of values beyond the budget, which `keelson_value_loaded_bytes` shows.
  *
  * pools.ts lists the pools of the `Budget`. A write waits for the memory of its estimated result before it is proposed.
@@ -37,10 +38,10 @@
  * own read, with its own permission check, and only the encoding of equal results is shared. The connections of guests
  * form one tenant, and their events are sent after those of users.
  *
- * Client work runs inline while its `TimeAccount` has credit. The rest is queued and gets one time slice per event-loop iteration,
- * by deficit round robin over a tree of accounts. The slice grows with the rest of the iteration, or watchers would fall behind
- * heavy writes. Background work gets at least one step per iteration. Time is measured, except for applying, which is estimated.
- * Watch fan-out and hashes are charged to no client.
+ * Client work runs inline while its `TimeAccount` has credit. The rest is queued and gets one time slice per event-loop
+ * iteration, by deficit round robin over a tree of accounts. The slice grows with the rest of the iteration, or
+ * watchers would fall behind heavy writes. Background work gets at least one step per iteration. Time is measured,
+ * except for applying, which is estimated. Watch fan-out and hashes are charged to no client.
  *
  * Read: client_account (rate_meter), tenancy, guests, newcomers, wait_queue, spare_pool, unread_input, pools, budget,
  * reservation, login_attempts, scheduler (time_account), handshake_queue, arrival_queue, limits.

@@ -5,14 +5,15 @@
  *
  * Half of the connections, at most 4,096, are reserved. The part of this reserve that a new connection may use is:
  * - all, if it comes from one of the last 4,096 addresses at which users connected to this member;
- * - otherwise a quarter, if its TLS hello is a browser's: it asks for the public certificate or, if the port has only one
- *   certificate, offers HTTP/1.1. These handshakes share the CPU time of one client;
+ * - otherwise a quarter, if its TLS hello is a browser's: it asks for the public certificate or, if the port has only
+ *   one certificate, offers HTTP/1.1. These handshakes share the CPU time of one client;
  * - otherwise three quarters.
  *
  * Known limits
- * - A service that has not called this member since its start may need several attempts during a burst. With a browser's
- *   hello, or without TLS, it competes with the pages until its first call.
- * - Accepting and resetting a connection takes CPU time that no share limits, so thousands of attempts a second can delay renewals.
+ * - A service that has not called this member since its start may need several attempts during a burst. With a
+ *   browser's hello, or without TLS, it competes with the pages until its first call.
+ * - Accepting and resetting a connection takes CPU time that no share limits, so thousands of attempts a second can
+ *   delay renewals.
  * - Pages that share an address with a service, as behind a TCP proxy, compete with its new connections.
  */
 import { Amount, type Tally } from "../../base/tally.ts";

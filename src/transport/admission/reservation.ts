@@ -10,8 +10,9 @@ export interface Closable {
 }
 
 /**
- * What memory is for. The first four are in transit: they are the stages of a call, and can be waited for. A call may wait
- * at one stage while it holds memory of an earlier one, never of a later one. The others are granted at once or refused.
+ * What memory is for. The first four are in transit: they are the stages of a call, and can be waited for. A call may
+ * wait at one stage while it holds memory of an earlier one, never of a later one. The others are granted at once or
+ * refused.
  */
 export const Use = {
   /** A request, from its first byte to its response. */

@@ -26,7 +26,9 @@ export const SLICE_MS_MAX = 3;
 export const STEPS_MAX = 128;
 /** Estimated apply time that a contended account may have in flight. Every other client's write waits behind it. */
 export const PENDING_MS_MAX = 2;
-/** Input is held for pending writes no longer than this at a time: without a quorum, pings and reads must still arrive. */
+/**
+ * Input is held for pending writes no longer than this at a time: without a quorum, pings and reads must still arrive.
+ */
 export const HOLD_MS_MAX = 50;
 /** `forEach` runs this many tasks at once, which covers the calls of most lost connections. */
 const TASKS_AT_ONCE_MAX = 16;

@@ -1,14 +1,14 @@
 /**
  * Counts bytes that are in memory before anything can decide to admit them. There are two such pools:
  *
- * - "unsent": output for the clients of streams over HTTP, who may pause for as long as they like. Only a write shows whether a
- *   socket takes its bytes, so a wait before the write would put clients that read behind those that do not.
- * - "unread": input that waits for memory, for its client's turn, or for the rest of a head or frame. The runtime reads up to
- *   512 KiB from a socket before the socket can be paused.
+ * - "unsent": output for the clients of streams over HTTP, who may pause for as long as they like. Only a write shows
+ *   whether a socket takes its bytes, so a wait before the write would put clients that read behind those that do not.
+ * - "unread": input that waits for memory, for its client's turn, or for the rest of a head or frame. The runtime reads
+ *   up to 512 KiB from a socket before the socket can be paused.
  *
- * These bytes take what the other pools leave of the budget. They count against no call or watcher, and nothing waits for their
- * space. When the space is exceeded, holders are evicted: by the rank of their client, then the stalled ones before the others,
- * and in each group those that have held most for longest.
+ * These bytes take what the other pools leave of the budget. They count against no call or watcher, and nothing waits
+ * for their space. When the space is exceeded, holders are evicted: by the rank of their client, then the stalled ones
+ * before the others, and in each group those that have held most for longest.
  */
 import { Amount, type Tally } from "../../base/tally.ts";
 import { chargedOf, type ClientAccount } from "./client_account.ts";

@@ -12,7 +12,8 @@ export const CONTENTION_MS = 100;
 
 /**
  * A node in the tree that divides a thread's time: connections are the leaves, and their parents are clients. The tree
- * may have any depth. Each node shares its time among its children by deficit round robin (Shreedhar and Varghese, 1995).
+ * may have any depth. Each node shares its time among its children by deficit round robin (Shreedhar and Varghese,
+ * 1995).
  *
  * Only the scheduler calls the methods, except for `moveTo`.
  */
@@ -87,7 +88,9 @@ export class TimeAccount {
     return this.#backlogCount > 1 || nowMs < this.#contendedUntilMs;
   }
 
-  /** Records that `child` wants time now, and returns its credit. A child without competition always has full credit. */
+  /**
+   * Records that `child` wants time now, and returns its credit. A child without competition always has full credit.
+   */
   activate(child: TimeAccount, nowMs: number, iteration: number): number {
     if (child !== this.#lastActive) this.#contendedUntilMs = this.#lastActiveMs + CONTENTION_MS;
     this.#lastActive = child;

@@ -38,7 +38,10 @@ export class Http1Exchange implements HttpExchange {
   path: string;
   headers: readonly HttpField[];
   readonly isVersion10: boolean;
-  /** Whether `respond` may have the status 101. The request's body is then all further input, and the response all output. */
+  /**
+   * Whether `respond` may have the status 101. The request's body is then all further input, and the response all
+   * output.
+   */
   readonly mayUpgrade: boolean;
   /** Set by the handler of an upgraded connection while it cannot continue without input. */
   awaitsClient = false;

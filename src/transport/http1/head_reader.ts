@@ -19,7 +19,10 @@ export class MalformedError extends Error {
 export const TAB = 9, LF = 10, CR = 13, SPACE = 32;
 const DELETE = 127;
 
-/** Gathers lines up to an empty one, in pieces of any size. It refuses control characters, so TLS is refused at its first byte. */
+/**
+ * Gathers lines up to an empty one, in pieces of any size. It refuses control characters, so TLS is refused at its
+ * first byte.
+ */
 export class HeadReader {
   /** A line may end without a carriage return. */
   readonly isLenient: boolean;

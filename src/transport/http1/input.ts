@@ -14,7 +14,9 @@ export interface InputReader {
   onResumed?(): void;
 }
 
-/** Hands a connection's input to a reader that may stop in the middle of it. The rest is held, and the stream paused. */
+/**
+ * Hands a connection's input to a reader that may stop in the middle of it. The rest is held, and the stream paused.
+ */
 export class Input {
   readonly #stream: ByteStream;
   readonly #reader: InputReader;

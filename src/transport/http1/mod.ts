@@ -1,11 +1,12 @@
 /**
- * HTTP/1.1 (RFC 9112) on any ordered byte stream: the server of every port, and the parts that the peers' client shares with
- * it. It knows nothing of what requests mean, of sockets, or of TLS.
+ * HTTP/1.1 (RFC 9112) on any ordered byte stream: the server of every port, and the parts that the peers' client shares
+ * with it. It knows nothing of what requests mean, of sockets, or of TLS.
  *
  * Invariants
- * 1. No input throws out of a connection. A body whose end two programs might find in different places is refused, so no
- *    client hides one request inside another.
- * 2. A server responds to a connection's requests in order, and reads the next when the socket has taken the last response.
+ * 1. No input throws out of a connection. A body whose end two programs might find in different places is refused, so
+ *    no client hides one request inside another.
+ * 2. A server responds to a connection's requests in order, and reads the next when the socket has taken the last
+ *    response.
  * 3. What a connection writes in one turn of the event loop leaves in one write, up to the size of a buffer.
  * 4. A response is complete or visibly truncated. If only closing the connection delimits it, an abort sends a TCP
  *    reset.

@@ -185,8 +185,8 @@ export class Output {
   }
 
   /**
-   * Sends bytes that never change, and that other outputs may get too. For a client that does not read, it keeps no copy of
-   * them. False tells the writer to stop until `onDrained`.
+   * Sends bytes that never change, and that other outputs may get too. For a client that does not read, it keeps no
+   * copy of them. False tells the writer to stop until `onDrained`.
    */
   share(bytes: Uint8Array): boolean {
     if (this.#size + bytes.length > COPIED_SIZE_MAX) this.writeNow();

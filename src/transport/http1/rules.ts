@@ -46,7 +46,9 @@ export const PEER_RULES: Http1Rules = {
   lingerMs: 1000,
 };
 
-/** As in etcd, a client may be idle or pause in a stream for as long as it likes. The listener limits the connections. */
+/**
+ * As in etcd, a client may be idle or pause in a stream for as long as it likes. The listener limits the connections.
+ */
 export const CLIENT_RULES: Http1Rules = {
   isLenient: true,
   connectionsMax: Infinity,

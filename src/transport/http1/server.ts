@@ -43,7 +43,9 @@ export class Http1Server implements ConnectionServer {
     this.#budget = budget;
   }
 
-  /** Takes over a stream and its share of the budget. `head` was read from it already, and is valid until this returns. */
+  /**
+   * Takes over a stream and its share of the budget. `head` was read from it already, and is valid until this returns.
+   */
   serve(
     stream: ByteStream,
     head: Uint8Array = EMPTY_BYTES,
@@ -83,8 +85,8 @@ export class Http1Server implements ConnectionServer {
   }
 
   /**
-   * Ends idle connections after `idleMs`, and the others when they have responded, or after `deadlineMs`. Resolves when all are
-   * gone. Streams that come later are destroyed.
+   * Ends idle connections after `idleMs`, and the others when they have responded, or after `deadlineMs`. Resolves when
+   * all are gone. Streams that come later are destroyed.
    */
   async stop(deadlineMs: number, idleMs = 0): Promise<void> {
     this.#isStopping = true;

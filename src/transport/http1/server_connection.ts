@@ -21,7 +21,10 @@ const SHORT_LINGER_MS = 1000;
  * tiny.
  */
 const BODY_PIECE_SIZE_MAX = 64 * 1024, UPGRADED_PIECE_SIZE_MAX = 1024;
-/** A request that awaits its body counts at least this much as unread input, which covers the state of its suspended handler. */
+/**
+ * A request that awaits its body counts at least this much as unread input, which covers the state of its suspended
+ * handler.
+ */
 const UNFINISHED_REQUEST_COST = 16 * 1024;
 const EVICTED = { status: 429, message: "too many unfinished requests (--max-buffered-bytes); retry later" };
 
@@ -278,7 +281,10 @@ export class ServerConnection
     this.#unread?.set(0);
   }
 
-  /** Each head and each piece of a body needs credit, since a body of one-byte chunks is as much work as a far larger one. */
+  /**
+   * Each head and each piece of a body needs credit, since a body of one-byte chunks is as much work as a far larger
+   * one.
+   */
   #hasTurn(): boolean {
     const { share } = this, { scheduler } = this.#server;
     const hasTurn = share === undefined || this.#turn === "granted" || scheduler.tryRead(share.time);

@@ -39,7 +39,9 @@ export interface Extension {
   readonly value: Uint8Array;
 }
 
-/** The signed part of a certificate. Object identifiers are in hexadecimal; names are the content of their DER sequence. */
+/**
+ * The signed part of a certificate. Object identifiers are in hexadecimal; names are the content of their DER sequence.
+ */
 export interface CertificateBody {
   readonly isVersion3: boolean;
   readonly serialNumber: string;

@@ -1,6 +1,6 @@
 /**
- * Writes the few forms of X.509 certificates (RFC 5280) that Keelson makes; the runtime signs them. A general ASN.1 library
- * took a third of the CPU time of a start with a secret. The tests compare the bytes with that library's.
+ * Writes the few forms of X.509 certificates (RFC 5280) that Keelson makes; the runtime signs them. A general ASN.1
+ * library took a third of the CPU time of a start with a secret. The tests compare the bytes with that library's.
  */
 
 import { Buffer } from "node:buffer";

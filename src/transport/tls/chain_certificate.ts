@@ -121,7 +121,9 @@ export class ChainCertificate {
     return this.#usages.length === 0 || this.#usages.includes(USAGES[usage]) || this.#usages.includes(ANY_USAGE);
   }
 
-  /** Whether the key of `parent` made this certificate's signature. False also for a key that the runtime cannot use. */
+  /**
+   * Whether the key of `parent` made this certificate's signature. False also for a key that the runtime cannot use.
+   */
   isSignedBy(parent: ChainCertificate): boolean {
     if (this.#signers.has(parent)) return true;
     try {

@@ -1,6 +1,6 @@
 /**
- * A CA whose key is derived from the cluster secret, so that every holder of the secret has the same CA without an exchange.
- * The labels, the derivation and the CA's name are frozen: certificates that users hold depend on them.
+ * A CA whose key is derived from the cluster secret, so that every holder of the secret has the same CA without an
+ * exchange. The labels, the derivation and the CA's name are frozen: certificates that users hold depend on them.
  */
 
 import { createECDH, createHash, hkdfSync, KeyObject } from "node:crypto";

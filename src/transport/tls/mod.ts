@@ -3,7 +3,8 @@
  * accepting the other side's certificate. It knows nothing of sockets (`io/system` does the handshakes), flags or
  * users.
  *
- * 1. A file that cannot be used never replaces one that could: the old contents stay in force, and the log says so once.
+ * 1. A file that cannot be used never replaces one that could: the old contents stay in force, and the log says so
+ *    once.
  * 2. A certificate's names are trusted only after its chain has been verified.
  * 3. No key or secret is ever part of a message.
  * 4. What is derived from a secret stays in memory, and the CA for clients never vouches for a peer.
@@ -20,10 +21,10 @@
  * - Stricter than Go: a keyUsage extension must allow `digitalSignature` (over TLS 1.2, the client gets a reset). A
  *   chain with policy constraints needs its root in the bundle. At most 32 intermediates are tried; Go tries 100.
  * - Looser than Go: the command line and gRPC proxy accept critical directory name constraints.
- * - Insecure cipher suites (RC4 and two others) are not supported. In `--cipher-suites` they draw a warning, or an error
- *   if no other suite is listed.
- * - On Deno, the runtime's verification rules apply, one address cannot serve both `http://` and `https://`, and reloads
- *   take up to a second. A port cannot have a public certificate beside a secret.
+ * - Insecure cipher suites (RC4 and two others) are not supported. In `--cipher-suites` they draw a warning, or an
+ *   error if no other suite is listed.
+ * - On Deno, the runtime's verification rules apply, one address cannot serve both `http://` and `https://`, and
+ *   reloads take up to a second. A port cannot have a public certificate beside a secret.
  */
 
 export { type Certificate, namesUser, readCertificate } from "./certificate.ts";

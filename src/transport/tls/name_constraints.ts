@@ -16,7 +16,9 @@ interface Subtree {
   readonly base: Uint8Array;
 }
 
-/** One form of name: what errors call it, the certificate's names of that form, and whether a name lies in a subtree. */
+/**
+ * One form of name: what errors call it, the certificate's names of that form, and whether a name lies in a subtree.
+ */
 interface Form {
   readonly label: string;
   names(certificate: Certificate): readonly string[];

@@ -1,4 +1,6 @@
-/** Which certificate a client gets from a port that has two: one derived from the secret, and a public one from a file. */
+/**
+ * Which certificate a client gets from a port that has two: one derived from the secret, and a public one from a file.
+ */
 
 import { type Condition, condition } from "../../base/conditions/condition.ts";
 import type { ClientHello } from "../../io/net.ts";
@@ -10,7 +12,8 @@ import { isForHost, matchesName } from "./host_names.ts";
  * names, or browsers and services share a load balancer. ALPN then decides. Every browser offers HTTP/1.1. gRPC clients
  * do not, and must get the derived certificate, since they trust its CA and may log in with their own certificate.
  *
- * ALPN cannot tell a browser from other HTTP clients, so `publicNames`, unless it is empty, restricts the public certificate.
+ * ALPN cannot tell a browser from other HTTP clients, so `publicNames`, unless it is empty, restricts the public
+ * certificate.
  */
 export function getsPublicCertificate(
   { serverName, protocols }: ClientHello,

@@ -28,7 +28,8 @@ import { WatchedFiles } from "./watched_files.ts";
 export interface SecurityOptions {
   /**
    * Provides this side's certificate, and adds its CAs to those of `caFile`. A peer must then present a certificate;
-   * a client may. `certificateFile` is then only for the clients that `getsPublicCertificate` selects. Needs `Security.open`.
+   * a client may. `certificateFile` is then only for the clients that `getsPublicCertificate` selects. Needs
+   * `Security.open`.
    */
   readonly secret?: SecretIdentity;
   /** With a secret, only these DNS names get `certificateFile`. If empty or undefined, all names that it covers do. */

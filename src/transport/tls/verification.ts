@@ -1,9 +1,11 @@
 /**
- * Certificate chain verification by the rules of Go's crypto/x509, for which the certificates of etcd's users were made.
+ * Certificate chain verification by the rules of Go's crypto/x509, for which the certificates of etcd's users were
+ * made.
  *
  * The runtime proves that the other side holds the key of its certificate, and checks single signatures for us. Its own
- * chain verification refuses much that Go accepts: an intermediate CA or a leaf as trust anchor, a bundle with an expired
- * and a renewed copy of a CA, two CAs with one subject, IP name constraints. It follows a single path; Go tries all.
+ * chain verification refuses much that Go accepts: an intermediate CA or a leaf as trust anchor, a bundle with an
+ * expired and a renewed copy of a CA, two CAs with one subject, IP name constraints. It follows a single path; Go tries
+ * all.
  *
  * As in Go, every path is tried, so a bundle may hold both an expired CA and its renewal. A CA's extended key usages,
  * path length and name constraints apply to everything below it. Host names match SANs, never the common name, and

@@ -1,9 +1,9 @@
 import { PROVIDER_DOCUMENT_SIZE_MAX, PROVIDER_TIMEOUT_MS } from "./limits.ts";
 
 /**
- * Reads a small document from an HTTPS server whose certificate the CA bundle (PEM) verifies, through HTTPS_PROXY if that
- * applies. Rejects with a reason for the server log, which quotes nothing of the response. Redirects are not followed: the
- * server must be the one that the operator, or the provider's own document, has named.
+ * Reads a small document from an HTTPS server whose certificate the CA bundle (PEM) verifies, through HTTPS_PROXY if
+ * that applies. Rejects with a reason for the server log, which quotes nothing of the response. Redirects are not
+ * followed: the server must be the one that the operator, or the provider's own document, has named.
  */
 export async function getDocument(url: string, ca: string, timeoutMs = PROVIDER_TIMEOUT_MS): Promise<string> {
   const { HttpClient } = await import("../../io/outbound/mod.ts");

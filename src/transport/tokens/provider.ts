@@ -121,8 +121,8 @@ function usernamesOf(claims: JWTPayload, rules: ProviderRules): string[] {
 }
 
 /**
- * The claim at a path such as `realm_access.roles`. Names may contain dots themselves (`kubernetes.io`, or a URL), so at each
- * level the longest name that exists is taken.
+ * The claim at a path such as `realm_access.roles`. Names may contain dots themselves (`kubernetes.io`, or a URL), so
+ * at each level the longest name that exists is taken.
  */
 function claimAt(claims: unknown, path: string): unknown {
   if (typeof claims !== "object" || claims === null) return undefined;

@@ -1,7 +1,8 @@
 /**
- * The hot messages of etcdserverpb without the protobuf library. Requests are decoded into plain objects whose byte fields are
- * views of the input, and responses are assembled from encoded parts. `state/apply` reads requests from log entries, and `api`
- * from calls. proto/plugins/codecs generates the decoders of flat requests, and the field numbers for the rest.
+ * The hot messages of etcdserverpb without the protobuf library. Requests are decoded into plain objects whose byte
+ * fields are views of the input, and responses are assembled from encoded parts. `state/apply` reads requests from log
+ * entries, and `api` from calls. proto/plugins/codecs generates the decoders of flat requests, and the field numbers
+ * for the rest.
  *
  * It knows nothing of stores, calls or errors of etcd.
  *

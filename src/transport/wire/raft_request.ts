@@ -36,8 +36,8 @@ export const HEADER_FIELD: number = InternalRaftRequestField.header;
 const TWO_48 = 2 ** 48;
 
 /**
- * A request id as etcd makes them: 16 bits of the member's id, then 48 bits of time and counter. Two numbers instead of a
- * bigint, since every write carries one.
+ * A request id as etcd makes them: 16 bits of the member's id, then 48 bits of time and counter. Two numbers instead of
+ * a bigint, since every write carries one.
  */
 export interface RequestId {
   /** The low 16 bits of the member id. */
@@ -65,7 +65,10 @@ export interface RaftRequest extends Requester {
   authRevision: number;
 }
 
-/** Encodes one entry. `requester` is the rest of its header (see `encodeRequester`): empty while access control is disabled. */
+/**
+ * Encodes one entry. `requester` is the rest of its header (see `encodeRequester`): empty while access control is
+ * disabled.
+ */
 export function encodeRaftRequest(
   operation: number,
   body: Uint8Array,

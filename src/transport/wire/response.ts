@@ -1,6 +1,6 @@
 /**
- * Responses as parts: runs of bytes already in wire form, and sources that copy large contents out of the store only when
- * there is space for them on the wire.
+ * Responses as parts: runs of bytes already in wire form, and sources that copy large contents out of the store only
+ * when there is space for them on the wire.
  */
 import type { Handles } from "../../base/handles.ts";
 import { RangeResponseTag, ResponseHeaderField, ResponseHeaderTag } from "../../gen/fields/etcdserverpb.ts";
@@ -15,7 +15,9 @@ true satisfies Handles<typeof ResponseHeaderField, "clusterId" | "memberId" | "r
 const HEADER_TAG = RangeResponseTag.header;
 const reader = new WireReader(EMPTY_BYTES);
 
-/** The revision in the header that a response begins with; 0 if there is none. The rest of the response may be missing. */
+/**
+ * The revision in the header that a response begins with; 0 if there is none. The rest of the response may be missing.
+ */
 export function responseRevision(response: Uint8Array = EMPTY_BYTES): number {
   if (response[0] !== HEADER_TAG) return 0;
   reader.reset(response, 1);
@@ -38,7 +40,9 @@ export interface PartSource {
 
 export type Part = Uint8Array | PartSource;
 
-/** A message made of parts, in order; what they hold belongs to a reservation, which ends when the message is closed. */
+/**
+ * A message made of parts, in order; what they hold belongs to a reservation, which ends when the message is closed.
+ */
 export class Parts implements PartSource {
   readonly size: number;
   readonly #parts: readonly Part[];

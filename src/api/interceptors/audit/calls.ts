@@ -52,7 +52,9 @@ export function withAudit(methods: readonly ServiceMethod[], options: AuditOptio
   });
 }
 
-/** What a request is about. Most reads are never recorded, so a small one is kept and described only if it is refused. */
+/**
+ * What a request is about. Most reads are never recorded, so a small one is kept and described only if it is refused.
+ */
 class Subject {
   readonly isChange: boolean;
   readonly #method: DeclaredMethod;

@@ -7,7 +7,9 @@ export const AUDIT_NAME_SIZE_MAX = 1024;
 /** Once a line's keys take this many characters, further keys are omitted and only their number is written. */
 export const AUDIT_RANGES_SIZE_MAX = 8 * 1024;
 
-/** JSON without braces, such as `"about":{"role":"r"},"keys":[{"do":"revoke","key":"a","end":"b"}]`. It may be empty. */
+/**
+ * JSON without braces, such as `"about":{"role":"r"},"keys":[{"do":"revoke","key":"a","end":"b"}]`. It may be empty.
+ */
 export function subjectText({ about, keys = [] }: AuditSubject): string {
   const keysField = keysText(keys);
   if (about === undefined) return keysField;

@@ -14,8 +14,8 @@ export const DECODED_FIELDS_MAX = 1024;
 const DECODED_DEPTH_MAX = 64;
 
 /**
- * Whether a message is within the limits and well-formed. The library ignores wire types, so in a malformed message it could
- * find other fields than were counted here.
+ * Whether a message is within the limits and well-formed. The library ignores wire types, so in a malformed message it
+ * could find other fields than were counted here.
  */
 export function isDecodable(descriptor: DescMessage, bytes: Uint8Array): boolean {
   try {
@@ -26,7 +26,10 @@ export function isDecodable(descriptor: DescMessage, bytes: Uint8Array): boolean
   }
 }
 
-/** Adds the fields of a message to `count`, and stops beyond the limit. Infinity: the library would not read it as etcd does. */
+/**
+ * Adds the fields of a message to `count`, and stops beyond the limit. Infinity: the library would not read it as etcd
+ * does.
+ */
 function countFields({ fields }: DescMessage, reader: WireReader, count: number, depth: number): number {
   if (depth > DECODED_DEPTH_MAX) return Infinity;
   while (reader.position < reader.end && ++count <= DECODED_FIELDS_MAX) {

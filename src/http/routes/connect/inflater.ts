@@ -4,11 +4,15 @@ import { compressionGzip } from "@connectrpc/connect-node";
 /** Counts bytes in the budget. Returns a promise if they have to wait for memory. */
 export type Hold = (size: number) => Promise<void> | undefined;
 
-/** Decompresses one request at a time, because each may grow a thousandfold before its size is known and can be counted. */
+/**
+ * Decompresses one request at a time, because each may grow a thousandfold before its size is known and can be counted.
+ */
 export class Inflater {
   #last: Promise<void> = Promise.resolve();
 
-  /** `hold` counts the result. If it has to wait for memory, the result is dropped meanwhile, and made again afterwards. */
+  /**
+   * `hold` counts the result. If it has to wait for memory, the result is dropped meanwhile, and made again afterwards.
+   */
   async inflate(compressed: Uint8Array, sizeMax: number, hold: Hold): Promise<Uint8Array> {
     const { bytes, wait } = await this.#enqueue(compressed, sizeMax, (bytes) => {
       const wait = hold(bytes.length);

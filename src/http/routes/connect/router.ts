@@ -1,6 +1,6 @@
 /**
- * A unary method on Connect's router, which decodes the request, calls the method, and encodes its response or error. That
- * takes about twice the CPU time of all the rest of a get.
+ * A unary method on Connect's router, which decodes the request, calls the method, and encodes its response or error.
+ * That takes about twice the CPU time of all the rest of a get.
  */
 
 import { type DescMethod, type DescMethodUnary, fromBinary, type Message } from "@bufbuild/protobuf";

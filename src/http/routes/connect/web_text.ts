@@ -1,6 +1,6 @@
 /**
- * gRPC-Web's text form, the default of the gRPC project's browser client. A body is a sequence of base64 texts, each with its
- * own padding, so that a sender can flush at any byte.
+ * gRPC-Web's text form, the default of the gRPC project's browser client. A body is a sequence of base64 texts, each
+ * with its own padding, so that a sender can flush at any byte.
  */
 
 import { Buffer } from "node:buffer";

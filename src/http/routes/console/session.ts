@@ -54,7 +54,9 @@ export class Sessions {
     }
   }
 
-  /** The browser loses the cookie even if the token cannot be ended, because its user may be leaving a shared computer. */
+  /**
+   * The browser loses the cookie even if the token cannot be ended, because its user may be leaving a shared computer.
+   */
   async #end(request: HttpRequest): Promise<Response> {
     const token = this.tokenOf(request), ended = token === undefined ? undefined : this.#central.logOut(token, request);
     const response = await ended?.catch((reason) => connectErrorResponse(request, reason)) ?? noContent();

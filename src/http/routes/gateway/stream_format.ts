@@ -14,7 +14,10 @@ export function lineFormat(output: DescMessage): StreamFormat {
   return {
     fields: RESPONSE_FIELDS,
     encode: (message) => concatBytes([RESULT_START, messageToJson(output, message, "proto_escaped"), RESULT_END]),
-    /** A line is one HTTP chunk or WebSocket message however long it is, because clients such as etcd3gw parse each by itself. */
+    /**
+     * A line is one HTTP chunk or WebSocket message however long it is, because clients such as etcd3gw parse each by
+     * itself.
+     */
     *pieces(message) {
       const json = () => jsonPieces(output, message, "proto_escaped", STREAMED_PIECE_SIZE);
       yield* withSize(message, json, (size) => [RESULT_START.length + size + RESULT_END.length, RESULT_START]);

@@ -1,5 +1,6 @@
 /**
- * JSON for the protocols that have it: the limits of a request, cutting bytes into values, and printing protobuf as JSON.
+ * JSON for the protocols that have it: the limits of a request, cutting bytes into values, and printing protobuf as
+ * JSON.
  *
  * Read: bounds, values, output, writer.
  */

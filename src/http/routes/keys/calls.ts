@@ -58,7 +58,10 @@ export class Calls {
     return this.#request.isOver;
   }
 
-  /** See `Call.origin`. A call that cleans up after the client has left has none, so that it is repeated after a failover. */
+  /**
+   * See `Call.origin`. A call that cleans up after the client has left has none, so that it is repeated after a
+   * failover.
+   */
   get origin(): Call["origin"] {
     return this.isClosed ? undefined : this;
   }

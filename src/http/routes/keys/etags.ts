@@ -1,8 +1,8 @@
 /**
  * ETags, and the conditional headers of RFC 9110, section 13.
  *
- * An ETag is `"CLUSTER-REVISION-CHECKSUM"`. A cluster that is wiped or restored repeats its ID and its revisions, so the CRC-32C
- * of the value is needed too.
+ * An ETag is `"CLUSTER-REVISION-CHECKSUM"`. A cluster that is wiped or restored repeats its ID and its revisions, so
+ * the CRC-32C of the value is needed too.
  */
 
 import { updateCrc32c } from "../../../base/crc32c.ts";
@@ -35,7 +35,9 @@ export function allowConditions({ headers }: HttpRequest, ...supported: Conditio
   if (name !== undefined) throw badRequest(`this request does not support the header ${name}`);
 }
 
-/** The ETags that a conditional header lists, as `etagOf` made them; undefined without that header. Throws an RpcError. */
+/**
+ * The ETags that a conditional header lists, as `etagOf` made them; undefined without that header. Throws an RpcError.
+ */
 export function conditionOf({ headers }: HttpRequest, name: Condition): string[] | "*" | undefined {
   const value = headers.get(name);
   if (value === undefined || value === "*") return value;

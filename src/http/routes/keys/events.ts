@@ -10,9 +10,9 @@
  *     progress              {}                                  the last position still holds
  *     interrupted, failed   problem details                     the stream ends
  *
- * `reset` replaces the ID. Otherwise a client that lost its connection in the middle of the state would resume from its old
- * position, on a member that still has it, with some of its keys missing. An empty ID would not do: r3labs/sse ignores it, and a
- * browser would fall back to the position in its URL.
+ * `reset` replaces the ID. Otherwise a client that lost its connection in the middle of the state would resume from its
+ * old position, on a member that still has it, with some of its keys missing. An empty ID would not do: r3labs/sse
+ * ignores it, and a browser would fall back to the position in its URL.
  *
  * Every block has data, because many libraries deliver a block without data as an empty message.
  */
@@ -28,10 +28,14 @@ import { problemOf } from "./errors.ts";
 export const RESET = "id: none\nevent: reset\ndata: {}\n\n";
 export const HEARTBEAT = "event: progress\ndata: {}\n\n";
 
-/** Bytes of entries in one message of the state, unless it has only one. Go's libraries refuse an event above 64 KiB. */
+/**
+ * Bytes of entries in one message of the state, unless it has only one. Go's libraries refuse an event above 64 KiB.
+ */
 const STATE_MESSAGE_SIZE_MAX = 60 * 1024;
 
-/** The last lines of an event. The ID comes last, so that a reader which ignores the blank line never takes it early. */
+/**
+ * The last lines of an event. The ID comes last, so that a reader which ignores the blank line never takes it early.
+ */
 function eventEnd(position: string): string {
   return `id: ${position}\n\n`;
 }

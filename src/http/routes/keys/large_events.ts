@@ -1,8 +1,9 @@
 /**
- * A message of Observe with large changes, converted piece by piece while the client reads, so that a paused client holds one piece.
+ * A message of Observe with large changes, converted piece by piece while the client reads, so that a paused client
+ * holds one piece.
  *
- * The name of a field says whether its bytes are UTF-8, and an entry's revision decides what precedes it. Both are known only
- * after its bytes, so the response is read twice.
+ * The name of a field says whether its bytes are UTF-8, and an entry's revision decides what precedes it. Both are
+ * known only after its bytes, so the response is read twice.
  */
 
 import { fromBinary } from "@bufbuild/protobuf";

@@ -1,8 +1,9 @@
 /**
  * The leases of keys that are put with a TTL. Each such put grants one, and the write that replaces it revokes it.
  *
- * A lease of another client must never be revoked, so ours are known by their IDs: the high half is the key's checksum. A
- * revocation that fails is not reported, because the client needs the outcome of its write, and the lease still expires.
+ * A lease of another client must never be revoked, so ours are known by their IDs: the high half is the key's checksum.
+ * A revocation that fails is not reported, because the client needs the outcome of its write, and the lease still
+ * expires.
  */
 
 import { updateCrc32c } from "../../../base/crc32c.ts";

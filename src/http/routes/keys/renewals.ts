@@ -27,7 +27,8 @@ export async function renew(request: HttpRequest, query: Query, calls: Calls): P
   const [etag] = etags, revision = modRevisionOf(calls.services.clusterId, etag);
   if (revision === undefined) throw NOT_RENEWED;
   calls.part = { isFollowUp: false, isRenewal: true };
-  // Both reads are linearizable: this member may not yet have applied the write that acquired the lock, or that took it away.
+  // Both reads are linearizable: this member may not yet have applied the write that acquired the lock, or that took it
+  // away.
   const unchanged = { key, minModRevision: revision, maxModRevision: revision };
   const ID = await calls.call(KV.method.range, unchanged).then(({ kvs: [entry] }) =>
     entry !== undefined && etagOf(calls.services.clusterId, entry) === etag ? entry.lease : 0n

@@ -87,7 +87,9 @@ const PAGE = { prefix: BYTES, after: v.optional(BYTES), limit: v.optional(LIMIT)
 /** `stream` has no effect. `Subscribe` of r3labs/sse adds it. */
 const WATCH = { watch: FLAG, lastEventId: v.optional(v.string(), ""), stream: v.optional(v.string()) };
 
-/** The parameters of each kind of request. A flag that chooses the kind may also be present, and false, in the others. */
+/**
+ * The parameters of each kind of request. A flag that chooses the kind may also be present, and false, in the others.
+ */
 const FORMS = {
   "a get": v.object({ key: KEY, ...READ }),
   "a list": v.object({ ...PAGE, keys: FLAG }),

@@ -30,8 +30,8 @@ export function valueContent(value: Uint8Array, etag: string): Content {
 }
 
 /**
- * `last` is the name of the last item, if more follow. `next` is only a query, so it also works behind a proxy that serves these
- * routes under another path.
+ * `last` is the name of the last item, if more follow. `next` is only a query, so it also works behind a proxy that
+ * serves these routes under another path.
  */
 export function pageContent(
   query: Readonly<Record<string, string>>,

@@ -1,6 +1,7 @@
 /**
- * Pages for operators, as etcd serves them: health, metrics, the version, /debug/vars, and profiles that `go tool pprof` reads.
- * They are ordinary routes of Hono, and use nothing but `c.req`, so a front thread can pass their requests on.
+ * Pages for operators, as etcd serves them: health, metrics, the version, /debug/vars, and profiles that
+ * `go tool pprof` reads. They are ordinary routes of Hono, and use nothing but `c.req`, so a front thread can pass
+ * their requests on.
  *
  * It knows nothing of members: what the pages show is given to it.
  *

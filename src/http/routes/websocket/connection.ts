@@ -71,7 +71,10 @@ export class WebSocketConnection implements FrameListener, RequestBody {
     throw CANCELED;
   }
 
-  /** Gives `take` a message in chunks, as a socket would, so that a large one blocks no other client. Rejects once the socket is closed. */
+  /**
+   * Gives `take` a message in chunks, as a socket would, so that a large one blocks no other client. Rejects once the
+   * socket is closed.
+   */
   async pass(message: Uint8Array, take: ChunkReader, pacing?: Pacing): Promise<void> {
     for (let at = 0; at < message.length; at += CHUNK_SIZE_MAX) {
       if (at > 0) await pacing?.pace();

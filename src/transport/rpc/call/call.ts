@@ -34,7 +34,9 @@ export type Code = typeof Code[keyof typeof Code];
 /** A response that is not OK. Thrown by handlers or passed to `fail`; its text reaches the client as it is. */
 export class RpcError extends Error {
   readonly code: Code;
-  /** A serialized google.rpc.Status for the `grpc-status-details-bin` trailer, if there is more to say than the text. */
+  /**
+   * A serialized google.rpc.Status for the `grpc-status-details-bin` trailer, if there is more to say than the text.
+   */
   readonly details: Uint8Array | undefined;
 
   constructor(code: Code, message: string, details?: Uint8Array) {
@@ -55,7 +57,10 @@ export const OUT_OF_TIME: RpcError = new RpcError(Code.DEADLINE_EXCEEDED, "conte
  */
 export const PROXY_METADATA = "keelson-proxy";
 
-/** Request metadata: names are lower case; of a repeated name `get` gives the first value. Binary (`-bin`) values are base64 text. */
+/**
+ * Request metadata: names are lower case; of a repeated name `get` gives the first value. Binary (`-bin`) values are
+ * base64 text.
+ */
 export interface Metadata {
   get(name: string): string | undefined;
   entries(): Iterable<readonly [name: string, value: string]>;
@@ -68,7 +73,10 @@ export interface Metadata {
 export interface RequestPart {
   /** The client's limits have admitted an earlier call of the request. */
   readonly isFollowUp: boolean;
-  /** The request renews a lease, and returns nothing that it reads. Its calls are exempt from limits, as a keep-alive is. */
+  /**
+   * The request renews a lease, and returns nothing that it reads. Its calls are exempt from limits, as a keep-alive
+   * is.
+   */
   readonly isRenewal?: boolean;
   /** The call grants the lease for a put of this key, or follows that grant. */
   readonly leaseKey?: Uint8Array;
@@ -100,10 +108,10 @@ export interface Call {
   /** True once the call has completed, was canceled, timed out or lost its connection. Later responses are dropped. */
   readonly isClosed: boolean;
   /**
-   * `listener` runs once, synchronously, if the call ends before the handler has responded to it: CANCELED "context canceled"
-   * (client reset, connection lost), DEADLINE_EXCEEDED "context deadline exceeded", UNAVAILABLE (the server stops), or what
-   * a listener of a stream has thrown. The transport has then responded to the client itself. Called at once if that already
-   * happened.
+   * `listener` runs once, synchronously, if the call ends before the handler has responded to it: CANCELED "context
+   * canceled" (client reset, connection lost), DEADLINE_EXCEEDED "context deadline exceeded", UNAVAILABLE (the server
+   * stops), or what a listener of a stream has thrown. The transport has then responded to the client itself. Called at
+   * once if that already happened.
    */
   onCancel(listener: (cause: RpcError) => void): void;
 }
@@ -112,7 +120,9 @@ export interface Call {
 export interface MessageBody {
   /** Exact size of the message in bytes. */
   readonly size: number;
-  /** Writes the next bytes at the start of `target` and returns how many: at least 1 until `size` have been produced. */
+  /**
+   * Writes the next bytes at the start of `target` and returns how many: at least 1 until `size` have been produced.
+   */
   read(target: Uint8Array): number;
   /**
    * Resolves when the next `read` can return bytes or throw. It exists only if the bytes may come from another thread
@@ -145,7 +155,10 @@ export interface StreamCall extends Call {
   /** Stops and restarts the delivery of messages; the client's flow-control window fills meanwhile. */
   pause(): void;
   resume(): void;
-  /** Queues one message, copied before this returns. False: more than the high-water mark waits; hold back until `onDrain`. */
+  /**
+   * Queues one message, copied before this returns. False: more than the high-water mark waits; hold back until
+   * `onDrain`.
+   */
   send(message: Uint8Array): boolean;
   /** As `send`, for a large message; further sends queue behind it. */
   sendBody(body: MessageBody): boolean;
@@ -170,8 +183,8 @@ export interface StreamCall extends Call {
 }
 
 /**
- * One RPC. A handler may respond synchronously, later from a callback, or be async: an exception or rejection that is an
- * RpcError becomes that status, any other becomes UNKNOWN with its text.
+ * One RPC. A handler may respond synchronously, later from a callback, or be async: an exception or rejection that is
+ * an RpcError becomes that status, any other becomes UNKNOWN with its text.
  */
 export type Method = MethodName & MethodHandler;
 

@@ -6,8 +6,8 @@
  * Invariants
  * 1. A call ends once: by its handler's response, or by cancellation, of which the handler is notified.
  * 2. An oversized message is refused on its length prefix, before any of it is buffered.
- * 3. A message that is large or arrives in parts is taken only once there is space for all of it; its stream is paused until
- *    then. A unary request counts until its call has ended, as its handler may keep it.
+ * 3. A message that is large or arrives in parts is taken only once there is space for all of it; its stream is paused
+ *    until then. A unary request counts until its call has ended, as its handler may keep it.
  * 4. No call owns a timer: deadlines share one wheel.
  *
  * Read: go_quote, timeout, status, gzip, request; deadlines, shared; call, unary_call, stream_call; router.

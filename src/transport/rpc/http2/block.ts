@@ -1,6 +1,6 @@
 /**
- * Bytes that wait for their receiver. Small pieces share a block: thousands of tiny messages, each in an array of its own,
- * would take many times the memory that the budget counts for them.
+ * Bytes that wait for their receiver. Small pieces share a block: thousands of tiny messages, each in an array of its
+ * own, would take many times the memory that the budget counts for them.
  */
 export class Block {
   readonly bytes: Uint8Array;

@@ -25,7 +25,10 @@ export class FrameWriter {
   hasServed = false;
   /** True while the caller is certain to flush afterwards, so that writes need not schedule a flush. */
   isFlushCertain = false;
-  /** The connection carries streams whose client may stop reading it for as long as it likes. See `Http2Stream.tryWriteNow`. */
+  /**
+   * The connection carries streams whose client may stop reading it for as long as it likes. See
+   * `Http2Stream.tryWriteNow`.
+   */
   mayPause = false;
 
   readonly #socket: ByteStream;

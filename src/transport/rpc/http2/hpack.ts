@@ -31,7 +31,10 @@ export class HpackError extends Error {
 /** The buffer for Huffman decoding. All decoders share it, since it holds nothing between two strings. */
 let scratch = new Uint8Array(4096);
 
-/** node:buffer's own conversion is 2 x faster than TextDecoder on the short strings seen here; very short ones are faster by hand. */
+/**
+ * node:buffer's own conversion is 2 x faster than TextDecoder on the short strings seen here; very short ones are
+ * faster by hand.
+ */
 const latin1Slice = Buffer.prototype.latin1Slice as (this: Uint8Array, start: number, end: number) => string;
 
 function latin1Text(bytes: Uint8Array, start: number, end: number): string {

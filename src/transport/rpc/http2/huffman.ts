@@ -2,7 +2,8 @@
  * The Huffman code of HPACK (RFC 7541, appendix B). The code is canonical: among codes of one length the values count
  * up with the symbol, so the lengths alone define it.
  *
- * Decoding walks an automaton four bits at a time. No code is shorter than five bits, so a step emits one symbol at most:
+ * Decoding walks an automaton four bits at a time. No code is shorter than five bits, so a step emits one symbol at
+ * most:
  *
  *   step = state * 16 + nibble  ->  next state << 9 | emits << 8 | symbol
  */
@@ -77,7 +78,9 @@ export function huffmanDecodedSizeMax(size: number): number {
   return Math.floor(size * 8 / 5);
 }
 
-/** Decodes `source[start, end)` into `target` from its beginning; returns the size, or -1 where the coding is invalid. */
+/**
+ * Decodes `source[start, end)` into `target` from its beginning; returns the size, or -1 where the coding is invalid.
+ */
 export function huffmanDecode(source: Uint8Array, start: number, end: number, target: Uint8Array): number {
   let state = ROOT;
   let size = 0;

@@ -1,8 +1,8 @@
 /** Limits shared by several files of this folder. */
 
 /**
- * Bytes that a client may send on a stream before the handler has taken them; then it waits for WINDOW_UPDATE. They arrive
- * whether or not there is space for their message, so the window is the protocol's default, as in grpc-go.
+ * Bytes that a client may send on a stream before the handler has taken them; then it waits for WINDOW_UPDATE. They
+ * arrive whether or not there is space for their message, so the window is the protocol's default, as in grpc-go.
  */
 export const HTTP2_STREAM_WINDOW_SIZE = 65_535;
 /**

@@ -11,7 +11,9 @@ const TICK_MS = 1000;
  * memory.
  */
 const STALL_SWEEP_TICKS = 15;
-/** After the deadline of a drain, clients have this long to close their connections. Slow ones must not delay the stop. */
+/**
+ * After the deadline of a drain, clients have this long to close their connections. Slow ones must not delay the stop.
+ */
 export const DRAIN_CLOSE_MS = 100;
 
 /** Serves HTTP/2 on byte streams. Accepting them and detecting their protocol is left to the caller. */
@@ -57,7 +59,10 @@ export class Http2Server implements ConnectionOwner {
     return count;
   }
 
-  /** Takes over a connection, and its share of the budget. `initialBytes` were read from it already, from the preface on. */
+  /**
+   * Takes over a connection, and its share of the budget. `initialBytes` were read from it already, from the preface
+   * on.
+   */
   serve(
     stream: ByteStream,
     initialBytes: Uint8Array = EMPTY_BYTES,

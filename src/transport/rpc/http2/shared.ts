@@ -9,7 +9,9 @@ import type { Application } from "./stream.ts";
 
 /** The default limit on concurrent streams of a connection. Further streams get REFUSED_STREAM. */
 const HTTP2_CONCURRENT_STREAMS_MAX = 0xffff_ffff;
-/** Size of a request's header list (grpc-go: 16 MiB); above it the stream is reset (FRAME_SIZE_ERROR, as grpc-go does). */
+/**
+ * Size of a request's header list (grpc-go: 16 MiB); above it the stream is reset (FRAME_SIZE_ERROR, as grpc-go does).
+ */
 const HTTP2_HEADER_LIST_SIZE_MAX = 256 * 1024;
 
 export interface Http2ServerOptions extends Partial<PingOptions> {

@@ -57,7 +57,9 @@ export interface StreamHandler {
   onEnd(): void;
   /** The queue has fallen below the low-water mark after a write returned false. */
   onDrain(): void;
-  /** On "stopping" and "exhausted" the handler may still end the stream with a response; otherwise the client is gone. */
+  /**
+   * On "stopping" and "exhausted" the handler may still end the stream with a response; otherwise the client is gone.
+   */
   onAbort(cause: AbortCause): void;
 }
 
@@ -101,8 +103,8 @@ export class Http2Stream extends SendQueue {
    */
   endsAtDrain = false;
   /**
-   * After an early response, the rest of the request is read and dropped. Some clients, such as httpx, send all of it before they
-   * look at the response, and do not notice a reset while they wait for window.
+   * After an early response, the rest of the request is read and dropped. Some clients, such as httpx, send all of it
+   * before they look at the response, and do not notice a reset while they wait for window.
    */
   awaitsRequestEnd = false;
   /** The response is complete, and the stream only waits for the rest of the request. */
@@ -246,7 +248,8 @@ export class Http2Stream extends SendQueue {
       this.resume();
       return this.widen();
     }
-    // RFC 9113, section 8.1: a response may come before the request is complete; NO_ERROR asks the client to stop sending.
+    // RFC 9113, section 8.1: a response may come before the request is complete; NO_ERROR asks the client to stop
+    // sending.
     if (isAhead) writer.reset(this.id, ErrorCode.NO_ERROR);
     this.#table.close(this, isAhead);
   }
@@ -458,7 +461,10 @@ export class StreamTable {
     this.security = socket.security;
   }
 
-  /** Sends GOAWAY and lets open streams finish. Does nothing if that would end a gRPC stream, as on a proxy's connection. */
+  /**
+   * Sends GOAWAY and lets open streams finish. Does nothing if that would end a gRPC stream, as on a proxy's
+   * connection.
+   */
   retire(): void {
     if (!this.values().some(({ endsAtDrain }) => endsAtDrain)) this.connection.drain();
   }
@@ -489,7 +495,8 @@ export class StreamTable {
    */
   countHeld(size: number): void {
     this.#heldSize += size;
-    // One large upload is limited by its own window. Narrowing could make that window negative, which httpx cannot handle.
+    // One large upload is limited by its own window. Narrowing could make that window negative, which httpx cannot
+    // handle.
     if (this.#heldSize <= HTTP2_HELD_SIZE_MAX || this.isNarrow || this.size === 1) return;
     this.windowSlack = HTTP2_STREAM_WINDOW_SIZE - HTTP2_NARROW_WINDOW_SIZE;
     this.#setInitialWindow(HTTP2_NARROW_WINDOW_SIZE);

@@ -23,7 +23,9 @@ import { Lane } from "./lane.ts";
 import { Link, type LinkEnd } from "./link.ts";
 import { decodeStatus, encodeStatus, nextId, PartFlag, RECORD_HEAD_SIZE, ToCore, ToFront } from "./records.ts";
 
-/** Bytes of a connection's responses that may wait for the ring. Beyond them the core thread takes none of its requests. */
+/**
+ * Bytes of a connection's responses that may wait for the ring. Beyond them the core thread takes none of its requests.
+ */
 const RELAY_RESPONSES_SIZE_MAX = 64 * 1024;
 
 export interface CoreRelayParts {

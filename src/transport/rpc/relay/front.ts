@@ -126,7 +126,9 @@ export class FrontLane extends Lane {
     stream.listen();
   }
 
-  /** Calls `onDone` once the core thread has handled what was sent so far, or the lane is closed. One wait at a time. */
+  /**
+   * Calls `onDone` once the core thread has handled what was sent so far, or the lane is closed. One wait at a time.
+   */
   afterCoreTurn(onDone: () => void): void {
     if (this.isClosed) return onDone();
     this.#onPong = onDone;
@@ -141,7 +143,8 @@ export class FrontLane extends Lane {
 
   override trySend(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
     const { share } = this;
-    // The transport has admitted the request, so it is refused only behind a backlog, and when the whole budget is used.
+    // The transport has admitted the request, so it is refused only behind a backlog, and when the whole budget is
+    // used.
     if (this.#isHeld && !share.canOverrun(bytes.length) && !share.hasRoomFor(bytes.length)) {
       share.noteRefusal();
       return false;

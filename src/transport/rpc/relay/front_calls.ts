@@ -40,7 +40,9 @@ export class FrontUnary implements FrontCall {
   }
 }
 
-/** Each direction has a window, so a stream whose handler or client is slow holds up no other call of its connection. */
+/**
+ * Each direction has a window, so a stream whose handler or client is slow holds up no other call of its connection.
+ */
 export class FrontStream implements FrontCall {
   readonly id: number;
   readonly call: StreamCall;

@@ -2,11 +2,13 @@
 
 /** Bytes that one connection puts into a full ring before the next one has its turn. */
 export const RELAY_SLICE_SIZE = 16 * 1024;
-/** Bytes of a connection's requests that may wait for the core thread. Beyond them its front stops reading the socket. */
+/**
+ * Bytes of a connection's requests that may wait for the core thread. Beyond them its front stops reading the socket.
+ */
 export const RELAY_REQUESTS_SIZE_MAX = 64 * 1024;
 /**
- * The core thread reports the requests that it has taken once they add up to this size. So a front knows of any backlog of at
- * least this size, and counts it for both threads. A smaller one is counted by the queue that holds it.
+ * The core thread reports the requests that it has taken once they add up to this size. So a front knows of any backlog
+ * of at least this size, and counts it for both threads. A smaller one is counted by the queue that holds it.
  */
 export const RELAY_BACKLOG_SIZE_MIN = RELAY_REQUESTS_SIZE_MAX / 4;
 /** Bytes of a stream's messages that may be on their way to its handler, and to its client. */

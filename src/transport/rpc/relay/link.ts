@@ -121,7 +121,9 @@ export class Link {
     this.#frameLaneId = NO_LANE;
   }
 
-  /** Stops reading. The wait for the bell has to end too, since it keeps `onFrame` and all that it refers to in memory. */
+  /**
+   * Stops reading. The wait for the bell has to end too, since it keeps `onFrame` and all that it refers to in memory.
+   */
   close(): void {
     this.#isClosed = true;
     this.#parts.waker.wake(this.#parts.end.ownBell);

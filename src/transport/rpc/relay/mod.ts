@@ -1,17 +1,17 @@
 /**
- * Calls across threads. A front thread gets `Method`s that look like the services' own; the core thread gets calls that look
- * like a transport's. Between them are two rings in shared memory. The relay knows nothing of etcd, of sockets or of how threads
- * are started, so the simulation runs it as it is.
+ * Calls across threads. A front thread gets `Method`s that look like the services' own; the core thread gets calls that
+ * look like a transport's. Between them are two rings in shared memory. The relay knows nothing of etcd, of sockets or
+ * of how threads are started, so the simulation runs it as it is.
  *
  * Invariants
  * 1. Each connection of a client has a lane. The records of a lane arrive in order; lanes do not wait for each other.
  * 2. A thread always empties its ring. Records that it has no time for wait in their lane, in that client's budget.
- * 3. No thread ever blocks. Where a ring is full, lanes keep their records and take turns. A lane that keeps too much holds
- *    its own client back: the front stops reading the socket, the core thread stops taking the lane's requests.
+ * 3. No thread ever blocks. Where a ring is full, lanes keep their records and take turns. A lane that keeps too much
+ *    holds its own client back: the front stops reading the socket, the core thread stops taking the lane's requests.
  * 4. A large response stays in the store. The front fetches it in pieces while the client reads.
  * 5. The front keeps the deadlines, and the core thread counts the statistics of calls.
- * 6. The transport's reservation for a request also covers its way to the core thread. Only a backlog of a few kilobytes
- *    (`RELAY_BACKLOG_SIZE_MIN`) counts a second time.
+ * 6. The transport's reservation for a request also covers its way to the core thread. Only a backlog of a few
+ *    kilobytes (`RELAY_BACKLOG_SIZE_MIN`) counts a second time.
  *
  * Lanes share nothing, so an event crosses the ring once for each of its watchers. docs/sizing.md states that limit.
  *
