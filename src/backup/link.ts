@@ -38,7 +38,7 @@ export function positionAfter(crypto: Crypto, from: ChainPosition, entries: read
 }
 
 /** Compares two positions with the same index. */
-export function compareRecordings(a: ChainPosition, b: ChainPosition): "same" | "different" | "unknown" {
+export function comparePositions(a: ChainPosition, b: ChainPosition): "same" | "different" | "unknown" {
   if (a.term !== b.term) return "different";
   if (a.link === NO_LINK || b.link === NO_LINK) return "unknown";
   return a.link === b.link ? "same" : "different";

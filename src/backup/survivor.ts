@@ -15,7 +15,7 @@ import { newestRecording } from "./choice.ts";
 import type { LoadParts } from "./database_file.ts";
 import { BackupError, unlessDamaged } from "./error.ts";
 import type { End, Recording } from "./recording.ts";
-import { type ChainPosition, compareRecordings, NO_LINK } from "./link.ts";
+import { type ChainPosition, comparePositions, NO_LINK } from "./link.ts";
 import { LogCursor } from "./log_cursor.ts";
 import { replay, stateAt } from "./replay.ts";
 import { positionIn, walkLog } from "./walk.ts";
@@ -115,7 +115,7 @@ async function ownPosition(
 /** Checks an archive that has no newer entries. It must still be the same log, since the survivor may be stale. */
 function requireSameEnd(recording: Recording, own: ChainPosition | undefined, state: OfflineState): void {
   const end = recording.end!;
-  if (own !== undefined && compareRecordings(own, end) === "different") throw contradiction(recording, end.index);
+  if (own !== undefined && comparePositions(own, end) === "different") throw contradiction(recording, end.index);
   // Format 1 has no links, and may have noted the revision a moment late.
   if (recording.timeline.isFormat1 && end.revision > state.revision + 1) throw contradiction(recording, end.index);
 }
@@ -132,7 +132,7 @@ async function isProvenAt(
   const chunk = name && await unlessDamaged(timeline.readChunk(name));
   const archived = chunk ? positionIn(timeline, chunk, own.index) : bases.find(({ index }) => index === own.index);
   if (archived === undefined) return false;
-  const verdict = compareRecordings(own, archived);
+  const verdict = comparePositions(own, archived);
   if (verdict === "different") throw contradiction(recording, own.index);
   if (verdict === "same") return true;
   // Without links, the states themselves are compared.

@@ -3,7 +3,7 @@
 import type { Entry } from "../cluster/raft/mod.ts";
 import { DamagedObjectError, isDamage } from "./error.ts";
 import { type Chunk, endOf, type Note, startOf } from "./format.ts";
-import { type ChainPosition, compareRecordings, positionAfter } from "./link.ts";
+import { type ChainPosition, comparePositions, positionAfter } from "./link.ts";
 import { type ChunkName, pathFrom } from "./names.ts";
 import type { Timeline } from "./timeline.ts";
 
@@ -43,7 +43,7 @@ export async function* walkLog(
     let chunk: Chunk;
     try {
       chunk = await reads.get(next)!;
-      if (compareRecordings(positionIn(timeline, chunk, position.index), position) === "different") {
+      if (comparePositions(positionIn(timeline, chunk, position.index), position) === "different") {
         throw new DamagedObjectError(next.name, `it belongs to another history than entry ${position.index}`);
       }
     } catch (error) {

@@ -14,7 +14,7 @@ import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
 import type { Entropy } from "../../io/entropy.ts";
 import { LogGoneError, WalError } from "../../storage/wal/mod.ts";
 import { Archive } from "../archive.ts";
-import { Detour } from "./detour.ts";
+import { Discontinuity } from "./discontinuity.ts";
 import { BackupError, isDamage } from "../error.ts";
 import type { Origin } from "../format.ts";
 import { parseManifestName, timelineName } from "../names.ts";
@@ -28,7 +28,7 @@ import {
   requireCurrent,
   uploadBase,
 } from "./new_base.ts";
-import { Observer, type ObserverParts, type Seen } from "./observer.ts";
+import { Observer, type ObserverParts, type Poll } from "./observer.ts";
 import { appliedOf, findEnd, openCursor, resume } from "./resume.ts";
 import { removeExpired } from "./retention.ts";
 import type { ArchiverMetrics } from "./metrics.ts";
@@ -49,7 +49,7 @@ const TIMELINES_MAX = 5;
 /** How long the WAL may lack entries that the member has applied before they count as lost. */
 const LATE_MS_MAX = 30_000;
 /** How often one round may run into a discontinuity before it gives up. */
-const DETOURS_MAX = 3;
+const ATTEMPTS_MAX = 3;
 /** How long the last round waits for the member to confirm that it is current. Its cluster may be stopping too. */
 const LAST_CONFIRM_MS = 200;
 
@@ -85,7 +85,7 @@ export class Archiver {
   /** The last writer, until there is another one or its timeline is found unusable. */
   #previous: Writer | undefined;
   /** A timeline that must not be continued, and why. */
-  #abandoned: { readonly folder: string; readonly detour: Detour } | undefined;
+  #abandoned: { readonly folder: string; readonly cause: Discontinuity } | undefined;
   /** The newest timeline when the writer began. */
   #newestFolder: string | undefined;
   /** The random suffix of the next timeline's name. It outlives failed attempts, so that they share a folder. */
@@ -148,7 +148,7 @@ export class Archiver {
   /** Polls the member, and stores what is due. After a rejection it may be called again. */
   async round(): Promise<void> {
     try {
-      await this.#withDetours(() => this.#work());
+      await this.#withRetries(() => this.#work());
     } finally {
       this.#reviewLag();
     }
@@ -160,21 +160,21 @@ export class Archiver {
    */
   async finish(): Promise<boolean> {
     let hasResponded = false;
-    const detour = await this.#withDetours(async () => {
+    const cause = await this.#withRetries(async () => {
       const fresh = await this.#observer.observe(LAST_CONFIRM_MS).catch(() => undefined);
       hasResponded = fresh !== undefined;
-      const seen = fresh ?? await this.#observer.observeStopped();
-      if (seen === undefined) return;
-      if (this.#writer?.run !== seen.run) await this.#retire();
-      this.#writer ??= await this.#beginForLastRound(seen);
-      await this.#writer?.storeLog(appliedOf(seen.status), 0);
+      const poll = fresh ?? await this.#observer.observeStopped();
+      if (poll === undefined) return;
+      if (this.#writer?.run !== poll.run) await this.#retire();
+      this.#writer ??= await this.#beginForLastRound(poll);
+      await this.#writer?.storeLog(appliedOf(poll.status), 0);
       if (!hasResponded) await this.#drain();
-      const missing = seen.status.appliedIndex - (this.#writer?.end.position.index ?? Infinity);
+      const missing = poll.status.appliedIndex - (this.#writer?.end.position.index ?? Infinity);
       if (missing > 0) throw new BackupError(`${missing} applied entries are not stored yet`);
       // A failure is ignored, because restoring the writes does not need the heartbeat.
       await this.#writer?.storeHeartbeat().catch(() => {});
     });
-    if (detour !== undefined) throw new BackupError(detour.message);
+    if (cause !== undefined) throw new BackupError(cause.message);
     return hasResponded;
   }
 
@@ -187,21 +187,21 @@ export class Archiver {
   async #work(): Promise<void> {
     // A copy of the database that a killed archiver left would occupy the disk until the next base.
     if (this.#observer.last === undefined) await this.#options.disk.remove(copyPathOf(this.#options));
-    const seen = await this.#observer.observe().catch(async (error) => {
+    const poll = await this.#observer.observe().catch(async (error) => {
       await this.#drain().then(() => this.#writer?.requireEnd()).catch((reason) => {
         // Another archiver has taken over, so this one no longer reports a lag.
-        if (reason instanceof Detour && reason.kind === "shared") this.#isOnDuty = false;
+        if (reason instanceof Discontinuity && reason.kind === "shared") this.#isOnDuty = false;
         throw reason;
       });
       throw error;
     });
-    if (this.#writer?.run !== seen.run) await this.#retire();
-    const isWanted = seen.status.isLeader || this.#writer !== undefined || this.#isOvertaking;
+    if (this.#writer?.run !== poll.run) await this.#retire();
+    const isWanted = poll.status.isLeader || this.#writer !== undefined || this.#isOvertaking;
     if (isWanted) this.#standby = this.#newStandby();
     else this.#isOnDuty = false;
-    this.#isOnDuty = isWanted || await this.#standby.isNeeded(seen);
+    this.#isOnDuty = isWanted || await this.#standby.isNeeded(poll);
     if (!this.#isOnDuty) return;
-    const writer = this.#writer ??= await this.#begin(seen);
+    const writer = this.#writer ??= await this.#begin(poll);
     const { status, run } = this.#observer.last!;
     if (run !== writer.run) return;
     await writer.storeLog(appliedOf(status), this.#isOvertaking ? 0 : this.#options.intervalMs);
@@ -213,7 +213,7 @@ export class Archiver {
   }
 
   /** Runs `work`, and repeats it with a new writer after a discontinuity. Returns one that remains unresolved. */
-  async #withDetours(work: () => Promise<void>): Promise<Detour | undefined> {
+  async #withRetries(work: () => Promise<void>): Promise<Discontinuity | undefined> {
     const { clock } = this.#options;
     for (let count = 1;; count++) {
       try {
@@ -221,40 +221,40 @@ export class Archiver {
         this.#lateSinceMs = Infinity;
         return undefined;
       } catch (error) {
-        const detour = this.#detourOf(error);
-        if (detour.isTemporary) {
+        const cause = this.#discontinuityOf(error);
+        if (cause.isTemporary) {
           this.#lateSinceMs = Math.min(this.#lateSinceMs, clock.monotonicMs());
-          return detour;
+          return cause;
         }
         const writer = this.#writer;
         await this.#closeWriter();
-        this.#isOvertaking = detour.kind === "stuck";
-        if (writer !== undefined && detour.kind !== "shared" && detour.kind !== "stuck") {
-          this.#abandon(writer.end.timeline, detour);
+        this.#isOvertaking = cause.kind === "stuck";
+        if (writer !== undefined && cause.kind !== "shared" && cause.kind !== "stuck") {
+          this.#abandon(writer.end.timeline, cause);
         }
-        if (count === DETOURS_MAX) return detour;
+        if (count === ATTEMPTS_MAX) return cause;
       }
     }
   }
 
   /** Converts an error into a discontinuity of the timeline. Any other failure is rethrown. */
-  #detourOf(error: unknown): Detour {
+  #discontinuityOf(error: unknown): Discontinuity {
     if (error instanceof LogGoneError || error instanceof WalError) {
       if (this.#writer === undefined) throw error;
-      return new Detour("gap", error.message);
+      return new Discontinuity("gap", error.message);
     }
-    if (isDamage(error)) return new Detour("damage", error.message);
-    if (!(error instanceof Detour)) throw error;
+    if (isDamage(error)) return new Discontinuity("damage", error.message);
+    if (!(error instanceof Discontinuity)) throw error;
     return this.#unlessOverdue(error);
   }
 
-  #unlessOverdue(detour: Detour): Detour {
-    const isOverdue = detour.isTemporary && this.#options.clock.monotonicMs() - this.#lateSinceMs > LATE_MS_MAX;
-    return isOverdue ? new Detour("gap", detour.message) : detour;
+  #unlessOverdue(cause: Discontinuity): Discontinuity {
+    const isOverdue = cause.isTemporary && this.#options.clock.monotonicMs() - this.#lateSinceMs > LATE_MS_MAX;
+    return isOverdue ? new Discontinuity("gap", cause.message) : cause;
   }
 
-  #abandon({ name: { folder } }: Timeline, detour: Detour): void {
-    this.#abandoned = { folder, detour };
+  #abandon({ name: { folder } }: Timeline, cause: Discontinuity): void {
+    this.#abandoned = { folder, cause };
     if (this.#previous?.end.timeline.name.folder === folder) this.#previous = undefined;
   }
 
@@ -268,7 +268,7 @@ export class Archiver {
     try {
       await this.#drain();
     } catch (error) {
-      this.#detourOf(error);
+      this.#discontinuityOf(error);
     }
     // Allow a new base at once: if the last upload failed, the member's restart is the likely reason.
     if (this.#writer !== undefined) this.#nextBaseMs = -Infinity;
@@ -283,26 +283,26 @@ export class Archiver {
     await writer.close();
   }
 
-  async #begin(seen: Seen): Promise<Writer> {
+  async #begin(poll: Poll): Promise<Writer> {
     await this.#archive.begin();
-    const found = await this.#resume(seen, DECISION_MS);
-    return found instanceof Detour ? await this.#beginTimeline(found) : found;
+    const found = await this.#resume(poll, DECISION_MS);
+    return found instanceof Discontinuity ? await this.#beginTimeline(found) : found;
   }
 
   /** Opens a writer at shutdown. A standby archiver only completes an existing timeline, or returns undefined. */
-  async #beginForLastRound(seen: Seen): Promise<Writer | undefined> {
-    const isOnDuty = seen.status.isLeader || this.#isOnDuty;
-    if (isOnDuty && seen.status.isCurrent) return await this.#begin(seen);
+  async #beginForLastRound(poll: Poll): Promise<Writer | undefined> {
+    const isOnDuty = poll.status.isLeader || this.#isOnDuty;
+    if (isOnDuty && poll.status.isCurrent) return await this.#begin(poll);
     await this.#archive.begin();
     try {
-      const found = await this.#resume(seen, undefined);
+      const found = await this.#resume(poll, undefined);
       if (found instanceof Writer) return found;
       if (isOnDuty) throw new BackupError(found.message, { cause: found });
       // Waiting would not help, and the leader's archiver will begin a timeline.
       this.#options.log.warn("cannot add this member's last entries to the backup", { "reason": found.message });
       return undefined;
     } catch (error) {
-      if (error instanceof Detour && error.kind === "behind") return undefined;
+      if (error instanceof Discontinuity && error.kind === "behind") return undefined;
       throw error;
     }
   }
@@ -312,33 +312,33 @@ export class Archiver {
    * a newer one. Otherwise returns the reason for a new timeline. A member that seems to be behind the timeline gets
    * `waitMs` to confirm that it is current.
    */
-  async #resume(seen: Seen, waitMs: number | undefined): Promise<Writer | Detour> {
-    const { timeline: newest } = await this.#archive.newestTimeline(seen.run.cluster);
+  async #resume(poll: Poll, waitMs: number | undefined): Promise<Writer | Discontinuity> {
+    const { timeline: newest } = await this.#archive.newestTimeline(poll.run.cluster);
     this.#newestFolder = newest?.name.folder;
     const previous = this.#previous?.end.timeline;
-    const isOwnOlder = this.#previous?.run === seen.run && previous!.name.folder !== newest?.name.folder;
-    let reason: Detour | undefined;
+    const isOwnOlder = this.#previous?.run === poll.run && previous!.name.folder !== newest?.name.folder;
+    let reason: Discontinuity | undefined;
     for (const timeline of [newest, isOwnOlder ? previous : undefined]) {
       if (timeline === undefined) continue;
-      const found = await this.#resumeTimeline(timeline, seen, waitMs);
+      const found = await this.#resumeTimeline(timeline, poll, waitMs);
       if (found instanceof Writer) return found;
       this.#abandon(timeline, found);
       reason ??= found;
     }
-    return reason ?? this.#abandoned?.detour ?? new Detour("first", "the cluster has no timeline yet");
+    return reason ?? this.#abandoned?.cause ?? new Discontinuity("first", "the cluster has no timeline yet");
   }
 
-  async #resumeTimeline(timeline: Timeline, seen: Seen, waitMs: number | undefined): Promise<Writer | Detour> {
+  async #resumeTimeline(timeline: Timeline, poll: Poll, waitMs: number | undefined): Promise<Writer | Discontinuity> {
     const { folder, id } = timeline.name;
-    if (this.#abandoned?.folder === folder) return this.#abandoned.detour;
+    if (this.#abandoned?.folder === folder) return this.#abandoned.cause;
     const previous = this.#previous?.end.timeline.name.folder === folder ? this.#previous : undefined;
     try {
       const found = await findEnd(timeline, previous?.checkedIndex ?? Infinity);
       // Only a status from after the listing can show that the cluster is behind the timeline.
-      const endsLater = seen.status.appliedIndex < found.end.position.index;
+      const endsLater = poll.status.appliedIndex < found.end.position.index;
       const latest = endsLater && waitMs !== undefined
         ? await this.#observer.observe(waitMs)
-        : { ...seen, status: { ...seen.status, isCurrent: false } };
+        : { ...poll, status: { ...poll.status, isCurrent: false } };
       if (previous === undefined && await this.#archive.register(timeline, found.end.base)) {
         this.#unpointedBase = found.end.base.name;
       }
@@ -347,14 +347,14 @@ export class Archiver {
       this.#options.log.info("continuing the backup", { "timeline": id, "entry": found.end.position.index });
       return writer;
     } catch (error) {
-      if (error instanceof LogGoneError || error instanceof WalError) return new Detour("gap", error.message);
-      const detour = this.#detourOf(error);
-      if (detour.isTemporary) throw detour;
-      return detour;
+      if (error instanceof LogGoneError || error instanceof WalError) return new Discontinuity("gap", error.message);
+      const cause = this.#discontinuityOf(error);
+      if (cause.isTemporary) throw cause;
+      return cause;
     }
   }
 
-  async #beginTimeline({ kind, message }: Detour): Promise<Writer> {
+  async #beginTimeline({ kind, message }: Discontinuity): Promise<Writer> {
     const { clock, entropy, log } = this.#options;
     this.#previous = undefined;
     this.#begunMs = this.#begunMs.filter((ms) => clock.monotonicMs() - ms < BASE_PAUSE_MS);
@@ -375,7 +375,7 @@ export class Archiver {
     );
     const reason = kind as Origin["reason"];
     const previousCluster = this.#observer.previousCluster || await this.#options.restoredFrom();
-    const { manifest: base, seen } = await uploadBase(this.#options, this.#observer, before, timeline, {
+    const { manifest: base, poll } = await uploadBase(this.#options, this.#observer, before, timeline, {
       reason,
       previousCluster,
       history: await this.#options.recordedIncarnation?.(run.cluster),
@@ -395,14 +395,14 @@ export class Archiver {
       "reason": message,
     });
     this.#removeExpired(timeline);
-    return new Writer(run, await openCursor(this.#options, seen, base.index), {
+    return new Writer(run, await openCursor(this.#options, poll, base.index), {
       timeline,
       base,
       logSize: 0,
       position: { index: base.index, term: base.term, link: base.link },
       ranges: base.ranges!,
       revision: base.revision,
-      vouched: seen.moment,
+      vouched: poll.moment,
       breaks: [],
       heartbeat: undefined,
       lastName: "",
@@ -417,7 +417,7 @@ export class Archiver {
     await this.#archive.begin();
     await writer.requireEnd();
     const newest = (await this.#archive.newestTimeline(writer.run.cluster)).timeline?.name.folder ?? "";
-    if (newest > (this.#newestFolder ?? "")) throw new Detour("shared", `another archiver has begun ${newest}`);
+    if (newest > (this.#newestFolder ?? "")) throw new Discontinuity("shared", `another archiver has begun ${newest}`);
     if (this.#scrubber?.base.name !== base.name) this.#scrubber = new Scrubber(timeline, base);
     await this.#scrubber.check(position.index);
     await writer.storeHeartbeat();
@@ -432,9 +432,9 @@ export class Archiver {
     const { timeline, base, position, logSize } = writer.end;
     if (this.#background !== undefined) return;
     if (this.#uploaded !== undefined) {
-      const { manifest, seen } = this.#uploaded;
+      const { manifest, poll } = this.#uploaded;
       // After a restart the member may have another log than the base.
-      if (seen.run === writer.run && manifest.name.startsWith(`${timeline.name.folder}/`)) {
+      if (poll.run === writer.run && manifest.name.startsWith(`${timeline.name.folder}/`)) {
         // Wait until the archived log reaches the base. Otherwise entries before the base would appear to be missing.
         if (manifest.current[0] > position.index) return;
         await completeLaterBase(this.#options, timeline, base, manifest);
@@ -447,10 +447,10 @@ export class Archiver {
     }
     const isOld = Math.abs(clock.wallMs() - base.ms) >= baseIntervalMs || base.name === this.#unpointedBase;
     const isLogLarge = logSize > Math.max(baseLogSize, base.size);
-    const seen = this.#observer.last!;
-    if (!(isOld || isLogLarge) || seen.run !== writer.run || clock.monotonicMs() < this.#nextBaseMs) return;
+    const poll = this.#observer.last!;
+    if (!(isOld || isLogLarge) || poll.run !== writer.run || clock.monotonicMs() < this.#nextBaseMs) return;
     this.#inBackground(async () => {
-      this.#uploaded = await uploadBase(this.#options, this.#observer, seen, timeline, base.origin);
+      this.#uploaded = await uploadBase(this.#options, this.#observer, poll, timeline, base.origin);
     }, (error) => {
       this.#nextBaseMs = clock.monotonicMs() + BASE_PAUSE_MS;
       log.warn("failed to store a new base; the previous base and the WAL after it remain", { "error": error.message });

@@ -9,7 +9,7 @@ import { encodeManifest, type Manifest, type Origin } from "../format.ts";
 import { NO_LINK } from "../link.ts";
 import { basePointerName, folderOf, manifestName, pathFrom } from "../names.ts";
 import { basesFrom, pointTo, storePointer } from "../pointers.ts";
-import type { Observer, ObserverParts, Seen } from "./observer.ts";
+import type { Observer, ObserverParts, Poll } from "./observer.ts";
 import { appliedOf, openCursor, type WalParts } from "./resume.ts";
 import { baseReserve } from "./space.ts";
 import type { Timeline } from "../timeline.ts";
@@ -26,14 +26,14 @@ export interface NewBase {
   /** The manifest, which is not stored yet. The base can be restored only once it is. */
   readonly manifest: Manifest;
   /** The observation right after the copy. */
-  readonly seen: Seen;
+  readonly poll: Poll;
 }
 
 /** Rejects with BackupError if the disk is too full, or if the member restarts or has no quorum. */
 export async function uploadBase(
   parts: BaseParts,
   observer: Observer,
-  before: Seen,
+  before: Poll,
   timeline: Timeline,
   origin: Omit<Origin, "ms"> & Partial<Origin>,
 ): Promise<NewBase> {
@@ -50,20 +50,20 @@ export async function uploadBase(
     const facts = await readFacts(file);
     const link = await linkAt(parts, await observer.observe(), facts.index, facts.term);
     // Only now is it certain that the database and the WAL were read from the same run of the member.
-    const seen = await observer.observe(DECISION_MS);
-    if (seen.run !== before.run) throw new BackupError("the member restarted while its database was copied");
-    requireCurrent(seen);
-    const current = seen.moment.note;
+    const poll = await observer.observe(DECISION_MS);
+    if (poll.run !== before.run) throw new BackupError("the member restarted while its database was copied");
+    requireCurrent(poll);
+    const current = poll.moment.note;
     const [, , ms] = current;
     const name = manifestName(timeline.name.folder, facts.index, ms);
     const pieces = await storePieces(timeline, name, file, facts.size).catch(async (error) => {
       await removePieces(timeline, name).catch(() => {});
       throw error;
     });
-    const ranges = recentRanges(endRangesAt(await parts.rangesOf?.(seen.status) ?? [], facts));
+    const ranges = recentRanges(endRangesAt(await parts.rangesOf?.(poll.status) ?? [], facts));
     return {
-      manifest: { name, ...facts, link, ms, current, origin: { ms, ...origin }, pieces, ranges, ...seen.run.members },
-      seen,
+      manifest: { name, ...facts, link, ms, current, origin: { ms, ...origin }, pieces, ranges, ...poll.run.members },
+      poll,
     };
   } finally {
     await file.close();
@@ -100,7 +100,7 @@ export function copyPathOf({ workDirectory }: BaseParts): string {
 }
 
 /** A member that is cut off must not present its stale state as the cluster's. */
-export function requireCurrent({ status }: Seen): void {
+export function requireCurrent({ status }: Poll): void {
   if (!status.isCurrent) throw new BackupError("the member cannot confirm that it is up to date: it has no quorum");
 }
 
@@ -115,10 +115,10 @@ async function requireSpace({ spaceOf, workDirectory }: BaseParts, databaseSize:
 }
 
 /** Returns the link of a WAL entry, or NO_LINK if the WAL lacks the entry, as after a received snapshot. */
-async function linkAt(parts: BaseParts, seen: Seen, index: number, term: number): Promise<string> {
-  const cursor = await openCursor(parts, seen, index);
+async function linkAt(parts: BaseParts, poll: Poll, index: number, term: number): Promise<string> {
+  const cursor = await openCursor(parts, poll, index);
   try {
-    const found = await cursor.seek(index, appliedOf(seen.status));
+    const found = await cursor.seek(index, appliedOf(poll.status));
     if (typeof found === "string") return NO_LINK;
     if (found.term === term) return found.link;
     throw new BackupError(

@@ -35,7 +35,7 @@ export interface MemberRun {
   members?: MemberStatus["members"];
 }
 
-export interface Seen {
+export interface Poll {
   readonly status: MemberStatus;
   readonly run: MemberRun;
   readonly moment: Vouched;
@@ -43,7 +43,7 @@ export interface Seen {
 
 export class Observer {
   readonly #parts: ObserverParts;
-  #last: Seen | undefined;
+  #last: Poll | undefined;
   #polling: Promise<unknown> = Promise.resolve();
   #previousCluster = "";
 
@@ -51,7 +51,7 @@ export class Observer {
     this.#parts = parts;
   }
 
-  get last(): Seen | undefined {
+  get last(): Poll | undefined {
     return this.#last;
   }
 
@@ -61,7 +61,7 @@ export class Observer {
   }
 
   /** Polls the member once, after any polls that are in flight. */
-  observe(waitMs = CONFIRM_MS): Promise<Seen> {
+  observe(waitMs = CONFIRM_MS): Promise<Poll> {
     const polled = this.#polling.then(() => this.#poll(waitMs));
     this.#polling = polled.catch(() => {});
     return polled;
@@ -71,7 +71,7 @@ export class Observer {
    * Observes a member that has exited. Its WAL may not mark the last entries as committed, but the database that it
    * saved at shutdown does. Undefined if the member was never seen.
    */
-  async observeStopped(): Promise<Seen | undefined> {
+  async observeStopped(): Promise<Poll | undefined> {
     const last = this.#last;
     if (last === undefined) return undefined;
     const status = { ...last.status, isCurrent: false };
@@ -82,7 +82,7 @@ export class Observer {
     return { run: last.run, moment, status: { ...status, appliedIndex: index, term, revision } };
   }
 
-  async #poll(waitMs: number): Promise<Seen> {
+  async #poll(waitMs: number): Promise<Poll> {
     const { clock, source } = this.#parts;
     const askedMs = clock.monotonicMs();
     try {

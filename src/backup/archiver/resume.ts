@@ -2,13 +2,13 @@
 
 import { endRangesAt, idText } from "../../cluster/membership/mod.ts";
 import type { WalPosition } from "../../storage/wal/mod.ts";
-import { Detour } from "./detour.ts";
+import { Discontinuity } from "./discontinuity.ts";
 import { BackupError, unlessDamaged } from "../error.ts";
 import { endOf, type Tools } from "../format.ts";
 import type { HeldLogParts } from "./held_log.ts";
-import { type ChainPosition, compareRecordings } from "../link.ts";
+import { type ChainPosition, comparePositions } from "../link.ts";
 import { LogCursor } from "../log_cursor.ts";
-import type { Seen } from "./observer.ts";
+import type { Poll } from "./observer.ts";
 import type { MemberStatus } from "./source.ts";
 import type { Timeline } from "../timeline.ts";
 import { type ChunkName, pathFrom } from "../names.ts";
@@ -29,19 +29,19 @@ export interface FoundEnd {
 }
 
 /**
- * Finds the end of a timeline. Chunks after `sinceIndex` have yet to be compared with the WAL. Rejects with Detour, or
+ * Finds the end of a timeline. Chunks after `sinceIndex` have yet to be compared with the WAL. Rejects with Discontinuity, or
  * with the error of a damaged object.
  */
 export async function findEnd(timeline: Timeline, sinceIndex: number): Promise<FoundEnd> {
   const base = (await timeline.bases()).at(-1);
-  if (base === undefined) throw new Detour("damage", `timeline ${timeline.name.id} has no readable base`);
+  if (base === undefined) throw new Discontinuity("damage", `timeline ${timeline.name.id} has no readable base`);
   const { chunks, heartbeats, lastName, unlisted } = await timeline.log(base.index);
   for (const chunk of unlisted) await timeline.readHead(chunk);
   const path = pathFrom(chunks, base.index);
   const last = path.at(-1);
   const index = last?.last ?? base.index;
   if (chunks.some((chunk) => chunk.last > index) || heartbeats.some((beat) => beat.last > index)) {
-    throw new Detour("damage", `entry ${index + 1} is missing in timeline ${timeline.name.id}`);
+    throw new Discontinuity("damage", `entry ${index + 1} is missing in timeline ${timeline.name.id}`);
   }
   const head = last && (await timeline.readChunk(last)).head;
   const beat = heartbeats.findLast((beat) => beat.last === index);
@@ -67,25 +67,34 @@ export async function findEnd(timeline: Timeline, sinceIndex: number): Promise<F
   return { end, others, lastChunks: path.slice(-2) };
 }
 
-/** Returns a writer at the end of the timeline. `seen` must be newer than `end`. Rejects with Detour. */
-export async function resume(parts: WalParts, { end, others, lastChunks }: FoundEnd, seen: Seen): Promise<Writer> {
-  const { status, run } = seen;
+/** Returns a writer at the end of the timeline. `poll` must be newer than `end`. Rejects with Discontinuity. */
+export async function resume(
+  parts: WalParts,
+  { end, others, lastChunks }: FoundEnd,
+  poll: Poll,
+): Promise<Writer> {
+  const { status, run } = poll;
   const { position, timeline: { name: { id, folder }, parts: { objects } } } = end;
   if (status.isCurrent && status.appliedIndex < position.index) {
-    throw new Detour("diverged", `the cluster is at entry ${status.appliedIndex}, timeline ${id} at ${position.index}`);
+    throw new Discontinuity(
+      "diverged",
+      `the cluster is at entry ${status.appliedIndex}, timeline ${id} at ${position.index}`,
+    );
   }
-  const cursor = await openCursor(parts, seen, (others[0] ?? position).index);
+  const cursor = await openCursor(parts, poll, (others[0] ?? position).index);
   try {
     for (const expected of [...others, position]) {
       const found = await cursor.seek(expected.index, appliedOf(status));
       if (found === "ahead") {
         const kind = status.appliedIndex <= position.index ? "behind" : "late";
-        throw new Detour(kind, `the WAL does not reach entry ${expected.index} of timeline ${id}`);
+        throw new Discontinuity(kind, `the WAL does not reach entry ${expected.index} of timeline ${id}`);
       }
-      const verdict = found === "gone" ? "unknown" : compareRecordings(found, expected);
-      if (verdict === "different") throw new Detour("diverged", `entry ${expected.index} differs from timeline ${id}`);
+      const verdict = found === "gone" ? "unknown" : comparePositions(found, expected);
+      if (verdict === "different") {
+        throw new Discontinuity("diverged", `entry ${expected.index} differs from timeline ${id}`);
+      }
       if (verdict === "unknown" && expected === position) {
-        throw new Detour("gap", `the WAL no longer has entry ${expected.index}, where timeline ${id} ends`);
+        throw new Discontinuity("gap", `the WAL no longer has entry ${expected.index}, where timeline ${id} ends`);
       }
     }
     for (const chunk of lastChunks) await pointTo(objects, folder, chunk.first, chunk);
@@ -97,7 +106,7 @@ export async function resume(parts: WalParts, { end, others, lastChunks }: Found
 }
 
 /** Rejects with BackupError if the WAL is another member's. */
-export async function openCursor(parts: WalParts, { status, run }: Seen, index: number): Promise<LogCursor> {
+export async function openCursor(parts: WalParts, { status, run }: Poll, index: number): Promise<LogCursor> {
   await run.held.dropUnlessContinued();
   const cursor = await LogCursor.open(parts, [run.held.directory, parts.walDirectory], index);
   const { metadata } = cursor;

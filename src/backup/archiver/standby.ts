@@ -3,8 +3,8 @@
 import type { Clock } from "../../io/clock.ts";
 import type { Entropy } from "../../io/entropy.ts";
 import type { Archive } from "../archive.ts";
-import type { Seen } from "./observer.ts";
-import { TimelineEnd } from "./timeline_ends.ts";
+import type { Poll } from "./observer.ts";
+import { TimelineFollower } from "./timeline_follower.ts";
 
 /** A standby takes over once the next chunk or heartbeat is overdue by this much. */
 export const TAKEOVER_MS = 60_000;
@@ -23,7 +23,7 @@ export class Standby {
   readonly #parts: StandbyParts;
   /** LOOK_MS plus up to 25% of jitter. Two followers that took over at the same moment would both yield, repeatedly. */
   readonly #lookMs: number;
-  readonly #end = new TimelineEnd();
+  readonly #end = new TimelineFollower();
   #uploadedCount = 0;
   #lookedMs = -Infinity;
   /**
@@ -38,7 +38,7 @@ export class Standby {
     this.#lookMs = LOOK_MS * (1 + parts.entropy.fill(new Uint8Array(1))[0] / 1024);
   }
 
-  async isNeeded({ status, run }: Seen): Promise<boolean> {
+  async isNeeded({ status, run }: Poll): Promise<boolean> {
     const { clock, intervalMs, heartbeatMs } = this.#parts;
     const nowMs = clock.monotonicMs();
     if (nowMs - this.#lookedMs >= this.#lookMs) {

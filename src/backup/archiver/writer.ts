@@ -4,7 +4,7 @@ import { assert } from "../../base/assert.ts";
 import { extendRanges, isForcedChange, recentRanges, type TermRange } from "../../cluster/membership/mod.ts";
 import type { Entry } from "../../cluster/raft/mod.ts";
 import type { WalPosition } from "../../storage/wal/mod.ts";
-import { Detour } from "./detour.ts";
+import { Discontinuity } from "./discontinuity.ts";
 import {
   type Break,
   CHUNK_ENTRIES_MAX,
@@ -88,7 +88,7 @@ export class Writer {
 
   /**
    * Stores the entries that have waited for `delayMs`, and full chunks. `applied` is undefined if the member cannot be
-   * asked: then the WAL alone says what is committed. Rejects with Detour.
+   * asked: then the WAL alone says what is committed. Rejects with Discontinuity.
    */
   async storeLog(applied: WalPosition | undefined, delayMs: number): Promise<void> {
     const { notes } = this.run;
@@ -109,10 +109,13 @@ export class Writer {
       if (lastIndex !== undefined && this.#end.position.index >= lastIndex) break;
     }
     if (this.#isForced && this.#entries.length === 0) {
-      throw new Detour("forced", `entry ${this.#readIndex + 1} was written by --force-new-cluster`);
+      throw new Discontinuity("forced", `entry ${this.#readIndex + 1} was written by --force-new-cluster`);
     }
     if (applied !== undefined && applied.index > startIndex && this.#readIndex === startIndex && !this.#isFull) {
-      throw new Detour("late", `the WAL ends at entry ${startIndex}, but the member has applied ${applied.index}`);
+      throw new Discontinuity(
+        "late",
+        `the WAL ends at entry ${startIndex}, but the member has applied ${applied.index}`,
+      );
     }
   }
 
@@ -132,17 +135,17 @@ export class Writer {
     await this.#append(object, { vouched, breaks, heartbeat: { name: object.name, count } });
   }
 
-  /** Rejects with Detour unless the last object that this writer knows is there, and is the last one. */
+  /** Rejects with Discontinuity unless the last object that this writer knows is there, and is the last one. */
   async requireEnd(): Promise<void> {
     const { timeline, lastName } = this.#end;
     const { chunks, heartbeats } = await timeline.logAfter(lastName.slice(0, -1));
     const names = [...chunks, ...heartbeats].map(({ name }) => name);
     const other = names.find((name) => name !== lastName && !this.#own.has(name));
     await this.#requireNoOtherChunks();
-    if (other !== undefined) throw new Detour("shared", `another archiver has stored ${other}`);
+    if (other !== undefined) throw new Discontinuity("shared", `another archiver has stored ${other}`);
     if (lastName === "" || names.includes(lastName)) return;
     if (await timeline.parts.objects.read(lastName, 1) === undefined) {
-      throw new Detour("shared", `${lastName} is missing`);
+      throw new Discontinuity("shared", `${lastName} is missing`);
     }
     timeline.warnOfUnlisted(lastName);
   }
@@ -163,7 +166,7 @@ export class Writer {
     while (!this.#isFull) {
       const entries = await this.#cursor.entriesAfter(this.#readIndex, applied);
       if (entries === "gone" && this.#entries.length > 0) return;
-      if (entries === "gone") throw new Detour("gap", `the WAL no longer has entry ${this.#readIndex + 1}`);
+      if (entries === "gone") throw new Discontinuity("gap", `the WAL no longer has entry ${this.#readIndex + 1}`);
       if (entries.length === 0) return;
       for (const entry of entries) {
         assert(entry.index === this.#readIndex + 1, "a timeline holds one log, without a gap");
@@ -241,7 +244,7 @@ export class Writer {
     if (other !== undefined) {
       const head = await unlessDamaged(timeline.readHead(other)),
         isStuck = head !== undefined && head.current[0] < head.first;
-      throw new Detour(isStuck ? "stuck" : "shared", `another archiver has stored ${other.name}`);
+      throw new Discontinuity(isStuck ? "stuck" : "shared", `another archiver has stored ${other.name}`);
     }
     this.#checkedIndex = position.index;
     // Remember own chunks beyond the end: an upload may have succeeded although its response was lost.

@@ -123,13 +123,13 @@ export class PeerService {
       ["/version", ["GET", () => this.#version()]],
       ["/downgrade/enabled", ["GET", () => this.#downgradeEnabled()]],
       [PROMOTE_PATH, ["POST", (request) => this.#promote(request)]],
-      [HASH_KV_PATH, ["GET", (request) => this.#ofData(() => serveHashKv(request, parts.hashKv))]],
-      [ROWS_HASH_PATH, ["GET", (request) => this.#ofData(() => serveHashKv(request, parts.hashRows))]],
-      [POSITION_PATH, ["GET", () => this.#ofData(position)]],
+      [HASH_KV_PATH, ["GET", (request) => this.#serveData(() => serveHashKv(request, parts.hashKv))]],
+      [ROWS_HASH_PATH, ["GET", (request) => this.#serveData(() => serveHashKv(request, parts.hashRows))]],
+      [POSITION_PATH, ["GET", () => this.#serveData(position)]],
       [ORIGIN_PATH, ["POST", ({ body }) => jsonResponse(JSON.stringify(parts.origin(idFromText(utf8Text(body)))))]],
       // Concurrent repair requests share one comparison, so their number needs no limit.
       [REPAIR_PATH, ["POST", () => this.#repair()]],
-      [DATABASE_PATH, ["POST", (request) => this.#ofData(() => this.#sendDatabase(request))]],
+      [DATABASE_PATH, ["POST", (request) => this.#serveData(() => this.#sendDatabase(request))]],
       [STATE_PATH, ["GET", () => protobufResponse(MemberStateSchema, parts.state())]],
       [SERIES_PATH, [
         "GET",
@@ -254,7 +254,7 @@ export class PeerService {
     if (obstacle === "timeout") return textResponse(408, LEASE_TEXTS.TIMEOUT);
     const { ID } = asked;
     if (!asked.keys) return this.#serveTimeToLive(ID, []);
-    return await this.#long(async () => this.#serveTimeToLive(ID, await this.#keysOf(ID)));
+    return await this.#limitLong(async () => this.#serveTimeToLive(ID, await this.#keysOf(ID)));
   }
 
   #serveTimeToLive(ID: bigint, keys: Uint8Array[]): PeerResponse {
@@ -285,13 +285,13 @@ export class PeerService {
   }
 
   /** Serves a request about the data, except in quarantine: the peer would count wrong data, or raise an alarm. */
-  #ofData(respond: () => Promise<PeerResponse>): Promise<PeerResponse> {
+  #serveData(respond: () => Promise<PeerResponse>): Promise<PeerResponse> {
     if (this.#parts.isInQuarantine()) return Promise.resolve(IN_QUARANTINE);
-    return this.#long(respond);
+    return this.#limitLong(respond);
   }
 
   /** Limits concurrent expensive requests. The limit is needed because their work continues after the peer hangs up. */
-  async #long(respond: () => Promise<PeerResponse>): Promise<PeerResponse> {
+  async #limitLong(respond: () => Promise<PeerResponse>): Promise<PeerResponse> {
     if (this.#longCount >= LONG_REQUESTS_MAX) return textResponse(503, "too many requests at once");
     this.#longCount++;
     try {

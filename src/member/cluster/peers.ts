@@ -83,7 +83,7 @@ export class Peers implements TransportHandler {
     this.#isRunning = true;
     transport.start(memberId, clusterId, this);
     if (membership.list().length > 0) return this.update();
-    for (const { id, peerUrls } of others) if (id !== memberId) this.#know(transport, id, peerUrls);
+    for (const { id, peerUrls } of others) if (id !== memberId) this.#setPeer(transport, id, peerUrls);
   }
 
   async stop(): Promise<void> {
@@ -96,7 +96,7 @@ export class Peers implements TransportHandler {
   update(): void {
     const { transport, memberId, membership } = this.#parts;
     if (transport === undefined || !this.#isRunning) return;
-    for (const { id, peerUrls } of membership.list()) if (id !== memberId) this.#know(transport, id, peerUrls);
+    for (const { id, peerUrls } of membership.list()) if (id !== memberId) this.#setPeer(transport, id, peerUrls);
     for (const id of this.#known.keys()) {
       // Keep a peer that is missing only because this member has not applied its addition yet.
       if (!membership.isRemoved(id)) continue;
@@ -262,7 +262,7 @@ export class Peers implements TransportHandler {
     this.#parts.wake();
   }
 
-  #know(transport: Transport, id: bigint, peerUrls: readonly string[]): void {
+  #setPeer(transport: Transport, id: bigint, peerUrls: readonly string[]): void {
     const urls = peerUrls.join(",");
     const known = this.#known.get(id);
     if (known === urls) return;

@@ -98,7 +98,7 @@ export async function loadDatabase(
   if (found === undefined) {
     return { checkpoint: checkpointState(target, EMPTY_META, snapshot.index, 0), compaction: undefined };
   }
-  tellChecksums(options, found);
+  checkChecksums(options, found);
   checkVersion(database.path, meta);
   const state = found;
   const progress = new ProgressLog(options, "loading the database", { "path": database.path });
@@ -144,7 +144,7 @@ function mismatch({ database }: DataDirectory, index: number, snapshotIndex: num
 }
 
 /** Warns if the file has no checksums or a damaged meta page. Throws if the checksums themselves are damaged. */
-function tellChecksums({ log }: MemberOptions, { file, checksums, damage }: BoltDatabase): void {
+function checkChecksums({ log }: MemberOptions, { file, checksums, damage }: BoltDatabase): void {
   if (checksums === "absent") {
     log.warn(
       "the database was last written by another program or member and carries no checksums; they come with the next checkpoint",

@@ -64,7 +64,7 @@ export class IndexWriter {
     try {
       await this.#update(this.#directory.index, store, file, pace);
     } catch (error) {
-      if (!(error instanceof WriteGivenUp)) this.#tellFailure(error);
+      if (!(error instanceof WriteGivenUp)) this.#onFailure(error);
     }
   }
 
@@ -77,7 +77,7 @@ export class IndexWriter {
       await this.#update(this.#directory.nextIndex, store, file, { turn, check: () => pace.check() });
     } catch (error) {
       if (error === failure) throw error;
-      this.#tellFailure(error);
+      this.#onFailure(error);
       await this.discardPrepared();
     }
   }
@@ -86,16 +86,16 @@ export class IndexWriter {
   async adoptPrepared(): Promise<void> {
     const { index, nextIndex } = this.#directory;
     if (nextIndex.state === undefined) return;
-    await index.replaceBy(nextIndex).catch((error) => this.#tellFailure(error));
+    await index.replaceBy(nextIndex).catch((error) => this.#onFailure(error));
     await this.discardPrepared();
   }
 
   async discardPrepared(): Promise<void> {
-    await this.#directory.nextIndex.remove().catch((error) => this.#tellFailure(error));
+    await this.#directory.nextIndex.remove().catch((error) => this.#onFailure(error));
   }
 
   /** Logs a disk error and delays the next attempt. Rethrows any other error. */
-  #tellFailure(error: unknown): void {
+  #onFailure(error: unknown): void {
     if (!(error instanceof DiskError)) throw error;
     this.#retryAtMs = this.#options.clock.monotonicMs() + INDEX_RETRY_MS;
     this.#options.log.warn("cannot write the index file; no data is lost, but a restart takes longer", {

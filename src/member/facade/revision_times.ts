@@ -76,7 +76,7 @@ export class RevisionTimes {
 
   async start(): Promise<void> {
     const current = this.#parts.revision();
-    await this.#keepingOn(async () => this.#notes = (await this.#load()).filter((note) => note.revision <= current));
+    await this.#tryOnDisk(async () => this.#notes = (await this.#load()).filter((note) => note.revision <= current));
     if (this.#tasks.isStopped) return;
     // Changes that the file has no note of happened before this start, and it is unknown when.
     if (current > (this.#notes.at(-1)?.revision ?? 0)) {
@@ -146,7 +146,7 @@ export class RevisionTimes {
   }
 
   #save(): Promise<void> {
-    return this.#saving = this.#saving.then(() => this.#keepingOn(() => this.#write()));
+    return this.#saving = this.#saving.then(() => this.#tryOnDisk(() => this.#write()));
   }
 
   async #write(): Promise<void> {
@@ -180,7 +180,7 @@ export class RevisionTimes {
   }
 
   /** Runs a file operation. The first disk error is logged, and ends all use of the file. */
-  async #keepingOn(work: () => Promise<unknown>): Promise<void> {
+  async #tryOnDisk(work: () => Promise<unknown>): Promise<void> {
     if (!this.#canSave) return;
     try {
       await work();

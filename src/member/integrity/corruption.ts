@@ -47,7 +47,7 @@ export class CorruptionChecks {
   /** The revision of the newest compaction at which all members were found equal. */
   #checkedRevision = 0;
   /** The newest compaction that was compared, and the number of its inconclusive comparisons. */
-  #vain = { revision: 0, count: 0 };
+  #inconclusive = { revision: 0, count: 0 };
 
   constructor(parts: CorruptionParts) {
     this.#parts = parts;
@@ -135,8 +135,8 @@ export class CorruptionChecks {
     if (!settings.alarmsAtCompactions) {
       const revision = hashes.at(-1)?.hashRevision;
       if (revision === undefined) return;
-      if (revision !== this.#vain.revision) this.#vain = { revision, count: 0 };
-      if (this.#vain.count++ >= COMPACTION_COMPARISONS_MAX) return;
+      if (revision !== this.#inconclusive.revision) this.#inconclusive = { revision, count: 0 };
+      if (this.#inconclusive.count++ >= COMPACTION_COMPARISONS_MAX) return;
     }
     log.info("starting compact hash check", {
       "local-member-id": idText(memberId),
@@ -202,7 +202,7 @@ export class CorruptionChecks {
   /** Members that differ from a quorum are corrupt. Without a quorum it cannot be told which are. */
   async #onDifferent(own: KeyValueHash, groups: readonly HashGroup[], quorum: number): Promise<void> {
     const { log, memberId, settings, raiseAlarm } = this.#parts;
-    this.#vain.count = 0;
+    this.#inconclusive.count = 0;
     const leader = { "leader-id": idText(memberId), ...hashFields("leader", own) };
     const minorities = groups.filter(({ members }) => members.length < quorum);
     const hasQuorum = minorities.length < groups.length;

@@ -117,17 +117,17 @@ export class LeaseForwarder {
       if (!this.#takesBatches) batches.take(Infinity).flat().forEach((forwarded) => singles.add(forwarded));
       if (batches.hasQueued && mayBeginBatch(batches)) {
         const batch = batches.take(BATCH_LEASES_MAX);
-        if (batch.length > 0) this.#fly(batches, batch, this.#askForBatch(leader, kind, batch));
+        if (batch.length > 0) this.#track(batches, batch, this.#askForBatch(leader, kind, batch));
       }
       if (!singles.hasQueued) continue;
       for (const group of singles.take(PEER_REQUESTS_MAX - singles.flights.size)) {
-        this.#fly(singles, [group], this.#askSingly(leader, group));
+        this.#track(singles, [group], this.#askSingly(leader, group));
       }
     }
   }
 
   /** Tracks a request to the leader until it ends. `hasResponded` resolves once any response has been handled. */
-  #fly(lane: Lane, awaited: readonly Group[], hasResponded: Promise<boolean>): void {
+  #track(lane: Lane, awaited: readonly Group[], hasResponded: Promise<boolean>): void {
     const flight: Flight = { sentMs: this.#parts.tasks.monotonicMs(), awaited };
     lane.flights.add(flight);
     void hasResponded.then((hasResponded) => {

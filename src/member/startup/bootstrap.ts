@@ -312,7 +312,7 @@ async function resume(
   }
   let commit = applied;
   if (forcesNewCluster) {
-    tellDiscarded(options, tail.length - kept.length, applied);
+    logDiscarded(options, tail.length - kept.length, applied);
     const entries = entriesOfLoneMember(memberId, membership, options.peerUrls, {
       term: hardState.term,
       index: applied,
@@ -333,7 +333,7 @@ async function resume(
   return { memberId, clusterId, raft, wal, ...state, replayedCount, breakage, isRestart: true, others: [] };
 }
 
-function tellDiscarded({ log }: MemberOptions, count: number, commit: number): void {
+function logDiscarded({ log }: MemberOptions, count: number, commit: number): void {
   if (count === 0) return;
   log.info("discarding uncommitted WAL entries", {
     "entry-index": commit + 1,

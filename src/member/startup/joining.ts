@@ -49,7 +49,7 @@ export class JoiningError extends Error {
 }
 
 /** How long to wait for a peer, and which responses cause a retry. */
-interface Patience {
+interface RetryPolicy {
   readonly timeoutMs: number;
   readonly asksAgain: (response: PeerResponse | undefined) => boolean;
 }
@@ -58,12 +58,12 @@ interface Patience {
  * When bootstrapping, the peers may just be starting too, and nothing can be done without them. So the member retries
  * until they respond, for as long as etcd waits.
  */
-const BEGINNING: Patience = {
+const BEGINNING: RetryPolicy = {
   timeoutMs: 1000,
   asksAgain: (response) => response === undefined || isStarting(response),
 };
 /** When joining, the member does not retry an address at which nothing listens. */
-const JOINING: Patience = {
+const JOINING: RetryPolicy = {
   timeoutMs: 10_000,
   asksAgain: (response) => response !== undefined && isStarting(response),
 };
@@ -126,12 +126,12 @@ function otherUrls({ initial, name }: JoiningParts): string[] {
   return initial.filter((member) => member.name !== name).flatMap(({ peerUrls }) => peerUrls).sort();
 }
 
-type TellsCluster = Omit<ExistingCluster, "memberId">;
+type ReportedCluster = Omit<ExistingCluster, "memberId">;
 
 /** Asks all others at once who belongs to the cluster, and returns the first useful response. */
-async function fetchCluster(parts: JoiningParts): Promise<TellsCluster> {
+async function fetchCluster(parts: JoiningParts): Promise<ReportedCluster> {
   const failures: string[] = [];
-  const { promise, resolve } = Promise.withResolvers<TellsCluster | undefined>();
+  const { promise, resolve } = Promise.withResolvers<ReportedCluster | undefined>();
   const asked = otherUrls(parts).map(async (url) => {
     const told = await askForCluster(parts, url, JOINING);
     if (typeof told !== "string") return resolve(told);
@@ -149,13 +149,13 @@ async function fetchCluster(parts: JoiningParts): Promise<TellsCluster> {
 }
 
 /** Asks one peer for the cluster's ID and members. A string result is the reason for a failure. */
-async function askForCluster(parts: JoiningParts, url: string, patience: Patience): Promise<TellsCluster | string> {
+async function askForCluster(parts: JoiningParts, url: string, policy: RetryPolicy): Promise<ReportedCluster | string> {
   const { ask, clock } = parts;
   const request = { method: "GET", path: "/members", contentType: "", body: EMPTY_BYTES } as const;
-  const endMs = clock.monotonicMs() + patience.timeoutMs;
-  for (let leftMs = patience.timeoutMs;; leftMs = endMs - clock.monotonicMs()) {
+  const endMs = clock.monotonicMs() + policy.timeoutMs;
+  for (let leftMs = policy.timeoutMs;; leftMs = endMs - clock.monotonicMs()) {
     const response = await ask(url, request, leftMs);
-    if (!patience.asksAgain(response) || endMs - clock.monotonicMs() <= RETRY_MS) return clusterOf(response);
+    if (!policy.asksAgain(response) || endMs - clock.monotonicMs() <= RETRY_MS) return clusterOf(response);
     await sleep(clock, RETRY_MS);
   }
 }
@@ -165,7 +165,7 @@ function isStarting({ status }: PeerResponse): boolean {
   return status === 503;
 }
 
-function clusterOf(response: PeerResponse | undefined): TellsCluster | string {
+function clusterOf(response: PeerResponse | undefined): ReportedCluster | string {
   if (response === undefined) return "no response";
   const { status, clusterId, body } = response;
   if (status !== 200) return `status ${status}`;

@@ -72,7 +72,7 @@ export class Readings {
     const seconds = (nowMs - this.#beforeMs) / 1000;
     this.#beforeMs = nowMs;
     return Object.entries(READINGS).map(([name, reading]) => {
-      if (reading.kind === "p99") return this.#slowest(name, reading.read(sources));
+      if (reading.kind === "p99") return this.#p99Ms(name, reading.read(sources));
       const value = reading.read(sources);
       if (reading.kind === "value") return value;
       const before = this.#before.get(name) as number | undefined;
@@ -83,7 +83,7 @@ export class Readings {
   }
 
   /** Returns the 99th percentile since the last sample, in milliseconds, or NaN if nothing was observed. */
-  #slowest(name: string, seconds: Histogram | undefined): number {
+  #p99Ms(name: string, seconds: Histogram | undefined): number {
     if (seconds === undefined) return NaN;
     const before = this.#before.get(name) as readonly number[] | undefined;
     this.#before.set(name, [...seconds.counts]);

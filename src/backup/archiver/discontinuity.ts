@@ -9,12 +9,12 @@ import type { Origin } from "../format.ts";
  * - "behind": the timeline is further than a member that cannot confirm that it is current.
  * - Any other kind is a reason to begin a new timeline.
  */
-export class Detour extends Error {
+export class Discontinuity extends Error {
   readonly kind: "shared" | "stuck" | "late" | "behind" | Origin["reason"];
 
-  constructor(kind: Detour["kind"], message: string) {
+  constructor(kind: Discontinuity["kind"], message: string) {
     super(message);
-    this.name = "Detour";
+    this.name = "Discontinuity";
     this.kind = kind;
   }
 

@@ -6,7 +6,7 @@ import { unlessDamaged } from "../error.ts";
 import { parseManifestName } from "../names.ts";
 import type { Timeline } from "../timeline.ts";
 
-export class TimelineEnd {
+export class TimelineFollower {
   folder = "";
   /** The name of the last log object, which changes with every chunk and heartbeat. */
   lastName = "";
