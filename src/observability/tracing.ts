@@ -50,7 +50,7 @@ export async function startTracing(
     resource: resourceFromAttributes(attributes),
     // `begin` has already made the sampling decision, so the SDK keeps every span.
     sampler: new sdk.AlwaysOnSampler(),
-    spanProcessors: [new sdk.BatchSpanProcessor(telling(exporter, tracing.address, log))],
+    spanProcessors: [new sdk.BatchSpanProcessor(withFailureLog(exporter, tracing.address, log))],
   });
   const tracer = provider.getTracer("keelson");
   const wallMs = (monotonicMs: number) => performance.timeOrigin + monotonicMs;
@@ -91,7 +91,7 @@ export async function startTracing(
 }
 
 /** Wraps an exporter so that it logs when exports begin to fail, and when they succeed again. */
-function telling(exporter: SpanExporter, address: string, log: Logger): SpanExporter {
+function withFailureLog(exporter: SpanExporter, address: string, log: Logger): SpanExporter {
   let isFailing = false;
   return {
     export(spans, done) {

@@ -41,8 +41,8 @@ export async function run(argv: readonly string[], environment: Environment): Pr
   const forgetFaults = endOnFault((fault) => print(2, `${faultText(fault)}\n`));
   const args = withoutOverriddenDefaults(argv.slice(1), environment);
 
-  const isRequest = args[0] === "config";
-  if (isRequest) args.shift();
+  const isConfigCommand = args[0] === "config";
+  if (isConfigCommand) args.shift();
   const settings = new Settings();
   const parsed = parseArguments(args[0] === "help" ? ["--help"] : args, settings);
   if (parsed.kind === "help") {
@@ -65,14 +65,14 @@ export async function run(argv: readonly string[], environment: Environment): Pr
       return 0;
     }
     read = await readSettings(settings, environment);
-    if (!isRequest) {
+    if (!isConfigCommand) {
       defaultToDataVolume(read.settings, environment);
       const warn = (reason: string) => openEarlyLog("warn", read.settings).warn("autopilot is waiting", { reason });
       await awaitPlacement(read.settings, warn);
     }
     start = await configure(read, environment);
     if (start.config.backup !== undefined) await checkBackupFiles(start.config.backup, start.config.backupKeyFile);
-    if (isRequest) {
+    if (isConfigCommand) {
       const log = openEarlyLog("warn", start.settings);
       for (const note of start.notes) log[note.level](note.message, note.fields);
       print(1, configText(start.settings));

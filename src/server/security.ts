@@ -136,7 +136,7 @@ async function withCertificate(
     "sha256-fingerprint": new X509Certificate(readFileSync(certificateFile)).fingerprint256,
   }, "notable");
   return {
-    ...(port === "peer" ? withoutDemands(options, log) : options),
+    ...(port === "peer" ? withoutPeerVerification(options, log) : options),
     certificateFile,
     keyFile,
     clientCertificateFile: certificateFile,
@@ -169,7 +169,7 @@ export async function ownCertificate(
  * Drops the options that verify peer certificates. No CA has signed auto TLS certificates, so the members could
  * otherwise never connect. etcd drops the same options, but silently.
  */
-function withoutDemands(options: PortSecurity, log: ProcessLogger): PortSecurity {
+function withoutPeerVerification(options: PortSecurity, log: ProcessLogger): PortSecurity {
   const { requiresCertificate, caFile, revocationFile, commonNames, hostNames } = options;
   const hasNames = commonNames.length > 0 || hostNames.length > 0;
   if (!requiresCertificate && caFile === "" && revocationFile === "" && !hasNames) return options;

@@ -4,7 +4,7 @@ import { serviceDescriptors } from "../../api/mod.ts";
 import { type Caller, EtcdError } from "../../client/mod.ts";
 import { Inspect, type Method as ClientMethod } from "../../client/messages/mod.ts";
 import { ConsoleMode } from "../../gen/keelson/v1/inspect_pb.ts";
-import { refusalOf } from "../../server/proxy/grpc/mod.ts";
+import { asRpcError } from "../../server/proxy/grpc/mod.ts";
 import {
   type Call,
   type Method,
@@ -84,5 +84,5 @@ async function forwardStream(call: StreamCall, request: Uint8Array, forward: For
 }
 
 function rethrow(error: unknown): never {
-  throw error instanceof EtcdError ? refusalOf(error) : error;
+  throw error instanceof EtcdError ? asRpcError(error) : error;
 }

@@ -53,7 +53,7 @@ export function findingsOf(cluster: ClusterHealth): Finding[] {
       about(nameOf(member), member.response ? ofResponding(member, members, isServing) : [ofSilent(member, cluster)])
     ),
     ...strays.flatMap((stray) => about(stray.endpoint, [members.length > 0 ? ofStray(stray) : ofUnlisted(stray)])),
-    ...ofGuests(members),
+    ...ofPublicKeys(members),
     ...about("backup", [ofBackup(members)]),
     ...about("namespaces", [...ofNamespaces(members), ...tenantConditions]),
     ...[...new Map(alarms.map((one) => [`${one.code} ${one.facts.memberId}`, one])).values()].flatMap((one) =>
@@ -69,7 +69,7 @@ export function findingsOf(cluster: ClusterHealth): Finding[] {
 /**
  * Reports the keys that need no authentication. There is one finding for the cluster if all responding members agree.
  */
-function ofGuests(members: readonly MemberHealth[]): Finding[] {
+function ofPublicKeys(members: readonly MemberHealth[]): Finding[] {
   const responding = members.filter(({ response }) => response !== undefined);
   const found = responding.map(({ conditions }) => find(conditions, "PUBLIC_KEYS"));
   if (new Set(found.map((one) => JSON.stringify(one?.facts))).size <= 1) return about("cluster", [found[0]]);

@@ -101,7 +101,7 @@ export class Routes {
     }
     const peer = this.#peers.get(from);
     if (peer === undefined) {
-      this.#meet(from, exchange);
+      this.#addRemote(from, exchange);
       complaints.warn(idText(from), "failed to find remote peer in cluster", logFields);
       return replyText(exchange, 404, "error sender not found", fields);
     }
@@ -162,12 +162,12 @@ export class Routes {
     if (!this.#requireMethod(exchange, "POST") || !this.#requireCompatible(exchange, this.#fields)) return undefined;
     const sender = idFromText(fieldValue(exchange.headers, SERVER_FROM_FIELD) ?? "");
     if (sender === undefined) replyText(exchange, 400, "the request does not say which member sends it", this.#fields);
-    else this.#meet(sender, exchange);
+    else this.#addRemote(sender, exchange);
     return sender;
   }
 
   /** Remembers how to respond to a member that the log does not know yet. */
-  #meet(id: bigint, { headers }: HttpExchange): void {
+  #addRemote(id: bigint, { headers }: HttpExchange): void {
     const urls = fieldValue(headers, PEER_URLS_FIELD) ?? "";
     if (urls !== "" && !this.#peers.has(id) && !this.#context.handler.isRemoved(id)) this.#remotes.add(id, urls);
   }

@@ -8,7 +8,7 @@ import { newBackupPath, type Rotation, tidyBackups } from "../log/mod.ts";
 import type { AuditOutput } from "./trail.ts";
 
 /** How often to check whether another program has moved or removed the file. */
-const AUDIT_FILE_LOOK_MS = 1000;
+const PATH_CHECK_INTERVAL_MS = 1000;
 
 const NEWLINE = 10;
 const FILE_MODE = 0o600;
@@ -24,7 +24,7 @@ export class AuditFile implements AuditOutput {
   readonly #options: AuditFileOptions;
   #handle: FileHandle;
   #size: number;
-  #lookedAtMs: number;
+  #pathCheckedMs: number;
   /** How many bytes of the current `append` are already in the file, so that a retry can continue there. */
   #written = 0;
   #tidying: Promise<void> = Promise.resolve();
@@ -33,7 +33,7 @@ export class AuditFile implements AuditOutput {
     this.#options = options;
     this.#handle = handle;
     this.#size = size;
-    this.#lookedAtMs = options.clock.monotonicMs();
+    this.#pathCheckedMs = options.clock.monotonicMs();
   }
 
   /** Opens the file to append to it, or makes one. Rejects with the system's error. */
@@ -79,8 +79,8 @@ export class AuditFile implements AuditOutput {
   async #followPath(lines: Uint8Array): Promise<void> {
     const { clock, path } = this.#options;
     const nowMs = clock.monotonicMs();
-    if (nowMs - this.#lookedAtMs < AUDIT_FILE_LOOK_MS) return;
-    this.#lookedAtMs = nowMs;
+    if (nowMs - this.#pathCheckedMs < PATH_CHECK_INTERVAL_MS) return;
+    this.#pathCheckedMs = nowMs;
     const [ours, found] = await Promise.all([this.#handle.stat(), stat(path).catch(() => undefined)]);
     if (found?.ino === ours.ino && found.dev === ours.dev) {
       // Another program may have truncated the file.

@@ -22,7 +22,7 @@ export class MemberControls {
   /** When each other member was last connected or reporting. */
   #seenMs = new Map<string, number>();
   /** The recorded and the actual peer URLs, joined in one string, of each member for which they differ. */
-  #detours = new Map<string, string>();
+  #urlOverrides = new Map<string, string>();
   #isPublished = false;
   #leadership = { term: 0, sinceMs: 0 };
   #unfitMs = -Infinity;
@@ -146,12 +146,14 @@ export class MemberControls {
       const isCopy = (other: Report) => other.cluster!.memberId === memberId && other.peerUrl !== peerUrl;
       if (!recorded.includes(peerUrl) && sameCluster.some(isCopy)) continue;
       // The member sets the transport's URLs itself whenever the recorded ones change, so those are part of the key.
-      const detour = recorded.includes(peerUrl) ? undefined : `${recorded} ${peerUrl}`;
-      if (detour === this.#detours.get(memberId)) continue;
-      this.#transport.updatePeer(id, detour === undefined ? recorded : [peerUrl]);
-      if (detour === undefined) this.#detours.delete(memberId);
-      else this.#detours.set(memberId, detour);
+      const urlOverride = recorded.includes(peerUrl) ? undefined : `${recorded} ${peerUrl}`;
+      if (urlOverride === this.#urlOverrides.get(memberId)) continue;
+      this.#transport.updatePeer(id, urlOverride === undefined ? recorded : [peerUrl]);
+      if (urlOverride === undefined) this.#urlOverrides.delete(memberId);
+      else this.#urlOverrides.set(memberId, urlOverride);
     }
-    for (const id of this.#detours.keys()) if (this.#member.wasRemoved(idFromText(id)!)) this.#detours.delete(id);
+    for (const id of this.#urlOverrides.keys()) {
+      if (this.#member.wasRemoved(idFromText(id)!)) this.#urlOverrides.delete(id);
+    }
   }
 }

@@ -41,7 +41,7 @@ const BUSY_PAUSE_MS = 150;
 const IDLE_PAUSE_MS = 1000;
 const BUSY_MS = 5000;
 /** The interval between two reads of the backup while the member does not serve. */
-const LOOK_MS = 10_000;
+const BACKUP_READ_INTERVAL_MS = 10_000;
 
 type OnWait = (conditions: readonly Condition[]) => void;
 
@@ -128,10 +128,10 @@ export class Pilot {
   async prepare(onWait: OnWait): Promise<Start> {
     const { config, log } = this.#parts;
     while (this.#state.lacksWal || this.#stage === "empty") {
-      const view = await this.#look();
+      const view = await this.#pollPeers();
       const { lacksWal } = this.#state;
       if (lacksWal || view.peers.some(({ stage }) => stage !== "empty")) this.#backups.forget();
-      else void this.#backups.refreshSource(LOOK_MS);
+      else void this.#backups.refreshSource(BACKUP_READ_INTERVAL_MS);
       const decision = lacksWal ? decideWithoutWal(view) : decideEmpty(view);
       await this.#record(decision);
       onWait(this.#tell(decision, this.#backups.problem));
@@ -141,7 +141,7 @@ export class Pilot {
     onWait([]);
     const { plan, disk, stage } = this.#state.record;
     if (plan?.restores && !this.#state.hasWal) {
-      await this.#backups.refreshSource(LOOK_MS);
+      await this.#backups.refreshSource(BACKUP_READ_INTERVAL_MS);
       log.info("restored the backup", { result: await restoreBackup(config, plan, this.#backups.source) }, "notable");
     }
     this.#backups.forget();
@@ -190,7 +190,7 @@ export class Pilot {
     if (this.#state.hasWal && this.#backups.own.state !== "none") this.#expectBackup(keeper);
     for (;;) {
       const askedMs = clock.monotonicMs();
-      const view = await this.#look(patienceMs);
+      const view = await this.#pollPeers(patienceMs);
       const hasLeader = view.peers.some(({ cluster }) => cluster?.hasLeader);
       if (hasLeader) this.#backupWait?.end();
       for (const { disk } of view.peers) this.#backupWait?.onPeer(disk, askedMs);
@@ -199,7 +199,7 @@ export class Pilot {
       if (decision === undefined) break;
       await this.#obey(keeper, decision);
       onWait(this.#tell(decision));
-      void this.#backups.own.refresh(LOOK_MS);
+      void this.#backups.own.refresh(BACKUP_READ_INTERVAL_MS);
       await this.#pause(decision);
     }
     this.#tell(combine([]));
@@ -242,7 +242,7 @@ export class Pilot {
 
   async #run(keeper: DataKeeper, controls: MemberControls): Promise<never> {
     for (;;) {
-      const seen = await this.#look();
+      const seen = await this.#pollPeers();
       // From here to the proposal nothing is awaited, so the decision rests on the current member list.
       const view = { ...this.#withFloor(seen, keeper), ...controls.observe(seen.peers) };
       const decision = decideMember(view);
@@ -258,7 +258,7 @@ export class Pilot {
       else this.#narrator.tellFailure(decision, error);
       await keeper.learn(view);
       // The timelines that were read are out of date once this member's cluster writes to the backup.
-      if (view.own.data!.state !== "serving") void this.#backups.own.refresh(LOOK_MS);
+      if (view.own.data!.state !== "serving") void this.#backups.own.refresh(BACKUP_READ_INTERVAL_MS);
       else if (view.archived.length > 0) this.#backups.own.forget();
       // Pause longer after a refused change, because the member logs every refusal.
       await this.#pause(decision, error !== undefined);
@@ -281,7 +281,7 @@ export class Pilot {
     return told.conditions ?? [];
   }
 
-  async #look(patienceMs?: number): Promise<View> {
+  async #pollPeers(patienceMs?: number): Promise<View> {
     this.#sizeProblem = await this.#size.refresh();
     const own = this.#report("");
     const others = own.data?.members.filter(({ id }) => id !== own.data!.memberId) ?? [];

@@ -27,7 +27,7 @@ export async function startRejoining(
       try {
         return await start();
       } catch (error) {
-        if (!isPause(error)) throw error;
+        if (!isRemovedOrHeld(error)) throw error;
         await setAsideAfter(error);
       }
     }
@@ -38,7 +38,7 @@ export async function startRejoining(
   const supervise = async (): Promise<Error> => {
     for (;;) {
       const reason = await server!.failure;
-      if (!isPause(reason) || isStopping) return reason;
+      if (!isRemovedOrHeld(reason) || isStopping) return reason;
       await server!.stop();
       server = undefined;
       await setAsideAfter(reason);
@@ -55,7 +55,7 @@ export async function startRejoining(
   };
 }
 
-function isPause(error: unknown): error is MemberRemovedError | HeldError {
+function isRemovedOrHeld(error: unknown): error is MemberRemovedError | HeldError {
   return error instanceof MemberRemovedError || error instanceof HeldError;
 }
 

@@ -95,7 +95,7 @@ async function check(parts: JoinParts, members: readonly ClusterMember[]): Promi
   if (peerUrls.every(({ text }) => isLoopbackEndpoint(text)) && !urls.every(isLoopbackEndpoint)) {
     throw new JoiningError(
       `the other members cannot reach this one at ${peerUrls.map(({ text }) => text).join(",")}, a loopback ` +
-        `address: start it with ${await proposal(parts)}`,
+        `address: start it with ${await suggestedFlags(parts)}`,
     );
   }
   const version = await askForVersion(parts, started);
@@ -122,7 +122,7 @@ async function check(parts: JoinParts, members: readonly ClusterMember[]): Promi
 }
 
 /** Suggests the flags that would make this member reachable from other machines. */
-async function proposal({ peerUrls, listenPeerUrls, ownHost }: JoinParts): Promise<string> {
+async function suggestedFlags({ peerUrls, listenPeerUrls, ownHost }: JoinParts): Promise<string> {
   const [{ scheme, port }] = peerUrls;
   const url = `${scheme}://${await ownHost() ?? "ADDRESS"}:${port}`;
   const listens = listenPeerUrls.every(({ text }) => isLoopbackEndpoint(text)) ? ` --listen-peer-urls=${url}` : "";

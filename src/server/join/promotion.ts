@@ -48,7 +48,7 @@ export class Promotion {
         await this.#cluster.promote(member.id);
       } catch (error) {
         if (tasks.isStopped || (!(error instanceof EtcdError) && !(error instanceof CommandError))) throw error;
-        if (!(error instanceof EtcdError) || error.reason !== NOT_READY) await this.#turn(error);
+        if (!(error instanceof EtcdError) || error.reason !== NOT_READY) await this.#switchEndpoints(error);
       }
     }
     log.info("this member has a vote");
@@ -65,7 +65,7 @@ export class Promotion {
   }
 
   /** Switches between the leader's URLs and the `--join` endpoints. Logs the reason once both have failed. */
-  async #turn(error: EtcdError | CommandError): Promise<void> {
+  async #switchEndpoints(error: EtcdError | CommandError): Promise<void> {
     const reason = error instanceof EtcdError && this.#cluster !== undefined
       ? await this.#cluster.explain(error)
       : error.message;

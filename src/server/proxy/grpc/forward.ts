@@ -18,7 +18,7 @@ import {
   type UnaryCall,
 } from "../../../transport/rpc/call/mod.ts";
 import { Parts } from "../../../transport/wire/mod.ts";
-import { passedHeaders, refusalOf } from "./passed_on.ts";
+import { asRpcError, passedHeaders } from "./passed_on.ts";
 import type { Upstream } from "./upstream.ts";
 import { CALL_PATIENCE_MS } from "./upstream_member.ts";
 
@@ -69,7 +69,7 @@ export function forwardCall(
     onDone(outcome) {
       if (outcome instanceof EtcdError) {
         options.onOutcome?.(undefined);
-        return fail(refusalOf(outcome));
+        return fail(asRpcError(outcome));
       }
       let response: Uint8Array;
       try {
@@ -126,7 +126,7 @@ export async function respondBy(
         path,
         request: translate(request),
         headers: passedHeaders(call),
-        onDone: (outcome) => outcome instanceof EtcdError ? reject(refusalOf(outcome)) : resolve(response(outcome)),
+        onDone: (outcome) => outcome instanceof EtcdError ? reject(asRpcError(outcome)) : resolve(response(outcome)),
       });
       giveUp = (reason) => {
         held.end();
@@ -200,7 +200,7 @@ class ForwardedStream {
         if (canMove && error.status === "UNAVAILABLE") {
           return this.#upstream.clock.defer(() => this.#call.isClosed || this.#begin());
         }
-        const { code, message, details } = refusalOf(error);
+        const { code, message, details } = asRpcError(error);
         this.#call.fail(code, message, details);
       },
     });

@@ -2,7 +2,7 @@
 
 import { ApiError } from "../../../api/mod.ts";
 import { type EtcdError, probe } from "../../../client/mod.ts";
-import { refusalOf } from "./passed_on.ts";
+import { asRpcError } from "./passed_on.ts";
 import type { Upstream } from "./upstream.ts";
 
 /** The returned function rejects with an RpcError unless a member serves. Concurrent calls share one probe. */
@@ -10,7 +10,7 @@ export function clusterCheck(upstream: Upstream): () => Promise<void> {
   let running: Promise<boolean> | undefined;
   return async () => {
     running ??= probe(upstream.asTransport()).finally(() => running = undefined);
-    const isServing = await running.catch((error: EtcdError) => Promise.reject(refusalOf(error)));
+    const isServing = await running.catch((error: EtcdError) => Promise.reject(asRpcError(error)));
     if (!isServing) throw ApiError.NO_LEADER;
   };
 }

@@ -11,7 +11,7 @@ import { EtcdError } from "../../../client/mod.ts";
 import { Lease } from "../../../client/messages/mod.ts";
 import type { HttpField } from "../../../io/net.ts";
 import { type Method, ownError, type StreamCall } from "../../../transport/rpc/call/mod.ts";
-import { headersKey, passedHeaders, refusalOf } from "./passed_on.ts";
+import { asRpcError, headersKey, passedHeaders } from "./passed_on.ts";
 import type { Upstream } from "./upstream.ts";
 
 const NO_ROOM = ownError("TOO_MANY_KEEP_ALIVES");
@@ -59,7 +59,7 @@ export class KeepAlives {
         unansweredCount--;
         call.budget.release(cost);
         if (outcome instanceof EtcdError) {
-          const { code, message, details } = refusalOf(outcome);
+          const { code, message, details } = asRpcError(outcome);
           return call.fail(code, message, details);
         }
         // Further renewals wait until the client has read the responses.

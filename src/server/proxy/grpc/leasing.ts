@@ -115,7 +115,7 @@ export class Leasing {
   /** The keys being acquired, each with the last revision at which its leasing key was revoked or deleted. */
   readonly #acquiring = new Map<string, bigint>();
   /** When the ownership of each key was revoked. Other proxies write such a key, so it is not claimed for a while. */
-  readonly #left = new Map<string, number>();
+  readonly #revokedMs = new Map<string, number>();
   /** Writers that wait until a leasing key is gone. */
   readonly #waiting = new Map<string, Set<() => void>>();
   readonly #stopped = new AbortController();
@@ -208,17 +208,21 @@ export class Leasing {
   ): Promise<Uint8Array> {
     const { key } = range;
     const askedMs = this.#options.clock.monotonicMs();
-    this.#renew(key, owned, RangeResponse.decode(await ask(KV.range.path, RangeRequest.encode({ key }), translation)));
+    this.#updateCached(
+      key,
+      owned,
+      RangeResponse.decode(await ask(KV.range.path, RangeRequest.encode({ key }), translation)),
+    );
     owned.verifiedMs = askedMs;
     return this.#read(range) ?? await ask(KV.range.path, request, translation);
   }
 
   #mayAcquire(key: Uint8Array): boolean {
     const id = latin1(key);
-    const leftMs = this.#left.get(id) ?? -Infinity;
-    const isLeft = this.#options.clock.monotonicMs() - leftMs < PROXY_LEASING_PAUSE_MS;
-    if (!isLeft) this.#left.delete(id);
-    return !isLeft && this.#lease?.isHeld === true && !this.#acquiring.has(id) && !this.#owned.has(id) &&
+    const revokedMs = this.#revokedMs.get(id) ?? -Infinity;
+    const isRecentlyRevoked = this.#options.clock.monotonicMs() - revokedMs < PROXY_LEASING_PAUSE_MS;
+    if (!isRecentlyRevoked) this.#revokedMs.delete(id);
+    return !isRecentlyRevoked && this.#lease?.isHeld === true && !this.#acquiring.has(id) && !this.#owned.has(id) &&
       this.#owned.size + this.#acquiring.size < PROXY_LEASED_KEYS_MAX;
   }
 
@@ -272,7 +276,7 @@ export class Leasing {
         });
         if (succeeded) {
           const response = { ...responses[1].response_range!, header };
-          if (owned !== undefined) this.#renew(key, owned, response);
+          if (owned !== undefined) this.#updateCached(key, owned, response);
           return { header, response: responses[0] };
         }
         // The comparison has failed, so this proxy does not own the key.
@@ -323,7 +327,7 @@ export class Leasing {
   }
 
   /** Updates an owned key's cached value after this proxy has written or read the key. */
-  #renew(key: Uint8Array, owned: Owned, response: RangeResponse): void {
+  #updateCached(key: Uint8Array, owned: Owned, response: RangeResponse): void {
     if (response.header!.revision <= owned.response.header!.revision) return;
     if (!this.#forget(latin1(key), owned)) return;
     // A key with a lease may expire without any write, so it cannot stay owned.
@@ -405,8 +409,9 @@ export class Leasing {
         for await (const event of events) {
           // Events were missed, so revoke the lease, which releases all owned keys.
           if (event.type === "reset") break;
-          if (event.type === "delete") this.#hearGone(event.keyBytes.subarray(keys.length), BigInt(event.revision));
-          else if (event.entry.text() === REVOKE) this.#hearWanted(event.entry, keys.length, lease);
+          if (event.type === "delete") {
+            this.#onLeasingKeyDeleted(event.keyBytes.subarray(keys.length), BigInt(event.revision));
+          } else if (event.entry.text() === REVOKE) this.#onRevokeRequested(event.entry, keys.length, lease);
         }
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
@@ -419,7 +424,7 @@ export class Leasing {
     }
   }
 
-  #hearGone(key: Uint8Array, revision: bigint): void {
+  #onLeasingKeyDeleted(key: Uint8Array, revision: bigint): void {
     const id = latin1(key);
     const owned = this.#owned.get(id);
     if (owned !== undefined && owned.revision < revision) this.#forget(id, owned);
@@ -427,15 +432,15 @@ export class Leasing {
     for (const wake of this.#waiting.get(id) ?? []) wake();
   }
 
-  #hearWanted(entry: Entry, prefixSize: number, lease: Lease): void {
+  #onRevokeRequested(entry: Entry, prefixSize: number, lease: Lease): void {
     if (entry.lease !== lease.id) return;
     const key = entry.keyBytes.slice(prefixSize);
     const id = latin1(key);
     if (this.#acquiring.has(id)) this.#acquiring.set(id, BigInt(entry.modRevision));
     const owned = this.#owned.get(id);
     if (owned !== undefined) this.#forget(id, owned);
-    this.#left.set(id, this.#options.clock.monotonicMs());
-    if (this.#left.size > PROXY_LEASED_KEYS_MAX) this.#left.delete(this.#left.keys().next().value!);
+    this.#revokedMs.set(id, this.#options.clock.monotonicMs());
+    if (this.#revokedMs.size > PROXY_LEASED_KEYS_MAX) this.#revokedMs.delete(this.#revokedMs.keys().next().value!);
     void this.#release(key, BigInt(entry.createRevision));
   }
 

@@ -33,5 +33,5 @@
 
 export { GrpcProxy, type ProxyAddress } from "./proxy.ts";
 export { PROXY_SYNC_TIMEOUT_MS, PROXY_WINDOW_SIZE } from "./limits.ts";
-export { refusalOf } from "./passed_on.ts";
+export { asRpcError } from "./passed_on.ts";
 export { Upstream } from "./upstream.ts";

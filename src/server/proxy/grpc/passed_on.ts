@@ -24,7 +24,7 @@ export function headersKey(headers: readonly HttpField[]): string {
   return headers.length === 0 ? "" : JSON.stringify(headers);
 }
 
-export function refusalOf({ status, message, details }: EtcdError): RpcError {
+export function asRpcError({ status, message, details }: EtcdError): RpcError {
   return errorWithDetails(STATUS_NAMES.indexOf(status) as Code, message, details);
 }
 

@@ -220,7 +220,7 @@ class Attempts implements CallListener {
       if (this.#call.isOld?.(outcome) !== true) return this.#call.onDone(outcome);
       const isHopeless = this.#oldCount++ >= PROXY_OLD_RESPONSES_MAX * this.#upstream.transports.length;
       if (isHopeless) return this.#call.onDone(NO_NEWER_RESPONSE);
-    } else if (!this.#mayHelp(outcome)) return this.#call.onDone(outcome);
+    } else if (!this.#shouldRetry(outcome)) return this.#call.onDone(outcome);
     // Allow the next attempt more time, since the call itself may be what keeps a member from responding to probes.
     this.patienceMs &&= Math.max(this.patienceMs, 2 * (this.#upstream.clock.monotonicMs() - this.#beganMs));
     const quorum = Math.floor(this.#upstream.transports.length / 2) + 1;
@@ -230,7 +230,7 @@ class Attempts implements CallListener {
   }
 
   /** Whether the same call may succeed a moment later, or elsewhere, and has not done anything yet. */
-  #mayHelp(error: EtcdError): boolean {
+  #shouldRetry(error: EtcdError): boolean {
     if (error.isUnsent) return this.#upstream.clock.monotonicMs() < this.#untilMs;
     if (this.#count >= CLIENT_ATTEMPTS_MAX) return false;
     if (error.reason === "RPC_NOT_SUPPORTED_FOR_LEARNER") return this.#upstream.transports.length > 1;

@@ -10,7 +10,7 @@ import { type Init, Watch, type WatchCreateRequest, WatchResponse } from "../../
 import { type Method, ownError, type StreamCall } from "../../../transport/rpc/call/mod.ts";
 import { Parts } from "../../../transport/wire/mod.ts";
 import { AS_IT_IS, type Translation } from "./forward.ts";
-import { asUpstreamError, headersKey, passedHeaders, refusalOf } from "./passed_on.ts";
+import { asRpcError, asUpstreamError, headersKey, passedHeaders } from "./passed_on.ts";
 import type { Upstream } from "./upstream.ts";
 import {
   type ProgressListener,
@@ -135,7 +135,7 @@ class WatchSession implements ProgressListener {
    * a client matches these responses to its requests by their order.
    */
   confirm(watcher: ClientWatcher, message: WatchMessage): void {
-    const refusal = this.#refusalOf(watcher, message);
+    const refusal = this.#cancelReasonFor(watcher, message);
     if (refusal !== undefined) {
       this.#release(watcher);
       return this.#refuse(refusal);
@@ -148,7 +148,7 @@ class WatchSession implements ProgressListener {
   }
 
   /** Returns why a new watcher is refused, if it is. The checks are in etcd's order. */
-  #refusalOf({ id, hasNegativeStart }: ClientWatcher, message: WatchMessage): string | undefined {
+  #cancelReasonFor({ id, hasNegativeStart }: ClientWatcher, message: WatchMessage): string | undefined {
     if (hasNegativeStart) return COMPACTED;
     if (message.isCanceled) return message.cancelReason;
     return id !== 0n && this.#isTaken(id) ? DUPLICATE_ID : undefined;
@@ -278,7 +278,7 @@ class WatchSession implements ProgressListener {
   }
 
   fail(error: EtcdError): void {
-    this.call.abort(refusalOf(error));
+    this.call.abort(asRpcError(error));
   }
 
   #leave(): void {

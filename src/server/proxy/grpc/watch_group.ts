@@ -79,7 +79,7 @@ interface Feed extends StreamFeed {
   /** The first revision whose events the member has not sent completely. */
   next: number;
   /** Whether further fragments of the current response are about to be delivered. */
-  isCut: boolean;
+  isMidResponse: boolean;
   /** How often the member has refused to create this catch-up feed. */
   refusalCount: number;
 }
@@ -172,7 +172,7 @@ export class WatchGroup {
   // --- Feeds and their watchers.
 
   #newFeed(stream: FeedStream<Feed>, range: WatchedRange): Feed {
-    const state = { target: undefined, next: 0, isCreated: false, isCut: false, refusalCount: 0 };
+    const state = { target: undefined, next: 0, isCreated: false, isMidResponse: false, refusalCount: 0 };
     return { id: this.#nextId++, stream, range, watchers: new Set(), catchUps: new Set(), ...state };
   }
 
@@ -338,15 +338,15 @@ export class WatchGroup {
   }
 
   #deliver(feed: Feed, message: WatchMessage): void {
-    const { next, isCut } = feed;
+    const { next, isMidResponse } = feed;
     const { revision, lastRevision, isFragment } = message;
-    feed.isCut = isFragment;
+    feed.isMidResponse = isFragment;
     if (lastRevision === 0) feed.next = Math.max(next, revision + 1);
     else feed.next = Math.max(next, isFragment ? lastRevision : lastRevision + 1);
     if (lastRevision > 0) this.sharedEventCount += Math.max(0, feed.watchers.size - 1);
     const response = new SharedResponse(message.body);
     for (const watcher of feed.watchers) {
-      if (watcher.deliver(message, response, isCut)) continue;
+      if (watcher.deliver(message, response, isMidResponse)) continue;
       this.#forget(watcher);
       // The feed's earlier position may be compacted, although the watcher has missed nothing before this message.
       watcher.next = Math.max(watcher.next, message.firstRevision);
@@ -376,7 +376,10 @@ export class WatchGroup {
     if (!feed.stream.feeds.has(feed.id)) return;
     const head = feed.target ?? this.#heads.get(feed.range.id);
     if (head === undefined && feed.stream === this.#shared) this.#heads.set(feed.range.id, feed);
-    if (head === undefined || head === feed || !head.isCreated || head.next > feed.next || head.isCut || feed.isCut) {
+    if (
+      head === undefined || head === feed || !head.isCreated || head.next > feed.next || head.isMidResponse ||
+      feed.isMidResponse
+    ) {
       return;
     }
     for (const watcher of this.#takeWatchers(feed)) this.#move(watcher, head);
