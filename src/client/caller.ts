@@ -14,7 +14,7 @@ import {
   isInterruption,
   isMomentary,
   isOutcomeUnknown,
-  isPassing,
+  isTransient,
 } from "./error.ts";
 import { isTokenError, Login, type LoginOptions } from "./login.ts";
 import { MessageQueue } from "./message_queue.ts";
@@ -96,7 +96,7 @@ export class Caller {
         };
         return this.call(change, request, { signal });
       };
-      return this.persist(change, signal, isPassing);
+      return this.persist(change, signal, isTransient);
     });
   }
 

@@ -141,7 +141,7 @@ export function isThrottled({ reason, status, retryAfterMs }: EtcdError): boolea
 }
 
 /** Whether the error is an outage or a rate limit, after which the same request may succeed. */
-export function isPassing(error: EtcdError): boolean {
+export function isTransient(error: EtcdError): boolean {
   return isMomentary(error) || isFromLearner(error) || isThrottled(error);
 }
 
@@ -150,7 +150,7 @@ export function isPassing(error: EtcdError): boolean {
  * from a proxy without a backend, and a connection limit may be counting its own lost connections.
  */
 export function isInterruption(error: EtcdError): boolean {
-  return isPassing(error) || isWrongProtocol(error) || error.reason === "CONNECTION_LIMIT_EXCEEDED";
+  return isTransient(error) || isWrongProtocol(error) || error.reason === "CONNECTION_LIMIT_EXCEEDED";
 }
 
 /** Whether the request that has failed may have been executed, or may still be. */
@@ -173,7 +173,7 @@ export function statusNamed(code: number): StatusName {
 }
 
 /** Converts the `cancel_reason` of a watch to an error. */
-export function refusalOf(text: string): EtcdError {
+export function cancellationOf(text: string): EtcdError {
   const { status, message } = parseGoError(text);
   return new EtcdError(STATUS_NAMES.includes(status as StatusName) ? status as StatusName : "UNKNOWN", message);
 }

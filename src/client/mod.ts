@@ -101,10 +101,10 @@ export { Endpoints } from "./failover/mod.ts";
 export { Entry, type EntryContents } from "./entry.ts";
 export {
   abortError,
+  cancellationOf,
   type ErrorCode,
   type ErrorReason,
   EtcdError,
-  refusalOf as cancellationOf,
   STATUS_NAMES,
   type StatusName,
 } from "./error.ts";

@@ -2,13 +2,13 @@ import { markAsHandle } from "../base/handle.ts";
 import { wrongType } from "./arguments.ts";
 import type { Caller, CallOptions } from "./caller.ts";
 import { Entry, INSPECT, type Inspect } from "./entry.ts";
-import { EtcdError, isPassing, isThrottled, refusalOf } from "./error.ts";
+import { cancellationOf, EtcdError, isThrottled, isTransient } from "./error.ts";
 import { type Event, KV, type RangeResponse } from "./messages/mod.ts";
 import { CALL } from "./options.ts";
 import { DESCEND, type KeyRange, SORT_BY_MOD } from "./range.ts";
 import { ValueError } from "./typed/schema.ts";
 import { anyOf, pause, throwIfAborted, unlessAborted } from "./waiting.ts";
-import { checking, EVENT_DELETE, HOW_TO_WATCH, readAll, refuseLoop, watchResponses } from "./watch.ts";
+import { EVENT_DELETE, HOW_TO_WATCH, readWithRetries, refuseLoop, watcherOptions, watchResponses } from "./watch.ts";
 
 /** The retry delay of the read that tells whether the map has caught up with the cluster. */
 const COMPARE_RETRY_MS = 1000;
@@ -43,7 +43,7 @@ async function readFirst(caller: Caller, range: KeyRange, options: CallOptions):
       if (!(error instanceof EtcdError)) throw error;
       // Outages and connection limits are retried only with `waitsForReady`, since they may be permanent: a reset
       // connection may mean a wrong URL, and the client's own connections may never close.
-      const mayPass = isPassing(error) || error.reason === "CONNECTION_LIMIT_EXCEEDED";
+      const mayPass = isTransient(error) || error.reason === "CONNECTION_LIMIT_EXCEEDED";
       if (!(options.waitsForReady ? mayPass : isThrottled(error))) throw error;
       await caller.waitFor(pause(FIRST_READ_RETRY_MS * (1 + Math.random()), signal, caller.closed), signal);
     }
@@ -98,7 +98,7 @@ export class Observed<Value = Entry>
       observed.#onLink(false);
       if (await caller.untilEnded()) return observed.close();
       observed.#error = error;
-      observed.#tell();
+      observed.#notify();
     });
     return observed;
   }
@@ -114,17 +114,17 @@ export class Observed<Value = Entry>
     const caller = this.#caller, range = this.#range, signal = this.#signal;
     for (;;) {
       const create = { ...range, ...HOW_TO_WATCH, start_revision: this.#revision + 1n };
-      const options = { ...checking(caller, range.key, read.header, { signal }), onLink: this.#onLink };
+      const options = { ...watcherOptions(caller, range.key, read.header, { signal }), onLink: this.#onLink };
       for await (
         const { canceled, compact_revision, cancel_reason, events } of watchResponses(caller, create, options)
       ) {
         if (compact_revision > 0n) break;
-        if (canceled) throw refusalOf(cancel_reason);
+        if (canceled) throw cancellationOf(cancel_reason);
         if (events.length > 0) await this.#apply(events, events.at(-1)!.kv!.mod_revision);
       }
       // The history is gone, or the whole store, so everything is read again.
       this.#onLink(false);
-      await this.#replace(read = await readAll(caller, range, { signal }));
+      await this.#replace(read = await readWithRetries(caller, range, { signal }));
     }
   }
 
@@ -161,14 +161,14 @@ export class Observed<Value = Entry>
     this.#revision = revision;
     this.#changeCount++;
     this.#checkCaughtUp();
-    this.#tell();
+    this.#notify();
   }
 
   readonly #onLink = (isLinked: boolean): void => {
     if (isLinked === this.#isCurrent && this.#catchUp === undefined) return;
     this.#catchUp = isLinked ? {} : undefined;
     if (isLinked) return void this.#findGoal(this.#catchUp!);
-    if (this.#isCurrent) this.#tell();
+    if (this.#isCurrent) this.#notify();
     this.#isCurrent = false;
   };
 
@@ -196,11 +196,11 @@ export class Observed<Value = Entry>
     if (revision < goal.header!.revision && count !== Number(goal.count)) return;
     this.#catchUp = undefined;
     this.#isCurrent = true;
-    this.#tell();
+    this.#notify();
   }
 
   /** Notifies loops and listeners. Listeners run in a microtask, so that one that throws cannot stop the updates. */
-  #tell(): void {
+  #notify(): void {
     this.#snapshot = undefined;
     for (const wake of this.#waiting.splice(0)) wake();
     for (const listener of this.#listeners) queueMicrotask(() => this.#listeners.has(listener) && listener());

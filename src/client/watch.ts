@@ -3,7 +3,7 @@
 import { markAsHandle } from "../base/handle.ts";
 import type { Caller, CallOptions } from "./caller.ts";
 import { Entry } from "./entry.ts";
-import { abortError, EtcdError, refusalOf } from "./error.ts";
+import { abortError, cancellationOf, EtcdError } from "./error.ts";
 import {
   type Event,
   type Init,
@@ -84,7 +84,11 @@ export async function* watchResponses(
 }
 
 /** Reads a range, and retries through outages without a time limit. Rejects with any other EtcdError. */
-export function readAll(caller: Caller, range: Init<RangeRequest>, { signal }: CallOptions): Promise<RangeResponse> {
+export function readWithRetries(
+  caller: Caller,
+  range: Init<RangeRequest>,
+  { signal }: CallOptions,
+): Promise<RangeResponse> {
   return caller.persist(() => caller.call(KV.range, range, { signal }), signal);
 }
 
@@ -92,13 +96,14 @@ export function readAll(caller: Caller, range: Init<RangeRequest>, { signal }: C
  * Returns options with which a watcher detects a replaced store, by reading `key`. If it continues from the read whose
  * header is `since`, it also waits out outages from the start.
  */
-export function checking(
+export function watcherOptions(
   caller: Caller,
   key: Uint8Array,
   since: ResponseHeader | undefined,
   { signal, requiresLeader, waitsForReady }: CallOptions,
 ): WatcherOptions {
-  const revisionNow = async () => (await readAll(caller, { key, count_only: true }, { signal })).header!.revision;
+  const revisionNow = async () =>
+    (await readWithRetries(caller, { key, count_only: true }, { signal })).header!.revision;
   return {
     signal,
     requiresLeader,
@@ -131,10 +136,10 @@ export async function waitForEvent(
   isWanted: (event: Event) => boolean | Promise<boolean>,
 ): Promise<void> {
   const create = { key, start_revision: since.revision + 1n, progress_notify: true };
-  for await (const response of watchResponses(caller, create, checking(caller, key, since, { signal }))) {
+  for await (const response of watchResponses(caller, create, watcherOptions(caller, key, since, { signal }))) {
     if (response.compact_revision > 0n) return;
     for (const event of response.events) if (await isWanted(event)) return;
-    if (response.canceled) throw refusalOf(response.cancel_reason);
+    if (response.canceled) throw cancellationOf(response.cancel_reason);
   }
 }
 
@@ -210,13 +215,13 @@ export class Watch implements AsyncIterableIterator<WatchEvent, void, undefined>
   #open(start: bigint, since?: ResponseHeader): Watcher {
     const { hasPrevious = false } = this.#options;
     const create = { ...this.#range, ...HOW_TO_WATCH, start_revision: start, prev_kv: hasPrevious };
-    return this.#caller.watches.open(create, checking(this.#caller, this.#range.key, since, this.#options));
+    return this.#caller.watches.open(create, watcherOptions(this.#caller, this.#range.key, since, this.#options));
   }
 
   async *#read(): AsyncGenerator<WatchEvent, void, undefined> {
     for (let response = await this.#watcher.read(); response !== undefined; response = await this.#watcher.read()) {
       if (response.canceled) {
-        if (response.compact_revision === 0n) throw refusalOf(response.cancel_reason);
+        if (response.compact_revision === 0n) throw cancellationOf(response.cancel_reason);
         const { kvs, header } = await this.#readAgain();
         if (this.#returned.signal.aborted) return;
         this.#watcher = this.#open(header!.revision + 1n, header);
@@ -237,7 +242,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent, void, undefined>
   /** Reads all watched keys for a reset event. `return` cancels the read, so that it need not wait out an outage. */
   #readAgain(): Promise<Pick<RangeResponse, "kvs" | "header">> {
     const returned = this.#returned.signal, signal = anyOf(returned, this.#options.signal);
-    return readAll(this.#caller, this.#range, { signal }).catch((error) =>
+    return readWithRetries(this.#caller, this.#range, { signal }).catch((error) =>
       returned.aborted ? { kvs: [], header: undefined } : Promise.reject(error)
     );
   }

@@ -13,17 +13,17 @@ export const overview = signal<OverviewResponse | undefined>(undefined);
 /** The error that keeps the overview from updating. Empty while the stream works. */
 export const overviewProblem = signal("");
 /** Whether the member that served this page does not respond. */
-export const isAlone = signal(false);
+export const isMemberUnreachable = signal(false);
 
 /** Keeps `overview` up to date until `signal` is aborted. */
 export function followOverview(signal: AbortSignal): void {
   follow(Inspect.overview, {}, signal, (response) => {
     overview.value = response;
     overviewProblem.value = "";
-    isAlone.value = false;
+    isMemberUnreachable.value = false;
   }, (problem, error) => {
     overviewProblem.value = problem;
-    isAlone.value = error instanceof EtcdError && error.code === "UNAVAILABLE";
+    isMemberUnreachable.value = error instanceof EtcdError && error.code === "UNAVAILABLE";
   }, SILENCE_MS);
 }
 

@@ -1,13 +1,13 @@
 /** The page around the screens. */
 
 import { useEffect, useRef } from "preact/hooks";
-import { followOverview, isAlone, otherMembers, overview, overviewProblem } from "./cluster.ts";
+import { followOverview, isMemberUnreachable, otherMembers, overview, overviewProblem } from "./cluster.ts";
 import { ask, AskedQuestion } from "./parts/ask.tsx";
 import { showCommands, ShownCommands } from "./parts/command.tsx";
 import { drafts, dropDraft } from "./drafts.ts";
 import { Icon, Mark } from "./parts/icons.tsx";
 import { ShownNotice } from "./parts/notice.tsx";
-import { isByKeys, useShortcuts } from "./parts/shortcuts.ts";
+import { isUsingKeyboard, useShortcuts } from "./parts/shortcuts.ts";
 import { isHelpShown, ShortcutHelp } from "./parts/shortcut_help.tsx";
 import { switchTheme } from "./parts/theme.ts";
 import { useRunning } from "./parts/use_loaded.ts";
@@ -23,7 +23,7 @@ export function Frame() {
   const { screen } = route.value;
   const { title, Screen } = SCREENS.find(({ name }) => name === screen) ?? SCREENS[0];
   useEffect(() => {
-    if (isByKeys() && document.activeElement === document.body) main.current!.focus();
+    if (isUsingKeyboard() && document.activeElement === document.body) main.current!.focus();
   }, [screen]);
   useEffect(() => {
     // In a narrow window the navigation scrolls horizontally, so the current item may be out of view.
@@ -141,7 +141,7 @@ function Bar() {
         <Icon name="bad" />
         <span>
           {overviewProblem}
-          {isAlone.value && otherMembers.value.map(({ name, url }, index) => (
+          {isMemberUnreachable.value && otherMembers.value.map(({ name, url }, index) => (
             <span key={url}>
               {index === 0 ? " Continue at " : ", "}
               <a href={`${url}/console/${route.value.hash}`}>{name}</a>

@@ -27,7 +27,7 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
     throw new CommandError(ExitCode.BAD_ARGUMENTS, `--output takes the name of a file, such as ${output}state.db`);
   }
   const isDry = flags.boolean("dry-run");
-  if (!isDry) refuseUnclear(flags);
+  if (!isDry) refuseSeveralMembers(flags);
   // A random token gives a new cluster ID. With the old ID, surviving members could connect to the new cluster.
   if (!flags.isSet("initial-cluster-token")) flags.set(flags.find("initial-cluster-token")!, randomUUID());
   const beganMs = performance.now();
@@ -128,7 +128,7 @@ function readTarget(flags: FlagValues): Target {
 /**
  * Refuses to restore one of several members directly. Each could get a different state, and they would stay diverged.
  */
-function refuseUnclear(flags: FlagValues): void {
+function refuseSeveralMembers(flags: FlagValues): void {
   const members = flags.string("initial-cluster").split(",");
   if (flags.string("output") !== "" || members.length === 1) return;
   throw new CommandError(

@@ -22,7 +22,7 @@ const BACKUP_BASE_LOG_SIZE = 1024 * 1024 * 1024;
 const LINGER_MS = 3000;
 
 export async function runBackup(invocation: Invocation): Promise<number> {
-  giveWay();
+  lowerPriority();
   const { flags, console } = invocation;
   for (const name of ["backup-interval", "backup-base-interval", "backup-retention"]) {
     if (flags.duration(name) <= 0) throw new CommandError(ExitCode.BAD_ARGUMENTS, `--${name} must be more than 0`);
@@ -80,7 +80,7 @@ export async function runBackup(invocation: Invocation): Promise<number> {
 }
 
 /** Lowers the archiver's CPU priority, because only the member on the same machine is sensitive to latency. */
-function giveWay(): void {
+function lowerPriority(): void {
   try {
     setPriority(constants.priority.PRIORITY_BELOW_NORMAL);
   } catch {

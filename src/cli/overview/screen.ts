@@ -19,7 +19,7 @@ export function styleOf(isColoured: boolean): Style {
 }
 
 /** A lag of fewer entries is not shown, because members report their indexes at slightly different times. */
-const ON_THEIR_WAY = 100;
+const LAG_SHOWN_MIN = 100;
 /** The screen shows only this many autopilot events. `--write-out=json` includes all of them. */
 const AUTOPILOT_EVENTS_SHOWN = 10;
 const HEADER = ["", "MEMBER", "ROLE", "VERSION", "LATENCY", "BEHIND", "DATA", "ENDPOINT"];
@@ -68,7 +68,7 @@ function rowOf(member: SurveyedMember, newest: number): string[] {
   const { leader, keelsonVersion, tookMs, appliedIndex, dataSize } = response;
   const version = keelsonVersion === null ? `etcd ${response.version}` : keelsonVersion ?? "?";
   const role = leader === id ? "leader" : isLearner ? "learner" : "follower";
-  const behind = newest - appliedIndex < ON_THEIR_WAY ? "-" : String(newest - appliedIndex);
+  const behind = newest - appliedIndex < LAG_SHOWN_MIN ? "-" : String(newest - appliedIndex);
   return [
     "o",
     name,

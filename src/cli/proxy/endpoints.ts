@@ -78,7 +78,7 @@ async function problemOf(location: Location, tls: TlsClient): Promise<string | u
  * Returns an error message if an endpoint is the proxy itself, which would forward calls in a loop until its resources
  * run out. Rejects with an Error for a name that does not resolve.
  */
-export async function circleProblem(
+export async function loopProblem(
   listenAt: Address,
   listenText: string,
   endpoints: readonly Address[],

@@ -4,7 +4,7 @@ import { descriptorLimit, systemClock, systemNetwork } from "../../io/system/mod
 import { type ServiceEndpoint, TcpGateway } from "../../server/proxy/tcp/mod.ts";
 import { type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { connectionsFor, runUntilEnd, tellReady } from "../../server/mod.ts";
-import { circleProblem, discoverMembers, endpointQuery } from "./endpoints.ts";
+import { discoverMembers, endpointQuery, loopProblem } from "./endpoints.ts";
 import { addressOf, listenProblem, withoutScheme } from "./listen_address.ts";
 import { logFaults, openProxyLog } from "./log.ts";
 
@@ -17,8 +17,8 @@ export async function runGateway({ flags, console }: Invocation): Promise<number
     if (endpoints.length === 0) return refuse(console, "no endpoints found");
     const listenAt = addressOf(listenText);
     if (listenAt === undefined) return refuse(console, `failed to validate listen address: ${listenText}`);
-    const circle = await circleProblem(listenAt, listenText, endpoints);
-    if (circle !== undefined) return refuse(console, circle);
+    const loop = await loopProblem(listenAt, listenText, endpoints);
+    if (loop !== undefined) return refuse(console, loop);
     const gateway = await TcpGateway.start({
       network: systemNetwork,
       clock: systemClock,

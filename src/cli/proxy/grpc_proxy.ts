@@ -15,7 +15,7 @@ import { readOrigins, tellConnectionRefused } from "../../config/mod.ts";
 import { connectionsFor, processVars, type RunningServer, runUntilEnd, tellReady } from "../../server/mod.ts";
 import { locationUrl } from "../../config/discovery/mod.ts";
 import type { ProcessLogger } from "../../observability/log/mod.ts";
-import { circleProblem, discoverMembers, endpointQuery } from "./endpoints.ts";
+import { discoverMembers, endpointQuery, loopProblem } from "./endpoints.ts";
 import { followMembers } from "./endpoint_sync.ts";
 import { flagProblem } from "./flag_problem.ts";
 import { clientSecurity, type MemberSecurity, memberSecurity } from "./grpc_proxy_security.ts";
@@ -170,8 +170,8 @@ async function findEndpoints(flags: FlagValues, listenAt: Address, log: ProcessL
   if (endpoints.length === 0) throw new Error("no endpoints found");
   const addresses = endpoints.flatMap((endpoint) => addressOf(withoutScheme(endpoint)) ?? []);
   // DNS errors are ignored here, because the name may resolve by the time it is needed.
-  const circle = await circleProblem(listenAt, flags.string("listen-addr"), addresses).catch(() => undefined);
-  if (circle !== undefined) throw new Error(circle);
+  const loop = await loopProblem(listenAt, flags.string("listen-addr"), addresses).catch(() => undefined);
+  if (loop !== undefined) throw new Error(loop);
   return endpoints;
 }
 

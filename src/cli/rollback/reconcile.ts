@@ -76,7 +76,7 @@ async function perform(run: Run): Promise<number> {
   };
   if (obstacles.length > 0 || (doubts.length > 0 && !flags.boolean("dry-run"))) {
     printJson();
-    throw refusalOf(obstacles, doubts);
+    throw failedCheckError(obstacles, doubts);
   }
   for (const doubt of doubts) console.error(`Warning: ${doubt} Writing needs --force.\n`);
   const { alreadyDone, conflicts } = plan.summary;
@@ -107,7 +107,7 @@ async function perform(run: Run): Promise<number> {
   );
 }
 
-function refusalOf(obstacles: readonly string[], doubts: readonly string[]): CommandError {
+function failedCheckError(obstacles: readonly string[], doubts: readonly string[]): CommandError {
   const reason = obstacles.length > 0 ? "the server has found an obstacle" : "the arguments are probably a mistake";
   const lines = [
     ...obstacles,

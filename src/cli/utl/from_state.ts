@@ -17,7 +17,7 @@ import {
   type MemberPlan,
   planLoneMember,
   planMember,
-  requireRoom,
+  requireVacant,
   writeMember,
 } from "./restored_member.ts";
 import { Buckets } from "./rewrite.ts";
@@ -42,7 +42,7 @@ export async function writeStateDirectory(
   const interruption = new Interruption(console);
   try {
     // Check the target directories first, because loading the state takes long.
-    await requireRoom(plan.dataDirectory, plan.walDirectory);
+    await requireVacant(plan.dataDirectory, plan.walDirectory);
     const buckets = Buckets.ofState(await interruption.race(readState(interruption.progress)));
     await writeMember({ ...plan, bump: bump(), parent: parent() }, buckets, console, interruption);
     return plan.dataDirectory;
@@ -62,7 +62,7 @@ export async function writeLoneMember(
 ): Promise<bigint> {
   const interruption = new Interruption(console);
   try {
-    await requireRoom(target.dataDirectory, target.walDirectory);
+    await requireVacant(target.dataDirectory, target.walDirectory);
     const plan = planLoneMember(member, randomSuffix(), target);
     await writeMember(plan, Buckets.ofState(sources), console, interruption);
     return plan.self.id;

@@ -125,7 +125,7 @@ export class Interruption {
 }
 
 /** Throws a CommandError unless both directories are missing or empty. */
-export async function requireRoom(dataDirectory: string, walDirectory: string): Promise<void> {
+export async function requireVacant(dataDirectory: string, walDirectory: string): Promise<void> {
   const dangling = await danglingLinkOn(dataDirectory) ?? await danglingLinkOn(walDirectory);
   if (dangling !== undefined) throw new CommandError(ExitCode.ERROR, dangling);
   if (!await isVacant(dataDirectory)) {

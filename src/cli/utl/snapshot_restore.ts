@@ -24,7 +24,7 @@ import {
   Interruption,
   type MemberPlan,
   planMember,
-  requireRoom,
+  requireVacant,
   writeMember,
 } from "./restored_member.ts";
 import { Buckets } from "./rewrite.ts";
@@ -43,7 +43,7 @@ export async function restoreSnapshot({ flags, arguments: paths, console }: Invo
   };
   const interruption = new Interruption(console);
   try {
-    await requireRoom(plan.dataDirectory, plan.walDirectory);
+    await requireVacant(plan.dataDirectory, plan.walDirectory);
     (await console.log()).info("restoring snapshot", fields);
     await requireDigest(source, flags.boolean("skip-hash-check"));
     await withDatabase(

@@ -206,7 +206,7 @@ export class Http2ClientConnection {
     }
     this.flush(stream);
     this.#isResponseDue = true;
-    this.#watchOver();
+    this.#schedulePing();
     if (this.#nextId > STREAM_ID_MAX) this.#takeNoMore(new Error("the connection has run out of stream IDs"));
   }
 
@@ -378,7 +378,7 @@ export class Http2ClientConnection {
     if (!this.#isReady) this.#stopTimer();
     this.#isReady = true;
     this.#streamsMax = streamsMax;
-    if (this.#needsPings) this.#watchOver();
+    if (this.#needsPings) this.#schedulePing();
     for (const stream of this.#streams.values()) this.flush(stream);
     this.#beginQueued();
     if (this.#callCount + this.#queued.size === 0) this.#socket.unref();
@@ -429,15 +429,15 @@ export class Http2ClientConnection {
   }
 
   /** Schedules a keepalive ping for a silent server, and fails the connection if the ping times out. */
-  #watchOver(): void {
+  #schedulePing(): void {
     if (this.#timer !== undefined || this.#isClosed) return;
     this.#hasHeard = false;
     this.#startTimer(this.#pingMs, () => {
       if (!this.#needsPings) return;
-      if (this.#hasHeard) return this.#watchOver();
+      if (this.#hasHeard) return this.#schedulePing();
       this.#writeFrame(FrameType.PING, 0, 0, new Uint8Array(8));
       this.#startTimer(this.#pingTimeoutMs, () => {
-        if (this.#hasHeard) this.#watchOver();
+        if (this.#hasHeard) this.#schedulePing();
         else this.#fail(new Error("the server does not respond to keepalive pings"));
       });
     });

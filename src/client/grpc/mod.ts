@@ -39,11 +39,11 @@ export function connect(endpoints: string | readonly string[], options: ClientOp
 export function openTransports(
   endpoints: readonly string[],
   options: GrpcOptions,
-  explains: boolean = false,
+  addsAdvice: boolean = false,
 ): GrpcTransport[] {
   // With 0, the client makes one attempt and does not retry. That attempt still has the usual timeout.
   const connectTimeoutMs = options.connectTimeoutMs || CLIENT_CONNECT_MS;
-  return endpoints.map((endpoint) => new GrpcTransport(endpoint, { ...options, connectTimeoutMs }, explains));
+  return endpoints.map((endpoint) => new GrpcTransport(endpoint, { ...options, connectTimeoutMs }, addsAdvice));
 }
 
 export { type Target, targetOf, type TlsOptions } from "./target.ts";

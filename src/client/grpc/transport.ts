@@ -52,20 +52,20 @@ export class GrpcTransport implements Transport {
   /** Whether a connection to this endpoint has ever been established. */
   #hasResponded = false;
   #isSpread = false;
-  readonly #explains: boolean;
+  readonly #addsAdvice: boolean;
 
-  /** Throws an EtcdError for an invalid endpoint. With `explains`, connection errors name the endpoint and a remedy. */
-  constructor(endpoint: string, options: GrpcOptions = {}, explains: boolean = false) {
-    this.#describe = (error) => explains ? failureText(error, endpoint, this.#hasResponded) : error.message;
+  /** Throws an EtcdError for an invalid endpoint. With `addsAdvice`, errors name the endpoint and a remedy. */
+  constructor(endpoint: string, options: GrpcOptions = {}, addsAdvice: boolean = false) {
+    this.#describe = (error) => addsAdvice ? failureText(error, endpoint, this.#hasResponded) : error.message;
     this.endpoint = endpoint;
     this.#target = targetOf(endpoint, options.tls);
     this.#options = options;
-    this.#explains = explains;
+    this.#addsAdvice = addsAdvice;
   }
 
   /** @internal */
   another(): Transport {
-    const other = new GrpcTransport(this.endpoint, this.#options, this.#explains);
+    const other = new GrpcTransport(this.endpoint, this.#options, this.#addsAdvice);
     other.#hasResponded = this.#hasResponded;
     return other;
   }

@@ -7,7 +7,7 @@ import type { Caller } from "../caller.ts";
 import type { Lease } from "../lease.ts";
 import { KV } from "../messages/mod.ts";
 import { createRevision } from "../txn.ts";
-import { readAll, waitForEvent } from "../watch.ts";
+import { readWithRetries, waitForEvent } from "../watch.ts";
 
 /** A transaction on a candidate's own key is idempotent, so it may be retried. */
 export const OWN_TXN = { ...KV.txn, isRepeatable: true };
@@ -42,7 +42,7 @@ export function expectLateKey(caller: Caller, lease: Lease, name: string, key: U
 
 /** Deletes the key if it exists. Resolves to the response of the read before the deletion. */
 async function deleteKey(caller: Caller, key: Uint8Array, signal: AbortSignal) {
-  const found = await readAll(caller, { key }, { signal });
+  const found = await readWithRetries(caller, { key }, { signal });
   for (const { create_revision } of found.kvs) {
     await deleteCreatedAt(caller, key, create_revision, signal);
   }

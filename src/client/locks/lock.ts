@@ -5,7 +5,7 @@
 
 import { equalBytes } from "../../base/bytes.ts";
 import type { Caller, CallOptions, QueuedOptions } from "../caller.ts";
-import { EtcdError, refusalOf } from "../error.ts";
+import { cancellationOf, EtcdError } from "../error.ts";
 import { deleteCreatedAt, expectLateKey, OWN_TXN } from "./late_keys.ts";
 import type { Lease } from "../lease.ts";
 import {
@@ -20,7 +20,7 @@ import { ASCEND, DESCEND, prefixRange, SORT_BY_CREATE, toBytes } from "../range.
 import { Turns } from "../turns.ts";
 import { type Condition, createRevision, modRevision } from "../txn.ts";
 import { anyOf, listen, pause, throwIfAborted, unlessAborted, unlisten } from "../waiting.ts";
-import { checking, EVENT_DELETE, readAll, waitForDelete, watchResponses } from "../watch.ts";
+import { EVENT_DELETE, readWithRetries, waitForDelete, watcherOptions, watchResponses } from "../watch.ts";
 
 /** The delay before a holder watches its key, which saves the watch for a briefly held lock, and the retry delay. */
 const GUARD_DELAY_MS = 100, GUARD_RETRY_MS = 1000;
@@ -154,14 +154,14 @@ export class Candidacy {
     if (own !== undefined && !equalBytes(own.value, value)) await this.proclaim(value, { signal });
     if (responses[1].response_range!.kvs[0].create_revision === this.#createRevision) return header!.revision;
     await this.#waitForThoseBefore(queue, signal);
-    const { kvs, header: last } = await readAll(this.#caller, { key }, { signal });
+    const { kvs, header: last } = await readWithRetries(this.#caller, { key }, { signal });
     if (kvs.length === 0) throw new EtcdError("ABORTED", "mutex: session is expired");
     return last!.revision;
   }
 
   async #waitForThoseBefore(queue: ReturnType<typeof prefixRange>, signal: AbortSignal): Promise<void> {
     for (;;) {
-      const { kvs, header } = await readAll(this.#caller, {
+      const { kvs, header } = await readWithRetries(this.#caller, {
         ...queue,
         limit: 1n,
         sort_order: DESCEND,
@@ -271,7 +271,7 @@ export async function* observeLeader(
   let shown: KeyValue | undefined;
   for (
     let response = await caller.call(KV.range, first, { ...options, signal }), isFirst = true;;
-    response = await readAll(caller, first, { signal }), isFirst = false
+    response = await readWithRetries(caller, first, { signal }), isFirst = false
   ) {
     const [leader] = response.kvs;
     // Compare the lease too, because a restored or replaced cluster may reuse a revision.
@@ -281,9 +281,9 @@ export async function* observeLeader(
     // Watch the leader's key or, if there is no leader, all keys of the election.
     const watched = leader === undefined ? range : { key: leader.key };
     const create = { ...watched, start_revision: response.header!.revision + 1n };
-    const responses = watchResponses(caller, create, checking(caller, watched.key, response.header, { signal }));
+    const responses = watchResponses(caller, create, watcherOptions(caller, watched.key, response.header, { signal }));
     for await (const { header, canceled, compact_revision, cancel_reason, events } of responses) {
-      if (canceled && compact_revision === 0n) throw refusalOf(cancel_reason);
+      if (canceled && compact_revision === 0n) throw cancellationOf(cancel_reason);
       if (leader === undefined || canceled || events.some((event) => event.type === EVENT_DELETE)) break;
       for (const { kv } of events) {
         throwIfAborted(signal, caller.closed);

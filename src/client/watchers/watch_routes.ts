@@ -1,4 +1,4 @@
-import { refusalOf } from "../error.ts";
+import { cancellationOf } from "../error.ts";
 import { isTokenError } from "../login.ts";
 import type { WatchResponse } from "../messages/mod.ts";
 import type { Watcher } from "./watcher.ts";
@@ -55,7 +55,7 @@ export class WatchRoutes {
    */
   receive(response: WatchResponse, size: number): bigint | undefined {
     const { watch_id: id, created, canceled } = response;
-    const refusal = canceled && refusalOf(response.cancel_reason);
+    const refusal = canceled && cancellationOf(response.cancel_reason);
     const isOldToken = refusal && isTokenError(refusal), isFull = refusal && refusal.reason === "TOO_MANY_STREAMS";
     if (created && this.#ids.size > 0 && (isFull || isOldToken && this.#keepsToken)) {
       const watcher = this.#asked.shift();

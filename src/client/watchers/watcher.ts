@@ -1,4 +1,4 @@
-import { abortError, EtcdError, refusalOf } from "../error.ts";
+import { abortError, cancellationOf, EtcdError } from "../error.ts";
 import type { Event, Init, ResponseHeader, WatchCreateRequest, WatchResponse } from "../messages/mod.ts";
 import { listen, unlisten } from "../waiting.ts";
 
@@ -10,7 +10,7 @@ const RESUME_MS = 1000;
 
 /** Whether a watcher is refused at the limit of its namespace or its client. */
 export function isAtWatcherLimit({ cancel_reason }: WatchResponse): boolean {
-  return ["NAMESPACE_QUOTA_EXCEEDED", "TOO_MANY_WATCHERS"].includes(refusalOf(cancel_reason).reason);
+  return ["NAMESPACE_QUOTA_EXCEEDED", "TOO_MANY_WATCHERS"].includes(cancellationOf(cancel_reason).reason);
 }
 
 /** Puts watchers on a stream, and takes them off it. */
@@ -171,7 +171,9 @@ export class Watcher {
   onCanceled(response: WatchResponse): void {
     if (!this.#hasBegun || !isAtWatcherLimit(response)) {
       this.#push(response, 0);
-      if (!this.#hasBegun && response.compact_revision === 0n) this.#settle.reject(refusalOf(response.cancel_reason));
+      if (!this.#hasBegun && response.compact_revision === 0n) {
+        this.#settle.reject(cancellationOf(response.cancel_reason));
+      }
       return this.fail(undefined);
     }
     this.onInterrupted();

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { isByKeys } from "./shortcuts.ts";
+import { isUsingKeyboard } from "./shortcuts.ts";
 import { useLatest } from "./use_loaded.ts";
 
 /** The number of extra rows rendered above and below the visible ones, so that scrolling shows no gap. */
@@ -68,7 +68,7 @@ export function Rows<Row>(props: RowsProps<Row>) {
     observer.observe(list);
     list.addEventListener("scroll", look, { passive: true });
     const { activeElement } = document;
-    if (isByKeys() && (activeElement === document.body || activeElement?.id === "main")) list.focus();
+    if (isUsingKeyboard() && (activeElement === document.body || activeElement?.id === "main")) list.focus();
     return () => observer.disconnect();
   }, []);
   useLayoutEffect(() => {

@@ -35,7 +35,7 @@ function isWriting(event: KeyboardEvent): boolean {
 let before = "", beforeMs = 0;
 
 /** Whether the user has just pressed a key. A screen that opens then takes the focus, for further keyboard use. */
-export function isByKeys(): boolean {
+export function isUsingKeyboard(): boolean {
   return performance.now() - beforeMs < PAIR_MS;
 }
 

@@ -8,7 +8,7 @@ import { Icon } from "../parts/icons.tsx";
 import { Empty, Head } from "../parts/screen.tsx";
 
 /** The restore form suggests a time this far in the past. */
-const RESTORED_MS = 600_000;
+const SUGGESTED_AGE_MS = 600_000;
 /**
  * The backup is behind if its latest restorable time is older than this, as in the alert KeelsonBackupNotRestorable.
  */
@@ -149,7 +149,7 @@ function Moment({ title, text, timeMs }: MomentProps) {
 
 /** Shows the restore command for a local time that the user picks. */
 function Restore({ firstMs }: { readonly firstMs: number }) {
-  const [chosen, setChosen] = useState(() => localText(Math.max(firstMs + 1000, Date.now() - RESTORED_MS)));
+  const [chosen, setChosen] = useState(() => localText(Math.max(firstMs + 1000, Date.now() - SUGGESTED_AGE_MS)));
   const moment = new Date(chosen);
   const isTime = !Number.isNaN(moment.getTime());
   return (

@@ -13,7 +13,7 @@ import { href } from "../route.ts";
 
 const CALLS_MAX = 1000;
 
-interface Seen {
+interface CallRow {
   readonly number: number;
   readonly call: SlowCall;
 }
@@ -29,11 +29,11 @@ function commandsOf(): Commands {
 }
 
 export function Requests() {
-  const [calls, setCalls] = useState<readonly Seen[]>([]);
-  const [chosen, setChosen] = useState<Seen>();
+  const [calls, setCalls] = useState<readonly CallRow[]>([]);
+  const [chosen, setChosen] = useState<CallRow>();
   const [problem, setProblem] = useState("");
   useRunning((signal) => {
-    let number = 0, seen: Seen[] = [], isDue = false;
+    let number = 0, seen: CallRow[] = [], isDue = false;
     const draw = () => {
       isDue = false;
       if (!signal.aborted) setCalls(seen);

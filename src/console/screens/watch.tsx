@@ -18,7 +18,7 @@ const EVENTS_MAX = 1000;
 const EVENTS_SIZE_MAX = 50_000_000;
 const NOTHING = new Uint8Array(0);
 
-interface Seen {
+interface EventRow {
   /** A sequence number that identifies the event. */
   readonly number: number;
   readonly name: string;
@@ -28,7 +28,7 @@ interface Seen {
   readonly previous: Uint8Array | undefined;
 }
 
-function seenOf(event: Exclude<WatchEvent, { type: "reset" }>, number: number): Seen {
+function rowOf(event: Exclude<WatchEvent, { type: "reset" }>, number: number): EventRow {
   const isPut = event.type === "put";
   return {
     number,
@@ -43,9 +43,9 @@ function seenOf(event: Exclude<WatchEvent, { type: "reset" }>, number: number): 
 export function Watch() {
   const { get } = route.value;
   const key = get("key"), prefix = get("prefix");
-  const [events, setEvents] = useState<readonly Seen[]>([]);
+  const [events, setEvents] = useState<readonly EventRow[]>([]);
   const [total, setTotal] = useState(0);
-  const [chosen, setChosen] = useState<Seen>();
+  const [chosen, setChosen] = useState<EventRow>();
   const [isPaused, setPaused] = useState(false);
   const [problem, setProblem] = useState("");
   const [isBegun, setBegun] = useState(false);
@@ -53,7 +53,7 @@ export function Watch() {
   const drawNow = useRef(() => {});
 
   useRunning(async (signal) => {
-    const recent = new Recent<Seen>(EVENTS_MAX, EVENTS_SIZE_MAX);
+    const recent = new Recent<EventRow>(EVENTS_MAX, EVENTS_SIZE_MAX);
     let number = 0, isDue = false;
     const draw = () => {
       isDue = false;
@@ -73,7 +73,7 @@ export function Watch() {
     try {
       for await (const event of watch) {
         if (event.type === "reset") continue;
-        const next = seenOf(event, ++number);
+        const next = rowOf(event, ++number);
         recent.add(next, (next.value?.length ?? 0) + (next.previous?.length ?? 0));
         // Render at most once per animation frame, however many events arrive.
         if (!isDue) requestAnimationFrame(draw);
@@ -163,12 +163,12 @@ export function Watch() {
   );
 }
 
-function KindOf({ event: { value, previous } }: { readonly event: Seen }) {
+function KindOf({ event: { value, previous } }: { readonly event: EventRow }) {
   if (value === undefined) return <span class="tag bad c5">Deleted</span>;
   return previous === undefined ? <span class="tag good c5">Created</span> : <span class="tag c5">Changed</span>;
 }
 
-function EventView({ event, onClose }: { readonly event: Seen; readonly onClose: () => void }) {
+function EventView({ event, onClose }: { readonly event: EventRow; readonly onClose: () => void }) {
   const { name, revision, value, previous } = event;
   return (
     <>

@@ -17,7 +17,7 @@ import { type Node, type Rest, type Row, Tree } from "./tree.ts";
 const REFRESH_MS = 1500;
 
 /** To delete a folder with more keys than this, the user must type its name. */
-const UNASKED_KEYS_MAX = 10n;
+const ONE_CLICK_KEYS_MAX = 10n;
 
 export interface KeyTreeProps {
   /** The selected key or folder. */
@@ -150,7 +150,7 @@ async function askToDelete(folder: string): Promise<void> {
       title: `Delete ${folder}?`,
       text: `${keys} below it will be deleted. You can undo this until the history is compacted.`,
       action: `Delete ${keys}`,
-      confirmation: number > UNASKED_KEYS_MAX ? folder : undefined,
+      confirmation: number > ONE_CLICK_KEYS_MAX ? folder : undefined,
       run: async () => {
         const { deleted, revision } = await deleteBelow(prefix);
         notify(`Deleted ${counted(deleted, "key")} below ${folder}`, () => restoreBelow(prefix, revision), folder);
