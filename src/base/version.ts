@@ -10,4 +10,4 @@ export const CLUSTER_VERSION = "3.7.0";
 export const STORAGE_VERSION = "3.7.0";
 
 /** `npm version` copies it here from package.json. */
-export const KEELSON_VERSION = "0.6.0";
+export const KEELSON_VERSION = "0.7.0";
