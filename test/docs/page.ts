@@ -6,6 +6,8 @@
  * block is the recording of a terminal: commands behind a "$", which may fail, and what they print. Durations and ids may be
  * others than those in the page.
  *
+ * Where a page links to the manual's recipe for three members, that recipe runs.
+ *
  * One thing differs from a reader's machine: other ports stand for 2379 and 2380, so that tests run beside each other.
  */
 import { spawn } from "node:child_process";
@@ -16,6 +18,7 @@ import { join } from "node:path";
 import { builtExecutable } from "../runner/executable.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
+const CLUSTER_LINK = "[start three members](clustering.md#three-members-with-etcds-flags)";
 
 export interface PageOptions {
   /** What stands for port 2379, and what for 2380. */
@@ -31,8 +34,8 @@ export interface PageOptions {
   readonly before?: string;
   /** How many of its blocks can be run here. Default: all. */
   readonly blockCount?: number;
-  /** The heading from which nothing is run or expected, if the page has it. */
-  readonly endHeading?: string;
+  /** The title of a section of which nothing is run or expected, if the page has it. */
+  readonly skippedSection?: string;
   /** The page ends by then, with all that it has started. */
   readonly timeoutMs: number;
 }
@@ -40,6 +43,11 @@ export interface PageOptions {
 /** The fenced blocks of one language, in order. */
 export function blocksOf(text: string, language: string): string[] {
   return fencedBlocks(text).filter((block) => block.language === language).map(({ code }) => code);
+}
+
+/** Returns the second-level section with this title, or "" if there is none. */
+export function sectionOf(text: string, title: string): string {
+  return text.split(/^(?=## )/m).find((section) => section.startsWith(`## ${title}\n`)) ?? "";
 }
 
 function fencedBlocks(text: string): { language: string; code: string }[] {
@@ -51,9 +59,9 @@ function fencedBlocks(text: string): { language: string; code: string }[] {
 
 /** Throws, with all that was printed, where a command fails or prints something else than the page says. */
 export async function runPage(page: string, options: PageOptions): Promise<void> {
-  const text = withPorts(readFileSync(join(ROOT, page), "utf8"), options);
+  const text = withPorts(readFileSync(join(ROOT, page), "utf8").replace(CLUSTER_LINK, clusterRecipe), options);
   const { commands, output } = readPage(
-    options.endHeading ? text.split(options.endHeading)[0]! : text,
+    options.skippedSection ? text.replace(sectionOf(text, options.skippedSection), "") : text,
     options.blockCount,
   );
   if (commands.length === 0) throw new Error(`${page} has no commands`);
@@ -72,6 +80,10 @@ export async function runPage(page: string, options: PageOptions): Promise<void>
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
+}
+
+function clusterRecipe(): string {
+  return sectionOf(readFileSync(join(ROOT, "docs/clustering.md"), "utf8"), "Three members with etcd's flags");
 }
 
 function readPage(text: string, blockCount = Infinity): { commands: string[]; output: string[] } {

@@ -3,7 +3,7 @@
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import process from "node:process";
-import { blocksOf } from "../../docs/page.ts";
+import { blocksOf, sectionOf } from "../../docs/page.ts";
 import { PYTHON_GENERATOR } from "../../interop/python.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import { builtExecutable, PROJECT_DIRECTORY, type Requirement, runSetup } from "../../runner/mod.ts";
@@ -67,7 +67,7 @@ export async function buildPages(directory: string, variants: readonly Variant[]
 
 /** Returns the command of each language's program. */
 export async function buildPrograms(directory: string, address: string): Promise<Record<string, string[]>> {
-  const page = LANGUAGES.replaceAll("db.example.com:2379", address);
+  const page = sectionOf(LANGUAGES, "Generated clients").replaceAll("db.example.com:2379", address);
   const python = join(directory, "python"), go = join(directory, "go");
   const [generatePython, generateGo] = blocksOf(page, "bash");
 

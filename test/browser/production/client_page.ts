@@ -1,4 +1,4 @@
-/** Runs in the browser: the TypeScript client at the page's own origin. It logs in the format of the README's page. */
+/** Runs in the browser: the TypeScript client at the page's own origin. It logs each key once, for main.ts. */
 
 import { connect } from "../../../src/client/mod.ts";
 

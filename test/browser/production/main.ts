@@ -73,9 +73,15 @@ const collector = Bun.serve({
   },
 });
 
+/** The README's script shows each key as the text of the body, which this page then logs. */
 function htmlOf(name: string): string {
   return `<!doctype html><meta charset="utf-8"><script>
     console.log = (body) => fetch("${collector.url.origin}" + location.hash.slice(1), { method: "POST", mode: "no-cors", body });
+  </script><script type="module">
+    new MutationObserver((records) => {
+      const texts = records.flatMap(({ addedNodes }) => [...addedNodes]);
+      console.log(JSON.stringify({ entries: texts.map(({ data }) => ({ key: data.replace(" is value", "") })) }));
+    }).observe(document.body, { childList: true });
   </script><script type="module" src="${name}.js"></script>`;
 }
 

@@ -104,7 +104,7 @@ export async function findTrials(folder: string): Promise<Trial[]> {
         await walkPages({
           command: `sh ${SCRIPTS}/enter.sh ${(await image()).root} /usr/local/bin/keelson`,
           // They run a shell and `echo`, which the image does not have.
-          endHeading: "## Patterns",
+          skippedSection: "Patterns",
         }),
     },
   ];
@@ -201,7 +201,7 @@ async function startImage({ root, args }: Image): Promise<void> {
 }
 
 /** What somebody does who begins with the first page and ends with a cluster of three. */
-async function walkPages(options: Pick<PageOptions, "command" | "shell" | "endHeading">): Promise<void> {
+async function walkPages(options: Pick<PageOptions, "command" | "shell" | "skippedSection">): Promise<void> {
   for (const page of ["docs/start.md", "docs/clustering.md"]) {
     await runPage(page, { ...options, clientPort: CLIENT_PORT, peerPort: CLIENT_PORT + 1, timeoutMs: 180_000 });
   }

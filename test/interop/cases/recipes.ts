@@ -1,7 +1,7 @@
-/** The functions of docs/applications.md, in programs that print what they see. */
+/** The recipes of docs/languages.md for etcd's libraries, in programs that print what they see. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { blocksOf } from "../../docs/page.ts";
+import { blocksOf, sectionOf } from "../../docs/page.ts";
 import { until } from "../../harness/until.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import { Process } from "../../processes/process.ts";
@@ -133,7 +133,7 @@ export const recipes: Case = {
 
 /** The command of each language's program. */
 async function buildPrograms(cluster: Cluster): Promise<Record<string, string[]>> {
-  const page = readFileSync(join(PROJECT_DIRECTORY, "docs/applications.md"), "utf8");
+  const page = sectionOf(readFileSync(join(PROJECT_DIRECTORY, "docs/languages.md"), "utf8"), "etcd's client libraries");
   const [go, python, built] = ["main.go", "main.py", "main"].map((name) => cluster.path(name));
   writeFileSync(
     go,
