@@ -29,7 +29,7 @@ import type { ClusterEvent, ClusterEvents } from "./events.ts";
 
 /** The interval between overviews, and between checks for a leader or membership change, which triggers one early. */
 const OVERVIEW_INTERVAL_MS = 2000;
-const OVERVIEW_LOOK_MS = 250;
+const CHANGE_CHECK_MS = 250;
 
 const AUTOPILOT_EVENTS_MAX = 50;
 
@@ -37,7 +37,7 @@ const AUTOPILOT_EVENTS_MAX = 50;
 const ALL_KEYS = { prefix: EMPTY_BYTES, delimiter: utf8("/"), after: EMPTY_BYTES, limit: 1, revision: 0 };
 
 /** A member and the state that it has reported, if it responded. */
-interface Seen {
+interface MemberReport {
   readonly member: ClusterMember;
   readonly state: MemberState | undefined;
   readonly tookMs: number;
@@ -53,12 +53,12 @@ export class Overviews {
   readonly #member: Member;
   readonly #clock: Clock;
   readonly #events: ClusterEvents | undefined;
-  readonly #followers = new Set<Wakeup>();
+  readonly #subscribers = new Set<Wakeup>();
   #timer: Timer | undefined;
   #latest: OverviewResponse | undefined;
-  #lookedMs = -Infinity;
-  #lookedAt = "";
-  #isLooking = false;
+  #polledMs = -Infinity;
+  #membershipFingerprint = "";
+  #isPolling = false;
 
   constructor(member: Member, clock: Clock, events: ClusterEvents | undefined) {
     this.#events = events;
@@ -69,10 +69,10 @@ export class Overviews {
   /** The latest overview, and then each new one. A client that reads slowly skips some. */
   async *follow(call: Call, caller: Caller): AsyncGenerator<OverviewResponse> {
     const wakeup = new Wakeup(call);
-    this.#followers.add(wakeup);
+    this.#subscribers.add(wakeup);
     if (this.#timer === undefined) {
       this.#latest = undefined;
-      this.#timer = this.#clock.every(OVERVIEW_LOOK_MS, () => this.#tick());
+      this.#timer = this.#clock.every(CHANGE_CHECK_MS, () => this.#tick());
     }
     this.#tick();
     try {
@@ -86,33 +86,33 @@ export class Overviews {
   }
 
   #unfollow(wakeup: Wakeup): void {
-    this.#followers.delete(wakeup);
-    if (this.#followers.size > 0) return;
+    this.#subscribers.delete(wakeup);
+    if (this.#subscribers.size > 0) return;
     this.#timer?.cancel();
     this.#timer = undefined;
-    this.#lookedMs = -Infinity;
+    this.#polledMs = -Infinity;
   }
 
   #tick(): void {
     const { members, raftStatus: { leader } } = this.#member;
-    const now = `${leader} ${members.map(({ id, name, isLearner }) => `${id}${name}${isLearner}`).join()}`;
-    const isDue = this.#clock.monotonicMs() - this.#lookedMs >= OVERVIEW_INTERVAL_MS;
-    if (this.#isLooking || (!isDue && now === this.#lookedAt)) return;
-    this.#isLooking = true;
-    this.#lookedAt = now;
-    this.#lookedMs = this.#clock.monotonicMs();
-    void this.#look().finally(() => this.#isLooking = false);
+    const fingerprint = `${leader} ${members.map(({ id, name, isLearner }) => `${id}${name}${isLearner}`).join()}`;
+    const isDue = this.#clock.monotonicMs() - this.#polledMs >= OVERVIEW_INTERVAL_MS;
+    if (this.#isPolling || (!isDue && fingerprint === this.#membershipFingerprint)) return;
+    this.#isPolling = true;
+    this.#membershipFingerprint = fingerprint;
+    this.#polledMs = this.#clock.monotonicMs();
+    void this.#poll().finally(() => this.#isPolling = false);
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const members = this.#member.members.toSorted((a, b) => a.name < b.name ? -1 : 1);
-    const seen = await Promise.all(members.map(async (member): Promise<Seen> => {
+    const reports = await Promise.all(members.map(async (member): Promise<MemberReport> => {
       const sinceMs = this.#clock.monotonicMs();
       const state = await this.#member.stateOf(member.id);
       return { member, state, tookMs: this.#clock.monotonicMs() - sinceMs, atMs: this.#clock.wallMs() };
     }));
-    this.#latest = create(OverviewResponseSchema, this.#overviewOf(seen));
-    for (const { wake } of this.#followers) wake();
+    this.#latest = create(OverviewResponseSchema, this.#overviewOf(reports));
+    for (const { wake } of this.#subscribers) wake();
   }
 
   /** A user other than root sees only the number of keys that it may read, and no location of a backup. */
@@ -126,16 +126,16 @@ export class Overviews {
     return withoutLocation({ ...overview, members: overview.members.map(withoutLocation), keyCount });
   }
 
-  #overviewOf(seen: readonly Seen[]): MessageInitShape<typeof OverviewResponseSchema> {
+  #overviewOf(reports: readonly MemberReport[]): MessageInitShape<typeof OverviewResponseSchema> {
     const { clusterId, facade: { alarms, usage } } = this.#member;
-    const health = healthOf(seen);
+    const health = healthOf(reports);
     const { state, text, isServing } = summaryOf(health);
-    const newest = seen.reduce(
+    const newest = reports.reduce(
       (most, { state }) => state !== undefined && state.commitIndex > most ? state.commitIndex : most,
       0n,
     );
     return {
-      members: seen.map((one) => stateOf(one, newest, leaderOf(seen))),
+      members: reports.map((one) => stateOf(one, newest, leaderOf(reports))),
       findings: findingsOf(health).filter(({ severity }) => severity !== "fine").map((
         { code, severity, about, text, remedy },
       ) => ({
@@ -144,7 +144,7 @@ export class Overviews {
         what: text,
         remedy,
         about,
-        memberId: seen.find(({ member }) => nameOf(member) === about)?.member.id,
+        memberId: reports.find(({ member }) => nameOf(member) === about)?.member.id,
       })).sort((a, b) => a.severity - b.severity),
       quota: {
         limit: BigInt(Math.max(0, usage.quotaLimit)),
@@ -152,9 +152,9 @@ export class Overviews {
         leases: BigInt(usage.leaseCount * LEASE_COST),
         isAlarmRaised: alarms.some(({ name }) => name === "NOSPACE"),
       },
-      backup: backupOf(seen),
+      backup: backupOf(reports),
       events: this.#events?.recent(),
-      autopilotEvents: autopilotEventsOf(seen),
+      autopilotEvents: autopilotEventsOf(reports),
       summary: text,
       isServing,
       isHealthy: state === "healthy",
@@ -171,15 +171,15 @@ function withoutLocation<Message extends Pick<MemberState, "backup">>(message: M
 }
 
 /** Merges the autopilot events of all members. Only the current leader acts, so no single member knows every action. */
-function autopilotEventsOf(seen: readonly Seen[]): ClusterEvent[] {
-  return seen.flatMap(({ member, state }) =>
+function autopilotEventsOf(reports: readonly MemberReport[]): ClusterEvent[] {
+  return reports.flatMap(({ member, state }) =>
     (state?.autopilot?.events ?? []).map((event) => ({ ...event, text: `${nameOf(member)}: ${event.text}` }))
   ).sort((a, b) => Number(b.timeMs - a.timeMs)).slice(0, AUTOPILOT_EVENTS_MAX);
 }
 
 /** Returns the backup status of the active archiver. If there is none, any member's status serves to report that. */
-function backupOf(seen: readonly Seen[]): MemberState["backup"] {
-  const backups = seen.flatMap(({ state }) => state?.backup ?? []);
+function backupOf(reports: readonly MemberReport[]): MemberState["backup"] {
+  const backups = reports.flatMap(({ state }) => state?.backup ?? []);
   return backups.find(({ isOnDuty }) => isOnDuty) ?? backups[0];
 }
 
@@ -187,7 +187,11 @@ function problemOf({ name }: ClusterMember): string {
   return name === "" ? "has not been started yet" : "is unreachable";
 }
 
-function stateOf({ member, state }: Seen, newest: bigint, leader: bigint): MessageInitShape<typeof MemberStateSchema> {
+function stateOf(
+  { member, state }: MemberReport,
+  newest: bigint,
+  leader: bigint,
+): MessageInitShape<typeof MemberStateSchema> {
   const known = {
     memberId: member.id,
     name: member.name,
@@ -204,16 +208,16 @@ function stateOf({ member, state }: Seen, newest: bigint, leader: bigint): Messa
 }
 
 /** Returns the first leader ID that any member reports, or 0 if no member knows a leader. */
-function leaderOf(seen: readonly Seen[]): bigint {
-  return seen.find(({ state }) => (state?.leaderId ?? 0n) !== 0n)?.state?.leaderId ?? 0n;
+function leaderOf(reports: readonly MemberReport[]): bigint {
+  return reports.find(({ state }) => (state?.leaderId ?? 0n) !== 0n)?.state?.leaderId ?? 0n;
 }
 
 /** An etcd member reports few details, so it is assumed to know the leader and to be up to date. */
-function healthOf(seen: readonly Seen[]): ClusterHealth {
-  const leader = leaderOf(seen);
-  const newest = Math.max(0, ...seen.map(({ state }) => Number(state?.commitIndex ?? 0)));
+function healthOf(reports: readonly MemberReport[]): ClusterHealth {
+  const leader = leaderOf(reports);
+  const newest = Math.max(0, ...reports.map(({ state }) => Number(state?.commitIndex ?? 0)));
   return {
-    members: seen.map(({ member, state, tookMs, atMs }) => ({
+    members: reports.map(({ member, state, tookMs, atMs }) => ({
       id: member.id,
       name: member.name,
       isLearner: member.isLearner,

@@ -34,7 +34,7 @@ export class SlowCalls {
   readonly #noted: Noted[] = [];
   /** The number of calls that were removed from the front of `#noted`. */
   #droppedCount = 0;
-  readonly #followers = new Set<Wakeup>();
+  readonly #subscribers = new Set<Wakeup>();
 
   constructor(facade: StateFacade, clock: Clock) {
     this.#facade = facade;
@@ -65,14 +65,14 @@ export class SlowCalls {
     void this.#userOf(call).then((user) => {
       this.#noted.push({ keys, message: create(SlowCallSchema, { ...facts, user }) });
       this.#droppedCount += this.#noted.splice(0, this.#noted.length - SLOW_CALLS_KEPT).length;
-      for (const { wake } of this.#followers) wake();
+      for (const { wake } of this.#subscribers) wake();
     });
   }
 
   /** Yields the recorded calls, then new ones. A client that lags by more than SLOW_CALLS_KEPT calls misses some. */
   async *follow(call: ResponseStream, caller: Caller): AsyncGenerator<SlowCall> {
     const wakeup = new Wakeup(call);
-    this.#followers.add(wakeup);
+    this.#subscribers.add(wakeup);
     call.sendHeaders();
     try {
       for (let position = 0; !call.isClosed;) {
@@ -89,7 +89,7 @@ export class SlowCalls {
         await Scheduler.of(this.#clock).pace(call.budget.time);
       }
     } finally {
-      this.#followers.delete(wakeup);
+      this.#subscribers.delete(wakeup);
     }
   }
 

@@ -16,7 +16,7 @@ import {
 } from "../../transport/wire/mod.ts";
 import { ApiError } from "../errors.ts";
 
-const TEXTS: Record<Objection, ApiError> = {
+const API_ERRORS: Record<Objection, ApiError> = {
   empty_key: ApiError.EMPTY_KEY,
   value_provided: ApiError.VALUE_PROVIDED,
   lease_provided: ApiError.LEASE_PROVIDED,
@@ -28,7 +28,7 @@ const TEXTS: Record<Objection, ApiError> = {
 
 /** Like the other checks in this file, it returns undefined for a valid request. */
 export function checkRange(request: RangeRequest): ApiError | undefined {
-  return inWords(objectionToRange(request));
+  return apiErrorOf(objectionToRange(request));
 }
 
 export function checkRangeStream(request: RangeRequest): ApiError | undefined {
@@ -39,17 +39,17 @@ export function checkRangeStream(request: RangeRequest): ApiError | undefined {
 }
 
 export function checkPut(request: PutRequest): ApiError | undefined {
-  return inWords(objectionToPut(request));
+  return apiErrorOf(objectionToPut(request));
 }
 
 export function checkDeleteRange(request: DeleteRangeRequest): ApiError | undefined {
-  return inWords(objectionToDeleteRange(request));
+  return apiErrorOf(objectionToDeleteRange(request));
 }
 
 export function* checkTxn(request: TxnRequest, operationsMax: number): Steps<ApiError | undefined> {
-  return inWords(yield* objectionToTxn(request, operationsMax));
+  return apiErrorOf(yield* objectionToTxn(request, operationsMax));
 }
 
-function inWords(objection: Objection | undefined): ApiError | undefined {
-  return objection && TEXTS[objection];
+function apiErrorOf(objection: Objection | undefined): ApiError | undefined {
+  return objection && API_ERRORS[objection];
 }

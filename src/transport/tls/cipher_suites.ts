@@ -28,7 +28,7 @@ const OPENSSL_NAMES: Readonly<Record<string, string>> = {
 const OF_VERSION_1_3 = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"];
 
 /** Suites that Go lists as insecure, and that none of our runtimes supports. */
-const GONE = [
+const UNSUPPORTED_SUITES = [
   "TLS_RSA_WITH_RC4_128_SHA",
   "TLS_RSA_WITH_AES_128_CBC_SHA256",
   "TLS_ECDHE_ECDSA_WITH_RC4_128_SHA",
@@ -41,15 +41,19 @@ const GONE = [
  * suites are skipped. Throws if all names are unsupported, or with etcd's text if one is unknown.
  */
 export function openSslCiphers(names: readonly string[]): string {
-  const unknown = names.find((name) => ![...Object.keys(OPENSSL_NAMES), ...OF_VERSION_1_3, ...GONE].includes(name));
+  const unknown = names.find((name) =>
+    ![...Object.keys(OPENSSL_NAMES), ...OF_VERSION_1_3, ...UNSUPPORTED_SUITES].includes(name)
+  );
   if (unknown !== undefined) throw new Error(`unexpected TLS cipher suite ${JSON.stringify(unknown)}`);
-  if (names.length > 0 && names.every((name) => GONE.includes(name))) {
+  if (names.length > 0 && names.every((name) => UNSUPPORTED_SUITES.includes(name))) {
     throw new Error(`TLS cipher suite ${JSON.stringify(names[0])} is insecure and not offered; name another one`);
   }
   return names.flatMap((name) => OPENSSL_NAMES[name] ?? []).join(":");
 }
 
 export function warnOfUnsupportedSuites(names: readonly string[], log: Logger): void {
-  const gone = names.filter((name) => GONE.includes(name));
-  if (gone.length > 0) log.warn("ignoring insecure cipher suites that are not supported", { "cipher-suites": gone });
+  const ignored = names.filter((name) => UNSUPPORTED_SUITES.includes(name));
+  if (ignored.length > 0) {
+    log.warn("ignoring insecure cipher suites that are not supported", { "cipher-suites": ignored });
+  }
 }

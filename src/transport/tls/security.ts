@@ -100,7 +100,7 @@ export class Security {
   #systemCas: string | undefined;
   /** The parsed form of the CA bundle that was used last. */
   #trust: { readonly bundle: string; readonly anchors: TrustAnchors } | undefined;
-  #seen = "";
+  #filesFingerprint = "";
   /** As `TlsClient.serverName`. */
   #serverName: string | undefined;
   /** Cached server settings by certificate. The network layer detects changes by comparing object identity. */
@@ -232,9 +232,9 @@ export class Security {
 
   /** Reads the files that have changed. Returns whether any has since the last call. */
   lookAtFiles(): boolean {
-    const before = this.#seen;
-    this.#seen = [this.#server, this.#caBundle, this.#revoked].map((files) => files?.stamp).join();
-    return this.#seen !== before;
+    const before = this.#filesFingerprint;
+    this.#filesFingerprint = [this.#server, this.#caBundle, this.#revoked].map((files) => files?.stamp).join();
+    return this.#filesFingerprint !== before;
   }
 
   /** Returns the expiry of each certificate file. */

@@ -37,7 +37,7 @@ export function withAudit(methods: readonly ServiceMethod[], options: AuditOptio
         const subject = new Subject(method, request),
           record = new AuditRecord(options, method, call, caller, subject.isChange);
         const audited = new AuditedUnaryCall(call, record, subject, method);
-        return watched(audited, () => method.handle(audited, request, caller));
+        return runAudited(audited, () => method.handle(audited, request, caller));
       };
       return { ...method, handle };
     }
@@ -46,7 +46,7 @@ export function withAudit(methods: readonly ServiceMethod[], options: AuditOptio
       const subject = new Subject(method, request),
         record = new AuditRecord(options, method, call, caller, subject.isChange);
       const audited = new AuditedStreamCall(call, record, subject, method);
-      return watched(audited, () => method.handle(audited, request, caller));
+      return runAudited(audited, () => method.handle(audited, request, caller));
     };
     return { ...method, handle };
   });
@@ -91,7 +91,10 @@ function describe({ audit }: DeclaredMethod, request: Uint8Array): string {
 }
 
 /** Runs a handler. If it throws or rejects, the error is recorded before it reaches the transport. */
-function watched(call: AuditedUnaryCall | AuditedStreamCall, handle: () => void | Promise<void>): void | Promise<void> {
+function runAudited(
+  call: AuditedUnaryCall | AuditedStreamCall,
+  handle: () => void | Promise<void>,
+): void | Promise<void> {
   try {
     return handle()?.catch((reason) => call.rethrow(reason));
   } catch (reason) {

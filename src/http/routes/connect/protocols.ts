@@ -101,7 +101,7 @@ export function encodingHeaders({ isWeb, hasEnvelopes }: Protocol): [encoding: s
 }
 
 /** The response to a request that is refused whatever its content type; undefined for all others. */
-export function refusalOf(method: DescMethod, request: HttpRequest): Response | undefined {
+export function unsupportedMethodOrVersion(method: DescMethod, request: HttpRequest): Response | undefined {
   if (method.methodKind === "bidi_streaming" && request.version !== "2") {
     const others = [Watch.method.watch, Lease.method.keepAlive].map((other) => pathOf(other).slice(1));
     const text = `this method streams requests, which needs HTTP/2; ${others.join(" and ")} do not\n`;

@@ -17,7 +17,7 @@ import { jsonLimits } from "../json/mod.ts";
 import type { ServiceOptions } from "../service_options.ts";
 import { rpcErrorOf } from "./errors.ts";
 import { Inflater } from "./inflater.ts";
-import { protocolOf, refusalOf, unsupportedType } from "./protocols.ts";
+import { protocolOf, unsupportedMethodOrVersion, unsupportedType } from "./protocols.ts";
 import { type ReadOptions, RpcRequest } from "./request.ts";
 import { throughRouter } from "./router.ts";
 import { envelopeFormat } from "./stream_format.ts";
@@ -53,7 +53,7 @@ export function connectRoutes(options: ConnectOptions): HttpApp {
 
 function serve(http: HttpRequest, rpc: DescMethod, route: Route, options: ReadOptions): Response | Promise<Response> {
   const protocol = protocolOf(http.headers.get("content-type"), rpc.methodKind !== "unary");
-  const refusal = refusalOf(rpc, http);
+  const refusal = unsupportedMethodOrVersion(rpc, http);
   if (refusal !== undefined || protocol === undefined) return refusal ?? unsupportedType(rpc);
   return route(new RpcRequest(rpc, protocol, http, options));
 }

@@ -28,7 +28,7 @@ export const EVENT_FORMAT: StreamFormat = {
   encode: encodeUpdate,
   pieces: responsePieces,
   end: (error) => error === undefined ? EMPTY_BYTES : utf8(endText(error)),
-  empty: (error) => error && refusalOf(error),
+  empty: (error) => error && earlyErrorContent(error),
 };
 
 /** Returns an SSE `retry` field with jitter. It has no blank line, so an event must follow it. */
@@ -37,7 +37,7 @@ function retryText(waitMs = 0, retryMs: number = RETRY_MS): string {
 }
 
 /** Any status but 200 closes an `EventSource` permanently, so a transient error is sent as an event with status 200. */
-function refusalOf(error: RpcError): Content {
+function earlyErrorContent(error: RpcError): Content {
   if (!isTransient(error)) return problemContent(error, "GET");
   const retryMs = problemOf(error).reason === "GUEST_LIMIT_EXCEEDED" ? GUEST_RETRY_MS : RETRY_MS;
   const body = utf8(retryText(retryAfterMs(error.details), retryMs) + endText(error));

@@ -341,9 +341,9 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
     this.#tellCancelled(cause);
   }
 
-  protected cancel(cause: RpcError, isHeard: boolean): void {
+  protected cancel(cause: RpcError, sendsStatus: boolean): void {
     if (this.isClosed) return;
-    if (isHeard && this.stream.queuedSize === 0) {
+    if (sendsStatus && this.stream.queuedSize === 0) {
       this.fail(cause.code, cause.message, cause.details);
     } else {
       // Trailers would have to wait behind the queue, or cut a message in two.

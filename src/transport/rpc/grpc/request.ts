@@ -141,7 +141,7 @@ export class GrpcRequest {
     this.rejection = whyRefused(headers, { hostCount, timeout, corruptField }) ??
       (method === undefined
         ? reject(200, Code.UNIMPLEMENTED, unknownPath(this.path.slice(0, QUOTED_SIZE_MAX), services))
-        : whyUnread(encoding));
+        : checkEncoding(encoding));
     if (this.rejection === undefined) this.method = method;
     this.metrics = method?.metrics ?? UNCOUNTED;
   }
@@ -188,7 +188,7 @@ function whyRefused(headers: HeaderList, { hostCount, timeout, corruptField }: F
   return timeout === 0 ? reject(200, Code.DEADLINE_EXCEEDED, "context deadline exceeded") : undefined;
 }
 
-function whyUnread(encoding: string): Rejection | undefined {
+function checkEncoding(encoding: string): Rejection | undefined {
   if (encoding === "" || encoding === "identity" || encoding === "gzip") return undefined;
   const text = `grpc: Decompressor is not installed for grpc-encoding ${goQuote(encoding)}`;
   return reject(200, Code.UNIMPLEMENTED, text);

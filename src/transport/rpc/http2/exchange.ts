@@ -21,7 +21,7 @@ export function exchangeApplication(onRequest: OnExchange): Application {
     accept(stream: Http2Stream): void {
       const exchange = new Http2Exchange(stream);
       stream.handler = new ExchangeHandler(exchange);
-      const refusal = refusalOf(stream.headers);
+      const refusal = refusalStatusOf(stream.headers);
       if (refusal !== 0) {
         exchange.respond(refusal, []);
         exchange.end();
@@ -39,7 +39,7 @@ export function exchangeApplication(onRequest: OnExchange): Application {
 }
 
 /** The status of a request that is refused before any handler sees it; 0 for all others. */
-function refusalOf(headers: HeaderList): number {
+function refusalStatusOf(headers: HeaderList): number {
   if (headers.method === "CONNECT") return 501;
   // The limit is that of HTTP/1.1. It applies to the decoded size, since a few bytes can repeat a large table entry.
   return headers.size > HTTP_HEADER_SIZE_MAX ? 431 : 0;
