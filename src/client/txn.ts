@@ -212,7 +212,7 @@ export class Txn {
     const request = { compare, success, failure };
     const sent = caller.call(KV.txn, request, options, undefined, turn);
     // Always release the place in the write order, because a request that is too large fails before it is sent.
-    const { header, succeeded, responses } = await sent.finally(turn?.pass);
+    const { header, succeeded, responses } = await sent.finally(() => turn?.pass());
     return { succeeded, revision: Number(header?.revision ?? 0n), results: responses.map(resultOf) };
   }
 }

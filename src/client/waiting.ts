@@ -1,36 +1,36 @@
-/** Waiting that a signal can end. */
+/** Waits that an AbortSignal can cancel. */
 
 import { abortError } from "./error.ts";
 
-/** Longest time that a timer takes; with more it would fire at once. */
+/** The longest delay of `setTimeout`. With a longer one, the timer would fire at once. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** The first that is aborted ends a wait. Unlike `AbortSignal.any`, a list leaves nothing on a long-lived signal. */
+/** A wait ends when any of these is aborted. Unlike `AbortSignal.any`, a list leaks nothing on a long-lived signal. */
 export type Signals = readonly (AbortSignal | undefined)[];
 
-/** As `AbortSignal.any`, which on Node.js 20 lets the garbage collector take a timeout before it has fired. */
+/** Like `AbortSignal.any`, but retains its sources. Node.js 20 may otherwise collect a timeout before it fires. */
 export function anyOf(...signals: Signals): AbortSignal {
   const sources = signals.filter((signal) => !!signal);
   return sources.length === 1 ? sources[0] : Object.assign(AbortSignal.any(sources), { sources });
 }
 
-/** The signals that `anyOf` has combined into `signal`, or else itself. */
+/** Returns the signals that `anyOf` has combined into `signal`, or `signal` itself if it is not a combination. */
 export function sourcesOf(signal: AbortSignal & { readonly sources?: readonly AbortSignal[] }): AbortSignal[] {
   return signal.sources?.flatMap(sourcesOf) ?? [signal];
 }
 
-/** For a loop over items that have arrived together, whose reader may take long. Throws an EtcdError. */
+/** Throws an EtcdError if a signal is aborted. Loops call it between buffered items, since a consumer may be slow. */
 export function throwIfAborted(...signals: Signals): void {
   for (const signal of signals) if (signal?.aborted) throw abortError(signal);
 }
 
 const listeners = new WeakMap<AbortSignal, { readonly all: Set<() => void>; readonly tell: () => void }>();
 
-/** Like `addEventListener`, but all who wait for one signal share a listener: Node.js 20 warns of a leak at the eleventh. */
+/** Like `addEventListener`, but with one shared listener per signal. Node.js 20 warns of a leak at the eleventh. */
 export function listen(signal: AbortSignal | undefined, onAbort: () => void): void {
-  if (signal === undefined) return;
+  if (!signal) return;
   const shared = listeners.get(signal);
-  if (shared !== undefined) return void shared.all.add(onAbort);
+  if (shared) return void shared.all.add(onAbort);
   const all = new Set([onAbort]), tell = () => all.forEach((listener) => listener());
   listeners.set(signal, { all, tell });
   signal.addEventListener("abort", tell);
@@ -43,7 +43,7 @@ export function unlisten(signal: AbortSignal | undefined, onAbort: () => void): 
   signal!.removeEventListener("abort", shared.tell);
 }
 
-/** Give or take a tenth, so that clients that have lost the same server do not all come back at once. */
+/** Sleeps for `ms` with 10% jitter, so that clients that have lost the same server do not all return at once. */
 export async function pause(ms: number, ...signals: Signals): Promise<void> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const waited = new Promise<void>((resolve) => {
@@ -56,18 +56,18 @@ export async function pause(ms: number, ...signals: Signals): Promise<void> {
   }
 }
 
-/** The outcome of `action`, or an EtcdError as soon as a signal is aborted; `action` then continues for others. */
+/** Settles as `action` does, or rejects with an EtcdError once a signal is aborted. `action` is not canceled. */
 export function unlessAborted<Result>(action: Result | Promise<Result>, ...signals: Signals): Promise<Result> {
   return new Promise((resolve, reject) => {
     const stop = () => signals.forEach((signal) => unlisten(signal, check));
     const check = () => {
       const aborted = signals.find((signal) => signal?.aborted);
-      if (aborted === undefined) return;
+      if (!aborted) return;
       stop();
       reject(abortError(aborted));
     };
     for (const signal of signals) listen(signal, check);
     check();
-    Promise.resolve(action).then(resolve, reject).finally(stop);
+    Promise.resolve(action).then(resolve, reject).then(stop);
   });
 }

@@ -1,4 +1,4 @@
-/** The endpoints of a cluster, with one connection each. Calls go to the current one. It executes the actions of `decide`. */
+/** Keeps one connection per endpoint, directs calls to the current one, and executes the actions of `decide`. */
 
 import { CLIENT_CONNECT_MS } from "../../base/limits.ts";
 import { EtcdError, isFromLearner, isWrongProtocol } from "../error.ts";
@@ -11,12 +11,16 @@ import { decide } from "./decide.ts";
 import { type Need, STEP_MS, type View, type WaitingCall } from "./facts.ts";
 import { type Action, isLate } from "./row.ts";
 
-/** Without a quorum, a member that refuses still serves serializable reads. A late one may be only far away. */
+/** Lower ranks are tried first. A refusing member still serves serializable reads, and a late one may be distant. */
 const RANKS = { serving: 0, refusing: 1, late: 2, unreachable: 3 } as const;
 
+/** Calls that began to wait within 1 ms, with the same need and timeout. Deciding for each call would slow a burst. */
 interface Waiter extends WaitingCall {
-  /** By `performance.now()`: until when unreachable servers are tried again. */
+  /** The time, by `performance.now()`, until which unreachable servers are tried again. */
   readonly untilMs: number;
+  /** The number of calls that still wait. */
+  count: number;
+  settled: Promise<void>;
   settle(error?: EtcdError): void;
 }
 
@@ -25,19 +29,20 @@ export class Endpoints implements Supervisor {
   readonly connectTimeoutMs: number;
   readonly count: number;
   readonly hasChoice: boolean;
-  /** A page cannot leave a silent connection for another to the same URL, so thousands of pages would get them in vain. */
+  /** False in a browser with one URL, which cannot switch connections and so has no use for heartbeats. */
   readonly expectsHeartbeats: boolean;
   readonly #endpoints: Connection[];
   readonly #links: Set<Connection>;
   readonly #waiters = new Set<Waiter>();
   readonly #closing = new AbortController();
+  #lastWaiter: Waiter | undefined;
   #current: Connection;
   #timer: (ReturnType<typeof setTimeout> & { ref?(): void; unref?(): void }) | undefined;
-  /** The clock stops here until the timer has run. */
+  /** The time at which `now` stops advancing until the timer has fired. */
   #stopMs = Infinity;
   #lostMs = 0;
 
-  /** At least one transport. */
+  /** `transports` must not be empty. */
   constructor(transports: readonly Transport[], connectTimeoutMs: number = CLIENT_CONNECT_MS) {
     this.connectTimeoutMs = connectTimeoutMs;
     this.count = transports.length;
@@ -52,7 +57,7 @@ export class Endpoints implements Supervisor {
     return this.#current;
   }
 
-  /** One for each endpoint, the most promising first. */
+  /** The transport of each endpoint, in the order in which they should be tried. */
   get transports(): Transport[] {
     return this.#inTurn(0).map(({ transport }) => transport);
   }
@@ -62,12 +67,12 @@ export class Endpoints implements Supervisor {
     return this.#closing.signal;
   }
 
-  /** Leaves out the time by which the timer was late. A busy process reads no responses, which is no fault of a member. */
+  /** Monotonic time without the timer's delays. A busy process reads no responses, which is no fault of a member. */
   now(): number {
     return Math.min(this.#stopMs, performance.now() - this.#lostMs);
   }
 
-  /** Whether no server has been reached since `sinceMs` for longer than the client waits, or there is no point in waiting. */
+  /** Whether to stop reconnecting, because `connectTimeoutMs` has passed since `sinceMs` or a retry cannot help. */
   isGivenUp(error: EtcdError, sinceMs: number): boolean {
     const isUnreached = error.code === "UNAVAILABLE" || isFromLearner(error) || isWrongProtocol(error);
     if (!isUnreached || error.cause === ABANDONED) return false;
@@ -79,7 +84,7 @@ export class Endpoints implements Supervisor {
     return attempt(this, attempts);
   }
 
-  /** Waits until `transport` meets the need of a call. Undefined: it does. Rejects with an EtcdError. */
+  /** Waits until a call may be sent to `transport`, or returns undefined if it may now. Rejects with an EtcdError. */
   reach(signal?: AbortSignal, isRepeatable = true, timeoutMs = 0, needsQuorum = true): Promise<void> | undefined {
     const need: Need = isRepeatable ? "connection" : needsQuorum ? "quorum" : "response";
     const current = this.#current, waiters = this.#waiters;
@@ -87,15 +92,27 @@ export class Endpoints implements Supervisor {
     if (waiters.size === 0 && (isFollowing || (isConnected && !current.suspicion && current.isTrusted))) {
       return undefined;
     }
-    const call = { need, isFollowing, sinceMs: this.now(), untilMs: performance.now() + timeoutMs };
+    const call = {
+      need,
+      isFollowing,
+      sinceMs: this.now(),
+      untilMs: Math.ceil(performance.now() + timeoutMs),
+      count: 0,
+    };
     if (this.count === 1 && waiters.size === 0 && decide(call, this.#view())?.kind === "send") return undefined;
-    let waiter!: Waiter;
-    const settled = new Promise<void>((resolve, reject) => {
-      waiter = { ...call, settle: (error) => (waiters.delete(waiter), error ? reject(error) : resolve()) };
-    });
-    waiters.add(waiter);
-    this.#advance([waiter]);
-    return unlessAborted(settled, signal, this.closed).finally(waiter.settle);
+    let waiter = this.#lastWaiter!;
+    if (
+      !waiters.has(waiter) || waiter.need !== need || waiter.untilMs !== call.untilMs ||
+      waiter.sinceMs < call.sinceMs - 1
+    ) {
+      waiters.add(waiter = this.#lastWaiter = call as Waiter);
+      waiter.settled = new Promise((resolve, reject) => {
+        waiter.settle = (error) => (waiters.delete(waiter), error ? reject(error) : resolve());
+      });
+      this.#advance([waiter]);
+    }
+    waiter.count++;
+    return unlessAborted(waiter.settled, signal, this.closed).finally(() => --waiter.count || waiter.settle());
   }
 
   /** Leaves `from` for the next endpoint, unless another call has done so already. */
@@ -105,7 +122,7 @@ export class Endpoints implements Supervisor {
     this.#current = this.#inTurn(1)[0];
   }
 
-  /** For the gRPC proxy. */
+  /** Starts checking the current connection if it has not responded lately. The gRPC proxy calls this. */
   suspectIfQuiet(): void {
     if (this.#current.isConnected && !this.#current.isTrusted) this.#current.suspect();
   }
@@ -131,7 +148,7 @@ export class Endpoints implements Supervisor {
     this.#timer.unref?.();
   }
 
-  /** Acts until nothing is left to do. The timer then runs if anything is awaited, and keeps the process alive for waiters. */
+  /** Executes all due actions. The timer then runs if anything is pending, and keeps the process alive for waiters. */
   readonly #advance = (subjects: (Waiter | Connection)[] = [...this.#links, ...this.#waiters]): void => {
     for (const subject of subjects) {
       while (!this.closed.aborted && ("need" in subject ? this.#waiters.has(subject) : this.#links.has(subject))) {
@@ -160,7 +177,7 @@ export class Endpoints implements Supervisor {
   #settle({ kind, link }: Action<Connection>, waiter: Waiter): void {
     if (kind === "send") {
       this.#current = link;
-      // A write must neither pass the earlier ones nor wait for them.
+      // A write releases all waiters in order, so that it neither overtakes earlier writes nor is blocked by them.
       for (const each of waiter.need === "connection" ? [waiter] : this.#waiters) each.settle();
       return;
     }
@@ -209,7 +226,7 @@ export class Endpoints implements Supervisor {
     }
   }
 
-  /** Retires `old`, and returns its successor. Undefined: it was retired before, or its transport cannot make another. */
+  /** Retires `old` and returns its successor, or undefined if it is already retired or cannot be replaced. */
   replace(old: Connection, successor?: Connection): Connection | undefined {
     if (old.role !== "endpoint" || !(successor ??= old.another())) return undefined;
     this.#links.add(this.#endpoints[this.#endpoints.indexOf(old)] = successor);
@@ -219,7 +236,7 @@ export class Endpoints implements Supervisor {
     return successor;
   }
 
-  /** Ends everything that is under way. */
+  /** Closes all connections, and cancels all calls. */
   close(): void {
     this.#closing.abort(new EtcdError("CANCELED", "the client was closed"));
     clearTimeout(this.#timer);

@@ -1,39 +1,69 @@
 /**
- * How long a reserved turn keeps later writes waiting. It must end before any I/O, since the program's code may itself await
- * a later write. A timer would never fire under a test's fake ones.
+ * The number of microtasks for which a reserved turn keeps later writes waiting. The reservation must end before any I/O,
+ * since the program's code may itself await a later write. A timeout would never fire in a test with fake timers.
  */
 const RESERVED_MICROTASKS_MAX = 1000;
 
 export interface Turn {
-  /** Resolves once all earlier writes have been sent. Undefined: they have. */
+  /** Resolves once all earlier writes have been sent. Returns undefined if that is already so. */
   wait(): Promise<void> | undefined;
-  /** The write is sent or given up, so later ones may follow. */
+  /** Lets later writes follow, because this write has been sent or given up. */
   pass(): void;
-  /** The write is to be sent again, before all later ones that still wait. */
+  /** Queues the write again after `pass`, ahead of all later writes that still wait. */
   reclaim(): void;
 }
 
-/** Keeps the writes of a client in the order of their calls. None waits for the response to another. */
+/**
+ * A turn in the circular list of unsent writes, which is sorted by `#number`. Outside the list, a turn links to itself. On
+ * Node.js, draining a long array from its front would take quadratic time.
+ */
+class LinkedTurn implements Turn {
+  readonly #head: LinkedTurn;
+  readonly #number: number;
+  #previous: LinkedTurn = this;
+  #next: LinkedTurn = this;
+  #wake: (() => void) | undefined;
+
+  /** Without `head`, this turn is the head of a new list, and stands for no write. */
+  constructor(number: number, head?: LinkedTurn) {
+    this.#number = number;
+    this.#head = head ?? this;
+    this.reclaim();
+  }
+
+  wait(): Promise<void> | undefined {
+    return this.#previous === this.#head ? undefined : new Promise((resolve) => this.#wake = resolve);
+  }
+
+  pass(): void {
+    this.#previous.#link(this.#next);
+    this.#link(this);
+    this.#head.#next.#wake?.();
+  }
+
+  reclaim(): void {
+    let previous = this.#head.#previous;
+    while (previous.#number > this.#number) previous = previous.#previous;
+    this.#link(previous.#next);
+    previous.#link(this);
+  }
+
+  #link(next: LinkedTurn): void {
+    this.#next = next;
+    next.#previous = this;
+  }
+}
+
+/** Sends the writes of a client in the order of their calls. No write waits for the response to another. */
 export class WriteOrder {
-  /** Sorted by `number`. */
-  readonly #unsent: { readonly number: number; wake?(): void }[] = [];
+  readonly #head = new LinkedTurn(0);
   #count = 0;
 
   enter(): Turn {
-    const unsent = this.#unsent, own: typeof unsent[0] = { number: this.#count++ };
-    unsent.push(own);
-    return {
-      wait: () => unsent[0] === own ? undefined : new Promise((resolve) => own.wake = resolve),
-      pass() {
-        if (unsent[0] === own) unsent.shift();
-        else if (unsent[0]?.number < own.number && unsent.includes(own)) unsent.splice(unsent.indexOf(own), 1);
-        unsent[0]?.wake?.();
-      },
-      reclaim: () => void unsent.splice(unsent.findLastIndex(({ number }) => number < own.number) + 1, 0, own),
-    };
+    return new LinkedTurn(++this.#count, this.#head);
   }
 
-  /** Takes a turn for a write that the program's async code still builds. Undefined: that code has failed, or waits for I/O. */
+  /** Takes a turn for a write that the program is still building. Resolves to undefined if that fails or waits for I/O. */
   async reserve(building: Promise<unknown>): Promise<Turn | undefined> {
     const turn = this.enter();
     let isBuilt = false;

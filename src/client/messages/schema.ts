@@ -10,12 +10,11 @@ import {
   WIRE_FIXED32,
   WIRE_FIXED64,
   WIRE_VARINT,
-  type WireReader,
-  WireReader as Reader,
+  WireReader,
   WireWriter,
   writeVarint,
 } from "../../base/varint.ts";
-import { utf8Text } from "../../base/bytes.ts";
+import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
 
 export type FieldType =
   | "int64"
@@ -76,12 +75,12 @@ export function message<Message>(number: number, schema: () => Schema<Message>):
 }
 
 export function repeated<Value>(one: Field<Value>): Field<readonly NonNullable<Value>[]> {
-  return { number: one.number, type: one.type, schema: one.schema, isRepeated: true, isOptional: false };
+  return { ...one as AnyField, isRepeated: true };
 }
 
 /** Declares a scalar field that is optional or part of a oneof. */
 export function optional<Value>(one: Field<Value>): Field<Value | undefined> {
-  return { number: one.number, type: one.type, isRepeated: false, isOptional: true };
+  return { ...one, isOptional: true };
 }
 
 /** The message type of a schema. */
@@ -94,7 +93,6 @@ export function schema<Table extends Fields>(name: string, table: () => Table): 
 
 type Values = Record<string, unknown>;
 
-const NO_BYTES = new Uint8Array(0);
 const NOTHING: readonly unknown[] = [];
 
 const DEFAULTS: Readonly<Record<FieldType, unknown>> = {
@@ -107,7 +105,7 @@ const DEFAULTS: Readonly<Record<FieldType, unknown>> = {
   double: 0,
   float: 0,
   string: "",
-  bytes: NO_BYTES,
+  bytes: EMPTY_BYTES,
   message: undefined,
 };
 
@@ -155,7 +153,7 @@ export class Schema<Message> {
   /** Decoded bytes fields are views of `source`. Throws a WireError for malformed input. */
   decode(source: Uint8Array): Message {
     const { byNumber, empty } = this.#prepared();
-    const reader = new Reader(source);
+    const reader = new WireReader(source);
     const values: Values = { ...empty };
     for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
       const entry = byNumber.get(tag >>> 3);
@@ -164,21 +162,14 @@ export class Schema<Message> {
         continue;
       }
       const [name, field] = entry;
-      if (!field.isRepeated) {
-        if ((tag & 7) === wireTypeOf(field)) values[name] = read(reader, field);
-        else reader.skip(tag);
-        continue;
-      }
-      if (values[name] === NOTHING) values[name] = [];
-      const items = values[name] as unknown[];
+      let items = field.isRepeated && values[name] as unknown[];
+      if (items === NOTHING) items = values[name] = [];
       if ((tag & 7) === wireTypeOf(field)) {
-        items.push(read(reader, field));
-      } else if ((tag & 7) === WIRE_BYTES) {
-        const packed = new Reader(reader.view());
-        while (packed.position < packed.end) items.push(read(packed, field));
-      } else {
-        reader.skip(tag);
-      }
+        if (items) items.push(read(reader, field));
+        else values[name] = read(reader, field);
+      } else if (items && (tag & 7) === WIRE_BYTES) {
+        for (const packed = reader.message(); packed.position < packed.end;) items.push(read(packed, field));
+      } else reader.skip(tag);
     }
     return values as Message;
   }
@@ -248,35 +239,26 @@ function isZero(value: unknown): boolean {
   return value === 0n || value === 0 || value === false || value === "" || (value as Uint8Array).length === 0;
 }
 
-const encoder = new TextEncoder();
-
 function writeField(writer: WireWriter, field: AnyField, value: unknown): void {
   writer.tag(field.number, wireTypeOf(field));
   switch (field.type) {
     case "int64":
     case "uint64":
-      writer.varint64(value as bigint);
-      return;
+      return writer.varint64(value as bigint);
     case "int32":
     case "uint32":
     case "enum":
-      writer.varint64(BigInt(value as number));
-      return;
+      return writer.varint64(BigInt(value as number));
     case "double":
-      writer.double(value as number);
-      return;
+      return writer.double(value as number);
     case "float":
-      writer.float(value as number);
-      return;
+      return writer.float(value as number);
     case "bool":
-      writer.varint(value === true ? 1 : 0);
-      return;
+      return writer.varint(value === true ? 1 : 0);
     case "string":
-      writer.lengthDelimited(encoder.encode(value as string));
-      return;
+      return writer.lengthDelimited(utf8(value as string));
     case "bytes":
-      writer.lengthDelimited(value as Uint8Array);
-      return;
+      return writer.lengthDelimited(value as Uint8Array);
     case "message":
       field.schema!().writeNested(writer, value as Init<unknown>);
   }
