@@ -11,17 +11,18 @@ import { type AccessControl, foreignOriginText } from "./access.ts";
 /** etcd sends these on every HTTP response. */
 const ETCD_METHODS: HttpField = ["access-control-allow-methods", "POST, GET, OPTIONS, PUT, DELETE"];
 const ETCD_HEADERS = ["accept", "content-type", "authorization"];
+const ETCD_ALLOWED_HEADERS: HttpField = ["access-control-allow-headers", ETCD_HEADERS.join(", ")];
 
 /** Seconds for which a browser remembers the response to its preflight request. Browsers cap it at 2 h or less. */
 const PREFLIGHT_LIFETIME: HttpField = ["access-control-max-age", "7200"];
 
-/** The same URL may be served to the next page, or after a restart with other flags. */
+/** A refusal must not be cached: the same URL may be allowed for another origin, or after a change of flags. */
 const REFUSAL_HEADERS = { "cache-control": "no-store" };
 
 /** Connect and gRPC-Web, keys over plain HTTP, or a path that etcd serves too. */
 export type RouteKind = "rpc" | "keys" | "etcd";
 
-/** A preflight allows these beside those that it asks for, so that a page needs no other when it adds a token or a timeout. */
+/** Every preflight response allows these headers, so adding a token or timeout costs a page no further preflight. */
 const USUAL_HEADERS: Readonly<Record<RouteKind, readonly string[]>> = {
   rpc: [
     ...ETCD_HEADERS,
@@ -75,13 +76,14 @@ export function checkOrigin(
   };
 }
 
-/** For a request whose origin is allowed. */
+/** Returns the CORS headers of the response to a request whose origin is allowed. */
 export function corsFields(access: AccessControl, { method, headers }: HttpRequest, kind: RouteKind): HttpField[] {
   const fields = access.originFields(headers.get("origin"));
   if (fields.length === 0) return fields;
   fields.push(...EXPOSED_HEADERS[kind]);
   if (method !== "OPTIONS" && kind !== "etcd") return fields;
   const asked = listOf(headers.get("access-control-request-headers")?.toLowerCase());
+  if (kind === "etcd" && asked.length === 0) return [...fields, ETCD_METHODS, ETCD_ALLOWED_HEADERS];
   const allowed = asked.length > 0 ? [...new Set([...USUAL_HEADERS[kind], ...asked])] : USUAL_HEADERS[kind];
   fields.push(ETCD_METHODS, ["access-control-allow-headers", allowed.join(", ")]);
   return kind === "etcd" ? fields : [...fields, PREFLIGHT_LIFETIME];

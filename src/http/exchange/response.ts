@@ -1,26 +1,26 @@
-/** What routes return, and how it reaches the outlet. */
+/** The responses that routes return, and the functions that write them to a request's `Outlet`. */
 
 import { within } from "../../io/clock.ts";
 import type { HttpField } from "../../io/net.ts";
 import type { HttpRequest } from "./request.ts";
 
-/** Bytes that are given to an outlet at once. HTTP/2 copies what it cannot send yet. */
+/** The maximum size of one write to an outlet. It limits the copy that HTTP/2 makes of bytes it cannot send yet. */
 const WRITE_SIZE = 64 * 1024;
 /**
- * Milliseconds in which the client takes nothing of a unary response without a length, after which it is given up and its rows
- * are released. The transports limit the others.
+ * A unary response without Content-Length is aborted if its client reads nothing for this long, which releases the
+ * records that it holds. The transports have their own timeouts for responses with a length.
  */
 const UNSIZED_STALL_MS = 5 * 60 * 1000;
 
-/** Bytes of a response, or a promise that says when there are more. */
+/** Bytes of a response, or a promise that resolves when more bytes are available. */
 export type Piece = Uint8Array | Promise<void>;
 
-/** A response whose bytes are at hand. Its length is added to the fields. */
+/** A response whose body is complete in memory. Content-Length is added to its fields when it is sent. */
 export interface Content {
   /** Default: 200. */
   readonly status?: number;
   readonly fields: readonly HttpField[];
-  /** Undefined: it has none, and no length, as a response of status 204 or 304. */
+  /** Undefined for a response without a body and without Content-Length, as with status 204 or 304. */
   readonly body?: Uint8Array;
 }
 
@@ -28,27 +28,37 @@ export interface Content {
 export interface PiecedContent {
   readonly fields: readonly HttpField[];
   readonly pieces: Iterable<Piece>;
-  /** Undefined: it is not known before the last piece. */
+  /** The total size, or undefined if it is not known in advance. */
   readonly size?: number;
 }
 
-/** A response that writes to the outlet itself. Nothing starts before `send`, so middleware may also drop it. */
-export class DirectResponse extends Response {
+/** Inherits from `Response` without constructing its native object, which would add 2% to the CPU time of a get. */
+const BareResponse = class {} as typeof Response;
+Object.setPrototypeOf(BareResponse.prototype, Response.prototype);
+
+/**
+ * A response that writes to the outlet itself. Nothing starts before `send`, so middleware may also drop it. It implements
+ * only the members of `Response` that Hono reads. The others throw.
+ */
+export class DirectResponse extends BareResponse {
+  override readonly status: number;
+  override readonly statusText = "";
+  override readonly bodyUsed = false;
   readonly send: (request: HttpRequest) => void | Promise<void>;
-  /** Middleware may have set some. Reading them otherwise would make an object for nothing. */
-  hasHeaders = false;
+  /** Exists only once middleware has accessed `headers`. */
+  addedHeaders: Headers | undefined = undefined;
 
   constructor(status: number, send: DirectResponse["send"]) {
-    super(null, { status });
+    super();
+    this.status = status;
     this.send = send;
   }
 
   override get headers(): Headers {
-    this.hasHeaders = true;
-    return super.headers;
+    return this.addedHeaders ??= new Headers();
   }
 
-  /** Hono copies a response to which middleware adds a header. This stand-in leads from the copy back to `send`. */
+  /** Hono copies a response when middleware adds a header. This placeholder body maps the copy to its original. */
   override get body(): ReadableStream<Uint8Array<ArrayBuffer>> {
     const pull = () => Promise.reject(new Error("middleware cannot read the body of a direct response"));
     const body = new ReadableStream<Uint8Array<ArrayBuffer>>({ pull }, { highWaterMark: 0 });
@@ -60,7 +70,7 @@ export class DirectResponse extends Response {
 const originals = new WeakMap<ReadableStream, DirectResponse>();
 
 export function wholeResponse({ method }: HttpRequest, { status = 200, fields, body }: Content): Response {
-  // Hono copies the response to HEAD, so that has to be an ordinary one.
+  // Hono copies the response to a HEAD request without its body, which would lose a `DirectResponse`.
   if (method === "HEAD") {
     return new Response(null, { status, headers: withSize(fields, body?.length) as [string, string][] });
   }
@@ -74,7 +84,7 @@ export function piecedResponse({ fields, pieces, size }: PiecedContent): Respons
   return new DirectResponse(200, async (request) => {
     respond(request, 200, fields, size);
     await request.pace();
-    // What the pieces are made of is released with the request.
+    // The source of the pieces is released when the request ends, and must not be read afterwards.
     if (request.isOver) return;
     for (const piece of pieces) {
       if (piece instanceof Promise) await piece;
@@ -90,15 +100,15 @@ export function piecedResponse({ fields, pieces, size }: PiecedContent): Respons
 export function sendResponse(request: HttpRequest, response: Response): void | Promise<void> {
   const direct = response instanceof DirectResponse ? response : response.body && originals.get(response.body);
   if (!direct) return sendOrdinary(request, response);
-  if (direct.hasHeaders || direct !== response) {
+  if (direct.addedHeaders !== undefined || direct !== response) {
     request.responseFields = [...request.responseFields, ...response.headers];
   }
   return direct.send(request);
 }
 
 /**
- * The head waits for the first bytes, so a short response leaves in one write, as in Go. Health checks and scripts read once, or
- * cancel the request as soon as they have the head, and would lose the body.
+ * Sends a fetch `Response`. The headers wait for the first bytes of the body, so that a short response takes one write,
+ * as in Go. Health checks and scripts that read only once, or cancel after the headers, would otherwise lose the body.
  *
  * On HTTP/1.1, a route that streams such a body learns only from its next write that the client has left.
  */
@@ -120,7 +130,7 @@ function respond(request: HttpRequest, status: number, fields: readonly HttpFiel
   request.outlet.respond(status, withSize(fields.concat(request.responseFields), size));
 }
 
-/** Returns a promise only if the outlet holds the bytes back. */
+/** Returns a promise only if the outlet applies backpressure. */
 function sendBytes(request: HttpRequest, bytes: Uint8Array | undefined, stallMs = Infinity): Promise<void> | undefined {
   while (bytes !== undefined && bytes.length > 0 && !request.isOver) {
     const part = bytes.length <= WRITE_SIZE ? bytes : bytes.subarray(0, WRITE_SIZE);

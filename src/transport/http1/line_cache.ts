@@ -1,5 +1,6 @@
 import { Buffer } from "node:buffer";
 
+/** A hash selects two slots. With only one, two of the lines that a browser sends would often keep evicting each other. */
 const SLOT_COUNT = 256;
 /** A longer line is parsed every time. */
 const LINE_SIZE_MAX = 512;
@@ -17,11 +18,14 @@ export class LineCache<Meaning> {
   get(bytes: Uint8Array, start: number, end: number): Meaning {
     let hash = 0;
     for (let i = start; i < end; i++) hash = Math.imul(hash, 31) + bytes[i] | 0;
-    const slot = (hash ^ hash >>> 16) & SLOT_COUNT - 1, known = this.#slots[slot];
-    if (known?.line.length === end - start && isSame(known.line, bytes, start)) return known.meaning;
+    const slot = (hash ^ hash >>> 16) & SLOT_COUNT - 2, slots = this.#slots;
+    for (let i = slot; i < slot + 2; i++) {
+      const known = slots[i];
+      if (known?.line.length === end - start && isSame(known.line, bytes, start)) return known.meaning;
+    }
     const line = Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString("latin1");
     const meaning = this.#parse(line);
-    if (line.length <= LINE_SIZE_MAX) this.#slots[slot] = { line, meaning };
+    if (line.length <= LINE_SIZE_MAX) [slots[slot], slots[slot + 1]] = [{ line, meaning }, slots[slot]];
     return meaning;
   }
 }

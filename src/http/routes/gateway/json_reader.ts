@@ -1,24 +1,28 @@
 /**
- * One JSON value to one protobuf message, with the rules and the error texts of Go's protojson (discarding unknown fields),
- * which is what etcd's gateway uses. protojson varies the blank after "proto:" from build to build; here it is a space.
+ * Converts a JSON value to a protobuf message with the rules and error messages of Go's protojson, which etcd's gateway
+ * uses. Unknown fields are discarded. protojson varies the whitespace after "proto:" between builds; here it is a
+ * space.
  *
- * The value is known to be well-formed JSON (`json_values`), so what can still be wrong is what protojson itself checks:
- * UTF-8 and surrogates in strings, kinds of values, ranges, fields given twice.
+ * `JsonValues` has already checked the syntax. This reader adds protojson's own checks: UTF-8 and surrogates in
+ * strings, the types and ranges of values, and duplicate fields.
  */
 
 import { Buffer } from "node:buffer";
 import { create, type DescField, type DescMessage, type Message, ScalarType } from "@bufbuild/protobuf";
-import { utf8Text } from "../../../base/bytes.ts";
+import { base64Decode } from "@bufbuild/protobuf/wire";
+import { latin1, utf8Text } from "../../../base/bytes.ts";
 import { goQuoted, runeCount } from "../json/mod.ts";
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** An error quotes only so many bytes of a token. */
+/** An error message quotes at most this many bytes of a token. */
 const QUOTED_SIZE_MAX = 2048;
-/** The encoder moves a message once for each one around it. Beyond a small depth, depth times size is therefore limited. */
+/** Up to this size, copying an ASCII string is faster than making a view of it and calling the decoder. */
+const SHORT_STRING_SIZE_MAX = 64;
+/** The encoder copies a message once per enclosing message, so beyond a small depth, depth times size is limited. */
 const FREE_DEPTH_MAX = 16, MOVED_SIZE_MAX = 2 ** 30;
 
-/** JSON that is not this message. The text is what protojson says. */
+/** Thrown for JSON that does not match the message type, with protojson's error message. */
 export class JsonMessageError extends Error {
   constructor(message: string) {
     super(`proto: ${message}`);
@@ -206,7 +210,7 @@ class Reader {
     } while (depth > 0);
   }
 
-  /** The byte that the next token starts with. */
+  /** Skips whitespace, and returns the first byte of the next token. */
   #peek(): number {
     const bytes = this.#bytes;
     let i = this.#position;
@@ -214,7 +218,7 @@ class Reader {
     return bytes[this.#position = i];
   }
 
-  /** A name, a scalar, or the opening of an object or an array. */
+  /** Reads a field name, a scalar, or the opening bracket of an object or array. */
   #token(): Token {
     const first = this.#peek();
     const start = this.#position;
@@ -232,8 +236,9 @@ class Reader {
 
   #string(): string {
     const bytes = this.#bytes, start = this.#position;
-    let i = start + 1, hasEscapes = false;
+    let i = start + 1, hasEscapes = false, bits = 0;
     for (; bytes[i] !== 0x22; i++) {
+      bits |= bytes[i];
       if (bytes[i] !== 0x5c) continue;
       hasEscapes = true;
       const half = surrogateAt(bytes, i);
@@ -248,6 +253,7 @@ class Reader {
     }
     this.#position = i + 1;
     if (hasEscapes) return JSON.parse(this.#text(start, bytes.subarray(start, i + 1)));
+    if (bits < 0x80 && i - start <= SHORT_STRING_SIZE_MAX) return latin1(bytes.slice(start + 1, i));
     return this.#text(start, bytes.subarray(start + 1, i));
   }
 
@@ -288,7 +294,7 @@ class Reader {
   }
 }
 
-/** Which half of a surrogate pair is escaped at `offset`: D800 to DBFF, or DC00 to DFFF. */
+/** Returns which half of a surrogate pair is escaped at `offset`: high (D800 to DBFF) or low (DC00 to DFFF). */
 function surrogateAt(bytes: Uint8Array, offset: number): "high" | "low" | undefined {
   if (bytes[offset] !== 0x5c || bytes[offset + 1] !== 0x75 || (bytes[offset + 2] | 0x20) !== 0x64) return undefined;
   const digit = bytes[offset + 3] | 0x20;
@@ -299,15 +305,15 @@ function isNumberStart(byte: number): boolean {
   return byte === 0x2d || byte >= 0x30 && byte <= 0x39;
 }
 
-/** Whether the byte may be part of a number, a word, or of something that is neither. */
+/** Whether the byte continues an unquoted token, such as a number or `true`. */
 function isWordByte(byte: number): boolean {
   return byte >= 0x30 && byte <= 0x39 || byte >= 0x61 && byte <= 0x7a || byte >= 0x41 && byte <= 0x5a ||
     byte === 0x2d || byte === 0x2b || byte === 0x2e || byte === 0x5f;
 }
 
 /**
- * The number that a string starts with: protojson reads one token of it and does not look at the rest, as long as the rest
- * does not touch the number. Blanks around are refused.
+ * Returns the number at the start of a string. Like protojson, it ignores the rest of the string if a delimiter follows
+ * the number, and refuses leading or trailing whitespace.
  */
 function numberAtStart(text: string): string | undefined {
   if (text.trim() !== text) return undefined;
@@ -317,7 +323,7 @@ function numberAtStart(text: string): string | undefined {
   return rest !== undefined && /[-+._a-zA-Z0-9]/.test(rest) ? undefined : match[0];
 }
 
-/** The integer a JSON number stands for ("1e2" and "1.50e1" are integers), undefined where it is none or far out of range. */
+/** Parses a JSON number such as "1e2" or "1.50e1". Returns undefined if it is fractional or far out of range. */
 function integerOf(number: string): bigint | undefined {
   const match = /^(-?)(?:0|([1-9][0-9]*))(?:\.([0-9]+))?(?:[eE]([+-]?[0-9]*))?$/.exec(number);
   if (match === null) return undefined;
@@ -339,14 +345,14 @@ function integerOf(number: string): bigint | undefined {
   return match[1] === "-" ? -value : value;
 }
 
-/** By hand: a pattern that is anchored at the end tries every zero on the way there, which takes hours in a number of 2 MB. */
+/** Uses a loop, because the pattern /0+$/ takes quadratic time, which is hours for a number of 2 MB. */
 function withoutLastZeros(digits: string): string {
   let end = digits.length;
   while (digits[end - 1] === "0") end--;
   return digits.slice(0, end);
 }
 
-/** `replace` would take a second for millions of them. */
+/** Uses a loop, because `replace` would take a second for millions of line breaks. */
 function withoutLineBreaks(text: string): string {
   const bytes = Buffer.from(text);
   let size = 0;
@@ -354,7 +360,7 @@ function withoutLineBreaks(text: string): string {
   return bytes.toString("latin1", 0, size);
 }
 
-/** Base64 as Go decodes it: either alphabet, padded or not, line breaks anywhere. Undefined where it is not. */
+/** Decodes base64 as Go does: either alphabet, with optional padding and line breaks. Returns undefined if invalid. */
 function base64Bytes(text: string): Uint8Array | undefined {
   const isPadded = text.length % 4 === 0;
   const isUrl = text.includes("-") || text.includes("_");
@@ -363,5 +369,5 @@ function base64Bytes(text: string): Uint8Array | undefined {
   if (!(isUrl ? /^[A-Za-z0-9_-]*$/ : /^[A-Za-z0-9+/]*$/).test(unpadded)) return undefined;
   if (unpadded.length % 4 === 1) return undefined;
   if (isPadded && compact.length % 4 !== 0) return undefined;
-  return new Uint8Array(Buffer.from(unpadded, isUrl ? "base64url" : "base64"));
+  return isUrl ? new Uint8Array(Buffer.from(unpadded, "base64url")) : base64Decode(unpadded);
 }

@@ -1,15 +1,16 @@
 /**
- * Cuts a stream of bytes into JSON values, as Go's encoding/json decoder does for grpc-gateway: with its leniency (what
- * follows a value is not looked at) and with the texts of its errors.
+ * Splits a stream of bytes into JSON values, as Go's encoding/json decoder does for grpc-gateway. Like that decoder, it
+ * returns a value without checking the bytes after it, and it uses the same error messages.
  */
 
 import { isAscii } from "node:buffer";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { tooManyValues } from "./bounds.ts";
 
-/** Nesting of a JSON request (Go's decoder: 10,000), so that reading it cannot exhaust the stack; deeper is malformed. */
+/** Deeper nesting counts as malformed, so that reading a request cannot exhaust the stack. Go allows 10,000 levels. */
 const GATEWAY_JSON_DEPTH_MAX = 3001;
 
-/** The input is not JSON. The text is that of Go's decoder. */
+/** Thrown for input that is not JSON, with the error message of Go's decoder. */
 export class JsonSyntaxError extends Error {
   constructor(message: string) {
     super(message);
@@ -45,15 +46,15 @@ const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 
 export class JsonValues {
-  /** Input that was not taken yet: `[start, length)` of a buffer that doubles when needed. */
-  #buffer = new Uint8Array(0);
+  /** Holds the unconsumed input from `#start` to `#length`, and doubles in size when it is full. */
+  #buffer = EMPTY_BYTES;
   #length = 0;
   /** Start of the value being read, and the position up to which it was read. */
   #start = 0;
   #position = 0;
   #state = VALUE;
   #enclosing: number[] = [];
-  /** Values inside the one being read. */
+  /** Counts the current top-level value and the values nested in it. */
   #valueCount = 0;
   #hexLeft = 0;
   #word = "";
@@ -81,12 +82,12 @@ export class JsonValues {
     return this.#buffer.length;
   }
 
-  /** Adds input. Values taken before are valid no longer. */
+  /** Adds input, which invalidates the values that were returned earlier. */
   feed(chunk: Uint8Array): void {
     const pending = this.#length - this.#start;
     if (pending + chunk.length > this.#buffer.length) {
       const grown = new Uint8Array(Math.max(2 * this.#buffer.length, pending + chunk.length));
-      grown.set(this.#buffer.subarray(this.#start, this.#length));
+      if (pending > 0) grown.set(this.#buffer.subarray(this.#start, this.#length));
       this.#buffer = grown;
     } else if (this.#start > 0) {
       this.#buffer.copyWithin(0, this.#start, this.#length);
@@ -97,7 +98,7 @@ export class JsonValues {
     this.#start = 0;
   }
 
-  /** The next complete value, undefined until there is one. Throws JsonSyntaxError, from then on each time; or `tooManyValues`. */
+  /** Returns the next complete value, if any. Throws `tooManyValues`, or a JsonSyntaxError that later calls repeat. */
   next(): Uint8Array | undefined {
     if (this.#error !== undefined) throw this.#error;
     while (this.#position < this.#length) {
@@ -112,7 +113,7 @@ export class JsonValues {
     return undefined;
   }
 
-  /** At the end of the input: a last number, or undefined if nothing but space is left. Throws "unexpected EOF". */
+  /** Like `next`, for the end of the input, which completes a scalar. Throws "unexpected EOF" inside a value. */
   last(): Uint8Array | undefined {
     const value = this.next();
     if (value !== undefined || this.pendingSize === 0) return value;
@@ -120,7 +121,7 @@ export class JsonValues {
     throw this.#fail("unexpected EOF");
   }
 
-  /** Whether the input is a whole value once a space follows: a number, a string or a word. */
+  /** Whether a following space would complete the pending input, as it does for a number, string or literal. */
   #endsWithSpace(): boolean {
     try {
       return this.#isValueBefore(0x20);
@@ -131,14 +132,15 @@ export class JsonValues {
     }
   }
 
-  /** An object or an array needs no byte after it to be known as complete; a number, a string or a word is cut by the next. */
+  /** Whether the last byte closed an object or array. Other values are complete only once another byte follows. */
   #isClosed(): boolean {
     const byte = this.#buffer[this.#position - 1];
     return byte === 0x7d || byte === 0x5d;
   }
 
   #take(end: number): Uint8Array {
-    const value = this.#buffer.subarray(this.#start, end);
+    // The first view of a small array is expensive, because the runtime has to allocate an ArrayBuffer for it.
+    const value = end - this.#start === this.#buffer.length ? this.#buffer : this.#buffer.subarray(this.#start, end);
     this.#valueCount = 0;
     this.#start = end;
     this.#position = end;
@@ -321,7 +323,7 @@ export class JsonValues {
   }
 }
 
-/** A string in Go's %q form, for what errors quote of the input. */
+/** Quotes input for an error message, as Go's %q does. */
 export function goQuoted(bytes: Uint8Array): string {
   let text = '"';
   for (let i = 0; i < bytes.length;) {
@@ -338,7 +340,7 @@ export function goQuoted(bytes: Uint8Array): string {
   return text + '"';
 }
 
-/** Runes of UTF-8 text as Go counts them: a byte that is not part of one counts as one. */
+/** Counts the code points of UTF-8 text. As in Go, each invalid byte counts as one. */
 export function runeCount(bytes: Uint8Array): number {
   if (isAscii(bytes)) return bytes.length;
   let count = 0;
@@ -378,7 +380,7 @@ function goEscaped(rune: number): string {
   return `\\U${rune.toString(16).padStart(8, "0")}`;
 }
 
-/** Bytes of the well-formed rune at `offset`, 0 where there is none. */
+/** Returns the size of the UTF-8 sequence at `offset`, or 0 if it is invalid. */
 function runeSize(bytes: Uint8Array, offset: number): number {
   const first = bytes[offset];
   if (first < 0x80) return 1;

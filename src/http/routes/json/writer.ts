@@ -1,40 +1,39 @@
 /**
- * Protobuf bytes to JSON without message objects between: zero values left out, 64-bit integers as strings, bytes in base64,
- * enums by name, no blanks. With proto names it is what etcd's gateway prints, with JSON names the canonical form of
- * protobuf, which is Connect's.
+ * Converts protobuf bytes to JSON without creating message objects. It omits zero values and whitespace, and writes
+ * 64-bit integers as strings, bytes in base64 and enums by name. With proto field names the result matches etcd's
+ * gateway. With JSON field names it is protobuf's canonical JSON, which Connect uses.
  *
- * A large message is converted piece by piece, so that neither its bytes nor its text are ever whole in memory, nor its
- * conversion one long turn.
+ * A large message is converted in pieces, so that it is never whole in memory and does not block the event loop.
  */
 
-import { Buffer } from "node:buffer";
 import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
+import { utf8Text } from "../../../base/bytes.ts";
 import { WIRE_BYTES, WireError, WireReader } from "../../../base/varint.ts";
 import type { MessageBody } from "../../../transport/rpc/call/mod.ts";
 import { sizeOf, UNARY_PIECE_SIZE, whenReadable } from "../../call/mod.ts";
 import type { Piece } from "../../exchange/mod.ts";
 import { JsonOutput } from "./output.ts";
 
-/** Fields by their JSON names, by their proto names, or the latter with strings that are `htmlEscaped`. */
+/** Selects JSON field names, proto field names, or proto field names with `htmlEscaped` strings. */
 export type JsonStyle = "json" | "proto" | "proto_escaped";
 
-/** All conversions share it, so each one takes its bytes out before it yields. */
+/** All conversions share this buffer, so each must take its bytes out before it yields. */
 const output = new JsonOutput();
 
-/** JSON of a whole message. */
+/** Converts a whole message in one step. */
 export function messageToJson(descriptor: DescMessage, message: Uint8Array, style: JsonStyle): Uint8Array {
   try {
-    writeObject(planOf(descriptor, style), new Source(message), 0, message.length);
+    writeObject(planOf(descriptor, style), new WireReader(message), 0, message.length);
     return output.take();
   } finally {
-    // After a failure the next conversion, another client's, must not begin with a part of this one.
+    // After a failure, the partial output must not leak into another client's response.
     output.size = 0;
   }
 }
 
 /**
- * JSON of a large message, in pieces of about `pieceSize`. The fields of the message itself, and of large ones inside, are
- * printed as they come, and ours write them in the order of their definition. Closing the body is the caller's.
+ * Converts a large message in pieces of about `pieceSize`. The fields of the message, and of large nested messages, are
+ * printed in wire order, which for our encoders is the order of their definition. The caller must close `body`.
  */
 export function* jsonPieces(
   descriptor: DescMessage,
@@ -50,7 +49,7 @@ export function* jsonPieces(
   }
 }
 
-/** Escapes what Go's encoder escapes, so that JSON can stand in a page. etcd's gateway does that in streams only. */
+/** Escapes the characters that Go's encoder escapes for embedding in HTML. etcd's gateway does so only in streams. */
 export function htmlEscaped(json: string): string {
   return json.replace(
     /[<>&\u2028\u2029]/g,
@@ -58,7 +57,7 @@ export function htmlEscaped(json: string): string {
   );
 }
 
-/** Prints the message in the next `size` bytes. Its end, which is too short for a piece, stays in the output. */
+/** Prints the message in the next `size` bytes. A remainder that is shorter than a piece stays in `output`. */
 function* objectPieces(plan: MessagePlan, window: BodyWindow, size: number): Generator<Piece> {
   output.ascii("{");
   let last: FieldPlan | undefined;
@@ -80,15 +79,15 @@ function* objectPieces(plan: MessagePlan, window: BodyWindow, size: number): Gen
       last = field;
     } else {
       while (!window.fill(fieldSize)) yield whileEmpty(window);
-      const source = window.take(fieldSize);
-      if (field !== undefined) last = writeField(field, tag, source, last);
+      const reader = window.take(fieldSize);
+      if (field !== undefined) last = writeField(field, tag, reader, last);
     }
     if (output.size >= window.pieceSize) yield output.take();
   }
   writeClosing(last);
 }
 
-/** Prints the next `size` bytes as a string. All parts but the last are multiples of three bytes, which need no padding. */
+/** Prints the next `size` bytes in base64. Each part but the last is a multiple of three bytes, to avoid padding. */
 function* base64Pieces(window: BodyWindow, size: number): Generator<Piece> {
   output.ascii('"');
   for (let left = size; left > 0;) {
@@ -101,13 +100,13 @@ function* base64Pieces(window: BodyWindow, size: number): Generator<Piece> {
   output.ascii('"');
 }
 
-/** What to yield while the body has no more. */
+/** Returns the piece to yield while no input is available: the pending output, or else a promise of more input. */
 function whileEmpty({ body }: BodyWindow): Piece {
   return output.size > 0 ? output.take() : whenReadable(body);
 }
 
 interface FieldPlan {
-  /** `"name":` */
+  /** The quoted field name, followed by a colon. */
   readonly key: string;
   /** Position in the definition, which is the order of printing. */
   readonly index: number;
@@ -118,7 +117,7 @@ interface FieldPlan {
   readonly zero: string;
   readonly kind: ScalarType | "enum" | "message";
   readonly enumNames: ReadonlyMap<number, string> | undefined;
-  /** The plan of a field that is a message. Made when needed, because definitions are recursive. */
+  /** The type of a message field. Its plan is looked up on use, because message definitions can be recursive. */
   readonly message: DescMessage | undefined;
   readonly style: JsonStyle;
 }
@@ -168,20 +167,8 @@ const ZEROS: ReadonlyMap<ScalarType | "enum" | "message", string> = new Map([
   [ScalarType.UINT64, '"0"'],
 ]);
 
-/** Bytes with a reader over a part of them, and Buffer's conversions. */
-class Source {
-  readonly reader: WireReader;
-  readonly buffer: Buffer;
-
-  constructor(bytes: Uint8Array) {
-    this.reader = new WireReader(bytes, 0, 0);
-    this.buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  }
-}
-
-/** Prints one object. Its fields may come in any order and are printed in that of the definition. */
-function writeObject(plan: MessagePlan, source: Source, start: number, end: number): void {
-  const { reader } = source;
+/** Prints one message. Its fields may be encoded in any order, and are printed in the order of their definition. */
+function writeObject(plan: MessagePlan, reader: WireReader, start: number, end: number): void {
   const outerEnd = reader.end;
   reader.position = start;
   reader.end = end;
@@ -191,11 +178,11 @@ function writeObject(plan: MessagePlan, source: Source, start: number, end: numb
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
     const field = plan.get(tag >>> 3);
     if (field === undefined) reader.skip(tag);
-    else if (last === undefined || field.index >= last.index) last = writeField(field, tag, source, last);
+    else if (last === undefined || field.index >= last.index) last = writeField(field, tag, reader, last);
     else {
       output.size = openSize;
       reader.position = start;
-      last = writeSortedFields(plan, source);
+      last = writeSortedFields(plan, reader);
       break;
     }
   }
@@ -204,9 +191,8 @@ function writeObject(plan: MessagePlan, source: Source, start: number, end: numb
   writeClosing(last);
 }
 
-/** For fields out of order, or repeated where only the last counts. Returns the last one printed. */
-function writeSortedFields(plan: MessagePlan, source: Source): FieldPlan | undefined {
-  const { reader } = source;
+/** Prints out-of-order fields, keeping the last value of each singular field. Returns the last field printed. */
+function writeSortedFields(plan: MessagePlan, reader: WireReader): FieldPlan | undefined {
   const places: { field: FieldPlan; tag: number; position: number }[][] = [];
   for (let tag = reader.nextTag(); tag !== 0; reader.skip(tag), tag = reader.nextTag()) {
     const field = plan.get(tag >>> 3);
@@ -217,25 +203,29 @@ function writeSortedFields(plan: MessagePlan, source: Source): FieldPlan | undef
   let last: FieldPlan | undefined;
   for (const { field, tag, position } of places.flat()) {
     reader.position = position;
-    last = writeField(field, tag, source, last);
+    last = writeField(field, tag, reader, last);
   }
   return last;
 }
 
-/** Prints one value behind one of `last`, or all that are packed together. Returns the field that is now the last. */
-function writeField(field: FieldPlan, tag: number, source: Source, last: FieldPlan | undefined): FieldPlan | undefined {
-  const { reader } = source;
+/** Prints one value, or a packed list. `last` is the last field printed so far, and the result replaces it. */
+function writeField(
+  field: FieldPlan,
+  tag: number,
+  reader: WireReader,
+  last: FieldPlan | undefined,
+): FieldPlan | undefined {
   if (field.isList && field.isPackable && (tag & 7) === WIRE_BYTES) {
     for (const end = reader.length() + reader.position; reader.position < end; last = field) {
       writeOpening(field, last);
-      writeValue(field, source);
+      writeValue(field, reader);
     }
     return last;
   }
   const fieldStart = output.size;
   writeOpening(field, last);
   const valueStart = output.size;
-  writeValue(field, source);
+  writeValue(field, reader);
   if (!field.omitsZero || !output.isSince(valueStart, field.zero)) return field;
   output.size = fieldStart;
   return last;
@@ -252,24 +242,25 @@ function writeClosing(last: FieldPlan | undefined): void {
   output.ascii(last?.isList ? "]}" : "}");
 }
 
-function writeValue(field: FieldPlan, source: Source): void {
-  const { reader, buffer } = source;
+function writeValue(field: FieldPlan, reader: WireReader): void {
   const { kind } = field;
   if (!field.isPackable) {
     const end = reader.length() + reader.position, start = reader.position;
     reader.position = end;
-    if (field.message !== undefined) return writeObject(planOf(field.message, field.style), source, start, end);
+    if (field.message !== undefined) return writeObject(planOf(field.message, field.style), reader, start, end);
     if (kind === ScalarType.BYTES) {
       output.ascii('"');
-      output.base64(buffer, start, end);
+      output.base64(reader.bytes, start, end);
       return output.ascii('"');
     }
-    const json = JSON.stringify(buffer.toString("utf8", start, end));
+    const json = JSON.stringify(utf8Text(reader.bytes.subarray(start, end)));
     return output.utf8(field.style === "proto_escaped" ? htmlEscaped(json) : json);
   }
   if (kind === ScalarType.INT64 || kind === ScalarType.UINT64) {
-    const start = reader.position, value = reader.uint64();
-    if (value < 2 ** 31) return output.quotedInteger(value);
+    const start = reader.position;
+    if (reader.int64() >= 0 || kind === ScalarType.UINT64) {
+      return output.quotedVarint(reader.bytes, start, reader.position);
+    }
     reader.position = start;
   }
   output.ascii(numberText(field, reader));
@@ -294,25 +285,23 @@ function numberText(field: FieldPlan, reader: WireReader): string {
       return String(reader.uint32());
     case ScalarType.INT64:
       return `"${reader.exactInt64()}"`;
-    case ScalarType.UINT64:
-      return `"${reader.exactUint64()}"`;
     default:
       throw new Error(`${field.key} a number of this kind is in no message of ours`);
   }
 }
 
-/** The longest tag, and the longest length or number. */
+/** The maximum size of a tag plus the varint that follows it. */
 export const FIELD_HEAD_SIZE_MAX = 5 + 10;
 
-/** The part of a body that was read but not converted. It grows to the size of the largest string. */
+/** Buffers the part of a body that has been read but not converted. It grows to hold the largest string. */
 export class BodyWindow {
-  /** Undefined where all bytes are at hand. */
+  /** Undefined if the whole message was given as bytes. */
   readonly body: MessageBody | undefined;
   readonly pieceSize: number;
   /** Where the next field starts. */
   start = 0;
   #bytes: Uint8Array;
-  #source: Source;
+  readonly #reader: WireReader;
   #end: number;
   #left: number;
 
@@ -321,18 +310,18 @@ export class BodyWindow {
     const isWhole = body instanceof Uint8Array;
     this.body = isWhole ? undefined : body;
     this.#bytes = isWhole ? body : new Uint8Array(pieceSize);
-    this.#source = new Source(this.#bytes);
+    this.#reader = new WireReader(this.#bytes);
     this.#end = isWhole ? body.length : 0;
     this.#left = isWhole ? 0 : body.size;
   }
 
-  get buffer(): Buffer {
-    return this.#source.buffer;
+  get buffer(): Uint8Array {
+    return this.#bytes;
   }
 
-  /** Looks at the head of the next field, which must be at hand. */
+  /** Returns the tag and sizes of the next field without consuming it. `fill` must have buffered the field's head. */
   nextField(): { tag: number; headSize: number; fieldSize: number } {
-    const { reader } = this.#source;
+    const reader = this.#reader;
     reader.reset(this.#bytes, this.start, this.#end);
     const tag = reader.nextTag();
     let length = 0;
@@ -342,21 +331,20 @@ export class BodyWindow {
     return { tag, headSize, fieldSize: headSize + length };
   }
 
-  /** The next field, which must be at hand, with its tag read. */
-  take(size: number): Source {
-    this.#source.reader.reset(this.#bytes, this.start, this.start += size);
-    this.#source.reader.nextTag();
-    return this.#source;
+  /** Consumes the next field, which must be buffered, and returns a reader that is positioned after its tag. */
+  take(size: number): WireReader {
+    this.#reader.reset(this.#bytes, this.start, this.start += size);
+    this.#reader.nextTag();
+    return this.#reader;
   }
 
-  /** Reads until at least `size` bytes are at hand. False: the body has no more for now. */
+  /** Reads until at least `size` bytes are buffered. Returns false if the body cannot supply them yet. */
   fill(size: number): boolean {
     if (this.#end - this.start + this.#left < size) throw new WireError("unexpected end of message");
     if (this.start + size > this.#bytes.length) {
       const target = size > this.#bytes.length ? new Uint8Array(2 * size) : this.#bytes;
       target.set(this.#bytes.subarray(this.start, this.#end));
       this.#bytes = target;
-      this.#source = new Source(target);
       this.#end -= this.start;
       this.start = 0;
     }

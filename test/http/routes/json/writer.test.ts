@@ -158,3 +158,12 @@ test("a conversion that waits, or has failed, leaves nothing in that of another 
     check(KeyValueSchema, {});
   }
 });
+
+test("integers of every length, and bytes with every padding, are written as the library writes them", () => {
+  for (let power = 1n; power < 2n ** 64n; power *= 10n) {
+    check(RangeResponseSchema, { header: { clusterId: power - 1n, memberId: power, raftTerm: power + 1n } });
+  }
+  for (const length of [1, 2, 3, 4, 510, 511, 512, 513, 514]) {
+    check(KeyValueSchema, { value: Uint8Array.from({ length }, (_, i) => 255 - i), lease: -1n });
+  }
+});
