@@ -6,6 +6,7 @@ import type { TxnPlan } from "../../member/mod.ts";
 import {
   decodeTxn,
   isReadOnly,
+  objectionToTxn,
   operationCount,
   putCost,
   TXN_STEP_OPERATIONS,
@@ -32,7 +33,7 @@ import type { HostOptions } from "../host.ts";
 import { decode, decoderOf, decodingError } from "../request.ts";
 import { checkSurplusFields, UNCHECKED_SIZE_MAX } from "../surplus_fields.ts";
 import type { Demand, Write, WriteContext } from "../writes/mod.ts";
-import { checkDeleteRange, checkPut, checkTxn } from "./validation.ts";
+import { apiErrorOf, checkDeleteRange, checkPut } from "./validation.ts";
 
 /** The memory of one decoded comparison or operation of a read-only transaction. A client can send one in ten bytes. */
 export const TXN_OPERATION_COST = 1536;
@@ -113,7 +114,8 @@ function* assessTxn(
   { facade, call, caller, bytes, limits }: TxnContext,
 ): Steps<Demand<TxnPlan | undefined>> {
   const { namespaces } = facade;
-  const objection = yield* checkTxn(txn, limits.txnOperationsMax), isValid = objection === undefined;
+  const objection = apiErrorOf(yield* objectionToTxn(txn, limits.txnOperationsMax));
+  const isValid = objection === undefined;
   const cost = txnCost(txn), count = operationCount(txn), isRead = isReadOnly(txn);
   const resultSize = !isValid ? 0 : isRead ? TXN_OPERATION_COST * count : yield* facade.resultSizes.ofTxn(caller, txn);
   const plan = namespaces.mustPlan(cost > 0) ? yield* namespaces.planTxn(caller, txn, cost > 0) : undefined;

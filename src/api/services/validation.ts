@@ -1,19 +1,7 @@
 /** Finds the faults of a KV request that do not depend on the state, and gives etcd's errors for them. */
 import { hasFilters, isIndexOrder } from "../../base/range_request.ts";
-import type { Steps } from "../../base/steps.ts";
-import {
-  type Objection,
-  objectionToDeleteRange,
-  objectionToPut,
-  objectionToRange,
-  objectionToTxn,
-} from "../../state/apply/mod.ts";
-import {
-  type DeleteRangeRequest,
-  type PutRequest,
-  type RangeRequest,
-  type TxnRequest,
-} from "../../transport/wire/mod.ts";
+import { type Objection, objectionToDeleteRange, objectionToPut, objectionToRange } from "../../state/apply/mod.ts";
+import { type DeleteRangeRequest, type PutRequest, type RangeRequest } from "../../transport/wire/mod.ts";
 import { ApiError } from "../errors.ts";
 
 const API_ERRORS: Record<Objection, ApiError> = {
@@ -46,10 +34,6 @@ export function checkDeleteRange(request: DeleteRangeRequest): ApiError | undefi
   return apiErrorOf(objectionToDeleteRange(request));
 }
 
-export function* checkTxn(request: TxnRequest, operationsMax: number): Steps<ApiError | undefined> {
-  return apiErrorOf(yield* objectionToTxn(request, operationsMax));
-}
-
-function apiErrorOf(objection: Objection | undefined): ApiError | undefined {
+export function apiErrorOf(objection: Objection | undefined): ApiError | undefined {
   return objection && API_ERRORS[objection];
 }

@@ -123,38 +123,39 @@ export class TxnDecoder {
   /** Decodes up to `countMax` fields, and returns true when it is done. Throws a WireError for a malformed request. */
   step(countMax: number): boolean {
     for (let count = 0; this.#position < this.#unread.length; this.#position++) {
-      const { reader, request, depth } = this.#unread[this.#position];
+      const { reader, request, depth } = this.#unread[this.#position], { end } = reader;
       for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-        if (tag === TxnRequestTag.compare) request.compare.push(readCompare(reader.message(), newCompare()));
+        if (tag === TxnRequestTag.compare) request.compare.push(readCompare(enter(reader), newCompare()));
         else if (tag === TxnRequestTag.success) request.success.push(this.#readOperation(reader, depth));
         else if (tag === TxnRequestTag.failure) request.failure.push(this.#readOperation(reader, depth));
         else reader.skip(tag);
+        reader.end = end;
         if (++count === countMax) return false;
       }
     }
     return true;
   }
 
-  #readOperation(outer: WireReader, depth: number): RequestOp {
-    const reader = outer.message();
+  #readOperation(reader: WireReader, depth: number): RequestOp {
+    const { end } = enter(reader);
     let op: RequestOp = NO_OP;
     for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
       switch (tag) {
         case RequestOpTag.requestRange: {
           const range = op.kind === "range" ? op.range : newRangeRequest();
-          readRangeRequest(reader.message(), range);
+          readRangeRequest(enter(reader), range);
           op = { kind: "range", range };
           break;
         }
         case RequestOpTag.requestPut: {
           const put = op.kind === "put" ? op.put : newPutRequest();
-          readPutRequest(reader.message(), put);
+          readPutRequest(enter(reader), put);
           op = { kind: "put", put };
           break;
         }
         case RequestOpTag.requestDeleteRange: {
           const deletion = op.kind === "delete" ? op.delete : newDeleteRangeRequest();
-          readDeleteRangeRequest(reader.message(), deletion);
+          readDeleteRangeRequest(enter(reader), deletion);
           op = { kind: "delete", delete: deletion };
           break;
         }
@@ -168,9 +169,16 @@ export class TxnDecoder {
         default:
           reader.skip(tag);
       }
+      reader.end = end;
     }
     return op;
   }
+}
+
+/** Limits `reader` to the nested message at its position, which saves a new reader. The caller restores `end`. */
+function enter(reader: WireReader): WireReader {
+  reader.end = reader.length() + reader.position;
+  return reader;
 }
 
 function newTxnRequest(): TxnRequest {
