@@ -190,7 +190,7 @@ func (a *accessGenerator) next() {
 		{200, func() { a.read(session, "KV/RangeStream", a.streamRequest()) }},
 		{1500, func() { a.ask(session, "KV/Put", a.put()) }},
 		{500, func() { a.ask(session, "KV/DeleteRange", a.deleteRange()) }},
-		{1200, func() { a.ask(session, "KV/Txn", survivable(a.txn(2))) }},
+		{1200, func() { a.ask(session, "KV/Txn", a.transaction()) }},
 		{200, func() { a.grantLease(session) }},
 		{120, func() { a.revokeLease(session) }},
 		{200, func() {
@@ -210,6 +210,22 @@ func (a *accessGenerator) next() {
 		{15, func() { a.toggle(session) }},
 		{15, func() { a.race() }},
 	})()
+}
+
+// transaction makes a transaction that names a key if it has nested ones. etcd lets a caller without a user execute nested
+// transactions that name none, and Keelson does not (docs/differences.md).
+func (a *accessGenerator) transaction() *pb.TxnRequest {
+	q := survivable(a.txn(2))
+	if len(q.Success)+len(q.Failure) > 0 && !namesKey(q) {
+		q.Compare = append(q.Compare, a.compare())
+	}
+	return q
+}
+
+func namesKey(q *pb.TxnRequest) bool {
+	return len(q.Compare) > 0 || slices.ContainsFunc(slices.Concat(q.Success, q.Failure), func(op *pb.RequestOp) bool {
+		return op.GetRequestTxn() == nil || namesKey(op.GetRequestTxn())
+	})
 }
 
 // toggle lets a session disable access control; if it may, much is done before it is enabled again.
