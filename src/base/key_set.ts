@@ -26,6 +26,7 @@ const NONE = -1;
 
 interface Chunk {
   readonly bytes: Uint8Array;
+  readonly view: DataView;
   /** Where the next key goes. */
   used: number;
   /** Bytes of removed keys, heads included. */
@@ -77,8 +78,10 @@ export class KeySet {
 
   /** The entry of the key `bytes[start, end)`, or -1. */
   find(bytes: Uint8Array, start: number, end: number): number {
-    if (this.#size === 0) return NONE;
-    const hash = this.#hash(bytes, start, end);
+    return this.#size === 0 ? NONE : this.#find(this.#hash(bytes, start, end), bytes, start, end);
+  }
+
+  #find(hash: number, bytes: Uint8Array, start: number, end: number): number {
     const part = this.#parts[hash >>> (32 - PART_BITS)];
     if (part === undefined) return NONE;
     const mask = part.length - 1;
@@ -91,9 +94,9 @@ export class KeySet {
 
   /** The entry of the key `bytes[start, end)`, which is copied into the set if it is not there yet. */
   insert(bytes: Uint8Array, start: number, end: number): number {
-    const found = this.find(bytes, start, end);
-    if (found !== NONE) return found;
     const hash = this.#hash(bytes, start, end);
+    const found = this.#find(hash, bytes, start, end);
+    if (found !== NONE) return found;
     const entry = this.#takeEntry();
     this.#hashes[entry] = hash;
     this.#sizes[entry] = end - start;
@@ -134,15 +137,18 @@ export class KeySet {
 
   /** Order of two keys of the set, as compareBytes. */
   compare(entryA: number, entryB: number): number {
-    const a = this.#chunks[this.#chunkOf[entryA]]!.bytes;
-    const b = this.#chunks[this.#chunkOf[entryB]]!.bytes;
+    const a = this.#chunks[this.#chunkOf[entryA]]!.view;
+    const b = this.#chunks[this.#chunkOf[entryB]]!.view;
     const startA = this.#offsets[entryA];
     const startB = this.#offsets[entryB];
     const sizeA = this.#sizes[entryA];
     const sizeB = this.#sizes[entryB];
     const size = sizeA < sizeB ? sizeA : sizeB;
-    for (let i = 0; i < size; i++) {
-      const difference = a[startA + i] - b[startB + i];
+    let i = 0;
+    // Keys usually share a long prefix, which is skipped four bytes at a time.
+    while (i + 4 <= size && a.getInt32(startA + i, true) === b.getInt32(startB + i, true)) i += 4;
+    for (; i < size; i++) {
+      const difference = a.getUint8(startA + i) - b.getUint8(startB + i);
       if (difference !== 0) return difference;
     }
     return sizeA - sizeB;
@@ -231,8 +237,8 @@ export class KeySet {
       chunk = this.#openChunk(RECORD_HEAD_SIZE + size);
     }
     const head = chunk.used;
-    writeUint32(chunk.bytes, head, entry);
-    writeUint32(chunk.bytes, head + 4, size);
+    chunk.view.setInt32(head, entry);
+    chunk.view.setInt32(head + 4, size);
     const target = chunk.bytes;
     const offset = head + RECORD_HEAD_SIZE;
     for (let i = 0; i < size; i++) target[offset + i] = bytes[start + i];
@@ -245,7 +251,8 @@ export class KeySet {
 
   #openChunk(needed: number): Chunk {
     const size = Math.max(needed, Math.min(CHUNK_SIZE_MAX, Math.max(CHUNK_SIZE_MIN, this.#chunkBytes)));
-    const chunk: Chunk = { bytes: new Uint8Array(size), used: 0, dead: 0 };
+    const bytes = new Uint8Array(size);
+    const chunk: Chunk = { bytes, view: new DataView(bytes.buffer), used: 0, dead: 0 };
     this.#chunkBytes += size;
     const number = this.#freeChunks.pop() ?? this.#chunks.length;
     this.#chunks[number] = chunk;
@@ -259,9 +266,9 @@ export class KeySet {
     if (chunk.dead * 2 <= chunk.used) return;
     let offset = 0;
     while (offset < chunk.used) {
-      const entry = readUint32(chunk.bytes, offset);
+      const entry = chunk.view.getInt32(offset);
       const start = offset + RECORD_HEAD_SIZE;
-      const end = start + readUint32(chunk.bytes, offset + 4);
+      const end = start + chunk.view.getInt32(offset + 4);
       const isLive = this.has(entry) && this.#chunkOf[entry] === number && this.#offsets[entry] === start;
       if (isLive) this.#store(entry, chunk.bytes, start, end);
       offset = end;
@@ -299,15 +306,4 @@ function doubled(array: Int32Array): Int32Array<ArrayBuffer> {
   const larger = new Int32Array(array.length * 2);
   larger.set(array);
   return larger;
-}
-
-function writeUint32(bytes: Uint8Array, offset: number, value: number): void {
-  bytes[offset] = value;
-  bytes[offset + 1] = value >>> 8;
-  bytes[offset + 2] = value >>> 16;
-  bytes[offset + 3] = value >>> 24;
-}
-
-function readUint32(bytes: Uint8Array, offset: number): number {
-  return (bytes[offset] | (bytes[offset + 1] << 8) | (bytes[offset + 2] << 16) | (bytes[offset + 3] << 24)) >>> 0;
 }

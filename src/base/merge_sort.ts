@@ -1,144 +1,77 @@
 /**
- * A sort that can pause: natural merge sort of numbers (indexes, usually) under a given order, a budget of comparisons
- * at a time. Input already in order costs one pass. Equal elements keep their order.
+ * A stable merge sort of numbers (usually indexes) that pauses after a budget of comparisons. Input that is already in order
+ * costs one comparison per element.
+ *
+ * Two runs are merged as soon as both are sorted, while the data that they refer to is still in the CPU's cache.
  */
 
 export type NumberOrder = (a: number, b: number) => number;
 
-const FIRST_RUN = 0;
-const SECOND_RUN = 1;
-const MERGE = 2;
-const DONE = 3;
-
 export class MergeSort {
+  /** The elements, which are in order once the sort is done. */
+  readonly sorted: Int32Array;
   readonly #order: NumberOrder;
-  #source: Int32Array;
-  #target: Int32Array;
-  #phase: number;
-  // The two runs being found or merged are source[start, middle) and source[middle, end).
-  #start = 0;
-  #middle = 0;
-  #end = 0;
-  // During a merge, these are the next positions in the first run, the second run and the target.
-  #left = 0;
-  #right = 0;
-  #place = 0;
+  /** A copy of the first of the two runs that are being merged. */
+  readonly #first: Int32Array;
+  // The two runs have `#width` elements each, and the second begins at `#middle`. The array's end may cut the second short.
+  #width = 1;
+  #middle = 1;
+  // The numbers of elements that the merge has taken from each run.
+  #firstCount = 0;
+  #secondCount = 0;
+  #isMerging = false;
 
-  /** `items` is overwritten. Read the result from `sorted`, which may be a different array. */
+  /** Sorts `items` in place. */
   constructor(items: Int32Array, order: NumberOrder) {
     this.#order = order;
-    this.#source = items;
-    this.#target = new Int32Array(items.length);
-    this.#phase = items.length < 2 ? DONE : FIRST_RUN;
-    this.#middle = 1;
+    this.sorted = items;
+    this.#first = new Int32Array(items.length);
   }
 
   get isDone(): boolean {
-    return this.#phase === DONE;
-  }
-
-  /** The elements in order, once done. */
-  get sorted(): Int32Array {
-    return this.#source;
+    return this.#width >= this.sorted.length;
   }
 
   /** Works for about `budget` comparisons; returns whether the sort is done. */
   step(budget: number): boolean {
-    let left = budget;
-    while (left > 0 && this.#phase !== DONE) {
-      if (this.#phase === FIRST_RUN) left = this.#findFirstRun(left);
-      else if (this.#phase === SECOND_RUN) left = this.#findSecondRun(left);
-      else left = this.#merge(left);
+    for (let left = budget; left > 0 && !this.isDone;) {
+      left -= this.#isMerging ? this.#merge(left) : this.#beginMerge();
+      if (!this.#isMerging) this.#chooseNextRuns();
     }
-    return this.#phase === DONE;
+    return this.isDone;
   }
 
-  #findFirstRun(budget: number): number {
-    const source = this.#source;
-    const size = source.length;
-    let left = budget;
-    let middle = this.#middle;
-    while (middle < size && left > 0) {
-      left--;
-      if (this.#order(source[middle - 1], source[middle]) > 0) {
-        this.#middle = middle;
-        this.#end = middle + 1;
-        this.#phase = SECOND_RUN;
-        return left;
-      }
-      middle++;
-    }
-    this.#middle = middle;
-    if (middle === size) {
-      if (this.#start === 0) this.#phase = DONE;
-      else {
-        // An odd run at the end of a pass has no partner: it moves over as it is.
-        this.#end = size;
-        this.#startMerge();
-      }
-    }
-    return left;
+  /** Begins to merge the two runs, unless they are in order already. Returns the number of comparisons. */
+  #beginMerge(): number {
+    const items = this.sorted, first = this.#first, middle = this.#middle, width = this.#width;
+    if (middle >= items.length) return 0;
+    this.#isMerging = this.#order(items[middle - 1], items[middle]) > 0;
+    if (this.#isMerging) { for (let i = 0; i < width; i++) first[i] = items[middle - width + i]; }
+    this.#firstCount = this.#secondCount = 0;
+    return 1;
   }
 
-  #findSecondRun(budget: number): number {
-    const source = this.#source;
-    const size = source.length;
-    let left = budget;
-    let end = this.#end;
-    while (end < size && left > 0) {
-      left--;
-      if (this.#order(source[end - 1], source[end]) > 0) {
-        this.#end = end;
-        this.#startMerge();
-        return left;
-      }
-      end++;
-    }
-    this.#end = end;
-    if (end === size) this.#startMerge();
-    return left;
-  }
-
-  #startMerge(): void {
-    this.#phase = MERGE;
-    this.#left = this.#start;
-    this.#right = this.#middle;
-    this.#place = this.#start;
-  }
-
+  /** Continues the merge, and returns the number of comparisons. */
   #merge(budget: number): number {
-    const source = this.#source;
-    const target = this.#target;
-    const middle = this.#middle;
-    const end = this.#end;
-    const order = this.#order;
-    let budgetLeft = budget;
-    let left = this.#left;
-    let right = this.#right;
-    let place = this.#place;
-    while (left < middle && right < end && budgetLeft > 0) {
-      budgetLeft--;
-      target[place++] = order(source[left], source[right]) <= 0 ? source[left++] : source[right++];
+    const items = this.sorted, first = this.#first, order = this.#order, middle = this.#middle, width = this.#width;
+    const end = Math.min(middle + width, items.length);
+    let left = this.#firstCount, right = middle + this.#secondCount, place = right - width + left, count = 0;
+    for (; left < width && right < end && count < budget; count++) {
+      items[place++] = order(first[left], items[right]) <= 0 ? first[left++] : items[right++];
     }
-    if (left < middle && right < end) {
-      this.#left = left;
-      this.#right = right;
-      this.#place = place;
-      return 0;
-    }
-    // The rest of a run is copied at once.
-    target.set(source.subarray(left, middle), place);
-    target.set(source.subarray(right, end), place + middle - left);
-    this.#phase = FIRST_RUN;
-    if (end === source.length) {
-      this.#source = target;
-      this.#target = source;
-      this.#start = 0;
-      this.#middle = 1;
-    } else {
-      this.#start = end;
-      this.#middle = end + 1;
-    }
-    return budgetLeft;
+    // If the first run ends sooner, the rest of the second is already in its place.
+    while (right === end && left < width) items[place++] = first[left++];
+    this.#firstCount = left;
+    this.#secondCount = right - middle;
+    this.#isMerging = left < width;
+    return count;
+  }
+
+  #chooseNextRuns(): void {
+    const width = 2 * this.#width, start = this.#middle - this.#width, end = start + width;
+    // The merged run is the second of a wider pair, the last of the array, or the first of a pair whose second is unsorted.
+    const isSecond = (start & width) !== 0, isLast = end >= this.sorted.length;
+    this.#width = isSecond || isLast ? width : 1;
+    this.#middle = isSecond ? start : isLast ? end : end + 1;
   }
 }

@@ -1,3 +1,4 @@
+import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Handles } from "../../base/handles.ts";
 import { LeaseGrantResponseField } from "../../gen/fields/etcdserverpb.ts";
 import { encode } from "./message.ts";
@@ -17,7 +18,6 @@ import { NO_ROW, type WriteTransaction } from "../mvcc/mod.ts";
 import {
   type CompactionRequest,
   type DeleteRangeRequest,
-  newDeleteRangeRequest,
   type PutRequest,
   RaftOperation,
   type TxnRequest,
@@ -222,11 +222,10 @@ export class Applier {
     while (!revocation.step(JOB_STEP_BUDGET)) yield;
     const write = store.beginWrite();
     for (let i = 0; i < revocation.count; i++) {
-      const request = newDeleteRangeRequest(revocation.key(i));
-      yield* deleteSteps(this.#keyspace, write, request, undefined);
+      write.deleteRange(revocation.key(i), EMPTY_BYTES).step(1);
       if (i % KEYS_PER_STEP === KEYS_PER_STEP - 1) yield;
     }
-    revocation.finish();
+    while (!revocation.finish(KEYS_PER_STEP)) yield;
     return commit(write, NO_BODY);
   }
 

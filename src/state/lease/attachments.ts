@@ -43,8 +43,10 @@ export class Attachments {
     this.#take(this.keys.find(key, 0, key.length), lease);
   }
 
-  detachAll(lease: Lease): void {
-    while (lease.entries.length > 0) this.#take(lease.entries[lease.entries.length - 1], lease);
+  /** Detaches up to `countMax` keys from a lease. */
+  detachSome(lease: Lease, countMax: number): void {
+    const { entries } = lease;
+    for (let i = 0; i < countMax && entries.length > 0; i++) this.#take(entries[entries.length - 1], lease);
   }
 
   /** Whether an entry that was remembered earlier is a key of this lease now. */

@@ -266,7 +266,6 @@ export class Lessor {
 
   #remove(lease: Lease): void {
     assert(lease.isRevoking, "a lease ends only by its revocation");
-    this.#attachments.detachAll(lease);
     this.#schedule?.forget(lease);
     this.#leases.remove(lease);
   }

@@ -8,8 +8,8 @@ import type { Lease } from "./lease.ts";
  * same tombstones; putting a million keys in order takes a second, hence in steps:
  *
  *     while (!revocation.step(budget)) { other work }
- *     for (let i = 0; i < revocation.count; i++) { delete revocation.key(i) from the store, then detach it }
- *     revocation.finish()
+ *     for (let i = 0; i < revocation.count; i++) { delete revocation.key(i) from the store }
+ *     while (!revocation.finish(count)) { other work }
  *
  * Until `finish`, reads still see the lease. Nothing may be attached meanwhile, except by the transaction that deletes
  * the keys.
@@ -26,7 +26,7 @@ export class Revocation {
     this.#lease = lease;
     this.#attachments = attachments;
     this.#remove = remove;
-    this.#sort = new MergeSort(Int32Array.from(lease.entries), (a, b) => attachments.keys.compare(a, b));
+    this.#sort = new MergeSort(new Int32Array(lease.entries), (a, b) => attachments.keys.compare(a, b));
   }
 
   get id(): bigint {
@@ -49,8 +49,11 @@ export class Revocation {
     return this.#attachments.keys.key(this.#sort.sorted[position]);
   }
 
-  /** Removes the lease, and detaches any keys that are still attached. */
-  finish(): void {
+  /** Detaches up to `countMax` keys, and removes the lease after the last one. Returns whether the lease is removed. */
+  finish(countMax: number = Infinity): boolean {
+    this.#attachments.detachSome(this.#lease, countMax);
+    if (this.#lease.entries.length > 0) return false;
     this.#remove(this.#lease);
+    return true;
   }
 }
