@@ -24,8 +24,9 @@ export function* checkSurplusFields(
   let surplusCount = 0, itemCount = 0;
   const walk = ({ fields }: DescMessage, reader: WireReader, isRoot: boolean): "paused" | "done" => {
     for (let seen = 0, tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-      const index = fields.findIndex(({ number }) => number === tag >>> 3),
-        field = index < 0 ? undefined : fields[index];
+      let index = fields.length - 1;
+      while (index >= 0 && fields[index].number !== tag >>> 3) index--;
+      const field = index < 0 ? undefined : fields[index];
       const start = reader.position, message = (tag & 7) === WIRE_BYTES ? field?.message : undefined;
       if (message === undefined) reader.skip(tag);
       else if (message === root) roots.push(reader.message());

@@ -21,10 +21,15 @@ export class BufferPool {
 
   /** Returns a buffer of at least `size` bytes, which may hold the data of an earlier owner. */
   take(size: number): Uint8Array {
-    const buffer = isPooled(size) ? this.#free[classOf(size)].pop() : undefined;
-    if (buffer === undefined) return new Uint8Array(BufferPool.capacityFor(size));
-    this.#freeSize -= buffer.length;
-    return buffer;
+    if (!isPooled(size)) return new Uint8Array(size);
+    const capacity = 1 << classOf(size), buffer = this.#free[classOf(size)].pop();
+    if (buffer !== undefined) this.#freeSize -= capacity;
+    // Buffers of other sizes make space for the new one. Otherwise an earlier workload could fill the pool for good.
+    for (let i = this.#free.length - 1; this.#freeSize + capacity > POOL_SIZE_MAX;) {
+      if (this.#free[i].length > 0) this.#freeSize -= this.#free[i].pop()!.length;
+      else i--;
+    }
+    return buffer ?? new Uint8Array(capacity);
   }
 
   /** Offers a buffer for reuse, and returns whether the pool kept it. The caller must not use it or its views again. */

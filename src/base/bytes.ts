@@ -22,7 +22,10 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return compareRanges(a, 0, a.length, b, 0, b.length);
 }
 
-/** Like `compareBytes`, for two ranges given by start and size. Their first `skip` bytes are known to be equal. */
+/**
+ * Like `compareBytes`, for two ranges given by start and size. Add no optional parameter that the loop depends on:
+ * JavaScriptCore then compiles it for values of any type, which takes nine times as long.
+ */
 export function compareRanges(
   a: Uint8Array,
   aStart: number,
@@ -30,10 +33,9 @@ export function compareRanges(
   b: Uint8Array,
   bStart: number,
   bSize: number,
-  skip = 0,
 ): number {
   const size = aSize < bSize ? aSize : bSize;
-  for (let i = skip; i < size; i++) {
+  for (let i = 0; i < size; i++) {
     const difference = a[aStart + i] - b[bStart + i];
     if (difference !== 0) return difference;
   }

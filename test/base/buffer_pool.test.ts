@@ -23,3 +23,11 @@ test("a pool keeps 4 MiB at most, and nothing of another size", () => {
   pool.take(1 << 20);
   expect(give()).toBe(true);
 });
+
+test("a pool that is full of one size makes space for another", () => {
+  const pool = new BufferPool();
+  while (pool.give(new Uint8Array(4096)));
+  const buffer = pool.take(200_000);
+  expect(pool.give(buffer)).toBe(true);
+  expect(pool.take(200_000)).toBe(buffer);
+});

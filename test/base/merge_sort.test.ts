@@ -49,3 +49,16 @@ test("a step makes no more comparisons than its budget", () => {
   }
   expect([...sort.sorted]).toEqual([...items.keys()]);
 });
+
+test("any length is sorted within n comparisons for each level of merges", () => {
+  for (let length = 2; length < 300; length++) {
+    let comparisons = 0;
+    const sort = new MergeSort(Int32Array.from({ length }, (_, i) => (i * 7919) % length), (a, b) => {
+      comparisons++;
+      return a - b;
+    });
+    while (!sort.step(7));
+    expect([...sort.sorted]).toEqual([...sort.sorted.keys()]);
+    expect(comparisons).toBeLessThanOrEqual(length * Math.ceil(Math.log2(length)));
+  }
+});

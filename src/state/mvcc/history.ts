@@ -21,6 +21,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
+import { copyBytes } from "../../base/native_bytes.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { updateCrc32c } from "../../base/crc32c.ts";
 import { KeyValueTag } from "../../gen/fields/mvccpb.ts";
@@ -36,10 +37,10 @@ import {
   TOMBSTONE,
 } from "./history_chunk.ts";
 import { Loads } from "./values/loads.ts";
-import { framedSize, recordSizeAt, RecordView } from "./record.ts";
+import { framedSize, keyValueSizeAt, recordSizeAt, type RecordView } from "./record.ts";
 import { ValueFiles } from "./values/value_files.ts";
 import { type Slabs, WASTE_SHARE_MAX } from "./slab.ts";
-import { fullChecksum, fullSize, fullValueSize } from "./values/stub.ts";
+import { STUB_CHECKSUM_OFFSET, STUB_VALUE_SIZE_OFFSET, stubWord, stubWordsAt } from "./values/stub.ts";
 import { ValueCache } from "./values/value_cache.ts";
 
 /** Rows of the history per chunk; a full one is followed by the next. Ids inside a chunk fit in 16 bits. */
@@ -70,7 +71,6 @@ export class History {
   readonly #chunks: (HistoryChunk | undefined)[] = [];
   #dropped = 0;
   #tail: HistoryChunk;
-  readonly #stub = new RecordView();
 
   constructor(slabs: Slabs) {
     this.slabs = slabs;
@@ -250,27 +250,30 @@ export class History {
   readHeadAt(chunk: HistoryChunk, position: number, view: RecordView): void {
     view.read(this.slabs.buffers[chunk.slabAt(position)], chunk.offsetAt(position));
     if (!chunk.isStub(position)) return;
-    view.size = fullSize(view);
-    view.valueSize = fullValueSize(view);
+    view.size = stubWord(view.bytes, view.valueStart);
+    view.valueSize = stubWord(view.bytes, view.valueStart + STUB_VALUE_SIZE_OFFSET);
   }
 
   /** The CRC-32C of an evictable row's KeyValue. It is computed only if no file has the row yet. */
   checksumOf(row: number): number {
-    const position = this.get(row);
-    const view = this.#stub;
-    this.readHeadAt(this.chunk, position, view);
-    if (this.chunk.isStub(position)) return fullChecksum(view);
+    const position = this.get(row), { chunk } = this;
+    const bytes = this.slabs.buffers[chunk.slabAt(position)], offset = chunk.offsetAt(position);
+    if (chunk.isStub(position)) return stubWord(bytes, stubWordsAt(bytes, offset) + STUB_CHECKSUM_OFFSET);
     const locations = this.files.newest?.locations;
     const index = locations?.indexOf(row) ?? -1;
-    return index >= 0 ? locations!.checksumAt(index) : updateCrc32c(0, view.bytes, view.start, view.end);
+    if (index >= 0) return locations!.checksumAt(index);
+    const end = offset + recordSizeAt(bytes, offset);
+    return updateCrc32c(0, bytes, end - keyValueSizeAt(bytes, offset), end);
+  }
+
+  /** The size of a row's KeyValue, whether or not its value is in memory. */
+  keyValueSize(chunk: HistoryChunk, position: number): number {
+    const bytes = this.slabs.buffers[chunk.slabAt(position)], offset = chunk.offsetAt(position);
+    return chunk.isStub(position) ? stubWord(bytes, stubWordsAt(bytes, offset)) : keyValueSizeAt(bytes, offset);
   }
 
   recordSize(chunk: HistoryChunk, position: number): number {
-    if (!chunk.isStub(position)) {
-      return recordSizeAt(this.slabs.buffers[chunk.slabAt(position)], chunk.offsetAt(position));
-    }
-    this.readHeadAt(chunk, position, this.#stub);
-    return framedSize(this.#stub.size);
+    return framedSize(this.keyValueSize(chunk, position));
   }
 
   /** Copies the bytes [start, end) of a record. */
@@ -282,30 +285,15 @@ export class History {
     target: Uint8Array,
     offset: number,
   ): void {
-    if ((chunk.flagsAt(position) & EVICTABLE) !== 0) {
-      return this.#copyLarge(chunk, position, start, end, target, offset);
-    }
-    const first = chunk.offsetAt(position);
-    target.set(this.slabs.buffers[chunk.slabAt(position)].subarray(first + start, first + end), offset);
-  }
-
-  #copyLarge(
-    chunk: HistoryChunk,
-    position: number,
-    start: number,
-    end: number,
-    target: Uint8Array,
-    offset: number,
-  ): void {
     const { loads } = this;
     if (!chunk.isInMemory(position)) {
       loads.locate(chunk, position);
-      return target.set(loads.bytes.subarray(loads.offset + start, loads.offset + end), offset);
+      return copyBytes(loads.bytes, loads.offset + start, loads.offset + end, target, offset);
     }
     // Checkpoints skip the record's frame (`start` > 0), and their copies do not count as cache hits.
-    if (start === 0) loads.countHit(chunk.rowAt(position));
+    if (start === 0 && (chunk.flagsAt(position) & EVICTABLE) !== 0) loads.countHit(chunk.rowAt(position));
     const first = chunk.valueOffsetAt(position);
-    target.set(this.slabs.buffers[chunk.valueSlabAt(position)].subarray(first + start, first + end), offset);
+    copyBytes(this.slabs.buffers[chunk.valueSlabAt(position)], first + start, first + end, target, offset);
   }
 
   /** Takes a row out and counts its record as dead. The caller has taken it out of the index. */

@@ -327,7 +327,8 @@ export class KeyIndex {
       let isAbove = probe > head;
       if (probe === head) {
         const separator = inner.separators[middle];
-        isAbove = compareRanges(separator, 0, separator.length, bytes, start, size, prefixSize) > 0;
+        const restSize = separator.length - prefixSize;
+        isAbove = compareRanges(separator, prefixSize, restSize, bytes, start + prefixSize, size - prefixSize) > 0;
       }
       if (isAbove) high = middle;
       else low = middle + 1;

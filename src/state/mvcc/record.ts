@@ -12,6 +12,7 @@
  */
 
 import { varint64Size, varintSize, writeVarint, writeVarint64 } from "../../base/varint.ts";
+import { copyBytes } from "../../base/native_bytes.ts";
 import { WireError, WireReader } from "../../base/varint.ts";
 import type { Handles } from "../../base/handles.ts";
 import { RangeResponseTag } from "../../gen/fields/etcdserverpb.ts";
@@ -86,11 +87,12 @@ export function sizeWithValue(view: RecordView, value: Uint8Array): number {
   return view.headEnd - view.start + framedSize(value.length) + view.end - view.leaseStart;
 }
 
-/** Writes a copy of a record with its value replaced. The other fields are short, so loops are faster than views. */
+/** Writes a copy of a record with its value replaced. The value and the lease are short, so loops copy them. */
 export function writeWithValue(target: Uint8Array, offset: number, view: RecordView, value: Uint8Array): void {
   const { bytes, headEnd, end } = view;
   let at = writeFrame(target, offset, sizeWithValue(view, value));
-  for (let i = view.start; i < headEnd; i++) target[at++] = bytes[i];
+  copyBytes(bytes, view.start, headEnd, target, at);
+  at += headEnd - view.start;
   target[at] = KeyValueTag.value;
   at = writeVarint(target, at + 1, value.length);
   for (let i = 0; i < value.length; i++) target[at++] = value[i];
@@ -121,7 +123,7 @@ export function writeTombstone(
   if (keySize === 0) return;
   target[at] = KeyValueTag.key;
   at = writeVarint(target, at + 1, keySize);
-  target.set(source.subarray(start, start + keySize), at);
+  copyBytes(source, start, start + keySize, target, at);
 }
 
 /** Writes the KeyValue of a DELETE event, {key, mod_revision}, framed, and returns the offset after it. */
@@ -129,7 +131,7 @@ export function writeDeleteEvent(target: Uint8Array, offset: number, view: Recor
   const tombstone = view.end - view.start;
   target[offset] = TAG_FRAME;
   let at = writeVarint(target, offset + 1, tombstone + 1 + varintSize(mod));
-  target.set(view.bytes.subarray(view.start, view.end), at);
+  copyBytes(view.bytes, view.start, view.end, target, at);
   at += tombstone;
   target[at] = KeyValueTag.modRevision;
   return writeVarint(target, at + 1, mod);
@@ -138,6 +140,15 @@ export function writeDeleteEvent(target: Uint8Array, offset: number, view: Recor
 /** The size of what `writeDeleteEvent` writes. */
 export function deleteEventSize(view: RecordView, mod: number): number {
   return framedSize(view.end - view.start + 1 + varintSize(mod));
+}
+
+/** The size of the KeyValue in the record at `offset`. */
+export function keyValueSizeAt(bytes: Uint8Array, offset: number): number {
+  for (let at = offset + 1, size = 0, shift = 0;; shift += 7) {
+    const byte = bytes[at++];
+    size |= (byte & 0x7f) << shift;
+    if ((byte & 0x80) === 0) return size;
+  }
 }
 
 /** The size of the whole record at `offset`. */

@@ -49,7 +49,7 @@ export class RevisionCursor {
 
   /** Moves to the next row, the first time to the first one. False behind the last row. */
   next(): boolean {
-    const { history, view } = this.#state;
+    const { history } = this.#state;
     let from = this.#row + 1;
     for (let chunk = history.chunkFrom(from); chunk !== undefined; chunk = history.chunkFrom(from)) {
       // Packing replaces a chunk: the position is valid only in the same one.
@@ -63,9 +63,8 @@ export class RevisionCursor {
         this.#row = row;
         this.#chunk = chunk;
         this.#position = position;
-        history.readHeadAt(chunk, position, view);
         this.keySize = (chunk.flagsAt(position) & TOMBSTONE) === 0 ? REVISION_KEY_SIZE : TOMBSTONE_KEY_SIZE;
-        this.valueSize = view.size;
+        this.valueSize = history.keyValueSize(chunk, position);
         this.#isEvictable = (chunk.flagsAt(position) & EVICTABLE) !== 0;
         this.passedSize += ELEMENT_SIZE + this.keySize + this.valueSize;
         return true;

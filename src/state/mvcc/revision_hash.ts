@@ -9,7 +9,6 @@ import type { History } from "./history.ts";
 import { EVICTABLE, type HistoryChunk, TOMBSTONE } from "./history_chunk.ts";
 import { RecordView } from "./record.ts";
 import { TOMBSTONE_KEY_SIZE, writeRevisionKey } from "./revision_key.ts";
-import { fullChecksum } from "./values/stub.ts";
 
 const BUCKET_NAME_CRC = updateCrc32c(0, utf8("key"));
 
@@ -37,11 +36,7 @@ export class RevisionHash {
 
   /** As `add`, but a stub is represented by its checksum: the result is the same, and the file is not checked. */
   addWithoutReading(chunk: HistoryChunk, position: number): number {
-    if (!chunk.isStub(position)) return this.add(chunk, position);
-    const view = this.#view;
-    this.#history.readHeadAt(chunk, position, view);
-    this.crc = combineCrc32c(this.#withKey(chunk, position), fullChecksum(view), view.size);
-    return COMBINE_COST;
+    return chunk.isStub(position) ? this.addAsWritten(chunk, position) : this.add(chunk, position);
   }
 
   /**
@@ -51,9 +46,9 @@ export class RevisionHash {
   addAsWritten(chunk: HistoryChunk, position: number): number {
     if ((chunk.flagsAt(position) & EVICTABLE) === 0) return this.add(chunk, position);
     const checksum = this.#history.checksumOf(chunk.rowAt(position));
-    this.#history.readHeadAt(chunk, position, this.#view);
-    this.crc = combineCrc32c(this.#withKey(chunk, position), checksum, this.#view.size);
-    return chunk.isStub(position) ? COMBINE_COST : this.#view.size;
+    const size = this.#history.keyValueSize(chunk, position);
+    this.crc = combineCrc32c(this.#withKey(chunk, position), checksum, size);
+    return chunk.isStub(position) ? COMBINE_COST : size;
   }
 
   #withKey(chunk: HistoryChunk, position: number): number {

@@ -12,6 +12,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
+import { uninitializedBytes } from "../../base/native_bytes.ts";
 import { EMPTY_BYTES, freeBuffer } from "../../base/bytes.ts";
 
 /**
@@ -54,7 +55,7 @@ export class SlabPool {
   }
 
   take(): Uint8Array {
-    return this.#free.pop() ?? new Uint8Array(this.slabSize);
+    return this.#free.pop() ?? uninitializedBytes(this.slabSize);
   }
 
   give(slab: Uint8Array): void {
@@ -152,7 +153,7 @@ export class Slabs {
   }
 
   #reserveLarge(size: number): void {
-    const number = this.#add(new Uint8Array(Math.ceil(size / PAGE_SIZE) * PAGE_SIZE));
+    const number = this.#add(uninitializedBytes(Math.ceil(size / PAGE_SIZE) * PAGE_SIZE));
     this.#used[number] = size;
     this.#live += size;
     this.slab = number;

@@ -1,3 +1,4 @@
+import { copyBytes } from "../../base/native_bytes.ts";
 import { EVICTABLE, type HistoryChunk } from "./history_chunk.ts";
 import { recordSizeAt } from "./record.ts";
 import { MOVED, WASTE_SHARE_MAX } from "./slab.ts";
@@ -56,7 +57,7 @@ export class SlabPacking {
     const start = chunk.offsetAt(position);
     const size = recordSizeAt(bytes, start);
     slabs.reserve(size, MOVED);
-    slabs.buffers[slabs.slab].set(bytes.subarray(start, start + size), slabs.offset);
+    copyBytes(bytes, start, start + size, slabs.buffers[slabs.slab], slabs.offset);
     chunk.setAddress(position, slabs.slab, slabs.offset);
     slabs.markDead(from, size);
     return cost + 1 + size / 256;

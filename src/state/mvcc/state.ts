@@ -21,6 +21,7 @@ import {
   type RowObserver,
 } from "./types.ts";
 import { writeVarint } from "../../base/varint.ts";
+import { copyBytes } from "../../base/native_bytes.ts";
 
 /** The number of compaction hashes that are kept for HashKV, as in etcd. The oldest are dropped first. */
 const COMPACTION_HASHES_MAX = 10;
@@ -127,9 +128,9 @@ export class StoreState {
     const lease = view.end - view.leaseStart;
     target[offset] = RangeResponseTag.kvs;
     let at = writeVarint(target, offset + 1, head + lease);
-    target.set(bytes.subarray(view.start, view.headEnd), at);
+    copyBytes(bytes, view.start, view.headEnd, target, at);
     at += head;
-    if (lease > 0) target.set(bytes.subarray(view.leaseStart, view.end), at);
+    if (lease > 0) copyBytes(bytes, view.leaseStart, view.end, target, at);
     return at + lease;
   }
 

@@ -1,4 +1,5 @@
 import { assert } from "../../base/assert.ts";
+import { uninitializedBytes } from "../../base/native_bytes.ts";
 import { WATCH_BLOCK_SIZE_MAX } from "./limits.ts";
 import { DeferredCopy, NO_ROW } from "../mvcc/mod.ts";
 import { eventSize, writeEvent } from "./event.ts";
@@ -270,10 +271,10 @@ export class Batch extends EventSums {
     const size = this.size(selection, undefined);
     const copy = this.isInMemory(history, selection)
       ? undefined
-      : cache?.defer(history, size) ?? new DeferredCopy(history, new Uint8Array(size));
+      : cache?.defer(history, size) ?? new DeferredCopy(history, uninitializedBytes(size));
     const events = copy === undefined && cache !== undefined && this.putCount + this.deleteCount === 1
       ? cache.get(history, this.#rows[0], selection)
-      : this.#encode(history, selection, copy?.bytes ?? new Uint8Array(size), copy ?? history);
+      : this.#encode(history, selection, copy?.bytes ?? uninitializedBytes(size), copy ?? history);
     block = new Block(revision, events, this.eventCount(selection, undefined), this.firstMain, copy?.start("scan"));
     if (selection === 0) this.#block = block;
     else {

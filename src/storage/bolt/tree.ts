@@ -6,6 +6,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
+import { copyBytes } from "../../base/native_bytes.ts";
 import { compareRanges, EMPTY_BYTES } from "../../base/bytes.ts";
 import { BOLT_NODE_SIZE_MAX } from "./limits.ts";
 import { type Branch, Branches, type BranchWriter } from "./branches.ts";
@@ -330,7 +331,7 @@ export class Tree implements BranchWriter {
     if (this.#lastKey === this.#options.lastKey || this.#lastKey.length < size) {
       this.#lastKey = new Uint8Array(2 * size);
     }
-    this.#lastKey.set(bytes.subarray(start, start + size));
+    copyBytes(bytes, start, start + size, this.#lastKey, 0);
     this.#lastKeySize = size;
   }
 

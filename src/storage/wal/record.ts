@@ -83,10 +83,13 @@ export class RecordWriter {
     this.bytes = new Uint8Array(initialSize);
   }
 
-  /** Forgets what was encoded; a buffer larger than `retainedSize` is let go. */
+  /**
+   * Forgets what was encoded. A buffer larger than `retainedSize` is kept only while it is well used, so that a series of
+   * large appends does not allocate one each.
+   */
   reset(retainedSize: number): void {
+    if (this.bytes.length > Math.max(retainedSize, 8 * this.length)) this.bytes = new Uint8Array(retainedSize);
     this.length = 0;
-    if (this.bytes.length > retainedSize) this.bytes = new Uint8Array(retainedSize);
   }
 
   /** Returns the bytes [start, length) followed by `size` zeros, without changing `length`. */

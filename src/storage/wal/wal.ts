@@ -38,7 +38,7 @@ import { RecordWriter, type WalMetadata, type WalSnapshot } from "./record.ts";
 import { SEGMENT_SIZE, type SegmentName, segmentName } from "./segment.ts";
 import { readFully, SECTOR_SIZE } from "./tail.ts";
 
-/** The size of the encoding buffer that is kept between appends. A larger append uses a temporary buffer. */
+/** The size of the encoding buffer for ordinary appends. It grows for larger ones. */
 const WAL_BUFFER_SIZE = 1 << 20;
 /** Records that need no sync (commit indexes) are buffered until the next append, or until they reach this size. */
 const WAL_UNSYNCED_SIZE_MAX = 128 << 10;

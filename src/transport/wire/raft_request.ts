@@ -6,6 +6,8 @@
  * The request is copied as received: what the log holds is what the client sent, and it is encoded once.
  */
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
+import { assert } from "../../base/assert.ts";
+import { uninitializedBytes } from "../../base/native_bytes.ts";
 import { rawText } from "../../base/text/raw_text.ts";
 import { varintSize, WIRE_BYTES, WireReader, wireTag, WireWriter, writeVarint } from "../../base/varint.ts";
 import type { Handles } from "../../base/handles.ts";
@@ -88,6 +90,7 @@ export function encodeRaftRequest(
   bytes[offset++] = RequestHeaderTag.ID;
   offset = writeRequestId(bytes, offset, id);
   if (requester.length > 0) bytes.set(requester, offset);
+  assert(offset + requester.length === size, "every byte of an entry is written");
   return bytes;
 }
 
@@ -116,7 +119,7 @@ let block = EMPTY_BYTES;
 let blockUsed = 0;
 
 function takeBytes(size: number): Uint8Array {
-  if (size > ENTRY_BLOCK_SIZE / 16) return new Uint8Array(size);
+  if (size > ENTRY_BLOCK_SIZE / 16) return uninitializedBytes(size);
   if (blockUsed + size > block.length) {
     block = new Uint8Array(ENTRY_BLOCK_SIZE);
     blockUsed = 0;

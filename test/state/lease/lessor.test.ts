@@ -362,3 +362,12 @@ test("what was taken to be saved does not change with a later checkpoint", () =>
   expect(recordsOf(leases.records())).toEqual([{ id: 1n, ttl: 60, remainingTtl: 20 }]);
   expect(taken.at(0)).toEqual({ id: 1n, ttl: 60, remainingTtl: 40 });
 });
+
+test("a revoked lease stays until its last key is detached", () => {
+  const leases = primary();
+  leases.grant(1n, 10, 0);
+  for (const name of "abc") leases.attach(1n, utf8(name));
+  const revocation = leases.startRevoke(1n)!;
+  expect([revocation.finish(2), leases.has(1n), leases.attachedCount]).toEqual([false, true, 1]);
+  expect([revocation.finish(2), leases.has(1n), leases.attachedCount]).toEqual([true, false, 0]);
+});

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { History, HISTORY_CHUNK_ROWS } from "../../../src/state/mvcc/history.ts";
 import { TOMBSTONE } from "../../../src/state/mvcc/history_chunk.ts";
+import { writeFrame } from "../../../src/state/mvcc/record.ts";
 import { FRESH, SlabPool, Slabs } from "../../../src/state/mvcc/slab.ts";
 import { Random } from "./support.ts";
 
@@ -15,6 +16,7 @@ class World {
 
   write(key: number, main: number): void {
     this.slabs.reserve(2, FRESH);
+    writeFrame(this.slabs.buffers[this.slabs.slab], this.slabs.offset, 0);
     const previous = this.rows[key].at(-1) ?? 0;
     const row = this.history.append(
       main,

@@ -92,3 +92,14 @@ test.each(REFUSED)("%s is refused", (_name, kind, text) => {
   const bytes = Uint8Array.fromHex(text);
   expect(() => new RecordReader()[kind](bytes, 0, bytes.length)).toThrow();
 });
+
+test("large appends share one buffer, which the next small append releases", () => {
+  const writer = new RecordWriter(0, 1024);
+  const bufferAfter = (size: number) => {
+    writer.entry({ term: 1, index: 1, type: 0, data: new Uint8Array(size) });
+    writer.reset(1024);
+    return writer.bytes;
+  };
+  expect(bufferAfter(100_000)).toBe(bufferAfter(25_000));
+  expect(bufferAfter(10)).toHaveLength(1024);
+});

@@ -184,13 +184,6 @@ export class RangeJob {
       if (this.#mayNeedDisk && !this.#tryToLoad()) break;
       const row = this.#search.rows[this.#readPosition];
       const size = state.recordSize(row, this.form);
-      if (this.#readOffset === 0 && size <= target.length - at) {
-        const start = at;
-        at = state.copyRecord(row, this.form, target, start);
-        target[start] = this.tag;
-        this.#readPosition++;
-        continue;
-      }
       const part = Math.min(size - this.#readOffset, target.length - at);
       if (part === 0) break;
       this.#copyPart(row, size, this.#readOffset, part, target, at);
@@ -243,14 +236,14 @@ export class RangeJob {
     this.#search.close();
   }
 
-  // Copies a part of a record that does not fit as a whole. The stored form is copied from its place; the other forms
-  // are short and are made first.
+  /** Copies `part` bytes of a record of `size` bytes. A form that is not stored is short, and is encoded whole first. */
   #copyPart(row: number, size: number, from: number, part: number, target: Uint8Array, at: number): void {
     const state = this.#state;
     if (this.form === RECORD_FULL) {
       const position = state.history.get(row);
       return state.history.copyRecord(state.history.chunk, position, from, from + part, target, at);
     }
+    if (part === size) return void state.copyRecord(row, this.form, target, at);
     const record = new Uint8Array(size);
     state.copyRecord(row, this.form, record, 0);
     target.set(record.subarray(from, from + part), at);

@@ -5,6 +5,7 @@
  */
 
 import { assert } from "../../../base/assert.ts";
+import { copyBytes } from "../../../base/native_bytes.ts";
 import { RangeResponseTag } from "../../../gen/fields/etcdserverpb.ts";
 import type { Load, LoadKind } from "./loads.ts";
 import { framedSize } from "../record.ts";
@@ -86,7 +87,7 @@ export class DeferredCopy {
     for (let i = 0; i < this.#rows.length; i++) {
       const { id, buffer, offset, size } = rows[i];
       assert(id === this.#rows[i], "a load holds its rows in the order given");
-      this.bytes.set(buffer!.bytes.subarray(offset + 1, offset + framedSize(size)), this.#offsets[i] + 1);
+      copyBytes(buffer!.bytes, offset + 1, offset + framedSize(size), this.bytes, this.#offsets[i] + 1);
     }
     this.#end(undefined);
   }

@@ -10,5 +10,6 @@ export interface HistoryRows {
   readonly chunk: HistoryChunk;
   size: number;
   find(row: number): number;
+  keyValueSize(chunk: HistoryChunk, position: number): number;
   readHeadAt(chunk: HistoryChunk, position: number, view: RecordView): void;
 }

@@ -156,8 +156,7 @@ export class Loads {
     if (position < 0 || (chunk.flagsAt(position) & EVICTABLE) === 0) return;
     let held = kind === "verify" ? undefined : this.#held.get(row);
     if (held === undefined) {
-      history.readHeadAt(chunk, position, this.#view);
-      held = new HeldRow(row, this.#view.size);
+      held = new HeldRow(row, history.keyValueSize(chunk, position));
       this.heldSize += held.size;
       if (kind !== "verify") this.#held.add(held);
       if (kind === "verify" || !chunk.isInMemory(position)) missing.push(held);
@@ -185,7 +184,7 @@ export class Loads {
     const reads: FileRead[] = [];
     if (rows.length === 0) return reads;
     const { files } = this.#history;
-    for (const held of rows.sort((a, b) => a.id - b.id)) {
+    for (const held of isCheck ? rows : this.#inRowOrder(rows)) {
       if (files.isClosed) held.error = new CompactedError();
       const source = files.find(held.id);
       assert(source !== undefined || isCheck || files.isClosed, "a file has the value of each stub");
@@ -199,6 +198,13 @@ export class Loads {
     }
     allocate(reads);
     return reads;
+  }
+
+  /** Sorts held rows by their IDs. A sort with a comparator would cost as much as all the rest of planning. */
+  #inRowOrder(rows: HeldRow[]): HeldRow[] {
+    if (rows.every(({ id }, i) => i === 0 || rows[i - 1].id < id)) return rows;
+    const ids = new Float64Array(rows.map(({ id }) => id)).sort();
+    return rows.map((_, i) => this.#held.get(ids[i])!);
   }
 
   #startReads(queue: ReadQueue): void {
@@ -272,9 +278,8 @@ export class Loads {
     if (this.#history.files.isClosed) throw new CompactedError();
     const row = chunk.rowAt(position);
     if (this.#lastRead?.id === row) return this.#lastRead;
-    this.#history.readHeadAt(chunk, position, this.#view);
     // This row's buffer is never released for reuse, because the caller may have views of several such records.
-    const held = new HeldRow(row, this.#view.size);
+    const held = new HeldRow(row, this.#history.keyValueSize(chunk, position));
     held.userCount++;
     const [read] = this.#plan([held], false);
     this.counts.blockingReads++;

@@ -8,11 +8,13 @@
  * layout is frozen.
  */
 
+import { KeyValueTag } from "../../../gen/fields/mvccpb.ts";
 import { ROW_SIZE } from "../history_chunk.ts";
-import { framedSize, type RecordView, sizeWithValue, writeWithValue } from "../record.ts";
+import { framedSize, recordSizeAt, type RecordView, sizeWithValue, writeWithValue } from "../record.ts";
 import { LOCATION_SIZE } from "./value_locations.ts";
 
 export const STUB_VALUE_SIZE = 12;
+export const STUB_VALUE_SIZE_OFFSET = 4;
 export const STUB_CHECKSUM_OFFSET = 8;
 /**
  * A value of at least this size is *evictable*: it may leave memory once the database has it. A smaller one would save
@@ -37,27 +39,22 @@ export function rowMemorySize(head: RecordView): number {
 /** Writes the stub, framed. */
 export function writeStub(target: Uint8Array, offset: number, head: RecordView, checksum: number): void {
   words.setUint32(0, head.size, true);
-  words.setUint32(4, head.valueSize, true);
+  words.setUint32(STUB_VALUE_SIZE_OFFSET, head.valueSize, true);
   words.setUint32(STUB_CHECKSUM_OFFSET, checksum, true);
   writeWithValue(target, offset, head, value);
 }
 
-/** The size of the KeyValue for which a stub stands. */
-export function fullSize(stub: RecordView): number {
-  return wordOf(stub, 0);
+/** Returns the position of the words of the stub at `offset`. Unlike a RecordView, it does not decode the other fields. */
+export function stubWordsAt(bytes: Uint8Array, offset: number): number {
+  let at = offset + 1;
+  while (bytes[at++] >= 0x80);
+  // The key's field is framed like a record.
+  if (bytes[at] === KeyValueTag.key) at += recordSizeAt(bytes, at);
+  while (bytes[at++] < KeyValueTag.value) while (bytes[at++] >= 0x80);
+  return at + 1;
 }
 
-/** The size of the value that a stub replaces. */
-export function fullValueSize(stub: RecordView): number {
-  return wordOf(stub, 1);
-}
-
-/** The checksum of the KeyValue for which a stub stands. */
-export function fullChecksum(stub: RecordView): number {
-  return wordOf(stub, 2);
-}
-
-function wordOf({ bytes, valueStart }: RecordView, index: number): number {
-  const at = valueStart + 4 * index;
+/** Reads the word of a stub that begins at this position. */
+export function stubWord(bytes: Uint8Array, at: number): number {
   return (bytes[at] | bytes[at + 1] << 8 | bytes[at + 2] << 16 | bytes[at + 3] << 24) >>> 0;
 }

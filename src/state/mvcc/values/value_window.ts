@@ -4,8 +4,11 @@ import type { Load, LoadKind } from "./loads.ts";
 import { RECORD_FULL } from "../types.ts";
 import type { ValueSource } from "./value_source.ts";
 
-/** Bytes of a window, unless its first record alone is larger. The reads of one window overlap. */
-export const VALUE_WINDOW_SIZE = 512 * 1024;
+/**
+ * Bytes of a window, unless its first record alone is larger. The reads of one window overlap. Together with the gaps
+ * between its records in the file, a window usually fits into a pooled buffer of 512 KiB.
+ */
+export const VALUE_WINDOW_SIZE = 448 * 1024;
 /** Rows of a window, so that planning it takes a fraction of a step. */
 export const VALUE_WINDOW_ROWS = 1024;
 

@@ -1,5 +1,7 @@
 import { type MemoryBudget, Reservation, Use } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { BufferPool } from "../../../base/buffer_pool.ts";
+import { copyBytes } from "../../../base/native_bytes.ts";
 import {
   type Call,
   CALL_EVICTED,
@@ -39,6 +41,9 @@ const IS_COMPRESSED = 1;
 /** The prefix being written; streams copy it before they return. */
 const prefix = new Uint8Array(PREFIX_SIZE);
 
+/** The buffers of messages that arrive in several frames. */
+const buffers = new BufferPool();
+
 function setPrefix(flags: number, size: number): void {
   prefix[0] = flags;
   prefix[1] = size >>> 24;
@@ -67,6 +72,8 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
   /** The beginning of a message that is not complete. */
   #partial: Uint8Array = EMPTY_BYTES;
   #partialSize = 0;
+  /** The pooled buffer of which `#partial` is a view, once the size of the message is known. */
+  #buffer: Uint8Array = EMPTY_BYTES;
   /** Space for the message that is being received or handled, unless the cost of the stream covers it. */
   #room: Reservation | undefined = undefined;
   /** Whether the stream is paused to wait for memory, and whether the handler has paused it. */
@@ -229,29 +236,31 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
       if (size < 0) return end;
       if (!this.#admit(size)) return start;
       const prefix = this.#partial;
-      this.#partial = new Uint8Array(PREFIX_SIZE + size);
+      this.#buffer = buffers.take(PREFIX_SIZE + size);
+      this.#partial = this.#buffer.subarray(0, PREFIX_SIZE + size);
       this.#partial.set(prefix);
       this.stream.isReceiving = true;
       if (size > HTTP2_STREAM_WINDOW_SIZE) this.stream.widen();
     }
     start = this.#fillPartial(source, start, end);
-    const framed = this.#partial;
+    const framed = this.#partial, buffer = this.#buffer;
     if (this.#partialSize < framed.length) return start;
     this.#dropPartial();
     this.#takeFramed(framed[0], framed.subarray(PREFIX_SIZE));
+    buffers.give(buffer);
     return start;
   }
 
   #fillPartial(source: Uint8Array, start: number, end: number): number {
     const size = Math.min(this.#partial.length - this.#partialSize, end - start);
-    this.#partial.set(source.subarray(start, start + size), this.#partialSize);
+    copyBytes(source, start, start + size, this.#partial, this.#partialSize);
     this.#partialSize += size;
     return start + size;
   }
 
   #dropPartial(): void {
     this.stream.isReceiving = false;
-    this.#partial = EMPTY_BYTES;
+    this.#partial = this.#buffer = EMPTY_BYTES;
     this.#partialSize = 0;
   }
 

@@ -489,3 +489,18 @@ test("repeated header blocks are understood once, those that differ each for its
   }
   expect(headerBlock(requestFields("/test.Echo/Echo", GRPC)).length).toBeLessThan(128);
 });
+
+test("requests whose frames interleave keep their own bytes, although their buffers are reused", async () => {
+  const { peer } = serve([echo]);
+  for (let round = 0; round < 3; round++) {
+    const calls = [1, 2].map((byte) => {
+      const content = new Uint8Array(4000 - 500 * round).fill(2 * round + byte), id = peer.open("/test.Echo/Echo");
+      peer.data(id, message(content).subarray(0, 1000));
+      return { id, content };
+    });
+    for (const { id, content } of calls) {
+      peer.data(id, message(content).subarray(1000), true);
+      expect((await peer.answer(id)).messages).toEqual([{ flags: 0, content }]);
+    }
+  }
+});
