@@ -21,7 +21,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { copyBytes } from "../../base/native_bytes.ts";
+import { copyBytes } from "../../base/memory/native_bytes.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { updateCrc32c } from "../../base/crc32c.ts";
 import { KeyValueTag } from "../../gen/fields/mvccpb.ts";

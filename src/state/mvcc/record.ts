@@ -12,7 +12,7 @@
  */
 
 import { varint64Size, varintSize, writeVarint, writeVarint64 } from "../../base/varint.ts";
-import { copyBytes } from "../../base/native_bytes.ts";
+import { copyBytes } from "../../base/memory/native_bytes.ts";
 import { WireError, WireReader } from "../../base/varint.ts";
 import type { Handles } from "../../base/handles.ts";
 import { RangeResponseTag } from "../../gen/fields/etcdserverpb.ts";

@@ -12,7 +12,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { uninitializedBytes } from "../../base/native_bytes.ts";
+import { uninitializedBytes } from "../../base/memory/native_bytes.ts";
 import { EMPTY_BYTES, freeBuffer } from "../../base/bytes.ts";
 
 /**

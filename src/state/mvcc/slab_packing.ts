@@ -1,4 +1,4 @@
-import { copyBytes } from "../../base/native_bytes.ts";
+import { copyBytes } from "../../base/memory/native_bytes.ts";
 import { EVICTABLE, type HistoryChunk } from "./history_chunk.ts";
 import { recordSizeAt } from "./record.ts";
 import { MOVED, WASTE_SHARE_MAX } from "./slab.ts";

@@ -21,7 +21,7 @@ import {
   type RowObserver,
 } from "./types.ts";
 import { writeVarint } from "../../base/varint.ts";
-import { copyBytes } from "../../base/native_bytes.ts";
+import { copyBytes } from "../../base/memory/native_bytes.ts";
 
 /** The number of compaction hashes that are kept for HashKV, as in etcd. The oldest are dropped first. */
 const COMPACTION_HASHES_MAX = 10;

@@ -1,5 +1,5 @@
 import { assert } from "../../base/assert.ts";
-import { uninitializedBytes } from "../../base/native_bytes.ts";
+import { uninitializedBytes } from "../../base/memory/native_bytes.ts";
 import { WATCH_BLOCK_SIZE_MAX } from "./limits.ts";
 import { DeferredCopy, NO_ROW } from "../mvcc/mod.ts";
 import { eventSize, writeEvent } from "./event.ts";

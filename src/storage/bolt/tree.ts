@@ -6,7 +6,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { copyBytes } from "../../base/native_bytes.ts";
+import { copyBytes } from "../../base/memory/native_bytes.ts";
 import { compareRanges, EMPTY_BYTES } from "../../base/bytes.ts";
 import { BOLT_NODE_SIZE_MAX } from "./limits.ts";
 import { type Branch, Branches, type BranchWriter } from "./branches.ts";

@@ -10,7 +10,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { BufferPool } from "../../base/buffer_pool.ts";
+import { BufferPool } from "../../base/memory/buffer_pool.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { ByteStream, HttpField } from "../../io/net.ts";
 import type { Holding } from "../admission/mod.ts";

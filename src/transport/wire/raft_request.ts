@@ -7,7 +7,7 @@
  */
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import { assert } from "../../base/assert.ts";
-import { uninitializedBytes } from "../../base/native_bytes.ts";
+import { uninitializedBytes } from "../../base/memory/native_bytes.ts";
 import { rawText } from "../../base/text/raw_text.ts";
 import { varintSize, WIRE_BYTES, WireReader, wireTag, WireWriter, writeVarint } from "../../base/varint.ts";
 import type { Handles } from "../../base/handles.ts";

@@ -1,6 +1,6 @@
 /** The parts of every stream: big-endian integers of 8 bytes, and runs of bytes whose size such an integer gives. */
 
-import { BufferPool } from "../../../base/buffer_pool.ts";
+import { BufferPool } from "../../../base/memory/buffer_pool.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { WireWriter } from "../../../base/varint.ts";
 import { CodecError } from "./error.ts";

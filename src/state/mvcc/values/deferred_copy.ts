@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../../../base/assert.ts";
-import { copyBytes } from "../../../base/native_bytes.ts";
+import { copyBytes } from "../../../base/memory/native_bytes.ts";
 import { RangeResponseTag } from "../../../gen/fields/etcdserverpb.ts";
 import type { Load, LoadKind } from "./loads.ts";
 import { framedSize } from "../record.ts";

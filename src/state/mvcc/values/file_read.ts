@@ -1,6 +1,6 @@
 /** The parts of a load (loads.ts): the records that it holds, their memory, and the reads that fill it. */
 
-import { BufferPool } from "../../../base/buffer_pool.ts";
+import { BufferPool } from "../../../base/memory/buffer_pool.ts";
 import { EMPTY_BYTES, freeBuffer } from "../../../base/bytes.ts";
 import type { SourceFile } from "./value_files.ts";
 

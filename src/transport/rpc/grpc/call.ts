@@ -1,7 +1,7 @@
 import { type MemoryBudget, Reservation, Use } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { BufferPool } from "../../../base/buffer_pool.ts";
-import { copyBytes } from "../../../base/native_bytes.ts";
+import { BufferPool } from "../../../base/memory/buffer_pool.ts";
+import { copyBytes } from "../../../base/memory/native_bytes.ts";
 import {
   type Call,
   CALL_EVICTED,

@@ -2,7 +2,7 @@ import type { BudgetShare, Holding } from "../../admission/mod.ts";
 import { EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
 import type { Clock } from "../../../io/clock.ts";
 import type { ByteStream, HttpField } from "../../../io/net.ts";
-import type { BufferPool } from "../../../base/buffer_pool.ts";
+import type { BufferPool } from "../../../base/memory/buffer_pool.ts";
 import { HTTP2_OUTPUT_BUFFER_SIZE } from "./limits.ts";
 import { HeaderTemplate, HpackEncoder } from "./encoder.ts";
 import type { FlushQueue } from "./flush_queue.ts";

@@ -1,5 +1,5 @@
 import { assert } from "../../../base/assert.ts";
-import { BufferPool } from "../../../base/buffer_pool.ts";
+import { BufferPool } from "../../../base/memory/buffer_pool.ts";
 import type { BudgetShare } from "../../admission/mod.ts";
 import { HTTP2_BLOCK_SIZE } from "./limits.ts";
 import type { MessageBody } from "../call/mod.ts";

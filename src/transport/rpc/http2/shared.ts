@@ -1,6 +1,6 @@
 import { Budget, Scheduler } from "../../admission/mod.ts";
 import type { Clock } from "../../../io/clock.ts";
-import { BufferPool } from "../../../base/buffer_pool.ts";
+import { BufferPool } from "../../../base/memory/buffer_pool.ts";
 import { DEFAULT_WINDOW_SIZE } from "../common/mod.ts";
 import { HTTP2_CONNECTION_WINDOW_SIZE } from "./limits.ts";
 import { FlushQueue } from "./flush_queue.ts";

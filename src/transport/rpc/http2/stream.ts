@@ -5,7 +5,7 @@
  */
 
 import type { BudgetShare, Scheduler, UnreadInput } from "../../admission/mod.ts";
-import type { BufferPool } from "../../../base/buffer_pool.ts";
+import type { BufferPool } from "../../../base/memory/buffer_pool.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { IdMap } from "../../../base/id_map.ts";
 import {

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { copyBytes, uninitializedBytes } from "../../src/base/native_bytes.ts";
+import { copyBytes, uninitializedBytes } from "../../../src/base/memory/native_bytes.ts";
 
 test("a copy is never cut short, which would leave old bytes in the target", () => {
   const source = Uint8Array.of(0, 1, 2, 3).subarray(1), target = new Uint8Array(4);

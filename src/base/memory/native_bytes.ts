@@ -1,7 +1,7 @@
-/** Byte operations for hot paths. They need `node:buffer`, so they are apart from bytes.ts, which browsers also load. */
+/** Byte operations for hot paths. They need `node:buffer`, so they are apart from ../bytes.ts, which browsers also load. */
 
 import { Buffer } from "node:buffer";
-import { assert } from "./assert.ts";
+import { assert } from "../assert.ts";
 
 const { copy } = Buffer.prototype;
 

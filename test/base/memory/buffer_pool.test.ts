@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { BufferPool } from "../../src/base/buffer_pool.ts";
+import { BufferPool } from "../../../src/base/memory/buffer_pool.ts";
 
 test("a buffer has the announced capacity, and is reused for sizes of its class only", () => {
   const pool = new BufferPool();
