@@ -317,11 +317,15 @@ export class Leasing {
       if (succeeded) return { header, response: responses[0] };
       for (const { key, create_revision } of responses.flatMap((each) => each.response_range?.kvs ?? [])) {
         const gone = this.#whenGone(latin1(key.subarray(this.#options.prefix.length)));
-        const asked = await this.#txn(ask, {
-          compare: [{ key, target: CREATE_REVISION, create_revision }],
-          success: [{ request_put: { key, value: utf8(REVOKE), ignore_lease: true } }],
-        }).finally(() => gone.end());
-        if (asked.succeeded) await gone.wait();
+        try {
+          const asked = await this.#txn(ask, {
+            compare: [{ key, target: CREATE_REVISION, create_revision }],
+            success: [{ request_put: { key, value: utf8(REVOKE), ignore_lease: true } }],
+          });
+          if (asked.succeeded) await gone.wait();
+        } finally {
+          gone.end();
+        }
       }
     }
   }

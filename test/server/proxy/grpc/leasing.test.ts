@@ -82,6 +82,18 @@ test("a range that is deleted, and a transaction, wait for the owners of all the
   expect((await one.get(key))?.text()).toBe("2");
 });
 
+test("a range deletion continues when the owner releases its key, without waiting for a timeout", async () => {
+  const timerless = await startProxy(member.url, { leasingPrefix: PREFIX, after: () => ({ cancel() {} }) });
+  proxies.push(timerless);
+  const writer = timerless.connect();
+  // A proxy that owns a key is watching the leasing keys.
+  await own(writer);
+  key += "-other";
+  await one.put(key, "1");
+  await own(one);
+  expect(await writer.deleteAll(key)).toBe(1);
+});
+
 test("what the cluster refuses is refused in its words", async () => {
   await own(one);
   const refusal = one.call(KV.put, { key: new TextEncoder().encode(key), ignore_value: true });

@@ -27,13 +27,19 @@ export interface TestProxyOptions {
   readonly leasingPrefix?: string;
   /** What it may hold for its clients. */
   readonly budget?: Budget;
-  /** The time by which its caches age. Default: the real one. Timers are always real. */
+  /** Starts its one-shot timers. Default: real ones. */
+  readonly after?: typeof systemClock.after;
+  /** The time by which its caches age. Default: the real one. */
   readonly nowMs?: () => number;
 }
 
 export async function startProxy(memberUrl: string, options: TestProxyOptions = {}): Promise<TestProxy> {
   const transport = new CountingTransport(new GrpcTransport(memberUrl, { firstWindowSize: PROXY_WINDOW_SIZE }));
-  const clock = { ...systemClock, monotonicMs: options.nowMs ?? systemClock.monotonicMs };
+  const clock = {
+    ...systemClock,
+    monotonicMs: options.nowMs ?? systemClock.monotonicMs,
+    after: options.after ?? systemClock.after,
+  };
   const log = new RecordingLog();
   const upstream = new Upstream([transport], { clock, log, requestSizeMax: Infinity });
   const proxy = new GrpcProxy({
