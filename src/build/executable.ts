@@ -7,6 +7,15 @@ import { packFiles } from "../base/packed_files.ts";
 import { buildConsole, type ConsoleSizes } from "./console.ts";
 import { sealRuntime } from "./runtime.ts";
 
+export const ENTRY_POINTS: readonly string[] = [
+  "src/main.ts",
+  // Each worker thread needs its own entry point.
+  "src/io/system/password_worker.ts",
+  "src/io/system/macos/flush_worker.ts",
+  "src/server/fronts/front_thread.ts",
+  "src/server/authentication/users_worker.ts",
+];
+
 /** The options with which `bun build` transforms the code. */
 export const CODE_OPTIONS: readonly string[] = [
   // Identifiers are kept: stack traces and CPU profiles name functions by them.
@@ -45,12 +54,7 @@ export async function buildExecutable(
   const command = [
     process.execPath,
     "build",
-    "src/main.ts",
-    // Each worker thread needs its own entry point.
-    "src/io/system/password_worker.ts",
-    "src/io/system/macos/flush_worker.ts",
-    "src/server/fronts/front_thread.ts",
-    "src/server/authentication/users_worker.ts",
+    ...ENTRY_POINTS,
     console,
     // io/system/threads expects workers' paths to be relative to src, wherever the console's file is.
     "--root=src",

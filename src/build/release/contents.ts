@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { ENTRY_POINTS } from "../executable.ts";
 
 /** A package, some of whose code is in the executable. */
 export interface Part {
@@ -21,7 +22,7 @@ const LICENCES_OF_RUNTIME = ["LGPL-2.0-only", "LGPL-2.1-only"];
 
 /** Returns the packages that the bundler includes. Most packages in node_modules are only for development. */
 export async function findParts(): Promise<Part[]> {
-  const server = await findPackages(["src/main.ts", "src/io/system/password_worker.ts"], "bun");
+  const server = await findPackages([...ENTRY_POINTS], "bun");
   const console = await findPackages(["src/console/index.html"], "browser");
   const folders = new Set([...server, ...console, "node_modules/bun"]);
   return await Promise.all([...folders].sort().map(readPart));
