@@ -59,7 +59,7 @@ export class HashJob {
     return this.#window.wait;
   }
 
-  /** Works for about `budget` units of 256 hashed bytes. Returns "compacted" if a forced compaction broke the pin. */
+  /** Works for about `budget` units of 256 hashed bytes. Returns "compacted" if a compaction invalidated the pin. */
   step(budget: number): HashState {
     if (this.#result !== undefined) {
       this.close();

@@ -90,14 +90,4 @@ export class Pins {
       this.remove(pin);
     }
   }
-
-  /** Invalidates the pins below `revision`, for a compaction that does not wait. */
-  breakBelow(revision: number): void {
-    for (let i = this.#pins.length - 1; i >= 0; i--) {
-      const pin = this.#pins[i];
-      if (pin.revision >= revision) continue;
-      pin.invalidate();
-      this.remove(pin);
-    }
-  }
 }

@@ -41,8 +41,6 @@ import {
 import { WriteTransaction } from "./write_transaction.ts";
 
 export interface CompactOptions {
-  /** Does not wait for pins: jobs below the revision end with "compacted". For `physical=true`. Default false. */
-  readonly force?: boolean;
   /**
    * Whether to compute and remember the hash for HashKV. False while the WAL is replayed: etcd forgets them. Default
    * true.
@@ -387,7 +385,6 @@ export class Store {
     // count: members wait at different times, and would have no hash in common to compare.
     const isHashed = (options?.cacheHash ?? true) && this.#compactions[0]?.hasBegun !== true;
     state.compactRevision = revision;
-    if (options?.force === true) state.pins.breakBelow(revision);
     const job = new CompactionJob(state, this.#compactions, revision, previousRevision, isHashed);
     this.#compactions.push(job);
     return job;

@@ -27,7 +27,7 @@ function filled(count: number, valueSize = 20): Store {
   return store;
 }
 
-function scheduled(store: Store, revision: number, options?: { force?: boolean; cacheHash?: boolean }): CompactionJob {
+function scheduled(store: Store, revision: number, options?: { cacheHash?: boolean }): CompactionJob {
   const job = store.compact(revision, options);
   if (typeof job === "string") throw new Error(job);
   return job;
@@ -48,27 +48,6 @@ describe("a read in steps", () => {
     while (compaction.step(50) !== "done");
     expect(compaction.removedCount).toBeGreaterThan(300);
     expect(store.checkRevision(store.revision - 1)).toBe("compacted");
-  });
-
-  test("ends with compacted when a forced compaction passes over it, and stops giving bytes", () => {
-    const store = filled(300);
-    const running = open(store, {});
-    expect(running.step(5)).toBe("running");
-    const reading = open(store, {});
-    expect(reading.step(1e6)).toBe("done");
-    expect(reading.read(new Uint8Array(100))).toBe(100);
-    const hash = store.hashKv(0);
-    if (typeof hash === "string") throw new Error(hash);
-    const current = store.pin(0);
-    put(store, numbered(0), utf8("again"));
-    const compaction = scheduled(store, store.revision, { force: true });
-    expect(compaction.step(1e6)).toBe("done");
-    expect(running.step(5)).toBe("compacted");
-    expect(() => reading.read(new Uint8Array(100))).toThrow(CompactedError);
-    expect(hash.step(1e6)).toBe("compacted");
-    expect(current.isValid).toBe(false);
-    for (const job of [running, reading, hash]) job.close();
-    current.release();
   });
 
   test("does not stop a compaction at or below its own revision", () => {

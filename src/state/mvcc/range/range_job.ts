@@ -102,7 +102,7 @@ export class RangeJob {
 
   /**
    * Works for about `budget` units: an index entry, a row or a comparison is one. A single key is done in the first
-   * step whatever the budget. Returns "compacted" if a forced compaction has invalidated the job's pin.
+   * step whatever the budget. Returns "compacted" if a compaction has invalidated the job's pin.
    */
   step(budget: number): RangeState {
     if (!this.#pin.isValid) return "compacted";
