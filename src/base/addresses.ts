@@ -21,3 +21,8 @@ function canonical(host: string): string {
   if (!host.includes(":")) return host.toLowerCase();
   return URL.parse(`http://[${host.replace(/^\[|\]$/g, "")}]`)?.hostname ?? host;
 }
+
+/** Joins a host and a port. An IPv6 address is enclosed in brackets. */
+export function hostAndPort(host: string, port: number | string): string {
+  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+}

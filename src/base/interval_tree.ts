@@ -4,7 +4,7 @@
  * rest. An interval without end reaches to the end of all keys.
  */
 
-import { compareBytes } from "./bytes.ts";
+import { compareBytes, compareRanges } from "./bytes.ts";
 
 /** [start, end), or everything from `start` on. */
 export interface Interval {
@@ -140,7 +140,7 @@ function stab<V>(
   const isPassed = after !== undefined && compareInterval(after.start, after.end, node) >= 0;
   if (!isPassed && node.left !== undefined) stab(node.left, bytes, from, to, into, limit, after);
   // Everything to the right starts at or after this node.
-  if (compareKey(bytes, from, to, node.start) < 0) return;
+  if (compareRanges(bytes, from, to - from, node.start, 0, node.start.length) < 0) return;
   if (!isPassed && into.length < limit && isBelow(bytes, from, to, node.end)) into.push(node.value);
   if (node.right !== undefined) stab(node.right, bytes, from, to, into, limit, isPassed ? after : undefined);
 }
@@ -156,18 +156,7 @@ function overlapping<V>(node: Node<V>, interval: Interval, into: V[]): void {
 }
 
 function isBelow(bytes: Uint8Array, from: number, to: number, end: Uint8Array | undefined): boolean {
-  return end === undefined || compareKey(bytes, from, to, end) < 0;
-}
-
-/** compareBytes of `bytes[from, to)` with `key`. */
-function compareKey(bytes: Uint8Array, from: number, to: number, key: Uint8Array): number {
-  const size = to - from;
-  const common = size < key.length ? size : key.length;
-  for (let i = 0; i < common; i++) {
-    const difference = bytes[from + i] - key[i];
-    if (difference !== 0) return difference;
-  }
-  return size - key.length;
+  return end === undefined || compareRanges(bytes, from, to - from, end, 0, end.length) < 0;
 }
 
 function compareInterval<V>(start: Uint8Array, end: Uint8Array | undefined, node: Node<V>): number {

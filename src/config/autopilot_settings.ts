@@ -1,5 +1,6 @@
 /** `--cluster-peers` and the flags that go with it. */
 
+import { hostAndPort } from "../base/addresses.ts";
 import { isIpAddress } from "../cluster/membership/mod.ts";
 import { readBackupUrl } from "./backup_settings.ts";
 import type { Settings } from "./flags/mod.ts";
@@ -90,7 +91,7 @@ export function readAutopilot(settings: Settings): AutopilotSettings | undefined
 }
 
 export function addressText({ host, port }: PeerAddress): string {
-  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+  return hostAndPort(host, port);
 }
 
 /** Throws an Error that begins with `source` unless the text is a cluster size. */

@@ -1,6 +1,7 @@
 /** Diagnoses a request that got no response, by quickly probing each endpoint without a login. */
 
 import { isEtcdText } from "../base/errors/texts.ts";
+import { parseObject } from "../base/text/json_text.ts";
 import { EtcdError } from "../client/mod.ts";
 import { Maintenance } from "../client/messages/mod.ts";
 import {
@@ -9,7 +10,6 @@ import {
   conditionOf,
   find,
   isConflict,
-  jsonOf,
   obstaclesIn,
   obstacleText,
   sentenceOf,
@@ -96,7 +96,7 @@ async function stateOf(endpoint: string, settings: ClientSettings): Promise<Endp
 /** Only a peer port serves the page with which members probe each other. */
 async function isPeerPort(endpoint: string, settings: ClientSettings): Promise<boolean> {
   const page = await readPage(settings, endpoint, "/raft/probing");
-  return "text" in page && jsonOf(page.text)?.OK === true;
+  return "text" in page && parseObject(page.text)?.OK === true;
 }
 
 /** The Status RPC without retries. The client would otherwise retry until a leader is elected. */
@@ -123,7 +123,7 @@ export async function readConditions(
   settings: ClientSettings,
 ): Promise<{ memberId?: unknown; conditions: Condition[] }> {
   const page = await readPage(settings, endpoint, QUICK_REPORT);
-  const body = "problem" in page ? page.body ?? "" : page.text, report = jsonOf(body);
+  const body = "problem" in page ? page.body ?? "" : page.text, report = parseObject(body);
   return { memberId: report?.memberId, conditions: asConditions(report?.conditions) ?? fromReadiness(body) };
 }
 

@@ -4,7 +4,8 @@
  */
 
 import { isEtcdText } from "../base/errors/texts.ts";
-import type { EtcdError, StatusName } from "../client/mod.ts";
+import { goName } from "../base/text/go_syntax.ts";
+import type { EtcdError } from "../client/mod.ts";
 import { adviceText, connectionProblem, type Problem } from "./connection_problem.ts";
 import { diagnose } from "./diagnosis.ts";
 import { explanationOf } from "./remedies/mod.ts";
@@ -33,9 +34,4 @@ export async function problemsOf(error: EtcdError, settings: ClientSettings): Pr
   if (isTimeout || (error.isUnsent && endpoints.length > 1)) return await diagnosed();
   const problem = endpoints.length > 1 ? undefined : connectionProblem(error, endpoints[0], settings);
   return problem?.isGuess ? await diagnosed() : [{ text }, ...problem ? [problem] : []];
-}
-
-/** Returns Go's name for a status, such as "Unavailable" for UNAVAILABLE. */
-function goName(status: StatusName): string {
-  return status.toLowerCase().replace(/(?:^|_)(.)/g, (_, letter: string) => letter.toUpperCase());
 }

@@ -1,5 +1,6 @@
 /** Describes failed connections and TLS handshakes with Go's error texts, for which operators search their logs. */
 
+import { hostAndPort } from "../base/addresses.ts";
 import { type ListenAddress, TlsError } from "./net.ts";
 
 const UNKNOWN_AUTHORITY = "x509: certificate signed by unknown authority";
@@ -59,8 +60,4 @@ export function dialErrorText(to: ListenAddress, error: Error & { readonly code?
   if (error instanceof TlsError) return `${dial}: ${refusalText(error)}`;
   const { code = "", message } = error;
   return `${dial}: ${DIAL_TEXTS[code] ?? (code === "" || message.includes(code) ? message : `${message} (${code})`)}`;
-}
-
-function hostAndPort(host: string, port: number): string {
-  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }

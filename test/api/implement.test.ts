@@ -13,9 +13,9 @@ import {
   startStream,
   type StreamMethod,
   type UnaryMethod,
-  wholeMessage,
 } from "../../src/transport/rpc/call/mod.ts";
 import { TestMember } from "../harness/member.ts";
+import { wholeMessage } from "../harness/whole_message.ts";
 
 const OPEN = { access: "open", effect: "none" } as const;
 const noParts = () => ({});

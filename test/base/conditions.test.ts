@@ -3,12 +3,12 @@ import {
   asConditions,
   condition,
   conditionOf,
-  jsonOf,
   obstacleText,
   statusErrorsOf,
 } from "../../src/base/conditions/condition.ts";
 import { fromReadiness, fromStatusErrors } from "../../src/base/conditions/older_texts.ts";
 import { STATUS_ROWS } from "../../src/base/conditions/table.ts";
+import { parseJson } from "../../src/base/text/json_text.ts";
 
 test("facts are formatted by their names, and are never read as a template", () => {
   expect([
@@ -37,5 +37,5 @@ test("a list may have the codes of a later release, but nothing that is no condi
   const later = { code: "LATER", severity: "problem", effect: "conflict", facts: {}, text: "is new" };
   expect<unknown>(asConditions([later])).toEqual([later]);
   const bad = ["", "null", "{}", "[null]", "[1]", JSON.stringify([{ ...later, facts: null }])];
-  expect(bad.map((text) => asConditions(jsonOf(text)))).toEqual(bad.map(() => undefined));
+  expect(bad.map((text) => asConditions(parseJson(text)))).toEqual(bad.map(() => undefined));
 });

@@ -1,8 +1,9 @@
 /** keelson.v1.Inspect/Overview: streams the state of all members to any number of clients. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import { asConditions, type Condition, conditionOf, jsonOf } from "../../base/conditions/condition.ts";
+import { asConditions, type Condition, conditionOf } from "../../base/conditions/condition.ts";
 import { fromRefusal, fromStatusErrors } from "../../base/conditions/older_texts.ts";
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
+import { parseJson } from "../../base/text/json_text.ts";
 import {
   type MemberState,
   MemberStateSchema,
@@ -244,7 +245,7 @@ function conditionsIn(
   { conditions, isDamaged, forkErrors, capacityErrors, diskError, autopilot }: MemberState,
 ): Condition[] {
   const errors = [...forkErrors, ...capacityErrors.length > 0 ? capacityErrors : [diskError]];
-  return asConditions(jsonOf(conditions)) ??
+  return asConditions(parseJson(conditions)) ??
     [
       ...isDamaged ? [conditionOf("DAMAGED")] : [],
       ...fromStatusErrors(errors),

@@ -117,12 +117,3 @@ export function asConditions(value: unknown): Condition[] | undefined {
     ["problem", "warning", "fine"].includes(one!.severity!) && one!.facts instanceof Object;
   return Array.isArray(value) && value.every(isValid) ? value : undefined;
 }
-
-/** Parses JSON. Returns undefined if the text is invalid or `null`. */
-export function jsonOf(text: string): Readonly<Record<string, unknown>> | undefined {
-  try {
-    return JSON.parse(text) ?? undefined;
-  } catch {
-    return undefined;
-  }
-}

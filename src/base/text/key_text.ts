@@ -69,3 +69,12 @@ export function urlText(bytes: Uint8Array): string {
 export function fitsPath(key: string): boolean {
   return !/(?:^|\/)\.{0,2}(?:\/|$)/.test(key);
 }
+
+/** Percent-decodes a text. An invalid encoding is returned unchanged. */
+export function percentDecoded(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}

@@ -1,7 +1,8 @@
 /** Fetches cluster-wide data from any Keelson member: conditions, autopilot actions, and the usage of namespaces. */
 
-import { asConditions, isAutopilots, jsonOf } from "../../base/conditions/condition.ts";
+import { asConditions, isAutopilots } from "../../base/conditions/condition.ts";
 import { fromRefusal } from "../../base/conditions/older_texts.ts";
+import { parseJson } from "../../base/text/json_text.ts";
 import { Inspect, Namespaces, type OverviewResponse } from "../../client/messages/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { readTenants } from "../../client/rollback/mod.ts";
@@ -65,7 +66,7 @@ export function withOverview(seen: Survey, overview: OverviewResponse | undefine
     const older = refusal.length === 0
       ? one.conditions
       : [...one.conditions.filter((own) => !isAutopilots(own)), ...refusal];
-    const conditions = one.response ? asConditions(jsonOf(state.conditions)) ?? older : one.conditions;
+    const conditions = one.response ? asConditions(parseJson(state.conditions)) ?? older : one.conditions;
     const told = state.connected_ids.length === 0
       ? undefined
       : { connectedIds: state.connected_ids, uptimeMs: Number(state.now_ms - state.start_ms) };

@@ -2,6 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { hostAndPort } from "../../base/addresses.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { HttpClient } from "../../io/outbound/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
@@ -18,7 +19,7 @@ export async function publishCa(invocation: Invocation): Promise<number> {
   try {
     if (!host) throw new Error("KUBERNETES_SERVICE_HOST is not set; outside a pod, use `keelson cert ca`");
     const path = `/api/v1/namespaces/${read("namespace")}/configmaps/${encodeURIComponent(name)}`;
-    const url = new URL(path, `https://${host.includes(":") ? `[${host}]` : host}:${port}`);
+    const url = new URL(path, `https://${hostAndPort(host, port)}`);
     const { status, body } = await new HttpClient(read("ca.crt"), {}).send(url, {
       method: "PATCH",
       headers: { authorization: `Bearer ${read("token")}`, "content-type": "application/merge-patch+json" },

@@ -3,12 +3,7 @@
  * which JSON.stringify cannot write nor JSON.parse read exactly, and text is escaped for HTML.
  */
 
-/** A string as Go's encoding/json writes it. */
-export function jsonString(text: string): string {
-  return JSON.stringify(text).replaceAll(/[<>&\u2028\u2029]/g, (character) => {
-    return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  });
-}
+import { jsonString } from "../../base/text/go_syntax.ts";
 
 /** A list of strings; an empty one is null, as a nil slice in Go. */
 export function jsonStrings(texts: readonly string[]): string {

@@ -1,6 +1,7 @@
 import { concatBytes, uint64Bytes, utf8 } from "../../base/bytes.ts";
+import { jsonString } from "../../base/text/go_syntax.ts";
 import { parseInteger } from "../../base/text/scalars.ts";
-import { idFromValue, jsonString, jsonStrings, parseWithIds } from "./json.ts";
+import { idFromValue, jsonStrings, parseWithIds } from "./json.ts";
 
 export interface ClusterMember {
   readonly id: bigint;

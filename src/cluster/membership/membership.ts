@@ -1,9 +1,9 @@
 import { assert } from "../../base/assert.ts";
 import { latin1, type Pair, utf8, utf8Text } from "../../base/bytes.ts";
+import { jsonString } from "../../base/text/go_syntax.ts";
 import { CLUSTER_VERSION } from "../../base/version.ts";
 import { type ChangeError, ChangeType, judgeChange, type MembershipChange } from "./change.ts";
 import { MembershipError } from "./error.ts";
-import { jsonString } from "./json.ts";
 import { type ClusterMember, idFromText, idText, memberFromJson, memberJson } from "./member.ts";
 import { compareVersions, parseVersion, type Version, versionText } from "./version.ts";
 

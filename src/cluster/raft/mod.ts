@@ -35,5 +35,6 @@ export type { OlderLog } from "./older_log.ts";
 export type { RaftOptions } from "./options.ts";
 export type { StepOutcome } from "./outcome.ts";
 export { Raft } from "./raft.ts";
+export { isVoteRequest } from "./terms.ts";
 export { ProgressState, type ProgressTracker } from "./tracker/mod.ts";
 export { RAFT_READS_MAX } from "./read_queue.ts";

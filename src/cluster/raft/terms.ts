@@ -47,7 +47,7 @@ function respondToEarlierTerm(state: State, { type, from }: Message): void {
   }
 }
 
-function isVoteRequest({ type }: Message): boolean {
+export function isVoteRequest({ type }: Message): boolean {
   return type === MessageType.VOTE || type === MessageType.PRE_VOTE;
 }
 

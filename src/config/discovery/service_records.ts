@@ -4,6 +4,7 @@
  */
 
 import { resolveSrv } from "node:dns/promises";
+import { hostAndPort } from "../../base/addresses.ts";
 
 export interface ServiceRecord {
   readonly name: string;
@@ -33,7 +34,7 @@ export interface DiscoveryQuery {
 export type LookUp = (name: string) => Promise<readonly ServiceRecord[]>;
 
 export function locationUrl({ scheme, host, port }: Location): string {
-  return `${scheme}://${host.includes(":") ? `[${host}]` : host}:${port}`;
+  return `${scheme}://${hostAndPort(host, port)}`;
 }
 
 /** Returns the locations in the SRV records, TLS ones first. Rejects if the lookups with and without TLS both fail. */

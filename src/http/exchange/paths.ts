@@ -1,5 +1,7 @@
 /** The path by which a request is routed. */
 
+import { percentDecoded } from "../../base/text/key_text.ts";
+
 /** All requests under /kv are routed by this one path, since a key may contain any bytes. */
 export const KEYS_PATH = "/kv";
 export const GATEWAY_PATH = "/v3";
@@ -14,7 +16,8 @@ const UNCLEAN_PATH = /\/\/|\/\.\.?(?:\/|$)/;
  */
 export function routeOf(sentPath: string): string {
   if (isBelow(KEYS_PATH, sentPath) || isBelow(KEYS_PATH, cleanPath(sentPath))) return KEYS_PATH;
-  const path = sentPath.includes("%") ? decoded(sentPath) : sentPath;
+  // A malformed path is left undecoded, and so matches no route.
+  const path = sentPath.includes("%") ? percentDecoded(sentPath) : sentPath;
   return path.startsWith(`${OLD_GATEWAY_PATH}/`) ? GATEWAY_PATH + path.slice(OLD_GATEWAY_PATH.length) : path;
 }
 
@@ -33,13 +36,4 @@ export function cleanPath(path: string): string {
 
 function isBelow(root: string, path: string): boolean {
   return path.startsWith(root) && (path.length === root.length || path[root.length] === "/");
-}
-
-function decoded(path: string): string {
-  try {
-    return decodeURIComponent(path);
-  } catch {
-    // A malformed path is left undecoded, and so matches no route.
-    return path;
-  }
 }

@@ -1,5 +1,6 @@
 /** Code that S3 and Azure Blob Storage share: addresses, and listings in pages of full keys. */
 
+import { percentDecoded } from "../../base/text/key_text.ts";
 import { ObjectsError, type ObjectsFault, type StoredObject } from "../objects.ts";
 
 export interface ListingPage {
@@ -56,15 +57,6 @@ export async function selectFolders(pages: AsyncIterable<ListingPage>, parent: s
   }
   found.delete("");
   return [...found].sort();
-}
-
-/** Percent-decodes a text. An invalid encoding is returned unchanged. */
-export function percentDecoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
 }
 
 /**

@@ -1,11 +1,11 @@
 import { assert } from "../../base/assert.ts";
 import { type ClusterMember, idText, isMemberId, quorumOf } from "../../cluster/membership/mod.ts";
 import type { PeerRequest, PeerResponse, Transport, TransportHandler } from "../../cluster/peer/mod.ts";
-import { type Message, MessageType } from "../../cluster/raft/mod.ts";
+import { isVoteRequest, type Message, MessageType } from "../../cluster/raft/mod.ts";
 import type { SnapshotDirectory } from "../../storage/snapshot_directory.ts";
 import type { PositionedSnapshot } from "../database/mod.ts";
 import type { Core } from "../core/mod.ts";
-import { asksForVote, type ForkGuard, type OriginReport } from "../integrity/mod.ts";
+import type { ForkGuard, OriginReport } from "../integrity/mod.ts";
 import { type LogHold, LogHolds, type LogHoldsParts } from "./log_holds.ts";
 import { textResponse } from "./peer_texts.ts";
 import { ProposalChecks } from "./proposal_checks.ts";
@@ -178,7 +178,7 @@ export class Peers implements TransportHandler {
   readonly #receiveCompared = (message: Message): void => {
     if (this.#rejectCommitBeyondLog(message)) return;
     // This member has lost entries that it acknowledged. Its vote could elect a leader that lacks them.
-    if (this.#isBehindHeartbeats && asksForVote(message)) return;
+    if (this.#isBehindHeartbeats && isVoteRequest(message)) return;
     if (message.type !== MessageType.PROPOSAL) return this.#take(message);
     // A long check takes several turns, in which the sender may be found to have forked.
     this.#proposalChecks.check(message, (sound) => this.#parts.forkGuard.isForked(sound.from) || this.#take(sound));

@@ -153,3 +153,10 @@ export type WaitingCall =
   & Patience
   & Pick<Call, "budget" | "startMs" | "part" | "onCancel">
   & Partial<Pick<Call, "metadata">>;
+
+/** Returns why the caller may not administer, or undefined if it may. */
+export function checkAdmin(auth: AuthStore, caller: Caller): AuthError | undefined {
+  if (!isRestricted(auth, caller)) return undefined;
+  const requester = caller.identify((user) => auth.checkAdmin(user) === undefined);
+  return typeof requester === "string" ? requester : auth.checkAdmin(requester);
+}

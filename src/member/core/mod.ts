@@ -18,6 +18,7 @@ export {
   accessVersion,
   ANONYMOUS,
   type Caller,
+  checkAdmin,
   clientNameOf,
   isNameless,
   isPatient,

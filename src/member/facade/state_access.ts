@@ -4,6 +4,7 @@ import type { Alarm } from "../../state/keyspace/mod.ts";
 import {
   type AccessOptions,
   type Caller,
+  checkAdmin,
   isRestricted,
   type MemberError,
   type Patience,
@@ -86,10 +87,7 @@ export class StateAccess {
 
   /** Whether the caller may administer. */
   checkAdmin(caller: Caller): AuthError | undefined {
-    if (!this.restricts(caller)) return undefined;
-    const { auth } = this.#replica.keyspace;
-    const requester = caller.identify((user) => auth.checkAdmin(user) === undefined);
-    return typeof requester === "string" ? requester : auth.checkAdmin(requester);
+    return checkAdmin(this.#replica.keyspace.auth, caller);
   }
 
   /**

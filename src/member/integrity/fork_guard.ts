@@ -28,7 +28,7 @@ import {
   quorumOf,
   type Witness,
 } from "../../cluster/membership/mod.ts";
-import { type Message, MessageType } from "../../cluster/raft/mod.ts";
+import { isVoteRequest, type Message, MessageType } from "../../cluster/raft/mod.ts";
 import { within } from "../../io/clock.ts";
 import type { IntegrityParts, OriginReport } from "./parts.ts";
 
@@ -130,7 +130,7 @@ export class ForkGuard {
     const { options: { transport }, membership, nowMs } = this.#parts;
     const { from, term } = message;
     let comparison = this.#comparisons.get(from);
-    const isCompared = comparison !== undefined && term <= comparison.term && !asksForVote(message) &&
+    const isCompared = comparison !== undefined && term <= comparison.term && !isVoteRequest(message) &&
       comparison.connection === transport!.activeSinceMs(from);
     // A peer that this member's log does not list yet cannot be asked. It compares the logs on its side.
     if (!isCompared && membership.get(from) !== undefined) {
@@ -206,7 +206,7 @@ export class ForkGuard {
 
   /** Whether the message asks for votes for a log that lacks entries which this member knows to be committed. */
   #isBelowFloor(message: Message): boolean {
-    if (!asksForVote(message)) return false;
+    if (!isVoteRequest(message)) return false;
     const { floor, failover } = this.#parts.data;
     return !floor.permits(failover.current(), { term: message.logTerm, index: message.index });
   }
@@ -325,8 +325,4 @@ export class ForkGuard {
 
 function isLeftToRaft(comparison: Comparison | undefined): boolean {
   return comparison !== undefined && comparison.silentCount >= SILENT_TIMEOUTS;
-}
-
-export function asksForVote({ type }: Message): boolean {
-  return type === MessageType.VOTE || type === MessageType.PRE_VOTE;
 }

@@ -1,3 +1,4 @@
+import { partitionPoint } from "../../base/binary_search.ts";
 import type { RaftLog } from "../../cluster/raft/mod.ts";
 
 /** Bytes of entries after which a new span begins: the precision of `forget`. */
@@ -72,13 +73,7 @@ export class LogSpans {
   termOrNone(index: number): number {
     if (index < this.#firstIndex || index > this.lastIndex) return -1;
     if (index === this.#firstIndex) return this.#firstTerm;
-    let low = 0;
-    let high = this.#spans.length - 1;
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (this.#spans[middle].lastIndex < index) low = middle + 1;
-      else high = middle;
-    }
-    return this.#spans[low].term;
+    const position = partitionPoint(this.#spans, (span) => span.lastIndex < index);
+    return this.#spans[Math.min(position, this.#spans.length - 1)].term;
   }
 }

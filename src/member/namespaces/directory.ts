@@ -1,4 +1,5 @@
 import { assert } from "../../base/assert.ts";
+import { partitionPoint } from "../../base/binary_search.ts";
 import { compareBytes, equalBytes, latin1 } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { Job, JobState } from "../../base/steps.ts";
@@ -293,14 +294,7 @@ export function sizeOf(record: RecordView): number {
 
 /** Returns the index at which `prefix` would be inserted among ordered namespaces. */
 function positionOf(namespaces: readonly Namespace[], prefix: Uint8Array): number {
-  let low = 0;
-  let high = namespaces.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (compareBytes(namespaces[middle].prefix, prefix) < 0) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return partitionPoint(namespaces, (namespace) => compareBytes(namespace.prefix, prefix) < 0);
 }
 
 /** The namespaces do not overlap each other, so only the two neighbors can overlap `prefix`. */

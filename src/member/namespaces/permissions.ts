@@ -3,7 +3,7 @@ import { MAINTENANCE_METADATA } from "../../base/namespace_limits.ts";
 import { isPermittedSoFar, leaseAccess } from "../../state/apply/mod.ts";
 import type { AuthError, KeySpan, Requester } from "../../state/auth/mod.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
-import { type Caller, isRestricted, permittedSpans, type WaitingCall } from "../core/mod.ts";
+import { type Caller, checkAdmin, isRestricted, permittedSpans, type WaitingCall } from "../core/mod.ts";
 
 export type AccessKind = "read" | "write";
 
@@ -31,10 +31,7 @@ export class Permissions {
   }
 
   checkAdmin(caller: Caller): AuthError | undefined {
-    const { auth } = this.#keyspace;
-    if (!isRestricted(auth, caller)) return undefined;
-    const requester = caller.identify((user) => auth.checkAdmin(user) === undefined);
-    return typeof requester === "string" ? requester : auth.checkAdmin(requester);
+    return checkAdmin(this.#keyspace.auth, caller);
   }
 
   /** See MAINTENANCE_METADATA. */

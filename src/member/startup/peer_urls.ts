@@ -1,4 +1,5 @@
 /** Compares lists of peer URLs. As in etcd, a host name equals the address that it resolves to. */
+import { hostAndPort } from "../../base/addresses.ts";
 import { type Clock, sleep } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import type { Network } from "../../io/net.ts";
@@ -55,7 +56,7 @@ export class PeerUrlComparison {
     for (;;) {
       try {
         const [address] = await network.resolve(host);
-        const resolved = `${address.includes(":") ? `[${address}]` : address}:${port}`;
+        const resolved = hostAndPort(address, port);
         if (address !== host) {
           log.info("resolved URL Host", { url, "host": `${bracketed}:${port}`, "resolved-addr": resolved });
         }

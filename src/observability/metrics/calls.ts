@@ -1,6 +1,7 @@
 /** The metrics of RPCs and HTTP endpoints, under the names that etcd and its libraries give them. */
 
 import type { ApiMetrics } from "../../api/mod.ts";
+import { goName } from "../../base/text/go_syntax.ts";
 import type { OperationsMetrics } from "../../http/mod.ts";
 import { Code, type Method } from "../../transport/rpc/call/mod.ts";
 import {
@@ -14,9 +15,7 @@ import {
 } from "../prometheus/mod.ts";
 
 /** Status codes as grpc-go names them: "DeadlineExceeded". */
-const CODE_NAMES: readonly string[] = Object.keys(Code).map((name) =>
-  name === "OK" ? name : name.toLowerCase().replace(/(?:^|_)(.)/g, (_, first: string) => first.toUpperCase())
-);
+const CODE_NAMES: readonly string[] = Object.keys(Code).map((name) => name === "OK" ? name : goName(name));
 
 const KINDS: Readonly<Record<Method["kind"], string>> = {
   unary: "unary",

@@ -1,5 +1,6 @@
 /** etcd's metrics of a member's role in the cluster, and of its requests. */
 
+import { goName } from "../../base/text/go_syntax.ts";
 import { ETCD_VERSION } from "../../base/version.ts";
 import { type Member, type OperationTimes, READ_ONLY_TXN, shortVersion } from "../../member/mod.ts";
 import { idText } from "../../cluster/membership/mod.ts";
@@ -8,9 +9,7 @@ import { counter, gauge, histogram, type HistogramSample, type Labels, type Metr
 
 /** etcd's label value for each operation, such as "DeleteRange" for DELETE_RANGE. */
 const OPERATION_NAMES: ReadonlyMap<number, string> = new Map([
-  ...Object.entries(RaftOperation).map(([name, operation]) =>
-    [operation, name.toLowerCase().replace(/(?:^|_)(.)/g, (_, first: string) => first.toUpperCase())] as const
-  ),
+  ...Object.entries(RaftOperation).map(([name, operation]) => [operation, goName(name)] as const),
   [READ_ONLY_TXN, "ReadonlyTxn"],
 ]);
 

@@ -1,6 +1,7 @@
 import { Worker } from "node:worker_threads";
 import { type Condition } from "../../base/conditions/condition.ts";
 import { assert } from "../../base/assert.ts";
+import { within } from "../../io/clock.ts";
 import { Budget } from "../../transport/admission/mod.ts";
 import { newTally } from "../../base/tally.ts";
 import { type ClientAddress, type ClientServerOptions, divide, logProblems, type Outage } from "../../http/mod.ts";
@@ -244,10 +245,8 @@ function terminateWithin(delayMs: number, fronts: readonly Front[]): Promise<boo
   return resolvesWithin(delayMs, Promise.all(fronts.map((front) => front.terminate())));
 }
 
-function resolvesWithin(delayMs: number, promise: Promise<unknown>): Promise<boolean> {
-  const late = Promise.withResolvers<boolean>();
-  const timer = systemClock.after(delayMs, () => late.resolve(false));
-  return Promise.race([promise.then(() => true), late.promise]).finally(() => timer.cancel());
+async function resolvesWithin(delayMs: number, promise: Promise<unknown>): Promise<boolean> {
+  return await within(systemClock, delayMs, promise.then(() => true)) ?? false;
 }
 
 function sharedCell(): Int32Array {

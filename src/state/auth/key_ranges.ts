@@ -1,3 +1,4 @@
+import { partitionPoint } from "../../base/binary_search.ts";
 import { compareBytes, EMPTY_BYTES, isFromKey } from "../../base/bytes.ts";
 import { BackwardRanges } from "./backward_ranges.ts";
 import { endOf, type Permission, PermissionType } from "./permission.ts";
@@ -32,7 +33,7 @@ export class KeyRanges {
       this.#backwardRanges ??= new BackwardRanges(this.#permissions);
       return this.#backwardRanges.covers(key, rangeEnd);
     }
-    const index = this.#lastStartingUpTo(key);
+    const index = partitionPoint(this.#starts, (start) => compareBytes(start, key) <= 0) - 1;
     if (index < 0) return false;
     const coveredEnd = this.#ends[index];
     if (coveredEnd === undefined) return true;
@@ -62,17 +63,6 @@ export class KeyRanges {
     } else if (lastEnd !== undefined && (end === undefined || compareBytes(end, lastEnd) > 0)) {
       this.#ends[last] = end;
     }
-  }
-
-  #lastStartingUpTo(key: Uint8Array): number {
-    let low = 0;
-    let high = this.#starts.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (compareBytes(this.#starts[middle], key) <= 0) low = middle + 1;
-      else high = middle;
-    }
-    return low - 1;
   }
 }
 

@@ -1,4 +1,5 @@
 import { assert } from "../../base/assert.ts";
+import { partitionPoint } from "../../base/binary_search.ts";
 import { uninitializedBytes } from "../../base/memory/native_bytes.ts";
 import { WATCH_BLOCK_SIZE_MAX } from "./limits.ts";
 import { DeferredCopy, NO_ROW } from "../mvcc/mod.ts";
@@ -223,14 +224,7 @@ export class Batch extends EventSums {
   markAt(history: WatchedStore, minRevision: number): BatchPosition | undefined {
     if (minRevision <= this.firstMain) return undefined;
     const marks = this.#marks ??= this.#makeMarks(history);
-    let low = 0;
-    let high = marks.length - 1;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (marks[middle].main < minRevision) low = middle + 1;
-      else high = middle;
-    }
-    return marks[low];
+    return marks[Math.min(partitionPoint(marks, (mark) => mark.main < minRevision), marks.length - 1)];
   }
 
   /** Events left after filtering. */

@@ -6,3 +6,5 @@ export const WATCH_BLOCK_SIZE_MAX = 256 << 10;
 export const WATCH_FOUND_MAX = 1024;
 /** The number of watchers that one step visits, for example to remove them or to send progress notifications. */
 export const WATCH_CHORE_WATCHERS = 1024;
+/** Encoded bytes that cost as much of a step's budget as a visited row. */
+export const BYTES_PER_UNIT = 1024;

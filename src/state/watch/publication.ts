@@ -1,14 +1,11 @@
 import { assert } from "../../base/assert.ts";
-import { WATCH_FOUND_MAX } from "./limits.ts";
+import { BYTES_PER_UNIT, WATCH_FOUND_MAX } from "./limits.ts";
 import { NO_ROW, RecordView } from "../mvcc/mod.ts";
 import { Batch, EventCache } from "./batch.ts";
 import type { HistoryPin } from "./watched_store.ts";
 import type { Output } from "./outbox.ts";
 import type { Registry } from "./registry.ts";
 import type { Interest, Watcher } from "./watcher.ts";
-
-/** Encoded bytes that cost as much of a step's budget as a visited row. */
-const BYTES_PER_UNIT = 1024;
 
 /**
  * Gives each revision to the synced watchers, one after another: first its rows are gathered by interest, then the

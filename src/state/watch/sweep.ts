@@ -1,4 +1,4 @@
-import { WATCH_FOUND_MAX } from "./limits.ts";
+import { BYTES_PER_UNIT, WATCH_FOUND_MAX } from "./limits.ts";
 import { RecordView } from "../mvcc/mod.ts";
 import { Batch } from "./batch.ts";
 import type { Registry } from "./registry.ts";
@@ -6,9 +6,6 @@ import { type Interest, SweptInterest, type Watcher, WatcherList, WatcherState }
 
 /** The most rows, or runs of adjacent rows, that one sweep holds in all its batches. Then it delivers all of them. */
 export const WATCH_GATHERED_ROWS_MAX = 1 << 17;
-
-/** Encoded bytes that cost as much of a step's budget as a visited row. */
-const BYTES_PER_UNIT = 1024;
 
 /**
  * One walk through the history for many watchers that are behind, from the earliest revision that one wants to the

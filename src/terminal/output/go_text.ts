@@ -1,19 +1,9 @@
-/** Texts as Go's `fmt` and `encoding/json` write them. */
+/** Texts as Go's `fmt` writes them. */
 
+import { GO_ESCAPES } from "../../base/text/go_syntax.ts";
 import { rawBytes } from "../../base/text/raw_text.ts";
 
 const strictDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-const ESCAPES = new Map(Object.entries({
-  "\x07": "\\a",
-  "\b": "\\b",
-  "\f": "\\f",
-  "\n": "\\n",
-  "\r": "\\r",
-  "\t": "\\t",
-  "\v": "\\v",
-  '"': '\\"',
-  "\\": "\\\\",
-}));
 const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u;
 
 /** Quotes bytes like Go's %q. They need not be valid UTF-8. */
@@ -27,7 +17,7 @@ export function quoted(bytes: Uint8Array): string {
     }
     const code = char.codePointAt(0)!;
     offset += code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x10000 ? 3 : 4;
-    text += ESCAPES.get(char) ?? (PRINTABLE.test(char) ? char : escaped(code));
+    text += GO_ESCAPES.get(char) ?? (PRINTABLE.test(char) ? char : escaped(code));
   }
   return `"${text}"`;
 }
@@ -51,14 +41,6 @@ export function characterAt(bytes: Uint8Array, offset: number): string | undefin
 function escaped(code: number): string {
   if (code < 0x20 || code === 0x7f) return `\\x${code.toString(16).padStart(2, "0")}`;
   return code < 0x10000 ? `\\u${code.toString(16).padStart(4, "0")}` : `\\U${code.toString(16).padStart(8, "0")}`;
-}
-
-/** Encodes a JSON string with Go's escapes for HTML. */
-export function jsonText(text: string): string {
-  return JSON.stringify(text).replace(
-    /[<>&\u2028\u2029]/g,
-    (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`,
-  );
 }
 
 /** Formats a lease ID like Go's %016x. */

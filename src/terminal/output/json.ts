@@ -1,9 +1,9 @@
 /** `--write-out=json`: writes messages as Go does, with exact 64-bit numbers and without zero values. */
 
 import { base64 } from "../../base/bytes.ts";
+import { jsonString } from "../../base/text/go_syntax.ts";
 import * as messages from "../../client/messages/mod.ts";
 import type { Schema } from "../../client/messages/mod.ts";
-import { jsonText } from "./go_text.ts";
 import type { Format, Kind, Responses } from "./responses.ts";
 
 /** Returns a message's fields as JSON `"name":value` strings. */
@@ -14,7 +14,7 @@ function members(schema: Schema<unknown>, message: unknown): string[] {
     const one = (value: unknown): string => {
       if (field.schema !== undefined) return json(field.schema(), value);
       if (value instanceof Uint8Array) return `"${base64(value)}"`;
-      return typeof value === "string" ? jsonText(value) : String(value);
+      return typeof value === "string" ? jsonString(value) : String(value);
     };
     if (Array.isArray(value)) {
       if (value.length > 0) written.push(`"${name}":[${value.map(one).join(",")}]`);
@@ -94,11 +94,11 @@ export const JSON_FORMAT: Format = {
     `{"Header":${header === undefined ? "null" : json(messages.ResponseHeader, header)},` +
     `"Events":${list(events, (event) => json(messages.Event, event))},` +
     `"CompactRevision":${compact_revision},"Canceled":${canceled},"Created":${created},` +
-    `"CancelReason":${jsonText(cancel_reason)}}\n`,
+    `"CancelReason":${jsonString(cancel_reason)}}\n`,
   ],
 
   grant: ({ response: { header, ID, TTL, error } }) =>
-    withHeader(header, `"ID":${ID}`, `"TTL":${TTL}`, `"Error":${jsonText(error)}`),
+    withHeader(header, `"ID":${ID}`, `"TTL":${TTL}`, `"Error":${jsonString(error)}`),
   revoke: plain<"revoke">(messages.HeaderResponse),
   keepAlive: ({ response: { header, ID, TTL } }) => withHeader(header, `"ID":${ID}`, `"TTL":${TTL}`),
   timeToLive: ({ response: { header, ID, TTL, grantedTTL, keys } }) =>
@@ -125,20 +125,20 @@ export const JSON_FORMAT: Format = {
   endpointHealth: (all) => [
     `${
       list(all, ({ endpoint, isHealthy, took, error }) =>
-        `{"endpoint":${jsonText(endpoint)},"health":${isHealthy},"took":${jsonText(took)}` +
-        `${error === "" ? "" : `,"error":${jsonText(error)}`}}`)
+        `{"endpoint":${jsonString(endpoint)},"health":${isHealthy},"took":${jsonString(took)}` +
+        `${error === "" ? "" : `,"error":${jsonString(error)}`}}`)
     }\n`,
   ],
   endpointStatus: (all) => [
     `${
       list(all, ({ endpoint, response }) =>
-        `{"Endpoint":${jsonText(endpoint)},"Status":${json(messages.StatusResponse, response)}}`)
+        `{"Endpoint":${jsonString(endpoint)},"Status":${json(messages.StatusResponse, response)}}`)
     }\n`,
   ],
   endpointHashKv: (all) => [
     `${
       list(all, ({ endpoint, response }) =>
-        `{"Endpoint":${jsonText(endpoint)},"HashKV":${json(messages.HashKVResponse, response)}}`)
+        `{"Endpoint":${jsonString(endpoint)},"HashKV":${json(messages.HashKVResponse, response)}}`)
     }\n`,
   ],
 

@@ -134,10 +134,6 @@ export class Scheduler {
     return account !== undefined && this.tryRun(account) ? undefined : this.wait(account);
   }
 
-  pacingOf(account: TimeAccount | undefined): Pacing {
-    return { wait: () => this.wait(account), pace: () => this.pace(account) };
-  }
-
   /** Runs `task` for each item in order: synchronously if there are few items, and otherwise one per step. */
   forEach<Item>(account: TimeAccount, items: readonly Item[], task: (item: Item) => void): void {
     if (items.length <= TASKS_AT_ONCE_MAX) return items.forEach(task);

@@ -13,6 +13,7 @@
  */
 
 import { latin1 } from "../../base/bytes.ts";
+import { timeText } from "../../base/text/time_text.ts";
 import { type ChainRequest, TlsError } from "../../io/net.ts";
 import { ChainCertificate } from "./chain_certificate.ts";
 import { DerError } from "../../base/tls/der.ts";
@@ -228,10 +229,6 @@ function rejected({ holder }: ChainCertificate, reason: string): Problem {
 
 function bad(text: string): Problem {
   return { text, alert: "bad_certificate" };
-}
-
-function timeText(ms: number): string {
-  return new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
 }
 
 /** Verifies a server's chain without the runtime's help: `TlsOptions.verify` of the gRPC client. */

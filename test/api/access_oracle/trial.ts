@@ -3,7 +3,8 @@ import { create, type DescMessage, fromBinary, type MessageInitShape, toBinary }
 import { latin1 } from "../../../src/base/bytes.ts";
 import { Auth, AuthenticateResponseSchema } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { Code, RpcError } from "../../../src/transport/rpc/call/call.ts";
-import { type LocalCallOptions, startStream, startUnary, wholeMessage } from "../../../src/transport/rpc/call/local.ts";
+import { type LocalCallOptions, startStream, startUnary } from "../../../src/transport/rpc/call/local.ts";
+import { wholeMessage } from "../../harness/whole_message.ts";
 import { Random } from "../../simulation/world/random.ts";
 import { TestMember } from "../../harness/member.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";

@@ -4,9 +4,10 @@ import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Inspect, type SlowCall } from "../../../src/gen/keelson/v1/inspect_pb.ts";
-import { startUnary, type UnaryMethod, wholeMessage } from "../../../src/transport/rpc/call/local.ts";
+import { startUnary, type UnaryMethod } from "../../../src/transport/rpc/call/local.ts";
 import { type Shown, TestMember } from "../../harness/member.ts";
 import { enableAccess, logIn } from "../../harness/users.ts";
+import { wholeMessage } from "../../harness/whole_message.ts";
 
 const { slowCalls } = Inspect.method;
 

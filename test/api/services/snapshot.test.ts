@@ -7,14 +7,10 @@ import { type SnapshotResponse, SnapshotResponseSchema } from "../../../src/gen/
 import type { Clock } from "../../../src/io/clock.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import { Code, RpcError } from "../../../src/transport/rpc/call/call.ts";
-import {
-  type LocalStreamCall,
-  startStream,
-  type StreamMethod,
-  wholeMessage,
-} from "../../../src/transport/rpc/call/local.ts";
+import { type LocalStreamCall, startStream, type StreamMethod } from "../../../src/transport/rpc/call/local.ts";
 import { systemClock, systemCrypto } from "../../../src/io/system/mod.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
+import { wholeMessage } from "../../harness/whole_message.ts";
 
 const CHUNK_SIZE = 32 * 1024;
 

@@ -1,6 +1,6 @@
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
-import { isWildcardHost } from "../../../base/addresses.ts";
+import { hostAndPort, isWildcardHost } from "../../../base/addresses.ts";
 import type { ByteStream, ListenAddress } from "../../net.ts";
 import { systemClock } from "../clock.ts";
 
@@ -35,7 +35,7 @@ export function formatAddress(address: string | undefined, port: number | undefi
   if (address === undefined || address === "" || port === undefined) return "@";
   const isMapped = address.startsWith(MAPPED) && address.includes(".");
   if (isMapped) return `${address.slice(MAPPED.length)}:${port}`;
-  return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
+  return hostAndPort(address, port);
 }
 
 /** As `Network.resolve`. */

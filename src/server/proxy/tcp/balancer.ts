@@ -1,5 +1,7 @@
 /** Chooses the endpoint for the next connection: by priority, then by weight (RFC 2782), then round-robin. */
 
+import { hostAndPort } from "../../../base/addresses.ts";
+
 /** Share of the connections that goes to endpoints without weight where others have one (etcd's value). */
 const GATEWAY_UNWEIGHTED_SHARE = 0.01;
 
@@ -21,7 +23,7 @@ export class Remote {
   constructor(endpoint: ServiceEndpoint) {
     const { host, port } = endpoint;
     this.endpoint = endpoint;
-    this.address = `${host.includes(":") ? `[${host}]` : host}:${port}`;
+    this.address = hostAndPort(host, port);
   }
 }
 

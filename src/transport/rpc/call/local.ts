@@ -8,7 +8,6 @@
  * 3. After `cancel` the handler's responses are dropped, and the caller's promise rejects with the cause.
  */
 
-import { assert } from "../../../base/assert.ts";
 import type { MemoryBudget } from "../../admission/mod.ts";
 import { countUntilReceived, NO_BUFFER_SPACE } from "./room.ts";
 import {
@@ -65,22 +64,6 @@ export const NO_METADATA: Metadata = {
   get: () => undefined,
   entries: () => [],
 };
-
-/** Reads a message whose bytes are all in this thread's memory, and closes it. */
-export function wholeMessage(message: LocalMessage): Uint8Array {
-  if (message instanceof Uint8Array) return message;
-  try {
-    const bytes = new Uint8Array(message.size);
-    for (let offset = 0; offset < bytes.length;) {
-      const size = message.read(bytes.subarray(offset));
-      assert(size > 0, "the bytes of the message are at hand");
-      offset += size;
-    }
-    return bytes;
-  } finally {
-    message.close();
-  }
-}
 
 /** Reads a whole message, waiting for its bytes if necessary, and closes it. */
 export async function gatherMessage(message: LocalMessage): Promise<Uint8Array> {

@@ -48,7 +48,6 @@ export {
   type StreamMethod,
   type StreamReceiver,
   type UnaryMethod,
-  wholeMessage,
 } from "./local.ts";
 export { type MethodTable, pathOf } from "./paths.ts";
 export { CALL_EVICTED, NO_BUFFER_SPACE, RESPONSE_DROPPED, RESULT_TOO_LARGE, retryWithRoom } from "./room.ts";

@@ -1,17 +1,7 @@
 import { bytesFromLatin1 } from "../../../base/bytes.ts";
+import { GO_ESCAPES } from "../../../base/text/go_syntax.ts";
 
 const strictDecoder = new TextDecoder("utf-8", { fatal: true });
-const ESCAPES = new Map([
-  ["\x07", "\\a"],
-  ["\b", "\\b"],
-  ["\f", "\\f"],
-  ["\n", "\\n"],
-  ["\r", "\\r"],
-  ["\t", "\\t"],
-  ["\v", "\\v"],
-  ['"', '\\"'],
-  ["\\", "\\\\"],
-]);
 
 /** An error quotes at most this many bytes of a header value. Clients refuse large trailers, and escaping is slow. */
 export const QUOTED_SIZE_MAX = 2048;
@@ -22,7 +12,7 @@ export function goQuote(value: string): string {
   const text = headerText(value);
   let quoted = '"';
   for (const char of text) {
-    const escape = ESCAPES.get(char);
+    const escape = GO_ESCAPES.get(char);
     if (escape !== undefined) quoted += escape;
     else if (char < " " || char === "\x7f" || (text === value && char > "\x7f")) {
       quoted += `\\x${char.charCodeAt(0).toString(16).padStart(2, "0")}`;

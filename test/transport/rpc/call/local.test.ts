@@ -10,7 +10,6 @@ import {
   startUnary,
   type StreamMethod,
   type UnaryMethod,
-  wholeMessage,
 } from "../../../../src/transport/rpc/call/local.ts";
 import {
   Code,
@@ -20,6 +19,7 @@ import {
   type StreamCall,
   type UnaryCall,
 } from "../../../../src/transport/rpc/call/call.ts";
+import { wholeMessage } from "../../../harness/whole_message.ts";
 
 const CANCELED = new RpcError(Code.CANCELED, "context canceled");
 
