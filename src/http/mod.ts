@@ -5,7 +5,7 @@
  *
  * Every request but native gRPC takes one path, and the folders follow it:
  *
- *     server/     listeners; the first bytes of a connection choose the engine, HTTP/1.1 or HTTP/2 (both in `transport`)
+ *     server/     listeners; a connection's first bytes choose the engine, HTTP/1.1 or HTTP/2 (both in `transport`)
  *     exchange/   an engine's exchange becomes an `HttpRequest` with an `Outlet`, and is given to Hono
  *     app/        middleware (hosts, CORS, availability), and the apps that mount the routes
  *     routes/     each protocol's routes, and how its messages look

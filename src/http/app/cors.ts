@@ -51,7 +51,9 @@ function exposing(...names: string[]): HttpField[] {
   return [["access-control-expose-headers", [...names, "retry-after"].join(", ").toLowerCase()]];
 }
 
-/** Refuses foreign hosts and origins, responds to preflight requests, and adds the CORS headers to all other responses. */
+/**
+ * Refuses foreign hosts and origins, responds to preflight requests, and adds the CORS headers to all other responses.
+ */
 export function checkOrigin(
   access: AccessControl,
   rpcPaths: ReadonlySet<string>,

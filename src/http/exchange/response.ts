@@ -37,8 +37,8 @@ const BareResponse = class {} as typeof Response;
 Object.setPrototypeOf(BareResponse.prototype, Response.prototype);
 
 /**
- * A response that writes to the outlet itself. Nothing starts before `send`, so middleware may also drop it. It implements
- * only the members of `Response` that Hono reads. The others throw.
+ * A response that writes to the outlet itself. Nothing starts before `send`, so middleware may also drop it. It
+ * implements only the members of `Response` that Hono reads. The others throw.
  */
 export class DirectResponse extends BareResponse {
   override readonly status: number;

@@ -1,6 +1,6 @@
 /**
- * Parses header blocks (RFC 9112, sections 3 to 6) as a `HeadReader` has found them. If two programs could understand a block
- * differently, one request could be hidden inside another, so such blocks are refused.
+ * Parses header blocks (RFC 9112, sections 3 to 6) as a `HeadReader` has found them. If two programs could understand a
+ * block differently, one request could be hidden inside another, so such blocks are refused.
  *
  * Each line is decoded by itself. A slice of the block's text would keep all of that in memory, for as long as a
  * stream or a cache keeps one token.

@@ -1,6 +1,8 @@
 import { Buffer } from "node:buffer";
 
-/** A hash selects two slots. With only one, two of the lines that a browser sends would often keep evicting each other. */
+/**
+ * A hash selects two slots. With only one, two of the lines that a browser sends would often keep evicting each other.
+ */
 const SLOT_COUNT = 256;
 /** A longer line is parsed every time. */
 const LINE_SIZE_MAX = 512;
