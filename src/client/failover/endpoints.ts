@@ -137,7 +137,7 @@ export class Endpoints implements Supervisor {
   supervise(connection: Connection): void {
     this.#links.add(connection);
     if (this.#timer || this.closed.aborted) return;
-    // The timers of a hidden page are late although it is not busy.
+    // In a browser the clock never stops, because the timers of a hidden page are late even if it is not busy.
     if (!connection.transport.isInPage) this.#stopMs = this.now() + STEP_MS;
     this.#timer = setTimeout(() => {
       if (this.#stopMs < Infinity) this.#lostMs = performance.now() - this.#stopMs;

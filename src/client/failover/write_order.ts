@@ -1,6 +1,6 @@
 /**
- * The number of microtasks for which a reserved turn keeps later writes waiting. The reservation must end before any I/O,
- * since the program's code may itself await a later write. A timeout would never fire in a test with fake timers.
+ * The number of microtasks for which a reserved turn keeps later writes waiting. The reservation must end before any
+ * I/O, since the program's code may itself await a later write. A timeout would never fire in a test with fake timers.
  */
 const RESERVED_MICROTASKS_MAX = 1000;
 
@@ -14,8 +14,8 @@ export interface Turn {
 }
 
 /**
- * A turn in the circular list of unsent writes, which is sorted by `#number`. Outside the list, a turn links to itself. On
- * Node.js, draining a long array from its front would take quadratic time.
+ * A turn in the circular list of unsent writes, which is sorted by `#number`. Outside the list, a turn links to itself.
+ * On Node.js, draining a long array from its front would take quadratic time.
  */
 class LinkedTurn implements Turn {
   readonly #head: LinkedTurn;
@@ -63,7 +63,9 @@ export class WriteOrder {
     return new LinkedTurn(++this.#count, this.#head);
   }
 
-  /** Takes a turn for a write that the program is still building. Resolves to undefined if that fails or waits for I/O. */
+  /**
+   * Takes a turn for a write that the program is still building. Resolves to undefined if that fails or waits for I/O.
+   */
   async reserve(building: Promise<unknown>): Promise<Turn | undefined> {
     const turn = this.enter();
     let isBuilt = false;
