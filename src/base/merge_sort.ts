@@ -69,7 +69,8 @@ export class MergeSort {
 
   #chooseNextRuns(): void {
     const width = 2 * this.#width, start = this.#middle - this.#width, end = start + width;
-    // The merged run is the second of a wider pair, the last of the array, or the first of a pair whose second is unsorted.
+    // If the merged run is the second of a wider pair, that pair is merged next. The array's last run also moves up a
+    // level, even without a partner. Otherwise the run's partner is still unsorted, and is begun at width 1.
     const isSecond = (start & width) !== 0, isLast = end >= this.sorted.length;
     this.#width = isSecond || isLast ? width : 1;
     this.#middle = isSecond ? start : isLast ? end : end + 1;

@@ -42,8 +42,8 @@ export class Amount {
   #publishedUnits = 0;
 
   /**
-   * `place` is a name, or the number of a fixed cell. Other threads learn only of whole `unit`s, so most changes write
-   * nothing.
+   * `place` selects the shared cells: a name is hashed to two cells, and a number is the index of a fixed cell. This
+   * thread publishes its part only in multiples of `unit`, so most changes do not write to shared memory.
    */
   constructor(tally: Tally | undefined, place: string | number, unit: number) {
     this.#cells = tally?.cells;

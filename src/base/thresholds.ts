@@ -14,7 +14,8 @@ export const DISK_SIZE_FACTOR = 2.3;
 /** etcd's recommendation for the 99th percentile of WAL fsync latency. */
 export const FSYNC_WARNING_MS = 10;
 /**
- * A value cache above this fraction of the memory limit may not fit: a member holds two while it installs a snapshot.
+ * A value cache above this fraction of the memory limit may not fit, because a member has two value caches while it
+ * installs a snapshot.
  */
 export const VALUE_CACHE_WARNING_RATIO = 0.5;
 /** Unevictable memory is close to its limit from this fraction on: a second state, from a snapshot, may not fit. */

@@ -3,8 +3,8 @@
  * that loses, tears and reorders whatever was not synced. Paths are absolute or relative to the working directory.
  *
  * What a crash leaves (the contract both implementations are held to):
- * - file data is durable after `syncData` (or `sync`) resolved; unsynced writes may be lost, torn at 512-byte sectors
- *   or reordered;
+ * - file data is durable after `syncData` or `writeDurable` resolved; unsynced writes may be lost, torn at 512-byte
+ *   sectors or reordered;
  * - a created, renamed or removed name is durable after `syncDirectory` of its parent resolved;
  * - operations on one file issued without waiting for each other take effect in the order issued, except across a
  *   crash.
@@ -70,7 +70,7 @@ export interface File {
   /**
    * A hint that never fails: "cache" reads the range into the page cache, as single pages; "drop" frees its clean
    * pages. The calling thread submits the reads, and does not wait for them. Blocks that were allocated and never
-   * written need none.
+   * written are cached without a disk read.
    */
   readonly advise?: ((advice: Advice, position: number, size: number) => void) | undefined;
   /** Writes all of `data` at `position`, not yet durable. `data` must not change until it resolves. */

@@ -49,7 +49,7 @@ export interface ByteStream {
    * Gives up on an unreachable other side after 20 s of silence instead of 165 s, where the stream can do that (TCP).
    */
   shortenKeepAlive?(): void;
-  /** Stops and restarts `onData`. */
+  /** Stops calls of `onData` until `resume`. */
   pause(): void;
   resume(): void;
   /**
@@ -281,7 +281,7 @@ export interface HttpExchange {
   onData(listener: (chunk: Uint8Array) => void): void;
   /** The request body is complete. */
   onEnd(listener: () => void): void;
-  /** Stops and restarts the delivery of the request body; the client's flow-control window fills meanwhile. */
+  /** Stops the delivery of the request body until `resume`; the client's flow-control window fills meanwhile. */
   pause(): void;
   resume(): void;
 

@@ -30,9 +30,9 @@ export interface Objects {
   /** The object store's URL, as the user gave it. */
   readonly address: string;
   /**
-   * Stores an object, durable once this resolves. False if the name exists, possibly from an earlier attempt of this
-   * very call; that object stays as it is. Only two concurrent calls may both succeed, on a store without conditional
-   * writes.
+   * Stores an object, durable once this resolves. Resolves to false, and changes nothing, if the name exists, possibly
+   * from an earlier attempt of this very call. On an object store without conditional writes, concurrent calls for the
+   * same name may all succeed.
    */
   create(name: string, data: Uint8Array): Promise<boolean>;
   /** The object, or its first `sizeMax` bytes. Resolves to undefined if it does not exist. */

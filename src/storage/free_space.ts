@@ -13,9 +13,12 @@ import { SEGMENT_SIZE } from "./wal/mod.ts";
 
 const RESERVE_SHARE = 0.05;
 const RESERVE_SIZE_MAX = 4 * SEGMENT_SIZE;
-/** Rewrites and offline tools pass this, because they may use all free space. */
+/** A disk reserve of zero, for rewrites and offline tools, which may use all free space. */
 export const NO_RESERVE = 0;
-/** A file up to this size is written without a check: it fails as fast as the check would, and starves nothing. */
+/**
+ * A file up to this size is written without checking the free space. On a full disk the write fails as fast as the
+ * check would, and the file is too small to starve other writers.
+ */
 const UNCHECKED_SIZE_MAX = 1024 * 1024;
 /**
  * Bytes written between two syncs. A file system may write all dirty pages of other files before it completes a sync of
@@ -56,16 +59,17 @@ export function reserveOf({ totalSize }: Pick<DiskSpace, "totalSize">): number {
 }
 
 /**
- * Returns the cap on the reserve that a received database must leave free. That space and the space of the replaced
- * file are enough for a rewrite, so the member still admits puts (member/core/capacity_model.ts).
+ * Returns the most disk space that must stay free after a database of `size` bytes is received, even if the usual
+ * reserve is larger. Together with the `replacedSize` bytes of the database that it replaces, this is enough for a
+ * rewrite, so the member still admits puts (member/core/capacity_model.ts).
  */
 export function receivedReserveMax(size: number, replacedSize: number): number {
   return Math.max(0, Math.ceil((DISK_SIZE_FACTOR - 1) * size) - replacedSize);
 }
 
 /**
- * Bytes that must stay free while WAL segments are kept for others: for a rewrite, the reserve, and the member's own
- * WAL.
+ * Returns the disk space that must stay free while WAL segments are retained that the member itself no longer needs. It
+ * is the sum of the space for a database rewrite, the reserve, and four segments for the member's own WAL.
  */
 export function retentionReserve(space: DiskSpace, databaseSize: number): number {
   return (DISK_SIZE_FACTOR - 1) * databaseSize + reserveOf(space) + 4 * SEGMENT_SIZE;

@@ -157,7 +157,7 @@ export class SnapshotDirectory {
     }
   }
 
-  /** Removes the oldest snapshot files beyond `countMax` (0: none). Rejects with DiskError. */
+  /** Removes all but the newest `countMax` snapshot files. With 0, all are kept. Rejects with DiskError. */
   async purge(countMax: number): Promise<void> {
     if (countMax === 0) return;
     for (const name of (await this.#disk.list(this.path)).filter(isSnapshotFileName).slice(0, -countMax)) {

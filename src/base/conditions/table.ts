@@ -9,7 +9,10 @@
 
 /** "conflict" (members hold incompatible data) and "refusal" (puts are refused) are problems that fail `status`. */
 type Level = "conflict" | "refusal" | "problem" | "warning" | "fine";
-/** `cause` is for the summary of the cluster. */
+/**
+ * The definition of a condition. `text` and `remedy` are templates. `cause` is a short phrase that names the condition
+ * in the one-line summary of the cluster's health.
+ */
 export type Row = readonly [level: Level, text: string, remedy?: string, cause?: string];
 type Rows = Readonly<Record<string, Row>>;
 

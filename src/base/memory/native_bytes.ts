@@ -11,12 +11,12 @@ export function copyBytes(source: Uint8Array, start: number, end: number, target
 }
 
 /**
- * Allocates a large array without zeroing it, which would cost more than filling it. It may hold any earlier data of the
- * process, so the caller must never pass on a byte that it has not written.
+ * Allocates an array. A large one is not zeroed, since that would cost more than filling it. It may hold any earlier
+ * data of the process, so the caller must never pass on a byte that it has not written.
  */
 export function uninitializedBytes(size: number): Uint8Array {
   return size < UNINITIALIZED_SIZE_MIN ? new Uint8Array(size) : new Uint8Array(Buffer.allocUnsafeSlow(size).buffer);
 }
 
-/** Zeroing a smaller array costs less than its second view does. */
+/** A smaller array is zeroed, which costs less than creating a Buffer and then a Uint8Array view of it. */
 const UNINITIALIZED_SIZE_MIN = 16 * 1024;

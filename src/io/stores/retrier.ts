@@ -7,7 +7,7 @@ import { NeverReached } from "./transport.ts";
 
 export interface RetryPolicy {
   readonly attemptsMax: number;
-  /** The limit for a server that has never responded: a mistyped endpoint should be reported at once. */
+  /** The most attempts if the server has never responded. A mistyped endpoint should be reported at once. */
   readonly firstContactAttemptsMax: number;
   /** The first pause, which doubles with each attempt. Jitter shortens each pause by up to half. */
   readonly firstPauseMs: number;

@@ -19,8 +19,8 @@ const openLeases = () => openLibrary("libc.so.6", { fcntl: [["i32", "i32", "i32"
 let leases: ReturnType<typeof openLeases> | undefined;
 
 /**
- * Shrinks the file, unless it has a name or is open elsewhere, or that cannot be known. `fd` is its only descriptor
- * here.
+ * Truncates an unlinked file in steps. Does nothing if the file still has a name, or may be open elsewhere. `fd` must
+ * be this process's only descriptor for it.
  */
 export async function freeGradually(fd: number): Promise<void> {
   const { nlink, size } = await promisify(fs.fstat)(fd);

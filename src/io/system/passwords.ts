@@ -6,7 +6,7 @@ import { Worker } from "node:worker_threads";
 import { PASSWORD_SIZE_MAX, type PasswordHasher } from "../passwords.ts";
 import { threadUrl } from "./threads.ts";
 
-/** The memory limit must have this many bytes per thread. Each thread's runtime takes about a tenth of that. */
+/** The process's memory limit divided by this size limits the number of threads. Each uses about a tenth of it. */
 const MEMORY_PER_THREAD = 128 * 1024 * 1024;
 /** Milliseconds after which a thread that hashes passwords ends, if there was nothing to hash. */
 const PASSWORD_IDLE_MS = 60_000;

@@ -39,8 +39,8 @@ true satisfies Handles<CompactionRequest, "revision" | "physical">;
 true satisfies Handles<typeof LeaseGrantResponseField, "header" | "ID" | "TTL" | "error">;
 
 /**
- * A transaction of more bytes than this is decoded in several steps. A smaller one has at most about 8,000 operations:
- * that many are all empty, take a millisecond to decode, and are then refused.
+ * A transaction of more bytes than this is decoded in several steps. A smaller one needs only one: at worst it consists
+ * of about 8,000 empty operations, which take a millisecond to decode and are then refused.
  */
 export const TXN_TURN_SIZE_MAX = 16 * 1024;
 

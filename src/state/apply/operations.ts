@@ -66,8 +66,8 @@ export function* finishRange(job: RangeJob, reservation: Reservation): Steps<"do
 }
 
 /**
- * Deletes a range step by step. `reservation` holds the deleted records, if the request asks for them and a caller
- * waits.
+ * Deletes a range step by step. If the request has `prevKv`, the deleted records are returned, and their memory is
+ * charged to `reservation`. Without a reservation no caller waits for the response, so they are not collected.
  */
 export function* deleteSteps(
   keyspace: Keyspace,

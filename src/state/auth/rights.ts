@@ -28,7 +28,7 @@ export class RightsIndex {
   #allRevision = 0;
   #changes: Map<string, AccessChange> | "all" = new Map();
 
-  /** `derive` is called if the user's rights are not known. It returns undefined if there is no such user. */
+  /** Returns a user's rights from the cache, or else from `derive`. Returns undefined if there is no such user. */
   of(username: string, derive: (username: string) => Rights | undefined): Rights | undefined {
     let rights = this.#byUser.get(username);
     if (rights === undefined && (rights = derive(username)) !== undefined) this.#byUser.set(username, rights);

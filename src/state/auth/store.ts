@@ -387,8 +387,9 @@ export class AuthStore {
   }
 
   /**
-   * Called when this store, loaded from a snapshot, replaces `earlier`. It inherits the revisions of unchanged
-   * passwords and the logout indexes, which say more than a snapshot does.
+   * Called when this store, loaded from a snapshot, replaces `earlier`. It takes over two facts that a snapshot lacks:
+   * the auth revision at which each unchanged password was set, and up to which index logouts were skipped rather than
+   * applied by this process.
    */
   succeed(earlier: AuthStore): void {
     for (const [name, revision] of earlier.#passwordRevisions) {

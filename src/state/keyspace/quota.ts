@@ -60,20 +60,20 @@ export class Quota {
     return this.used / this.limit;
   }
 
-  /** Whether a request of that cost fits. One that stores nothing always does. */
+  /** Whether `cost` more bytes fit into the quota. A request that stores nothing always fits. */
   hasRoomFor(cost: number): boolean {
     const spareSize = this.limit - this.#leasesSize - cost;
     if (cost === 0 || this.#store.chargedSize < spareSize) return true;
     if (!this.#store.isCompacting) return false;
-    // The alarm stops the whole cluster, so only rows that are known to be retained may raise it.
+    // The NOSPACE alarm stops the whole cluster, so count only the rows that are known to survive the compaction.
     this.measure();
     return this.#kept.chargedSize < spareSize;
   }
 
   /**
-   * One step of adding up the rows that a running compaction keeps; true when the sizes are exact. A compaction may
-   * hold its rows for minutes: it is paced, it waits for a rewrite or a slow reader, and every load of a database
-   * repeats it.
+   * Does one step of adding up the rows that a running compaction keeps, and returns true once the sizes are exact. The
+   * quota does not wait for the other rows to be removed, because that may take minutes: a compaction is paced, waits
+   * for a rewrite or a slow reader, and is repeated at every load of a database.
    */
   measure(): boolean {
     const store = this.#store;

@@ -98,9 +98,12 @@ export class CompactionJob {
     return this.#phase === DONE;
   }
 
-  // etcd hashes the rows that a compaction keeps: here, the survivors. Its two exceptions, for an empty set and for
-  // tombstones at the previous compaction, cannot occur, because a row of the compacted revision itself always
-  // survives.
+  /**
+   * Hashes the rows up to the compact revision, removes those that do not survive, and returns the remaining budget. As
+   * in etcd, a row at or before the previous compaction is hashed only if it survives this one. etcd has two
+   * exceptions, for an empty set of survivors and for tombstones at the previous compaction. Neither can apply, because
+   * a row of the compacted revision itself always survives.
+   */
   #sweep(budget: number, removalsMax: number): number {
     const history = this.#state.history;
     // A replaced store's hash is never requested. With a damaged value, a hash from stored checksums would hide the
@@ -145,14 +148,14 @@ export class CompactionJob {
       }
       this.#row = history.chunkEnd(chunk);
       history.tidy(chunk);
-      // Packing copies the chunk's columns.
+      // Charge the step's budget for `tidy`, which may have copied the chunk's arrays to pack it.
       left -= 100;
       if (left < 0) return left;
     }
     return this.#beginMove(left);
   }
 
-  /** Removes a key from the index. Its newest row is a tombstone, which is removed, too. */
+  /** Removes the key of `row` from the index. `row` is its newest row, a tombstone that the caller then removes. */
   #removeKey(row: number): void {
     const { history, index } = this.#state;
     history.locateKey(row);

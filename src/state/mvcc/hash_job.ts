@@ -136,7 +136,10 @@ export class HashJob {
     this.#finish();
   }
 
-  /** Returns whether `first`, which is on disk, can be hashed in this step. Otherwise the next one begins with it. */
+  /**
+   * Loads the value of the row `first` from the disk, and returns whether it can be hashed in this step. If not, the
+   * next step begins with this row.
+   */
   #tryToLoad(first: number): boolean {
     const window = this.#window;
     const isOutside = first >= this.#windowEnd;

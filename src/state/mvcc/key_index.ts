@@ -28,9 +28,9 @@ const MERGED_MAX = INDEX_NODE_KEYS - (INDEX_NODE_KEYS >> 2);
 const LOADED_KEYS = INDEX_NODE_KEYS - (INDEX_NODE_KEYS >> 3);
 
 /**
- * A leaf built by `load` computes its prefix and heads only at its Nth search, because that reads every key, and each
- * is a cache miss. `load` reads two keys of a leaf, and the earlier searches six each. Computing them at the first
- * search took a fifth of a restart's WAL replay.
+ * A leaf built by `load` computes its prefix and heads only when it has been searched this many times. Computing them
+ * reads every key of the leaf, each with a cache miss, whereas `load` reads two keys and a search without heads six.
+ * Computing them at the first search took a fifth of a restart's WAL replay.
  */
 const PREPARING_SEARCH = 4;
 

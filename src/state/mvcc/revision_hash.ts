@@ -40,8 +40,8 @@ export class RevisionHash {
   }
 
   /**
-   * As `addWithoutReading`, but a value that is in memory and in a file counts by the checksum that it was written
-   * with.
+   * Like `addWithoutReading`, but uses the stored checksum of every evictable value that a database file has, even if
+   * the value is also in memory.
    */
   addAsWritten(chunk: HistoryChunk, position: number): number {
     if ((chunk.flagsAt(position) & EVICTABLE) === 0) return this.add(chunk, position);

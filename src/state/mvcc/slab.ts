@@ -15,12 +15,9 @@ import { assert } from "../../base/assert.ts";
 import { uninitializedBytes } from "../../base/memory/native_bytes.ts";
 import { EMPTY_BYTES, freeBuffer } from "../../base/bytes.ts";
 
-/**
- * The store's slabs (src/state/mvcc): buffers of this size hold the records. A full one is followed by the next; how
- * many there may be is decided by the quota (`--quota-backend-bytes`), not here.
- */
+/** The size of a slab. This file does not limit the number of slabs; the quota (`--quota-backend-bytes`) does. */
 export const SLAB_SIZE = 4 * 1024 * 1024;
-/** A record above this gets a buffer of its own instead of leaving the end of a slab unused (at most an eighth). */
+/** A larger record gets a buffer of its own, so that at most an eighth of a slab stays unused at its end. */
 export const LARGE_RECORD_SIZE = SLAB_SIZE / 8;
 /**
  * The largest share of unevictable memory that removed rows may still occupy after a compaction. They count against the

@@ -570,8 +570,8 @@ export class Store {
   }
 
   /**
-   * Asks the newest file for the cache's limit, which falls as the store grows. `otherSize`: bytes to leave to another
-   * store.
+   * Updates the value cache's limit from `ValueFile.cacheSizeMax`. The limit falls as the store's unevictable memory
+   * grows. `otherSize` is the bytes of memory to leave for another store.
    */
   resizeCache(otherSize = 0): void {
     const { files, cache } = this.#state.history;

@@ -38,11 +38,9 @@ export class Block {
   }
 }
 
-/**
- * The size of the reused buffer for published events, and of the smallest event that uses it. Smaller arrays are cheap
- * to allocate.
- */
+/** The size of the reused buffer for published events. */
 export const WATCH_EVENT_BUFFER_SIZE = 1 << 20;
+/** The smallest event that uses the reused buffer. Smaller arrays are cheap to allocate. */
 const WATCH_BUFFERED_EVENT_SIZE_MIN = 1000;
 
 /**
@@ -162,7 +160,7 @@ export class Batch extends EventSums {
   lastMain = 0;
   /** Whether the sizes of prev_kv are counted, so that the events can be sent with them. */
   readonly countsPrevious: boolean;
-  /** The work done for this batch so far, in encoded bytes. Copies are converted to bytes of equal cost. */
+  /** The work done for this batch so far, in encoded bytes. A copy adds the bytes that take as long to encode. */
   encodedSize = 0;
   readonly #compactRevision: number;
   /** See row_runs.ts. */

@@ -3,8 +3,8 @@ import { Sweep } from "./sweep.ts";
 import type { Client, Watcher } from "./watcher.ts";
 
 /**
- * How many rows behind the head the watchers of each sweep may be. With one sweep for all, a watcher that has missed a
- * moment would wait while others go through hours of history.
+ * There is one sweep for each item, which takes the watchers that are at most that many rows behind the head. With one
+ * sweep for all, a watcher that is only slightly behind would wait while others go through hours of history.
  */
 const LEVEL_ROWS = [1 << 12, 1 << 16, 1 << 20, Infinity];
 
@@ -14,7 +14,10 @@ export class CatchUp {
   readonly #sweeps: readonly Sweep[];
   /** Clients whose outboxes have space again. Their parked watchers go back to a sweep. */
   readonly #resuming: Client[];
-  /** Levels of the sweeps begin here, so that they differ from those of the predecessor. */
+  /**
+   * The level of the first sweep. A level is the number by which a watcher refers to its sweep, so these sweeps use
+   * other levels than those of the CatchUp that this one replaced.
+   */
   readonly #firstLevel: number;
 
   /** `predecessor` is the CatchUp of a store that was replaced. It still has to release its watchers. */

@@ -61,7 +61,7 @@ export class WatchHub {
     return this.#output.queuedSize;
   }
 
-  /** Events given to transports so far, and those that wait for clients to read. */
+  /** Events given to transports so far. */
   get sentEventCount(): number {
     return this.#output.sentEventCount;
   }

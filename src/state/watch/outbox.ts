@@ -82,13 +82,13 @@ export class Output {
   guestQueuedSize = 0;
   /** Bytes taken from all outboxes so far. */
   takenSize = 0;
-  /** Events given to transports so far, and events that wait in the outboxes. */
+  /** Events given to transports so far. */
   sentEventCount = 0;
+  /** Events that wait in the outboxes. */
   queuedEventCount = 0;
-  /**
-   * The set identifies stream-wide progress notifications. The latest is cached, and shared by all streams' heartbeats.
-   */
+  /** The messages that are progress notifications for a whole stream. */
   readonly progressMessages = new WeakSet<Uint8Array>();
+  /** The latest progress notification, which the heartbeats of all streams share. */
   #progress: { readonly header: Uint8Array; readonly message: Uint8Array } | undefined = undefined;
   readonly #ready = new RingBuffer<ReadyOutbox>();
   readonly #readyGuests = new RingBuffer<ReadyOutbox>();

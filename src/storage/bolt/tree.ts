@@ -24,8 +24,9 @@ import {
 import type { Output } from "./output.ts";
 import type { RowCursor } from "./rows.ts";
 
-/** The most rows that one step plans, and the approximate bytes that one step writes. */
+/** The most rows that one step plans. */
 const BOLT_STEP_ROWS_MAX = 4096;
+/** The approximate bytes that one step writes. */
 const BOLT_STEP_SIZE = 256 * 1024;
 
 /** A leaf of several rows is not larger than this; it is put together in one piece of the output's buffer. */

@@ -42,11 +42,13 @@ const FIRST_TXID = 2;
 interface Part {
   readonly name: Uint8Array;
   readonly tree: Tree;
-  /** The number of existing rows that are written again, and the existing root, which stays if no row is added. */
+  /** The number of existing rows that are written again. */
   readonly presentRows: number;
+  /** The bucket's existing root page, which stays if no row is added. */
   readonly presentRoot: number;
-  /** The number of existing pages that stay in use if the bucket changes, and if it does not. */
+  /** The number of the bucket's existing pages that stay in use if it changes. */
   readonly keptPages: number;
+  /** The number of the bucket's existing pages, all of which stay in use if it does not change. */
   readonly presentPages: number;
 }
 

@@ -39,8 +39,9 @@ export class LogReader {
   metadata: WalMetadata | undefined;
   hardState: HardState = { term: 0, vote: 0n, commit: 0 };
   readonly snapshots: WalSnapshot[] = [];
-  /** Index of the last entry, or of the start position; and the entry's term. */
+  /** The index of the last entry read, or of the start position if no entry follows it. */
   lastIndex: number;
+  /** The term of the last entry read. */
   #lastTerm = 0;
 
   readonly #from: WalPosition;
@@ -181,8 +182,8 @@ export class LogReader {
   }
 
   /**
-   * Handles an entry that the start position includes. Entries read before it, with higher indexes, were replaced when
-   * it was written.
+   * Handles an entry at or before the start position. If entries after the start position were read before it, this
+   * entry overwrote them in the Raft log, so they are discarded.
    */
   #earlierEntry({ index, term }: Entry, offset: number): void {
     this.#startTerm = index === this.#from.index ? term : 0;

@@ -58,7 +58,10 @@ const ZERO_AHEAD_APPEND_SIZE_MAX = 32 << 10;
 
 /** A sync that takes longer is worth a warning (etcd's threshold). */
 const SLOW_SYNC_MS = 1000;
-/** After the next segment could not be allocated, the current one grows by this fraction before it is tried again. */
+/**
+ * If the next segment cannot be allocated, the current one keeps growing. The allocation is retried once it has grown
+ * by the segment size divided by this number.
+ */
 const CUT_RETRY_FRACTION = 16;
 const COPY_BLOCK_SIZE = 1 << 20;
 /** The first segment while it is written into an existing directory. */

@@ -47,14 +47,14 @@ const SMALL_SIZE_MAX = 64 * 1024;
 const QUEUED_FRACTION = 1 / 4;
 /** Requests that have made no progress for this long are assumed to be blocked behind requests that wait for memory. */
 const BLOCKED_MS = STALL_MS / 2;
-/** A margin for responses on their way to a front thread, which are not counted yet. */
+/** A margin that memory checks add for responses on their way to a front thread, which no budget has charged yet. */
 const UNSEEN_SIZE = 2 * 1024 * 1024;
 /** The retry delay for a client that has exceeded a limit on memory, connections or calls. */
 export const CLIENT_WAIT_MS = 1000;
 /** The shortest retry delay at a rate limit. An earlier retry would find the same requests still counted. */
 const CLIENT_WAIT_MS_MIN = 20;
 
-/** Bytes held for one client, against a limit. */
+/** The memory budget of one client: it tracks the bytes that the server holds for the client, and limits them. */
 export interface MemoryBudget {
   /** Reserves `size` bytes. Returns false, and reserves nothing, if that would exceed the limit. */
   tryReserve(size: number): boolean;
@@ -69,10 +69,11 @@ export interface MemoryBudget {
   /** Returns the limit that `size` more bytes of lasting memory (as for watchers) would exceed, if any. */
   lastingLimit?(size: number): LastingLimit | undefined;
   /**
-   * Returns the guest limit that `size` more bytes would exceed, and counts the refusal. `lastingLimit` applies too.
+   * Returns the guest limit that `size` more bytes would exceed, if any, and records the refusal in the metrics. It
+   * does not check `lastingLimit`, which applies to guests too.
    */
   admitGuestMemory?(size: number, nowMs: number): GuestLimit | undefined;
-  /** Starts counting output that this client has not read. See `SparePool.hold`. */
+  /** Starts charging output that this client has not read to the unsent pool. See `SparePool.hold`. */
   holdUnsent?(onStall: () => void): Holding;
   /** Counts and logs that the client was refused memory, or was evicted from it. */
   noteRefusal?(): void;
@@ -114,7 +115,7 @@ export class BudgetShare implements MemoryBudget {
   readonly time: TimeAccount;
   readonly #budget: Pools;
   #address: ClientAccount;
-  /** The user who calls on this connection, or its address. */
+  /** The account of the user who calls on this connection or, without a user, the account of the client address. */
   #client: ClientAccount;
   #tenant: ClientAccount | undefined = undefined;
   #vote: TenantVote | undefined = undefined;
@@ -241,7 +242,10 @@ export class BudgetShare implements MemoryBudget {
     return hasRoom(pool, used - allowance, this.#ofClient(callsOf), more) && this.#clientHasRoom(more, Fraction.CALLS);
   }
 
-  /** Whether the server has space, ignoring this client's share. It is used for responses that cannot be rebuilt. */
+  /**
+   * Whether `size` more bytes fit into the server's memory budget, ignoring this client's share of it. It is used for
+   * messages that cannot be rebuilt.
+   */
   canOverrun(size: number): boolean {
     return this.#budget.pooledSize + size <= this.#budget.limit;
   }
@@ -251,7 +255,10 @@ export class BudgetShare implements MemoryBudget {
     return this.#budget.unsent.hold(account, () => (this.noteRefusal(), onStall()));
   }
 
-  /** `onEvict` has to drop the input, and refuse the request or connection to which it belongs. */
+  /**
+   * Returns a counter that charges unprocessed input to this client in the unread pool. If the pool evicts the input,
+   * `onEvict` has to drop it, and refuse the request or connection to which it belongs.
+   */
   unreadInput(onEvict: () => void): UnreadInput {
     return new UnreadInput(() => this.#budget.unread.hold(this.#client, () => (this.noteRefusal(), onEvict())));
   }
@@ -287,7 +294,8 @@ export class BudgetShare implements MemoryBudget {
     const hasAllowance = !this.#address.isOfGuests || this.#transit + size <= GUEST_ALLOWANCE_SIZE;
     if (hasAllowance && this.#isWithinAllowance(this.#transit, size)) return true;
     const { transitSpace, limits } = this.#budget;
-    // Small reservations may take more than large ones, so a connection full of large calls still serves them.
+    // Small reservations may fill more of the transit pool than large ones, so that a connection full of large calls
+    // still serves small calls.
     const isSmall = this.isSmall(total), weight = isSmall ? 1 / 2 : 1;
     return hasRoom(transitSpace, weight * (this.#transit + size), weight * this.#ofClient(transitOf), size) &&
       weight * (this.#client.transit.used + size) <= limits.clientBytesMax * TRANSIT_FRACTION &&
@@ -358,8 +366,8 @@ export class BudgetShare implements MemoryBudget {
   }
 
   /**
-   * Counts a call that begins, and `cost` bytes for it, until `endCall`. False: there is no space, and nothing is
-   * counted.
+   * Counts a new call as open, and reserves `cost` bytes of memory for it, until `endCall`. Returns false, and does
+   * neither, if the memory is refused.
    */
   tryBeginCall(cost: number): boolean {
     if (cost > 0 && !this.tryReserve(cost)) return false;
@@ -386,7 +394,10 @@ export class BudgetShare implements MemoryBudget {
     this.#countFor(client, 1);
   }
 
-  /** Records the tenant of a permitted request, if it has one. The connection follows the tenant of most requests. */
+  /**
+   * Records the tenant of a permitted request, if it has one. The connection is charged to the tenant that most of its
+   * recent requests name.
+   */
   noteTenant(tenant: NamedTenant | undefined): void {
     if (this.#address.isOfGuests) return;
     if ((this.#vote ??= new TenantVote()).add(tenant)) this.setTenant(tenant?.id);
@@ -408,7 +419,10 @@ export class BudgetShare implements MemoryBudget {
     this.onTenant?.(id);
   }
 
-  /** Admits a call that has just begun, and counts its connection as used. Otherwise counts and returns the refusal. */
+  /**
+   * Checks a call that has just begun against the limits on open calls and on connections per client. Returns undefined
+   * if the call is admitted. Otherwise it records the refusal in the metrics, and returns it.
+   */
   #admitCall(): Wait | undefined {
     const budget = this.#budget;
     if (!budget.limitsCalls) return undefined;
@@ -453,7 +467,8 @@ export class BudgetShare implements MemoryBudget {
   }
 
   /**
-   * A guest's call has begun. The connection counts for the guests from now on, unless a user's call may be open on it.
+   * Records that a guest has begun a call. The connection is charged to the guests' tenant from now on, unless a user's
+   * call may be open on it.
    */
   noteGuestCall(): void {
     if (this.#address.isOfGuests || this.#servesUsers && this.#callCount > 1) return;
@@ -536,7 +551,8 @@ export class BudgetShare implements MemoryBudget {
   }
 
   /**
-   * Returns the use of a pool by the connection's tenant or, without one, the larger of its address's and its user's.
+   * Returns the bytes that this connection's client holds, as `sizeOf` reads them from an account. A connection with a
+   * tenant uses the tenant's account. Any other uses its address's or its user's account, whichever holds more.
    */
   #ofClient(sizeOf: (account: ClientAccount) => number): number {
     if (this.#tenant !== undefined) return sizeOf(this.#tenant);
@@ -554,7 +570,8 @@ export class BudgetShare implements MemoryBudget {
   }
 
   /**
-   * A connection also gets `allowanceSize` of lasting memory and of memory in transit, however much its client holds.
+   * Whether `held + more` bytes fit into the connection's allowance, and `more` into the server's budget. A connection
+   * gets `allowanceSize` each of lasting memory and of memory in transit, however much its client holds.
    */
   #isWithinAllowance(held: number, more: number): boolean {
     return held + more <= this.#budget.allowanceSize && this.canOverrun(more);

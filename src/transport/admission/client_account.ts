@@ -26,8 +26,9 @@ export class ClientAccount {
   /** The account's bytes in the allowance pool and in the shared pool. */
   readonly allowance: Amount;
   readonly shared: Amount;
-  /** The parts of `shared` that are lasting, and in transit. */
+  /** The bytes of `shared` that are lasting memory, as for watchers. */
   readonly lasting: Amount;
+  /** The bytes of `shared` that are memory in transit. */
   readonly transit: Amount;
   /** The part of `lasting` that is within `allowanceSize` on each connection: see `chargedOf`. */
   readonly exemptLasting: Amount;
@@ -128,7 +129,8 @@ export function clientAddress(remoteAddress: string): string {
 
 export const allowanceOf = (account: ClientAccount): number => account.allowance.used;
 /**
- * The bytes that count against a client's share. Without `exemptLasting`, a proxy's many watches would fill the share.
+ * The bytes that count against a client's share of the shared pool. The first `allowanceSize` of each connection's
+ * lasting memory is exempt, or the many watches behind one proxy would fill the share.
  */
 export const chargedOf = (account: ClientAccount): number => account.shared.used - account.exemptLasting.used;
 export const lastingOf = (account: ClientAccount): number => account.lasting.used;

@@ -17,7 +17,7 @@ import { RateMeter } from "./rate_meter.ts";
 
 /** The ID of the tenant that all guest connections form. */
 export const GUEST_TENANT = "\0guests";
-/** The part of a limit up to which guests are admitted. */
+/** Guests are admitted only while all clients together use at most this fraction of each of the server's limits. */
 export const GUEST_FRACTION = 1 / 2;
 /**
  * The memory in transit that a guest connection gets without waiting. Its next request may be a user's login or
@@ -63,13 +63,19 @@ export class Guests {
     this.#levels = levels;
   }
 
-  /** Newcomers are not counted, or a burst of connections that await their handshakes would get every guest refused. */
+  /**
+   * Whether open connections have begun to use the slots reserved for users. Newcomers are not counted, or a burst of
+   * connections that await their handshakes would get every guest refused.
+   */
   get areConnectionsFull(): boolean {
     const { connections: { used, limit }, newcomers } = this.#levels;
     return used - newcomers.count.used > limit - this.#reservedCount;
   }
 
-  /** Whether enough of the reserved connections are left after `moreCount` further ones. */
+  /**
+   * Whether, with `moreCount` more connections open, as many of the slots reserved for users would stay free as a
+   * newcomer of this kind must leave.
+   */
   hasRoomForNewcomer(kind: keyof typeof RESERVE_LEFT_FRACTIONS, moreCount: number): boolean {
     const { used, limit } = this.#levels.connections;
     return limit - used - moreCount >= Math.floor(RESERVE_LEFT_FRACTIONS[kind] * this.#reservedCount);
@@ -88,7 +94,10 @@ export class Guests {
     return used > GUEST_FRACTION * limit;
   }
 
-  /** Memory in transit does not count, since calls wait for it. */
+  /**
+   * Whether a guest may have `size` more bytes of the memory budget. Memory in transit is treated as free, since calls
+   * can wait for it.
+   */
   hasRoomFor(size: number): boolean {
     const { allowancePool, sharedPool, transitPool } = this.#levels;
     return sharedPool.used - transitPool.used + size <= GUEST_FRACTION * sharedPool.limit &&

@@ -60,7 +60,7 @@ const queues = new WeakMap<Clock, HandshakeQueue>();
  * in its source's share of CPU time. 10,000 of them take seconds, so a strict FIFO would let a crowd shut out everyone
  * else:
  *
- * - A source has one place at a time, so a flood from one address delays only that address.
+ * - A source is in the queue at most once, so a flood from one address delays only that address.
  * - Lanes take turns, so peers do not wait for clients, nor services for guests.
  * - Each iteration begins with the newest source, so a health probe need not wait for a crowd that came before it.
  *

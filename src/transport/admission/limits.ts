@@ -8,8 +8,9 @@ export const CONNECTIONS_LEFT_MAX = 2048;
 export const STALL_PROGRESS_MIN = 16 * 1024;
 export const STALL_MS = 10_000;
 /**
- * A client gets memory of each kind only while all that it holds stays below a fraction of what the other clients
- * leave. The fractions rise, so a client that has reached its limit for one kind still gets the later kinds.
+ * Limits on one client's total memory, as fractions of the space that other clients leave in the shared pool. The
+ * client is granted memory of a kind only while its total stays within the fraction for that kind. The fractions rise,
+ * so a client that is refused one kind still gets the later kinds.
  */
 export const Fraction = {
   /** Requests beyond the client's part of the transit pool: see `BudgetShare.mayBorrow`. */

@@ -1,18 +1,24 @@
 /**
  * The totals and limits of a server, and the accounts of its clients. `budget.ts` divides them among connections.
  *
- * | memory          | holds                                       | limit                | when full     | why it is separate                |
- * | --------------- | ------------------------------------------- | -------------------- | ------------- | --------------------------------- |
- * | `allowancePool` | the first 16 KiB of each connection's calls | 1/4 of the budget    | refuses       | small calls succeed under load    |
- * | `sharedPool`    | the next three rows                         | the other 3/4        |               |                                   |
- * | - calls         | open calls and their queues                 | `Fraction.CALLS`     | refuses       | they cannot wait                  |
- * | - lasting       | watchers; what a burst of requests borrows  | 15/16 of that pool   | refuses       | a wait for it might never end     |
- * | - `transitPool` | requests, results and conversions           | 1/2 of what is left  | calls wait    | bursts leave space for the others |
- * | `overdrafts`    | one reservation per stage and thread        | beyond the budget    | calls wait    | waiting calls cannot deadlock     |
- * | `unsent`        | what clients of HTTP streams have not read  | what the pools leave | ends a stream | a paused client delays no call    |
- * | `unread`        | input that cannot be processed yet          | what `unsent` leaves | evicts input  | it has been read already          |
+ * The memory budget has these pools:
  *
- * `Use` chooses the row for a reservation, and `Fraction` limits one client's part of the shared pool.
+ * - `allowancePool`, 1/4 of the budget, holds the first 16 KiB of each connection's calls, so that small calls succeed
+ *   under load. When it is full, they are refused.
+ * - `sharedPool`, the other 3/4 of the budget, holds three kinds of memory:
+ *   - The memory of open calls and their queues. They cannot wait, so they are refused beyond `Fraction.CALLS`.
+ *   - *Lasting* memory, for watchers and for what a burst of requests borrows. Watchers are refused beyond 15/16 of the
+ *     shared pool. They do not wait, because this memory might never be released.
+ *   - Memory *in transit* (`transitPool`), for requests, results and conversions. It gets half of the space that
+ *     lasting memory leaves in the shared pool, so that bursts leave space for the other kinds. Calls wait for it.
+ * - `overdrafts` are granted beyond the budget, so that waiting calls cannot deadlock. On each thread, one reservation
+ *   per stage of a call may have one, and the others wait.
+ * - `unsent` holds output that clients of HTTP streams have not read, so that a paused client delays no call. It uses
+ *   the space that is free in the first two pools. When it is full, a stream is ended.
+ * - `unread` holds input that was read from a socket but cannot be processed yet. It uses the free space that `unsent`
+ *   leaves. The input is already in memory, so when this pool is full, some of it is evicted.
+ *
+ * `Use` chooses the pool for a reservation, and `Fraction` limits one client's part of the shared pool.
  */
 import { type ClientAccount, ClientAccounts, clientAddress, lastingOf } from "./client_account.ts";
 import { Guests } from "./guests.ts";
@@ -28,11 +34,12 @@ import { Amount, type Tally } from "../../base/tally.ts";
 export const RPC_BUFFERED_BYTES_MAX = 256 * 1024 * 1024;
 /** The smallest budget that an operator may set: a few requests of etcd's maximum size. */
 export const BUFFERED_BYTES_MIN = 16 * 1024 * 1024;
-/** A connection's allowance is this size, or this fraction of a small budget. */
+/** The largest allowance of a connection: the bytes that its calls may hold in `allowancePool`. */
 export const ALLOWANCE_SIZE_MAX = 16 * 1024;
+/** A connection's allowance is also limited to this fraction of the memory budget. */
 const ALLOWANCE_SIZE_FRACTION = 1 / 64;
 const ALLOWANCE_POOL_FRACTION = 1 / 4;
-/** The part of the shared pool, and of a client's own limit, that may be in transit. */
+/** The fraction of the shared pool, and of the per-client memory limit, that may be used as memory in transit. */
 export const TRANSIT_FRACTION = 1 / 2;
 /** The server is crowded while calls hold more than this fraction of the shared pool's space not used by watchers. */
 const CROWDED_FRACTION = 1 / 8;
@@ -41,12 +48,16 @@ const CROWDED_FRACTION = 1 / 8;
  * however many watches are admitted.
  */
 const LASTING_POOL_FRACTION = 15 / 16;
-/** A client must leave free this fraction of the lasting memory that it holds, for the watches of other clients. */
+/**
+ * A client gets more lasting memory only if some stays free for the watches of other clients. The amount that must stay
+ * free is this fraction of the lasting memory that the client already holds.
+ */
 export const LASTING_LEFT_FRACTION = 1 / 32;
 /** The operator is warned while less than this part of the shared pool is left for watches. */
 const LASTING_MARGIN_FRACTION = 1 / 32;
-/** Metrics name this many of the clients that hold the most memory, if they hold at least this size. */
+/** The metrics name this many clients: those that hold the most memory. */
 const CLIENT_METRICS_MAX = 10;
+/** The metrics do not name a client that holds fewer bytes than this. */
 const CLIENT_METRICS_SIZE_MIN = 1024 * 1024;
 
 /** The operator's limits, other than the size of the budget. Default of each: Infinity. */
@@ -56,10 +67,13 @@ export interface ClientLimits {
   readonly callsMax?: number;
   /** Requests per second. A request that transfers many bytes counts as several. */
   readonly requestsMax?: number;
-  /** The same three limits for each client, and the limit on its bytes beyond its connections' allowances. */
+  /** The connections on which one client may call. */
   readonly clientConnectionsMax?: number;
+  /** The calls that one client may have open at the same time. */
   readonly clientCallsMax?: number;
+  /** The requests per second of one client. */
   readonly clientRequestsMax?: number;
+  /** The bytes of memory that one client may hold beyond the allowances of its connections. */
   readonly clientBytesMax?: number;
   /** Bytes that the result of one call may take beyond the whole budget. Default: 0. */
   readonly resultExcessMax?: number;
@@ -113,14 +127,14 @@ export class Pools {
   /** What one connection may hold in `allowancePool`. */
   readonly allowanceSize: number;
   readonly transitPool: Pool;
-  /** The part of `sharedPool` that is lasting. */
+  /** The bytes of `sharedPool` that are lasting memory, as for watchers. */
   readonly lasting: Amount;
   readonly overdrafts: Amount;
   readonly unsent: SparePool;
   readonly unread: SparePool;
   /** The queues of calls that wait for memory, one for each stage of a call. See `Use`. */
   readonly queues: readonly WaitQueue[];
-  /** While `sharedPool` holds less, responses need no reservation: see `MemoryBudget.isTight`. */
+  /** While `sharedPool` holds fewer bytes than this, `MemoryBudget.isTight` is false for every client. */
   readonly unreservedSizeMax: number;
   /** Called when a client is refused memory. */
   onBytesRefused: ((address: string) => void) | undefined = undefined;
@@ -129,8 +143,9 @@ export class Pools {
   readonly requests = new RateMeter();
   readonly guests: Guests = new Guests(this);
   readonly newcomers: Newcomers;
-  /** Whether any limit applies to calls, and whether a rate limit does. */
+  /** Whether a new call must be checked against any limit on calls, request rate or connections per client. */
   readonly limitsCalls: boolean;
+  /** Whether a rate limit is set, for the server or per client. */
   readonly limitsRequests: boolean;
   readonly #counters: BigInt64Array;
   readonly #addresses: ClientAccounts;
@@ -350,7 +365,7 @@ export class Pools {
 
 /**
  * Whether an address that holds `heldCount` connections may take one of the `leftCount` free ones. As in `hasRoom`, it
- * can get two thirds, or more once CONNECTIONS_LEFT_MAX applies.
+ * can get two thirds of the connections that other addresses do not use, or more once CONNECTIONS_LEFT_MAX applies.
  */
 function mayConnect(heldCount: number, leftCount: number): boolean {
   return Math.min(Math.floor(heldCount / 2), CONNECTIONS_LEFT_MAX) < leftCount;

@@ -36,20 +36,26 @@ export type Use = typeof Use[keyof typeof Use];
  * left, sees `isOver` and can hold nothing more.
  */
 export class Reservation implements Waiter {
-  /** The work cannot wait or be repeated, so it may exceed its client's share while the server has space. */
+  /**
+   * Set for work that cannot wait or be repeated. The reservation may then exceed its client's share of the memory
+   * budget, as long as the budget as a whole has space.
+   */
   isOwed = false;
   /** The total size that the last failed `tryHold` or `tryExpect` would have needed. */
   neededSize = 0;
   readonly #budget: MemoryBudget;
   readonly #use: Use;
-  /** Undefined if the memory is counted by plain `#budget.tryReserve`, and not in the pool for its `Use`. */
+  /**
+   * The connection's share, through which memory is charged to the pool for `#use`. It is undefined for `Use.CALL`, and
+   * if the budget is not a `BudgetShare`. Memory is then reserved with `#budget.tryReserve`.
+   */
   readonly #share: BudgetShare | undefined;
   #held = 0;
-  /** The part of `#held` that is outside the pools. */
+  /** The bytes of `#held` that were granted as an overdraft, beyond all pools: see `WaitQueue`. */
   #overdraft = 0;
-  /** The part of `#held` that is outside the transit pool: see `BudgetShare.mayBorrow`. */
+  /** The bytes of `#held` that were borrowed because the transit pool was full: see `BudgetShare.mayBorrow`. */
   #borrowed = 0;
-  /** The part of `#held` that was expected and is not used yet. */
+  /** The bytes of `#held` that `expect` or `tryExpect` reserved in advance, and that `tryHold` has not claimed yet. */
   #spare = 0;
   #isOverdrawn = false;
   #isOver = false;

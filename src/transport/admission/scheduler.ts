@@ -18,8 +18,9 @@ import { CREDIT_MS_MAX, QUANTUM_MS, TimeAccount } from "./time_account.ts";
 /** Once clients have used this much time in one iteration, nothing more runs inline, even for accounts with credit. */
 export const INLINE_MS_MAX = 10;
 /**
- * A backlog's time slice is at least as long as the time since its last one, up to this limit. Applying more writes
- * makes iterations longer and queues more events, so with a fixed slice watchers would fall further and further behind.
+ * Queued client work gets a time slice at least as long as the time since its previous slice, up to this limit.
+ * Applying more writes makes iterations longer and queues more events, so with a fixed slice watchers would fall
+ * further and further behind.
  */
 export const SLICE_MS_MAX = 3;
 /** The maximum number of queued steps in one event-loop iteration. */
@@ -27,7 +28,8 @@ export const STEPS_MAX = 128;
 /** Estimated apply time that a contended account may have in flight. Every other client's write waits behind it. */
 export const PENDING_MS_MAX = 2;
 /**
- * Input is held for pending writes no longer than this at a time: without a quorum, pings and reads must still arrive.
+ * The longest time for which a client's input is left unread because it has too many writes in flight. Without a quorum
+ * those writes do not complete, but the client's pings and reads must still be served.
  */
 export const HOLD_MS_MAX = 50;
 /** `forEach` runs this many tasks at once, which covers the calls of most lost connections. */
@@ -54,10 +56,13 @@ export class Scheduler {
   #isHoldTimerSet = false;
   #isApplyBehind = false;
 
-  /** The account that ran last, whether it is being charged, when charging began, and when it must yield. */
+  /** The account that ran last. */
   #current: TimeAccount | undefined = undefined;
+  /** Whether elapsed time is being charged to `#current`. */
   #isCharging = false;
+  /** When charging began. */
   #enteredMs = 0;
+  /** When the running work must yield. */
   #deadlineMs = 0;
   /** Whether the account that entered last competes with another. Time slices are short then. */
   #isContended = false;

@@ -14,12 +14,16 @@ import { Amount, type Tally } from "../../base/tally.ts";
 import { chargedOf, type ClientAccount } from "./client_account.ts";
 import { STALL_MS, TALLY_UNIT_SIZE } from "./limits.ts";
 
-/** A pool always gets LEAST_FRACTION of a limit, however much else is held, and at most MOST_FRACTION of the budget. */
+/**
+ * A pool may use at least LEAST_FRACTION of the memory budget, however much the other pools hold, and at most
+ * MOST_FRACTION of it. One client's unsent output likewise gets at least LEAST_FRACTION of the per-client memory limit.
+ */
 const LEAST_FRACTION = 1 / 16, MOST_FRACTION = 1 / 2;
 /** Eviction frees this fraction of the pool's space, so that the holders need not be sorted again for each write. */
 const FREED_FRACTION = 1 / 16;
 /**
- * A thread can evict only its own holders. If they hold less than this fraction of the space, other threads must evict.
+ * A thread can evict only its own holders. If they hold less than this fraction of the pool's limit, the thread leaves
+ * eviction to the other threads.
  */
 const THREAD_FRACTION = 1 / 8;
 /** The indexes of the two pools among the fixed cells of a `Tally`. */
@@ -98,7 +102,7 @@ export class SparePool {
   trim(nowMs: number = this.#nowMs): void {
     this.#nowMs = nowMs;
     this.#isTrimDue = false;
-    // One item may exceed the space, since a watcher must get a revision of any size.
+    // The pool may exceed its limit by the size of its largest item, since a watcher must get a revision of any size.
     let overdraft = 0;
     for (const { size } of this.#items.values()) overdraft = Math.max(overdraft, size);
     const excess = [...this.#holders].filter(({ client }) => this.#isExceeded(client, 1, overdraft))
@@ -128,11 +132,13 @@ export class SparePool {
   /** Whether all clients together, or `client` alone, hold more than `fraction` of their space plus `overdraft`. */
   #isExceeded(client: ClientAccount, fraction: number, overdraft: number): boolean {
     const { limit, pooledSize, limits, unsent } = this.#pools;
-    // Input yields to output, so that uploads cannot end the streams of paused watchers.
+    // Unsent output reduces the space for unread input, but not the reverse, so that uploads cannot end the streams of
+    // paused watchers.
     const takenSize = pooledSize + (this.#kind === "unread" ? unsent.size.used : 0);
     const space = Math.min(spaceWithin(limit, takenSize), MOST_FRACTION * limit);
     if (exceeds(this.size, fraction * space + overdraft)) return true;
-    // Requests wait because their client is at its own limit, so that limit cannot also apply to their input.
+    // The per-client memory limit applies only to output. Input may be unread because its client has reached that
+    // limit, and such requests must wait instead of being evicted.
     return this.#kind === "unsent" &&
       exceeds(client.unsent, fraction * spaceWithin(limits.clientBytesMax, chargedOf(client)) + overdraft);
   }

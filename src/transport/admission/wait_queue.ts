@@ -90,7 +90,8 @@ export class WaitQueue {
   }
 
   /**
-   * Ends a connection's waiters, except every second partly granted one, which can continue with the released memory.
+   * Ends a connection's waiters. Of those that already hold some memory, every second one is spared, so that it can
+   * continue with the memory that the others release.
    */
   endWaitersOf(connection: object): void {
     let partlyGrantedCount = 0;

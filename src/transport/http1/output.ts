@@ -22,7 +22,7 @@ export const HTTP1_HIGH_WATER = 256 * 1024;
 const LOW_WATER = 64 * 1024;
 /** Bytes gathered for one write; a larger piece gets a buffer of its own. */
 const HTTP1_BUFFER_SIZE = 64 * 1024;
-/** `share` copies no more than this. */
+/** `Output.share` copies pieces up to this size into the buffer, and sends larger ones without a copy. */
 const COPIED_SIZE_MAX = 48 * 1024;
 /** Shared bytes are written in segments of at most this size, so that the progress of a slow client is visible. */
 const SHARED_SEGMENT_SIZE_MAX = 256 * 1024;

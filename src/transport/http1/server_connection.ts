@@ -268,7 +268,7 @@ export class ServerConnection
     this.#unread?.set(size);
   }
 
-  /** A complete request may have been executed, so it gets its own response, and only the pipelined ones are lost. */
+  /** Drops unread input to free memory. A complete request may have been executed, so it still gets its response. */
   #evict(): void {
     if (this.#state === "response") this.endReuse();
     else this.#refuse(EVICTED);
@@ -282,8 +282,8 @@ export class ServerConnection
   }
 
   /**
-   * Each head and each piece of a body needs credit, since a body of one-byte chunks is as much work as a far larger
-   * one.
+   * Whether the scheduler lets the connection read now; if not, it is queued. This is checked for each head and each
+   * piece of a body, since a body of one-byte chunks is as much work as a far larger one.
    */
   #hasTurn(): boolean {
     const { share } = this, { scheduler } = this.#server;

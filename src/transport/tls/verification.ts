@@ -112,7 +112,10 @@ class PathSearch {
   #intermediateCount = 0;
   /** Why the first complete path was invalid. */
   #problem: Problem | undefined;
-  /** Why the first candidate issuer was rejected. A certificate that did sign gives the better hint. */
+  /**
+   * Why a candidate issuer was rejected, to report if no path is complete. It is about the first candidate whose
+   * signature matched, which is the more useful hint, or else about the first candidate.
+   */
   #hint: { readonly problem: Problem; readonly hasSigned: boolean } | undefined;
 
   constructor(anchors: TrustAnchors, intermediates: readonly ChainCertificate[], request: ChainRequest, nowMs: number) {

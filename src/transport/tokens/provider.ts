@@ -22,7 +22,10 @@ export interface ProviderRules {
   readonly usernamePrefix: string;
   /** The claim that lists a user's groups. If it is empty, groups are ignored. */
   readonly groupsClaim: string;
-  /** It must not be empty, or a user who can choose a name at the provider could pose as a group. */
+  /**
+   * The prefix that turns a group's name into a user name. It must not be empty if groups are used, or a user who can
+   * choose a name at the provider could pose as a group.
+   */
   readonly groupsPrefix: string;
 }
 

@@ -196,7 +196,7 @@ class ServerHandshake implements SocketOwner {
         : upgrade(publicSettings, requiresCertificate);
       [, this.#secured] = this.#socket.upgradeTLS(options as unknown as Bun.TLSUpgradeOptions<SocketOwner>);
     } catch (error) {
-      // There are no settings, or the runtime cannot use them. Uncaught, it would let any client end the process.
+      // The TLS settings cannot be loaded or used. If this error were not caught, any client could end the process.
       this.#refuse("", new TlsError("REFUSED", (error as Error).message, { cause: error }));
     }
   }

@@ -236,7 +236,10 @@ export class RangeJob {
     this.#search.close();
   }
 
-  /** Copies `part` bytes of a record of `size` bytes. A form that is not stored is short, and is encoded whole first. */
+  /**
+   * Copies `part` bytes, from offset `from`, of a record of `size` bytes. Only RECORD_FULL can be copied in part from
+   * the store. A record in another form is short, and is encoded whole first.
+   */
   #copyPart(row: number, size: number, from: number, part: number, target: Uint8Array, at: number): void {
     const state = this.#state;
     if (this.form === RECORD_FULL) {

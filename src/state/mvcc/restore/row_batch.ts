@@ -56,12 +56,14 @@ export class RowBatches {
   readonly #numbers: RowNumbers;
   readonly #isNewFile: boolean;
   #isDone = false;
-  /** The main revision of the last row, and the key at which the next order payload begins, if there is one. */
+  /** The main revision of the last row. */
   #lastMain = 0;
+  /** The key at which the next order payload begins, or undefined if none follows. */
   #orderKey: Uint8Array | undefined;
 
   /**
-   * `locations` are those of the cursor's rows in the database. The caller pins the rows. They are added to `numbers`.
+   * Encodes the rows of `cursor`, which the caller must pin. `locations` tells where their values are in the database
+   * file. Each encoded row is added to `numbers`.
    */
   constructor(state: StoreState, cursor: RevisionCursor, locations: ValueLocations, numbers: RowNumbers) {
     this.#state = state;

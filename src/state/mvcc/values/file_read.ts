@@ -9,8 +9,8 @@ export const FRAME_SIZE_MAX = 6;
 /** Neighbours in a file are read together up to this size. */
 const FILE_READ_SIZE_MAX = 1024 * 1024;
 /**
- * A buffer of this size that is not reused is freed at once. Left to the garbage collector, those of a long scan would
- * add up.
+ * A buffer of at least this size is freed at once unless the pool keeps it. Left to the garbage collector, the buffers
+ * of a long scan would add up.
  */
 const FREED_SIZE_MIN = 32 * 1024;
 
@@ -94,7 +94,7 @@ export class FileRead {
   }
 }
 
-/** Gives the reads one buffer. Each retains it and its value file. */
+/** Allocates one buffer that the reads share. Each read takes a reference to the buffer and to its own value file. */
 export function allocate(reads: readonly FileRead[]): void {
   const buffer = new LoadBuffer(reads.reduce((sum, { size }) => sum + FRAME_SIZE_MAX + size, 0));
   let end = 0;

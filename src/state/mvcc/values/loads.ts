@@ -125,7 +125,8 @@ export class Loads {
   }
 
   /**
-   * Finds the record of a stub without a copy, and leaves it in `bytes` and `offset`. Blocks unless a load holds it.
+   * Finds the whole record of a row whose value is not in the cache, and sets `bytes` and `offset` to it. This blocks
+   * on the disk unless a load has already read the record.
    */
   locate(chunk: HistoryChunk, position: number): void {
     let held = this.#held.get(chunk.rowAt(position));

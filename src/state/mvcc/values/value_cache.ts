@@ -23,21 +23,22 @@ import { stubSize, writeStub } from "./stub.ts";
 import { SEGMENT_ENTRY_SIZE, SMALL_RECORD_SIZE_MAX, ValueSegment } from "./value_segment.ts";
 
 /**
- * Outdated values are rarely read. Above this size, or this share of the limit, large ones leave even if there is
- * space.
+ * A value is outdated once its key is written again, and is then rarely read. When large outdated values add up to more
+ * bytes than this, they are evicted even if the cache has space.
  */
 const OUTDATED_SIZE_MAX = 32 * 1024 * 1024;
+/** Large outdated values are also evicted when they exceed this fraction of the cache's limit. */
 const OUTDATED_SHARE_MAX = 1 / 4;
-/** Eviction frees this share of the limit for the values that are read until it runs again. */
+/** Eviction frees this fraction of the cache's limit, for the values that are read until it runs again. */
 const HEADROOM_SHARE = 1 / 16;
-/** A value above this share of the limit is not cached when it is read back from the disk. */
+/** A value above this fraction of the cache's limit is not cached when it is read back from the disk. */
 const COPY_SHARE_MAX = 1 / 2;
 
 /** Gets a record just before it leaves memory. */
 type EvictionListener = (row: number, bytes: Uint8Array, start: number, size: number) => void;
 
 export class ValueCache {
-  /** Bytes of value slabs that count towards the limit, with the dead records between the others. */
+  /** Bytes of value slabs that count towards the cache's limit, including dead records that lie between live ones. */
   size = 0;
   /** Bytes of the records that no checkpoint has written. */
   unwrittenSize = 0;

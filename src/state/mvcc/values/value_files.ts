@@ -49,7 +49,7 @@ export class SourceFile {
   locations: ValueLocations;
   /** The file lacks the rows that a compaction at this revision removes; -1: none. */
   readonly compactRevision: number;
-  /** Once a compaction at this revision has finished, a newer value file has all rows of this one that are left. */
+  /** The file is needed until a compaction at this revision has finished. A newer file has all rows that survive it. */
   neededUntil = Infinity;
   /** The reference count: one for the store, and one for each read that is queued or in flight. */
   #userCount = 1;

@@ -71,7 +71,7 @@ export interface Metadata {
  * a client that could set it would evade its limits.
  */
 export interface RequestPart {
-  /** The client's limits have admitted an earlier call of the request. */
+  /** True if an earlier call of the same request has already passed the client's admission limits. */
   readonly isFollowUp: boolean;
   /**
    * The request renews a lease, and returns nothing that it reads. Its calls are exempt from limits, as a keep-alive
@@ -103,7 +103,7 @@ export interface Call {
    * call.
    */
   readonly origin?: Pick<Call, "isClosed">;
-  /** Memory held for the call counts here: the share of the client's connection. */
+  /** The budget to which the call's memory is charged: the share of the client's connection. */
   readonly budget: MemoryBudget;
   /** True once the call has completed, was canceled, timed out or lost its connection. Later responses are dropped. */
   readonly isClosed: boolean;
@@ -152,7 +152,7 @@ export interface StreamCall extends Call {
   onMessage(listener: (message: Uint8Array) => void): void;
   /** The client has sent its last message. */
   onHalfClose(listener: () => void): void;
-  /** Stops and restarts the delivery of messages; the client's flow-control window fills meanwhile. */
+  /** Stops the delivery of messages until `resume`; the client's flow-control window fills meanwhile. */
   pause(): void;
   resume(): void;
   /**
@@ -192,7 +192,10 @@ interface MethodName {
   readonly path: string;
   /** The method's call counters, which all transports share. Default: none. */
   readonly metrics?: CallMetrics;
-  /** A call may wait for other clients without a time limit. Its handler must count the request's memory. */
+  /**
+   * Set if a call may wait for other clients without a time limit. The transport then releases the request's memory
+   * reservation when the handler starts, and the handler must charge what it keeps to the call's budget.
+   */
   readonly mayBlock?: true;
 }
 

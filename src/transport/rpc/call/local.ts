@@ -53,7 +53,7 @@ export interface LocalCallOptions {
   readonly certificate?: Uint8Array;
   /** On the monotonic clock. Default: Infinity. */
   readonly deadlineMs?: number;
-  /** Memory held for the call counts here. Default: nowhere, for calls made by this process itself. */
+  /** The budget to which the call's memory is charged. Default: none, for calls made by this process itself. */
   readonly budget?: MemoryBudget;
   readonly part?: RequestPart;
   readonly origin?: Call["origin"];
@@ -440,7 +440,7 @@ export async function callUnary(
   return await gatherMessage(await startUnary(method, request, options).response);
 }
 
-/** The cost of a message while it waits for the caller. A body counts its rows elsewhere. */
+/** The bytes charged to the memory budget for a queued message. A `MessageBody`'s contents are charged elsewhere. */
 function costOf(message: LocalMessage): number {
   return LOCAL_MESSAGE_COST + (message instanceof Uint8Array ? message.length : 0);
 }

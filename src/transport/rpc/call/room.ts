@@ -13,12 +13,13 @@ export const RESULT_TOO_LARGE: RpcError = ownError("RESPONSE_TOO_LARGE", { metad
 /** The last resort, when unread responses fill the whole budget. The client must not repeat the request. */
 export const RESPONSE_DROPPED: RpcError = ownError("RESPONSE_DROPPED");
 
-/** A unary response up to this size is not counted, because the cost counted for its request covers it. */
+/** A unary response up to this size is not charged to the memory budget: the charge for its request covers it. */
 const UNCOUNTED_REPLY_SIZE_MAX = 4 * 1024;
 
 /**
- * Counts a response until the promise that carries it is delivered. Thousands of reads may complete before any caller
- * can count its response, and `MemoryBudget.isCrowded` must reflect the copies made so far.
+ * Charges a response's `size` bytes to the memory budget for one microtask, until the promise that carries it is
+ * delivered. Thousands of reads may complete before any caller can charge its own response, and
+ * `MemoryBudget.isCrowded` must reflect the copies made so far.
  */
 export function countUntilReceived(budget: MemoryBudget, size: number): void {
   if (size <= UNCOUNTED_REPLY_SIZE_MAX || !(budget instanceof BudgetShare)) return;
@@ -33,9 +34,10 @@ interface Runner {
 }
 
 /**
- * Ends `refused`, a reservation that ran out of space, and waits for a larger one. It then calls `start` as a job of
- * the client, unless the call has ended. The call holds no result meanwhile. Returns false if the needed size can never
- * be granted.
+ * Retries a call whose result did not fit into its memory reservation, `refused`. This releases `refused`, so that the
+ * call holds no partial result, and waits for a larger reservation. It then passes the new one to `start`, which runs
+ * in the client's share of CPU time, unless the call was canceled meanwhile. Returns false, without a retry, if the
+ * result needs more memory than can ever be granted.
  */
 export function retryWithRoom(
   call: WaitingCall,
@@ -46,7 +48,8 @@ export function retryWithRoom(
   const { neededSize, sizeMax } = refused;
   refused.end();
   const granted = new Reservation(call.budget, Use.RESULT);
-  // The final size is not known. Doubling keeps the repeated work below that of the last attempt.
+  // The final size is not known, so ask for twice the size that was refused. All failed attempts together then cost
+  // less work than the last one.
   const wait = granted.expect(Math.max(neededSize, Math.min(2 * neededSize, sizeMax)));
   if (granted.isOver) return false;
   call.onCancel(() => granted.end());

@@ -74,7 +74,10 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
   #partialSize = 0;
   /** The pooled buffer of which `#partial` is a view, once the size of the message is known. */
   #buffer: Uint8Array = EMPTY_BYTES;
-  /** Space for the message that is being received or handled, unless the cost of the stream covers it. */
+  /**
+   * The memory reservation for the message that is being received or handled. There is none if the memory that is
+   * charged for the HTTP/2 stream covers the message.
+   */
   #room: Reservation | undefined = undefined;
   /** Whether the stream is paused to wait for memory, and whether the handler has paused it. */
   #isWaiting = false;
@@ -355,7 +358,8 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
     if (sendsStatus && this.stream.queuedSize === 0) {
       this.fail(cause.code, cause.message, cause.details);
     } else {
-      // Trailers would have to wait behind the queue, or cut a message in two.
+      // Reset the stream instead of sending a status. Trailers would have to wait behind the queued data, or cut a
+      // message in two.
       this.#close(cause.code);
       this.stream.reset(ErrorCode.CANCEL);
     }

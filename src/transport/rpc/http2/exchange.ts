@@ -112,8 +112,9 @@ export class Http2Exchange implements HttpExchange {
   }
 
   /**
-   * Prepares for a response that may last for days, by releasing the stream's cost from the memory for short calls. If
-   * the request is complete, its headers are dropped. Otherwise this returns their cost, which the caller must count.
+   * Prepares for a response that may last for days, by releasing the memory that the budget has charged for the stream
+   * as an open call. If the request is complete, its headers are dropped. Otherwise they stay in memory, and this
+   * returns the released bytes, which the caller must charge to the budget itself.
    */
   beginStream(): number {
     const stream = this.#stream, { cost } = stream;
@@ -154,7 +155,8 @@ export class Http2Exchange implements HttpExchange {
   respond(status: number, headers: readonly HttpField[]): void {
     if (this.isClosed) return;
     this.#stream.isReceiving = false;
-    // A response of unknown length may be a watch, so it may stall. Other such responses have their own timeouts.
+    // A response of unknown length may be a watch, so its client may stop reading indefinitely. Responses of unknown
+    // length that are not watches have their own timeouts.
     this.#stream.mayStall = !headers.some(([name]) => name === "content-length");
     this.#stream.sendHeaders([[":status", String(status)], ...headers]);
   }

@@ -27,8 +27,8 @@ export const HTTP2_STREAM_COST = 1024;
 /** The memory counted for each header field that was allocated for one stream alone. Five short fields take 1 KB. */
 export const HTTP2_FIELD_COST = 224;
 /**
- * A DATA frame for a closed stream costs credit only below this size. A larger one costs its sender more than it costs
- * us.
+ * A DATA frame for a closed stream spends control credit (see HTTP2_CONTROL_CREDIT_MAX) only below this size. A larger
+ * frame is more work for its sender than for the server.
  */
 const HTTP2_LATE_DATA_FREE_MIN = 1024;
 /** The control credit that a SETTINGS frame or a stream error costs. Other control frames cost 1. */
@@ -216,7 +216,7 @@ export class FrameHandler {
     if (dependsOn === id || headers.requestFlaw() !== "") return this.#refuse(id, isEnd, ErrorCode.PROTOCOL_ERROR);
     if (headers.isTooLarge) return this.#refuse(id, isEnd, ErrorCode.FRAME_SIZE_ERROR);
     if (isEnd && headers.contentLength > 0) return this.#refuse(id, isEnd, ErrorCode.PROTOCOL_ERROR);
-    // Most header lists are small and shared. A large or new one costs the client more.
+    // Most header lists are small and shared. For a large or new one, more is charged to the client's memory budget.
     const cost = Math.max(HTTP2_STREAM_COST, headers.size) + headers.ownFieldCount * HTTP2_FIELD_COST;
     if (streams.size >= this.#shared.concurrentStreamsMax || !streams.budget.tryBeginCall(cost)) {
       return this.#refuse(id, isEnd, ErrorCode.REFUSED_STREAM);

@@ -5,11 +5,9 @@
  * arrive whether or not there is space for their message, so the window is the protocol's default, as in grpc-go.
  */
 export const HTTP2_STREAM_WINDOW_SIZE = 65_535;
-/**
- * A stream's window once its large request has been admitted (wide), and while its connection buffers much input
- * (narrow).
- */
+/** A stream's receive window once memory is reserved for its large request. */
 export const HTTP2_WIDE_WINDOW_SIZE = 1024 * 1024;
+/** A stream's receive window while its connection buffers much input. */
 export const HTTP2_NARROW_WINDOW_SIZE = 1024;
 /** The connection's receive window, unless the budget is small. This much may arrive before windows can be narrowed. */
 export const HTTP2_CONNECTION_WINDOW_SIZE = 8 * 1024 * 1024;

@@ -7,7 +7,7 @@
  * 1. No input throws out of a connection: it ends in a stream error, a connection error with GOAWAY, or a response.
  * 2. Every header block is decoded, in order, whatever becomes of its stream: the header table belongs to the
  *    connection.
- * 3. A stream's handler is not called again after `onAbort`, or after it has ended the stream itself.
+ * 3. A stream's handler is not called after the stream has closed, except for the `onAbort` that reports the close.
  * 4. A socket has at most one write in flight. The output of one event is sent in one write, up to a size limit.
  * 5. Reading, and sending queued data, are charged to the client's CPU time (admission/scheduler), and keep their
  *    order.

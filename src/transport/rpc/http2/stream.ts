@@ -33,19 +33,20 @@ const HTTP2_CLOSED_STREAMS_KEPT = 128;
 /** The queue size at which `write` asks the sender to pause, and the size at which it may continue. */
 export const HTTP2_SEND_HIGH_WATER = 256 * 1024;
 const HTTP2_SEND_LOW_WATER = 64 * 1024;
-/** Bytes that a connection's paused streams hold, above which its streams get narrow windows. */
+/** When a connection's streams buffer more input than this, their windows shrink to HTTP2_NARROW_WINDOW_SIZE. */
 const HTTP2_HELD_SIZE_MAX = 256 * 1024;
 
 /**
- * Why a stream ended before its handler was done: the client reset it, the connection went away, the server stops, or
- * the memory that it needs or holds cannot be spared.
+ * Why a stream ended early: the client or this server reset it ("reset"), the connection went away ("lost"), the server
+ * is stopping or draining the connection ("stopping"), or the stream was evicted for lack of memory ("exhausted").
  */
 export type AbortCause = "reset" | "lost" | "stopping" | "exhausted";
 
 /**
- * The handler of one stream. Its methods are called one at a time, and never after `onAbort` or after it has ended the
- * stream. The exception is `onAbort("lost")`, which may come some iterations after the connection was lost. Meanwhile
- * the stream ignores everything that the handler does, including ending it.
+ * The handler of one stream. Its methods are called one at a time, and not after the stream has closed, except for the
+ * `onAbort` that reports the close. A stream stays open after `end` until its queue is sent, so `onAbort` may follow
+ * `end`. `onAbort("lost")` may come some iterations after the connection was lost. Meanwhile the stream ignores
+ * everything that the handler does, including ending it.
  */
 export interface StreamHandler {
   /**
@@ -58,7 +59,8 @@ export interface StreamHandler {
   /** The queue has fallen below the low-water mark after a write returned false. */
   onDrain(): void;
   /**
-   * On "stopping" and "exhausted" the handler may still end the stream with a response; otherwise the client is gone.
+   * Reports that the stream ends early. On "stopping" and "exhausted" the handler may still end it with a response. On
+   * "reset" and "lost" the stream is already closed, and nothing more can be sent.
    */
   onAbort(cause: AbortCause): void;
 }
@@ -88,7 +90,10 @@ export class Http2Stream extends SendQueue {
 
   /** Memory is reserved for a request that is not complete. */
   isReceiving = false;
-  /** `write` returns false while anything is queued: the writer holds the memory for what it has written. */
+  /**
+   * If set, `write` returns false as soon as it queues anything, and `onDrain` comes only once the queue is empty. The
+   * writer thus keeps its memory reservation until all that it wrote has left the queue.
+   */
   isUnbuffered = false;
   /** When the stream last made progress, and the bytes that it had transferred by then. Stall detection uses both. */
   movedMs = NaN;
@@ -280,7 +285,7 @@ export class Http2Stream extends SendQueue {
     return this.#isPaused;
   }
 
-  /** Stops and restarts the delivery of data; what still arrives within the window is held. */
+  /** Stops passing data to the handler until `resume`. Data that still arrives within the window is buffered. */
   pause(): void {
     this.#isPaused = true;
   }
@@ -293,7 +298,8 @@ export class Http2Stream extends SendQueue {
   }
 
   /**
-   * Widens the window of a large request that has its memory, so that the client need not wait a round trip per window.
+   * Enlarges the receive window, so that the client need not wait a round trip per window. It is used once memory is
+   * reserved for a large request, or when the rest of a request will be discarded.
    */
   widen(): void {
     this.#windowSize = HTTP2_WIDE_WINDOW_SIZE;
@@ -311,7 +317,7 @@ export class Http2Stream extends SendQueue {
   }
 
   /**
-   * Gives what the handler has taken back to the client as window, a frame at a time. That also carries TCP's
+   * Sends a WINDOW_UPDATE once the handler has consumed about one frame's worth of bytes. Its packet also carries TCP's
    * acknowledgement, for which a client without TCP_NODELAY would wait 40 ms in the middle of a request.
    */
   refillWindow(): void {
@@ -359,7 +365,10 @@ export class Http2Stream extends SendQueue {
     else this.#held.push(block);
   }
 
-  /** A handler that has paused the stream may keep the last bytes that it took. */
+  /**
+   * Charges the buffered input to the unread pool. While the stream is paused, the last bytes that the handler took are
+   * included, because it may still keep them.
+   */
   #countUnread(): void {
     const size = this.#held.reduce((sum, { bytes }) => sum + bytes.length, this.#isPaused ? this.#lastTakenSize : 0);
     if (size > 0) this.#unread ??= this.#table.budget.unreadInput(() => this.evict());
@@ -462,8 +471,8 @@ export class StreamTable {
   }
 
   /**
-   * Sends GOAWAY and lets open streams finish. Does nothing if that would end a gRPC stream, as on a proxy's
-   * connection.
+   * Sends GOAWAY and lets open streams finish. Does nothing while a bidirectional gRPC stream is open, as on a proxy's
+   * connection, because a drain would abort that stream (see `endsAtDrain`).
    */
   retire(): void {
     if (!this.values().some(({ endsAtDrain }) => endsAtDrain)) this.connection.drain();

@@ -16,7 +16,8 @@ export class ByteQueue {
   #countedSize = 0;
 
   /**
-   * If the queue grows to `uncountedSizeMin` bytes or more, it stops counting its buffer, and the owner must count it.
+   * The queue charges its buffer to the memory budget `share`. If it grows to `uncountedSizeMin` bytes or more, it
+   * releases that charge, and the queue's owner must charge the bytes instead.
    */
   constructor(share: BudgetShare, uncountedSizeMin: number = Infinity) {
     this.#share = share;

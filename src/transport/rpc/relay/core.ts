@@ -205,7 +205,8 @@ class CoreLane extends Lane implements CallLane {
 
   protected take(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
     const { clock, methods } = this.#relay.parts;
-    // Report this before the response ends the request's reservation, or the front would count the request as backlog.
+    // Report the handled bytes before running the call. Its response ends the request's memory reservation, and the
+    // front would then charge an unreported request to the budget as backlog.
     this.#takenSize += RECORD_HEAD_SIZE + bytes.length;
     if (this.#takenSize >= RELAY_BACKLOG_SIZE_MIN) {
       this.send(ToFront.TAKEN, 0, this.#takenSize);

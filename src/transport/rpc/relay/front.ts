@@ -29,7 +29,7 @@ export type MethodShape = Pick<Method, "path" | "kind" | "mayBlock">;
 /** The connection of a client, as its lane sees it. */
 export interface FrontClient {
   readonly remoteAddress: string;
-  /** Stops and restarts reading from the client. */
+  /** Stops reading from the client until `release`. */
   hold(): void;
   release(): void;
 }
@@ -143,8 +143,8 @@ export class FrontLane extends Lane {
 
   override trySend(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
     const { share } = this;
-    // The transport has admitted the request, so it is refused only behind a backlog, and when the whole budget is
-    // used.
+    // The transport has already admitted the request. So it is refused only if the client is being held back for its
+    // backlog, and the server's whole memory budget is used up.
     if (this.#isHeld && !share.canOverrun(bytes.length) && !share.hasRoomFor(bytes.length)) {
       share.noteRefusal();
       return false;
@@ -233,9 +233,10 @@ export class FrontLane extends Lane {
   }
 
   /**
-   * Counts the records that the core thread has not handled yet, on either thread, minus the transport's reservations
-   * for them. Counting those twice would fill the pool of open calls, which refuses calls instead of making them wait.
-   * The remainder is mostly stream messages, and requests of calls that were canceled in transit.
+   * Charges the records that the core thread has not handled yet to the client's memory budget, whichever thread holds
+   * them. Bytes that the transport has already reserved are subtracted: charging them twice would fill the pool of open
+   * calls, which refuses calls instead of making them wait. The remainder is mostly stream messages, and requests of
+   * calls that were canceled in transit.
    */
   #countBacklog(): void {
     const backlogSize = this.isClosed ? 0 : this.sentSize - this.#takenSize;

@@ -13,7 +13,7 @@ import { costOf, REPORTED_FRACTION, ToCore, ToFront } from "./records.ts";
 export interface FrontCall {
   readonly id: number;
   readonly call: UnaryCall | StreamCall;
-  /** Bytes of its request that the transport counts until the call ends. */
+  /** Bytes of the call's request that the transport keeps reserved in the memory budget until the call ends. */
   readonly reservedSize: number;
   /** Handles a record from the core thread for this call. */
   take(kind: number, number: number, bytes: Uint8Array): void;

@@ -27,15 +27,18 @@ export abstract class Lane implements Sender {
     this.unread = thread === "front" ? responses : requests;
   }
 
-  /** Handles a record, whose bytes are valid until this returns. False: the next one has to wait. */
+  /** Handles a record, whose bytes are valid until this returns. Returns false if the next record has to wait. */
   protected abstract take(kind: number, id: number, number: number, bytes: Uint8Array): boolean;
 
-  /** Sends a record that is small, or counted elsewhere. `bytes` are copied. */
+  /**
+   * Sends a record without checking the client's memory limit, so the record must be small, or covered by another
+   * reservation. `bytes` are copied.
+   */
   send(kind: number, id: number, number = 0, bytes: Uint8Array = EMPTY_BYTES): void {
     if (!this.#sendAtOnce(kind, id, number, bytes)) this.#keep(kind, id, number, bytes);
   }
 
-  /** As `send`. False, and nothing is sent, if the record has to wait and the client's share has no space for it. */
+  /** Like `send`, but returns false and sends nothing if queuing the record would exceed the client's memory limit. */
   trySend(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
     if (this.#sendAtOnce(kind, id, number, bytes)) return true;
     if (!this.unsent.admit(RECORD_HEAD_SIZE + bytes.length)) return false;

@@ -7,16 +7,19 @@ export const RELAY_SLICE_SIZE = 16 * 1024;
  */
 export const RELAY_REQUESTS_SIZE_MAX = 64 * 1024;
 /**
- * The core thread reports the requests that it has taken once they add up to this size. So a front knows of any backlog
- * of at least this size, and counts it for both threads. A smaller one is counted by the queue that holds it.
+ * The core thread reports to the front each time it has handled this many bytes of a connection's requests. The backlog
+ * is the bytes sent but not yet reported. From this size on, the front charges the backlog to the client's memory
+ * budget, whichever thread holds the bytes. A smaller backlog is charged by the `ByteQueue` that holds it.
  */
 export const RELAY_BACKLOG_SIZE_MIN = RELAY_REQUESTS_SIZE_MAX / 4;
-/** Bytes of a stream's messages that may be on their way to its handler, and to its client. */
+/** Bytes of a stream's request messages that may be on their way to its handler. */
 export const RELAY_REQUEST_WINDOW_SIZE = 16 * 1024;
+/** Bytes of a stream's response messages that may be on their way to its client. */
 export const RELAY_RESPONSE_WINDOW_SIZE = 256 * 1024;
 /** The response window and piece size for streams over HTTP. They are small, since thousands of browsers may pause. */
 export const RELAY_NARROW_WINDOW_SIZE = 8 * 1024;
 export const RELAY_NARROW_PIECE_SIZE = 16 * 1024;
-/** Bytes of large responses that a front fetches at once for one connection, and the least for one response. */
+/** Bytes of large responses that a front fetches at once for one connection. Its open responses share them equally. */
 export const RELAY_PIECES_SIZE = 256 * 1024;
+/** A response may fetch this many bytes at once, however many others are open and however full the memory budget is. */
 export const RELAY_PIECE_SIZE_MIN = 512;

@@ -15,7 +15,10 @@ export const RECORD_HEAD_SIZE = 20;
 
 /** The kinds of record that a front thread sends to the core thread. */
 export const ToCore = {
-  /** The metadata of the following calls, as JSON, and its cost. Most clients send the same with every call. */
+  /**
+   * The metadata of the following calls: `bytes` is its JSON, and `number` the memory to charge for it. It is sent only
+   * when it changes, since most clients send the same with every call.
+   */
   METADATA: 0,
   /** The certificate of the following calls; empty for none. */
   CERTIFICATE: 1,
@@ -64,9 +67,9 @@ export const ToFront = {
   PIECE_FAILED: 7,
   /** Another `number` bytes of the lane's records have been handled. */
   TAKEN: 8,
-  /** The user for whom the connection counts; empty for none. */
+  /** The user to whose account the connection is charged; empty for none. */
   USER: 9,
-  /** The tenant for which the connection counts; empty for none. */
+  /** The tenant to whose account the connection is charged; empty for none. */
   TENANT: 10,
   /** The records before the PING have been handled. */
   PONG: 11,
