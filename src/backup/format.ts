@@ -61,8 +61,9 @@ const Head1Schema = v.object({
   format: v.literal(1),
   first: Count,
   last: Count,
-  /** Terms of the entry before the first one, and of the last one. */
+  /** The term of the entry that precedes the chunk. */
   previousTerm: Count,
+  /** The term of the chunk's last entry. */
   lastTerm: Count,
   /** Size and digest of the records. */
   size: v.pipe(Count, v.maxValue(CHUNK_SIZE_MAX)),

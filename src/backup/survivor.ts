@@ -112,7 +112,10 @@ async function ownPosition(
   }
 }
 
-/** Checks an archive that has no newer entries. It must still be the same log, since the survivor may be stale. */
+/**
+ * Checks an archive that has no newer entries than the survivor. Throws if it is of another log, since the survivor may
+ * then be stale.
+ */
 function requireSameEnd(recording: Recording, own: ChainPosition | undefined, state: OfflineState): void {
   const end = recording.end!;
   if (own !== undefined && comparePositions(own, end) === "different") throw contradiction(recording, end.index);

@@ -152,8 +152,8 @@ export class Timeline {
   }
 
   /**
-   * Finds the chunk after entry `end` by pointers. It starts at `lastFirst`, the first entry of the last known chunk:
-   * if a failed upload has left that chunk, no pointer follows it directly.
+   * Finds the chunk after entry `end` by following pointers. The search starts at `lastFirst`, the first entry of the
+   * last known chunk. That chunk may be left over from a failed upload, and the entry after it then has no pointer.
    */
   async #chunkAfter(end: number, lastFirst = Infinity): Promise<ChunkName | undefined> {
     const read = (index: number) => pointedChunk(this.parts.objects, this.name.folder, index);

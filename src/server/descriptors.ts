@@ -3,10 +3,11 @@
 import { ConfigError } from "../config/mod.ts";
 
 /**
- * The file descriptors that clients may not use: as many as etcd reserves, or this fraction of the limit if that is
- * more, because every WAL segment stays open. A new connection that would need one of them is closed.
+ * The minimum number of file descriptors that clients may not use (etcd's value). A new connection that would need one
+ * of them is closed.
  */
 const DESCRIPTORS_RESERVED_MIN = 150;
+/** This fraction of the descriptor limit is reserved if that is more, because every WAL segment stays open. */
 const DESCRIPTORS_RESERVED_FRACTION = 1 / 8;
 /**
  * Peer connections are limited to this number, and to this fraction of all descriptors. Further ones are closed at

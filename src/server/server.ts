@@ -75,8 +75,9 @@ const AUDIT_STOP_MS = 100;
 /** How often the remaining TTLs of long leases are checkpointed to the Raft log (etcd's value). */
 const LEASE_CHECKPOINT_INTERVAL_MS = 300_000;
 
-/** The time that a stopping server allows for the leadership transfer, and then for calls in progress to end. */
+/** The time that a stopping server allows for the leadership transfer. */
 const HANDOVER_MS = 400;
+/** The time that it then allows for calls in progress to end. */
 const DRAIN_MS = 700;
 /** The time allowed for the whole stop. The last checkpoint gets the time that remains, but always a little. */
 const STOP_MS = 1400;

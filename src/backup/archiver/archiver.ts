@@ -38,7 +38,7 @@ import { Standby } from "./standby.ts";
 import { type ArchiveParts, Timeline } from "../timeline.ts";
 import { Writer } from "./writer.ts";
 
-/** The archive is checked, and an idle cluster gets a heartbeat, after this many intervals or at most a minute. */
+/** The archive is checked, and an idle cluster gets a heartbeat, every this many `intervalMs` (at most CHECK_MS). */
 const CHECK_INTERVALS = 6;
 const CHECK_MS = 60_000;
 /** The interval between listings of all bases and verifications, which the metrics need. */
@@ -212,7 +212,7 @@ export class Archiver {
     await this.#surveyTimeline(writer.end.timeline);
   }
 
-  /** Runs `work`, and repeats it with a new writer after a discontinuity. Returns one that remains unresolved. */
+  /** Runs `work`, and repeats it with a new writer after a discontinuity. Returns the discontinuity if it persists. */
   async #withRetries(work: () => Promise<void>): Promise<Discontinuity | undefined> {
     const { clock } = this.#options;
     for (let count = 1;; count++) {

@@ -25,7 +25,7 @@ export interface HeldLogParts {
   readonly walDirectory: string;
   /** The directory for the hard links. It must be on the WAL's file system. */
   readonly workDirectory: string;
-  /** Limit on the bytes of held segments, as they are preallocated. */
+  /** The limit on the disk space of held segments, in bytes. Each segment counts with its full preallocated size. */
   readonly holdSize: number;
 }
 
@@ -43,7 +43,7 @@ export class HeldLog {
     this.directory = `${parts.workDirectory}/${PREFIX}${owner}`;
   }
 
-  /** Holds what is needed to continue after entry `index`, and releases the rest. */
+  /** Hard-links the WAL segments that are needed to continue after entry `index`, and removes the other links. */
   async hold(index: number, databaseSize: number): Promise<void> {
     const { disk, spaceOf, walDirectory, holdSize } = this.#parts;
     try {

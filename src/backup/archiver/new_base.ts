@@ -88,8 +88,8 @@ export async function completeLaterBase(
   // A reader begins at the entry after the base, which may be in the middle of a chunk.
   const [chunk] = pathFrom((await timeline.log(previous.index)).chunks, manifest.index);
   if (chunk !== undefined) await pointTo(objects, timeline.name.folder, manifest.index + 1, chunk);
-  // This pointer comes first, so that a crash cannot leave a base outside the chain. Readers skip a manifest that is
-  // missing.
+  // The pointer to the new base is stored before its manifest, so that a crash cannot leave a base that no pointer
+  // leads to. Readers skip a pointer whose manifest is missing.
   const names = await basesFrom(objects, previous.name);
   if (!names.includes(manifest.name)) await storePointer(objects, basePointerName(names.at(-1)!), manifest);
   await completeBase(parts, timeline, manifest);

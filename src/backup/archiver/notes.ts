@@ -33,8 +33,9 @@ export interface Vouched {
   /** The count of clock jumps at the observation; undefined if another process made it. */
   readonly epoch: number | undefined;
   /**
-   * The note of the last stored entry, if that lies beyond `note`. A restore sees the stored times of those entries,
-   * which may be far later than this process has observed, so the observations of them must not count.
+   * The note of the last archived entry, if that entry is later than `note`. A restore uses the times in the archive,
+   * which may be far later than those that this process has observed. So `account` ignores this process's observations
+   * of entries before the last archived one.
    */
   readonly stored?: Note;
 }

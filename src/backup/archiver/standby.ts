@@ -26,11 +26,9 @@ export class Standby {
   readonly #end = new TimelineFollower();
   #uploadedCount = 0;
   #lookedMs = -Infinity;
-  /**
-   * Since when the archive has not changed, and since when it has lacked entries without making a later time
-   * restorable.
-   */
+  /** The monotonic time since which the archive has not changed. */
   #stillMs = Infinity;
+  /** The monotonic time since which the archive has lacked applied entries without making a later time restorable. */
   #behindMs = Infinity;
 
   constructor(parts: StandbyParts) {
@@ -53,7 +51,10 @@ export class Standby {
     return this.#lookedMs - TAKEOVER_MS >= Math.min(this.#behindMs + intervalMs, this.#stillMs + heartbeatMs);
   }
 
-  /** Checks the archive, and resets the takeover timers if it has advanced. It takes a few requests at any size. */
+  /**
+   * Checks the archive, and resets the takeover timers if it has advanced. This takes only a few requests, however
+   * large the archive is.
+   */
   async #look(cluster: string): Promise<void> {
     const { timeline, uploadedCount } = await this.#parts.archive.newestTimeline(cluster);
     const { folder, lastName, restorableIndex } = this.#end;

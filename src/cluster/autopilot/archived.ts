@@ -94,8 +94,9 @@ export function isAt({ peerUrls }: ArchivedTimeline, addresses: readonly string[
 }
 
 /**
- * Whether `timeline` may have been restored from `source`. Only member IDs tie a snapshot to its source, so it may come
- * from any cluster if etcdutl has dropped them (index 0), or if `source` has recorded none.
+ * Whether `timeline` may have been restored from `source`. A snapshot file identifies its cluster only by member IDs.
+ * So a restored snapshot may also come from `source` if the IDs cannot be compared: either etcdutl has dropped them
+ * (the ancestor's index is then 0), or `source` has recorded none.
  */
 function mayDescend(timeline: ArchivedTimeline, source: Source): boolean {
   const snapshots = timeline.history.ancestors.filter(({ clusterId }) => clusterId === "");

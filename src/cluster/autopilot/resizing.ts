@@ -53,7 +53,7 @@ export function shrink(roster: Roster): Decision | undefined {
   return wait("SHRINK_POSTPONED", { voterCount, size, members: labelsOf(voters.filter(({ isUp }) => !isUp)) });
 }
 
-/** The manual gives `--leader-priority 0` to the members that are to leave. */
+/** Whether the operator has marked this member to leave, by `--leader-priority 0` as the manual advises. */
 function isToLeave({ priority, hasStalled }: Report): boolean {
   return priority === 0 && !hasStalled;
 }
@@ -90,7 +90,8 @@ export function grow(roster: Roster): Decision | undefined {
     return wait("VOTERS_TOO_FEW", { voterCount: voters.length, size });
   }
   const { disk: id, name, peerUrl } = applicant;
-  // An applicant's own size does not count, and a disagreement delays only what goes beyond the smallest size.
+  // Only the cluster sizes that the voters are configured for count, not the applicant's. If the voters disagree, the
+  // cluster still grows to the smallest of their sizes, and waits there.
   const smallest = Math.min(...reportsOf(voters).map((report) => report.size));
   if (voters.length >= smallest && voters.length < size) return sizeDoubt(roster, { applicant: name });
   if (learners.some(({ report }) => report !== undefined)) return undefined;

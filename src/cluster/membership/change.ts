@@ -1,6 +1,6 @@
 /**
- * Validates membership changes when they are applied. The result depends only on the current membership, so it is the
- * same on every member.
+ * Validates membership changes when they are applied. The result depends on the current membership and on
+ * `--max-learners`, so it is the same on all members that have the same value of that flag.
  */
 import { MembershipError } from "./error.ts";
 import { type ChangeContext, changeContextFromJson, type ClusterMember, idText, isMemberId } from "./member.ts";

@@ -25,7 +25,7 @@ export interface Finding extends Condition {
 /** Above these limits, a member is reported as lagging or as slow to respond. */
 const ENTRIES_BEHIND_MAX = 5000;
 const RESPONSE_MS_MAX = 250;
-/** A tenth of the default election timeout. */
+/** A peer is reported as slow if its p99 round trip exceeds this, which is a tenth of the default election timeout. */
 const ROUND_TRIP_MS_MAX = 100;
 /** The limit allows for HTTP's Date header, which has a resolution of one second. */
 const CLOCK_OFFSET_MS_MAX = 2000;
@@ -142,7 +142,7 @@ function ofResponding(member: MemberHealth, members: readonly MemberHealth[], is
     fsyncP99Ms !== undefined &&
     condition(fsyncP99Ms > FSYNC_WARNING_MS ? "FSYNC_SLOW" : "FSYNC_FAST", { p99Ms: fsyncP99Ms }),
     ...peerRoundTrips.map(({ id, p99Ms }) => {
-      // Metrics outlive the removal of a peer.
+      // Skip a peer that is no longer a member: its metrics remain after its removal.
       const peer = members.find((one) => one.id === id);
       return peer && p99Ms > ROUND_TRIP_MS_MAX && condition("PEER_SLOW", { p99Ms, peer: nameOf(peer) });
     }),

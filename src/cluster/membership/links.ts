@@ -55,9 +55,11 @@ export function isNeededForQuorum(voters: readonly LinkEnd[], id: bigint): boole
 }
 
 /**
- * The largest n for which there is a group of voters that each reach n of the group, counting themselves. One voter
- * that reaches a quorum is not enough, since its log may be too old to win. In such a group the one with the newest log
- * wins, and each failure lowers n by one at most.
+ * Returns the largest n for which some group of voters exists in which every voter reaches n of the group, itself
+ * included. Links whose state is in `useless` do not count.
+ *
+ * If n is a quorum, the group's voter with the newest log can win an election. Each failure lowers n by at most one. A
+ * single voter that reaches a quorum would not be enough, since its log may be too old to win.
  */
 function coreSizeOf(voters: readonly LinkEnd[], useless: readonly Link[]): number {
   let size = 0;

@@ -3,7 +3,8 @@
  * on. It knows nothing of how changes are agreed (raft), applied (apply) or written.
  *
  * Invariants
- * 1. Every member applies the same changes in the same order, so the outcome of a change depends on this state alone.
+ * 1. Every member applies the same changes in the same order, and their outcome depends only on this state and on
+ *    `--max-learners`.
  * 2. A removed id never comes back.
  * 3. Ids, and the form in which members are saved and proposed, are etcd's to the byte: they are on disk and between
  *    members. Ids are exact over 64 bits, in JSON too.

@@ -8,7 +8,10 @@ export function quorumOf(voterCount: number): number {
   return Math.floor(voterCount / 2) + 1;
 }
 
-/** The new voter counts as one that has not started. A single member may always be joined, or it could never grow. */
+/**
+ * Whether enough voters have started to form a quorum once another voter is added, which has not started yet. A cluster
+ * with a single voter is exempt, or it could never grow.
+ */
 export function canAddVoter(members: readonly ClusterMember[]): boolean {
   const voters = votersOf(members);
   const started = startedCount(voters);

@@ -13,11 +13,9 @@ import type { StepOutcome } from "./outcome.ts";
 import type { State } from "./state.ts";
 import { type Entry, EntryType, type Message, MessageType, newMessage, NO_MEMBER } from "./types.ts";
 
-/**
- * Limits for proposals that share a message, which then has at most 1 MiB. A larger one may take the leader long to
- * check.
- */
+/** A larger proposal is forwarded in a message of its own, because the leader may take long to check it. */
 const SHARED_ENTRY_SIZE_MAX = 16 * 1024;
+/** The maximum number of proposals that share a message, whose data is then at most 1 MiB. */
 const SHARED_ENTRIES_MAX = 64;
 
 /** Handles PROPOSAL at the leader, which assigns the entries their terms and indexes. */

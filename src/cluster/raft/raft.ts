@@ -182,10 +182,11 @@ export class Raft {
   }
 
   /**
-   * Reports that the process of member `id` has most likely ended. If it is our leader, its lease is over, and the
-   * remaining members wait only for the random part of the election timeout. (etcd waits for all of it. If the leader
-   * lives after all, the members that hear from it refuse their votes, as always.) Ignored with reads by lease, which
-   * rely on the whole wait.
+   * Reports that the process of member `id` has most likely ended. If that member is the leader, this follower may vote
+   * for another at once, and waits only for the random part of its election timeout (etcd waits for all of it). If the
+   * leader is alive after all, the members that hear from it refuse their votes, as always.
+   *
+   * The report is ignored if `readMode` is "lease", because such reads rely on followers waiting the whole timeout.
    */
   reportGone(id: bigint): void {
     const state = this.#state;

@@ -10,9 +10,11 @@ import type { Progress } from "./tracker/mod.ts";
 import { type Message, MessageType, newMessage, NO_MEMBER } from "./types.ts";
 
 /**
- * Handles READ_INDEX at the leader. Its commit index may lag behind what an earlier leader committed until the first
- * entry of its own term is committed; that holds for a single voter too. (etcd's raft responds at once wherever there
- * is a single voter, also as a leader that was just removed, while that voter may lead already.)
+ * Handles READ_INDEX at the leader. The read waits until an entry of the leader's own term is committed, because until
+ * then its commit index may lag behind what an earlier leader committed.
+ *
+ * This applies with a single voter too. etcd's raft responds at once in that case, even on a leader that was just
+ * removed, although the remaining voter may already lead.
  */
 export function onReadIndex(state: State, request: Message): void {
   if (state.reads.isFull) return;

@@ -1,15 +1,19 @@
 import type { Clock, Timer } from "../../io/clock.ts";
 
 /**
- * The least time for which the log is held after a snapshot has arrived (etcd's delay), and the time without progress
- * after which its receiver is given up.
+ * The minimum time for which entries are kept after a snapshot has arrived (etcd's value). The leader also stops
+ * keeping them for a receiver that has made no progress for this long.
  */
 export const SNAPSHOT_RELEASE_DELAY_MS = 30_000;
 /**
- * A leader is not told when an installation ends. It allows for one that takes this many times as long as the transfer.
+ * The leader is not told when a peer has installed a snapshot. It assumes that installing takes up to this many times
+ * as long as the transfer did.
  */
 const INSTALLATION_FACTOR = 4;
-/** The interval between checks of a receiver's progress. It has caught up when it lags by less than this. */
+/**
+ * The interval between checks of a receiver's progress. The receiver has caught up once it has all entries that were
+ * committed at the previous check.
+ */
 const LOOK_MS = 1000;
 
 /** Entries that must stay in memory. */
@@ -65,8 +69,8 @@ export class LogHolds {
   }
 
   /**
-   * The snapshot has arrived. After the time for its installation, the hold lasts while the receiver lags and makes
-   * progress.
+   * Call it when the peer has received the snapshot. The entries are kept for the time that the installation may take,
+   * and after that for as long as the peer lags but makes progress.
    */
   onArrived(id: bigint): void {
     const { clock, commitIndex, matchOf } = this.#parts;

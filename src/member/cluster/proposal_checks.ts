@@ -4,7 +4,7 @@ import { idText } from "../../cluster/membership/mod.ts";
 import { type Entry, EntryType, type Message } from "../../cluster/raft/mod.ts";
 import type { Core } from "../core/mod.ts";
 
-/** Bytes of other members' proposals that wait to be checked in steps, beyond which further ones are lost. */
+/** Once this many bytes of forwarded proposals wait for a check in several steps, further such ones are dropped. */
 export const LONG_PROPOSALS_SIZE_MAX = 128 * 1024 * 1024;
 /** Rejected proposals are logged at most once in this interval. */
 const PROPOSAL_COMPLAINT_MS = 60_000;

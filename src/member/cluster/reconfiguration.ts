@@ -261,7 +261,7 @@ export class Reconfiguration {
   }
 }
 
-/** Returns undefined if the entry asks for nothing that could be done, as with an id that no member has. */
+/** Parses the data of a conf change entry. Returns undefined if it is malformed or contradicts itself. */
 function queuedOf(data: Uint8Array, sinceMs: number, isForwarded: boolean): Queued | undefined {
   try {
     return { ...readConfChange(data), data, sinceMs, isForwarded };

@@ -81,7 +81,7 @@ export class ReconfigurationChecks {
     return context?.isPromote ? this.#whyNotPromote(id) : this.#whyNotAdd(type === ChangeType.ADD_LEARNER_NODE);
   }
 
-  /** The new member counts as one that cannot be reached. */
+  /** Returns why no member may be added now. The quorum check assumes that the new member is unreachable. */
   #whyNotAdd(isLearner: boolean): ReconfigurationError | undefined {
     const { membership, isStrict } = this.#parts;
     if (!isStrict) return undefined;

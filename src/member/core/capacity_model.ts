@@ -2,17 +2,24 @@
  * The capacity model: pure functions from what a member has measured to its state and its next action. All thresholds
  * are here, or in base/thresholds.ts if the commands and alerts need them too. Sizes are in bytes.
  *
- *     level      disk                              memory                       the member
- *     low        no space for a second copy        75% of its part              warns
- *     full       a checkpoint takes the reserve    100%                         leaves puts to a quorum that has space
- *     exhausted  a checkpoint takes half of it     a tenth more, by puts        takes no puts from its leader
+ * The disk and the memory each have a `Level`. The disk's reserve is free space that should stay unused
+ * (storage/free_space.ts). Unevictable data is the part of the state that must stay in memory, such as the keys.
  *
- * The memory limit is divided like this, and the cache shrinks as the rest of the state grows:
+ * - LOW: the member warns.
+ *   - Disk: there is no space for a second copy of the database, which a rewrite needs.
+ *   - Memory: unevictable data has reached 75% of `unevictableSizeMax`.
+ * - FULL: puts are accepted only while a quorum of other members has space.
+ *   - Disk: in addition, the next checkpoint would leave less free space than the reserve.
+ *   - Memory: unevictable data has reached `unevictableSizeMax`.
+ * - EXHAUSTED: the member also drops the puts that its leader sends (see space/capacity.ts).
+ *   - Disk: the next checkpoint would leave less than half of the reserve.
+ *   - Memory: since it became full, puts have added another tenth of `unevictableSizeMax`.
  *
- *     | reserve: runtime, Raft log, backlog | state: what cannot be evicted, then the value cache |
+ * The memory limit has two parts. One is reserved for the runtime, the Raft log and the backlog (`backlogSizeMax`). The
+ * other is the state's memory: it holds the unevictable data, and the value cache, which shrinks as that data grows.
  *
- * The state's part also leaves space to delete every key, since each delete adds a tombstone to memory. That lowers the
- * limit for keys only if the keys are long and have little history: by up to a quarter.
+ * The state's memory also leaves space to delete every key, since each delete adds a tombstone to memory. That lowers
+ * `unevictableSizeMax` only if the keys are long and have little history, and by at most a quarter.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -25,8 +32,9 @@ import {
 import { SEGMENT_SIZE } from "../../storage/wal/mod.ts";
 import type { MemberOptions } from "./options.ts";
 
-/** The memory reserved under load, and the part that an idle member needs. Both are capped at half of the limit. */
+/** The memory that is reserved for everything but the state, under load. It is capped at half of the memory limit. */
 const RESERVE_SIZE = 300e6;
+/** The part of RESERVE_SIZE that an idle member needs. It has the same cap. */
 const RUNTIME_SIZE = 100e6;
 /**
  * Unevictable data may take this share of the state's memory. The rest is for the value cache, and for the copies that
@@ -41,27 +49,30 @@ const CACHE_SHARE_MIN = 1 / 16;
  */
 const BACKLOG_SIZE = 256 << 20;
 const BACKLOG_SHARE_MAX = 1 / 8;
-/** Applied entries that stay in memory for followers take this share of the limit, within these sizes. */
+/** Applied entries that are kept for followers may take this share of the memory limit, clamped to these sizes. */
 const LOG_MEMORY = { share: 1 / 16, sizeMin: 8 << 20, sizeMax: 64 << 20 };
-/** Estimates may be wrong by this share, and a level ends only this far below its threshold. */
+/**
+ * The relative error that size estimates may have. It also serves as hysteresis: a `Level` ends only once the usage is
+ * this fraction away from the level's threshold.
+ */
 export const MARGIN = 0.05;
 /** The share of a limit that is kept as headroom for writes that arrive before the member has reacted. */
 const SLACK = 0.1;
 /**
- * An automatic compaction drops this share of the history that fits. Near a limit, a rewrite is due only if it frees at
- * least half this share of the bytes that it writes.
+ * An automatic compaction frees this share of the space for history, which lies between the size of the live keys and
+ * `triggerOf`. Near the limit of the quota or the disk, a rewrite is due only if it frees at least half this share of
+ * the bytes that it writes.
  */
 const BATCH_SHARE = 1 / 8;
 /** At most this share of a disk is set aside for the WAL's growth, which matters on small disks. */
 const WAL_GROWTH_SHARE_MAX = 1 / 4;
 /** Dead bytes that are not worth a rewrite while no limit is near. */
 const DEAD_SIZE_MIN = 1 << 20;
-/**
- * Levels of quota usage. From the first, space is reserved for tenants. From the second, their shares are enforced.
- * From the third, all tenants are refused.
- */
+/** Once this fraction of the quota is used, space is reserved for the tenants' growth (see namespaces/shares.ts). */
 export const SHARE_RESERVE_RATIO = 0.3;
+/** Once this fraction of the quota is used, the tenants' shares of it are enforced. */
 export const SHARE_START_RATIO = 0.85;
+/** Once this fraction of the quota is used, the puts of all tenants are refused. */
 export const SHARE_END_RATIO = 0.97;
 
 export const Level = { OK: 0, LOW: 1, FULL: 2, EXHAUSTED: 3 } as const;
@@ -69,8 +80,9 @@ export type Level = typeof Level[keyof typeof Level];
 
 export interface FileSizes {
   readonly size: number;
-  /** Estimates of the bytes that an append would add, and of the file's size after a rewrite. */
+  /** The estimated bytes that an append would add to the database file. */
   readonly pendingSize: number;
+  /** The estimated size of the file after a rewrite. */
   readonly freshSize: number;
   /** The retained rows and the leases. Unlike the quota, this counts tombstones. */
   readonly usedSize: number;
@@ -117,8 +129,9 @@ export function assess(
   const isLow = capacity < neededCapacity(file);
   const lacksRewrite = !fitsRewrite(file) || capacity < DISK_SIZE_FACTOR * usedSize;
   assert(isLow || !lacksRewrite, "a disk is low before it is full");
-  // Using the reserve is harmless if a rewrite, which frees it, fits now and will fit again. That is only an estimate,
-  // so a disk that is already full stays full until the rewrite has happened.
+  // An append may use the disk's reserve without making the disk full, provided that a rewrite fits now and later ones
+  // will fit too: the rewrite frees the reserve again. But whether it fits is only an estimate, so a disk that is
+  // already full stays full until the rewrite has happened.
   const isFull = before.disk >= Level.FULL
     ? lacksReserve(file) && (lacksRewrite || isRewriteDue(file))
     : freeSize < reserveSize && lacksRewrite;
@@ -170,9 +183,11 @@ export function neededMemory(unevictableSize: number): number {
 }
 
 /**
- * Returns the limit of the value cache, given `otherSize` bytes of other state. It leaves space for all tombstones,
- * since one delete can add them before the cache shrinks. With a small memory limit, a busy leader needs more than half
- * of it outside the state, so the cache leaves two thirds free.
+ * Returns the memory limit of the value cache, if the rest of the state takes `otherSize` bytes.
+ *
+ * It leaves `tombstonesSize` bytes free, since a single delete of all keys can add that much before the cache shrinks.
+ * If the process's memory limit is small, the cache fills the state only up to a third of that limit, because a busy
+ * leader then needs more than half of the limit for other things than the state.
  */
 export function cacheSizeMax(options: MemberOptions, otherSize: number, tombstonesSize: number): number {
   const limit = memoryLimitOf(options), sizeMax = Math.max(limit - RESERVE_SIZE, UNEVICTABLE_SHARE * stateSize(limit));
@@ -181,7 +196,10 @@ export function cacheSizeMax(options: MemberOptions, otherSize: number, tombston
   return Math.min(options.valueCacheSize ?? Infinity, freeSize);
 }
 
-/** The backlog is values that wait for a checkpoint, or entries that wait to be applied. Each may have this size. */
+/**
+ * Returns the memory limit of the backlog. It applies separately to the values that wait for a checkpoint, and to the
+ * entries that wait to be applied.
+ */
 export function backlogSizeMax(options: MemberOptions): number {
   const { valueCacheSize = Infinity } = options;
   const size = Math.max(BACKLOG_SIZE, Number.isFinite(valueCacheSize) ? valueCacheSize / 2 : 0);
@@ -220,17 +238,23 @@ export function fitsRewrite({ size, freshSize, capacity }: FileSizes): boolean {
   return size + freshSize <= capacity;
 }
 
-/** The capacity with which this much data can be updated indefinitely. */
+/** Returns the disk space (`capacity`) with which this much data can be updated indefinitely. */
 export function neededCapacity({ size, freshSize, usedSize, reserveSize }: FileSizes): number {
   return Math.max(DISK_SIZE_FACTOR * usedSize, size + Math.max(freshSize, reserveSize));
 }
 
-/** The segments that the WAL may add during a rewrite: those that are kept besides the last one, or a full backlog. */
+/**
+ * Returns how many segments the WAL may add during a rewrite. It may grow from one segment to the `walsMax` that are
+ * retained, or by BACKLOG_SIZE bytes if that is more.
+ */
 export function walGrowthCount(walsMax: number): number {
   return Math.max(walsMax - 1, Math.floor(BACKLOG_SIZE / SEGMENT_SIZE));
 }
 
-/** Returns the capacity minus the WAL's growth. It is cautious: after a failed rewrite, no later one may ever fit. */
+/**
+ * Returns the disk space that a rewrite can rely on: `capacity` minus the WAL's possible growth. The estimate is
+ * cautious, because once a rewrite has run out of space, no later one may ever fit.
+ */
 export function rewriteCapacity({ capacity, walGrowthSize }: FileSizes): number {
   return Math.max(capacity - walGrowthSize, (1 - WAL_GROWTH_SHARE_MAX) * capacity);
 }
@@ -271,8 +295,8 @@ export function fitsBesideRewrite(sizes: FileSizes): boolean {
 }
 
 /**
- * Returns the largest backlog whose WAL leaves space for a due rewrite. The WAL grows by whole segments, so the backlog
- * gets only half of the spare space.
+ * Returns a limit on the backlog, so that the WAL does not take the disk space that a due rewrite needs. The WAL grows
+ * by whole segments, so the limit is only half of the space that the rewrite would leave free.
  */
 export function rewriteBacklogSize(sizes: FileSizes): number {
   const spareSize = sizes.capacity - sizes.size - sizes.freshSize;
@@ -282,8 +306,8 @@ export function rewriteBacklogSize(sizes: FileSizes): number {
 // --- tenants
 
 /**
- * The space that tenants share. Where keys outside all namespaces fill the cluster, tenants still get half of what is
- * left.
+ * Returns the bytes of the quota that tenants share. `outsideSize` is the usage outside all namespaces. Even if that
+ * nearly fills the quota, tenants get half of what it leaves below SHARE_END_RATIO.
  */
 export function tenantsSpace(quotaSize: number, outsideSize: number): number {
   return Math.max(SHARE_START_RATIO * quotaSize - outsideSize, (SHARE_END_RATIO * quotaSize - outsideSize) / 2, 0);

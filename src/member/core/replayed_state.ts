@@ -89,9 +89,9 @@ export class ReplayedState {
   #finishRequest({ index, data }: Entry, { error, compaction }: Outcome): void {
     if (error === "invalid_request") logPassedOver(this.#parts.log, index, readEntry(data).operation);
     if (compaction === undefined) return;
-    // Only the WAL's newest compaction is deferred, so that a long WAL does not keep all its history in memory. The
-    // database's compaction can be deferred too, since a job first executes earlier ones. Nothing is pinned during a
-    // replay, so a job never waits.
+    // Finish the previous compaction of the WAL now, so that replaying a long WAL does not keep all its history in
+    // memory. An unfinished compaction from the database can stay deferred, since the new job executes earlier
+    // compactions first. Nothing is pinned during a replay, so a job never waits.
     if (this.#hasCompacted) this.finishCompaction();
     this.#hasCompacted = true;
     this.compaction = compaction;

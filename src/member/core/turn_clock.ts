@@ -36,7 +36,7 @@ export class TurnClock {
     this.#longestMs = Math.max(this.#longestMs, durationMs);
   }
 
-  /** Whether the turn has used up the time that it may take, or this part of it. */
+  /** Whether the current turn has lasted longer than the fraction `share` of TURN_MS_MAX. */
   isPast(share = 1): boolean {
     return this.#clock.monotonicMs() - this.#startMs > TURN_MS_MAX * share;
   }

@@ -51,7 +51,10 @@ export function heldValueFile(held: HeldFile, path: string, options: MemberOptio
   };
 }
 
-/** `size` is undefined if the member has stopped while a client was still reading. */
+/**
+ * Returns the error of a read into `target`, if any. `size` is the number of bytes read, or undefined if the member has
+ * stopped while a client was still reading.
+ */
 function errorOf(size: number | undefined, target: Uint8Array): Error | undefined {
   if (size === undefined) return new CompactedError();
   return size < target.length ? new Error("the file ends too early") : undefined;

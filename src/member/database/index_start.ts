@@ -7,7 +7,7 @@ import { ROW_BATCH_FORMAT, RowNumbers, type Store } from "../../state/mvcc/mod.t
 import { type BoltDatabase, descendsFrom } from "../../storage/bolt/mod.ts";
 import { IndexDamage, type IndexedState, type IndexFile } from "../../storage/index_file.ts";
 
-/** The index file's rows take this share of the memory for a load at most. The rest is for sorting their keys. */
+/** Rows from the index file may take this share of the load's memory limit. The rest is for sorting their keys. */
 const INDEX_MEMORY_SHARE = 0.6;
 
 export interface IndexedRows {
@@ -70,7 +70,7 @@ export async function restoreFromIndex(
       "error": error.message,
     });
   }
-  // Row ids begin with 1. The end of the restore may drop the last row.
+  // Row IDs begin with 1, so `rowCount` is the last row. Read it now, because `endBulkRestore` may drop it.
   const last = rowCount === 0
     ? undefined
     : { main: store.rowMain(rowCount), sub: store.rowSub(rowCount), isTombstone: store.isTombstone(rowCount) };

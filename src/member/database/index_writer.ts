@@ -32,8 +32,9 @@ import { describes } from "./index_start.ts";
 /** A smaller database has no index: a start reads all of it in less than a tenth of a second. */
 const INDEXED_SIZE_MIN = 64 << 20;
 /**
- * A database gets an index only if that takes at most this share of its size, and loses it at twice the share. With
- * values not much larger than their keys the index would repeat the database's writes, and a start would be no faster.
+ * An index file is written only if its size is at most this share of the database's, and is dropped at twice the share.
+ * With values not much larger than their keys, the index would repeat the database's writes, and a start would be no
+ * faster.
  */
 const INDEX_SHARE_MAX = 0.25;
 /**

@@ -159,7 +159,8 @@ async function restoreRevisions(
   turn: Turn,
 ): Promise<{ lastMain: number; storedSize: number }> {
   if (valueFile !== undefined) store.addFile(valueFile, new ValueLocations(), -1);
-  // Filling the cache would be most of a first start on etcd's data. A start from an index file leaves it empty, too.
+  // The value cache stays empty for a large file that etcd wrote, since filling it would take most of the start's time.
+  // A start from an index file leaves it empty, too.
   const fillsCache = database.checksums !== "absent" || database.size < LARGE_FILE_SIZE;
   const indexed = valueFile && index &&
     await restoreFromIndex(
@@ -192,7 +193,7 @@ async function restoreRevisions(
   while (scan !== undefined && await scan.step(visit)) {
     progress?.update(storedSize, database.size);
     await turn();
-    // Further rows of the last revision may follow.
+    // Compact only below the last loaded revision, since further rows of that revision may follow.
     const revision = Math.min(meta.scheduledCompactRevision, lastMain - 1);
     const sweepSize = Math.min(sizeMax, swept.size + Math.max(SWEEP_GROWTH_SIZE, SWEEP_GROWTH_SHARE * swept.size));
     if (revision > swept.revision && store.unevictableSize > sweepSize) {

@@ -25,7 +25,7 @@ export type Credentials = Patience & Pick<Call, "metadata" | "certificate">;
 /** Why a token could not be checked. It may well be valid. */
 export type CallerError = MemberError | "provider_unavailable";
 
-/** "reader": the method serves guests. In any other, a caller without a credential has no permission. */
+/** Whether an RPC serves guests ("reader"), or gives callers without a credential no permission ("other"). */
 export type GuestUse = "reader" | "other";
 
 /** Authenticates callers by token or client certificate. */
@@ -71,7 +71,7 @@ export class Callers {
     return new UnidentifiedCaller(this.#parts, "certificate", "permission_denied");
   }
 
-  /** The caller of a token that names no user now is unidentified for the whole call. */
+  /** If the caller's token names no user now, returns a caller that stays unidentified for the whole call. */
   #unlessRefused(caller: Caller | Promise<Caller | CallerError>): Caller | Promise<Caller | CallerError> {
     if (caller instanceof Promise) {
       return caller.then<Caller | CallerError>((found) =>
@@ -165,7 +165,7 @@ const SIGNED_TOKEN = /^[^.]*\.[^.]*\.[^.]*$/;
 
 type CallerParts = Pick<CallersParts, "clock" | "replica" | "tokens" | "access">;
 
-/** The identity of a token whose call was open when authentication was disabled. */
+/** Returns the user or the error for a token, if authentication has been disabled since its call began. */
 function whileDisabled({ access }: Pick<CallersParts, "access">): Requester | AuthError {
   return access.confinesGuests ? "invalid_auth_token" : NO_USER;
 }

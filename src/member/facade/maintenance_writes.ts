@@ -9,7 +9,7 @@ import type { Reservation } from "../../transport/admission/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { Caller, Patience, Settle } from "../core/mod.ts";
 
-/** Attempts at one transaction, while other members raise their alarms in between. */
+/** The maximum attempts at one transaction. An attempt fails if another member raises its NOSPACE alarm meanwhile. */
 const ATTEMPTS_MAX = 8;
 
 type Result = Parameters<Settle>;

@@ -4,11 +4,11 @@ import { type Disk, DiskError } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
 import { TaskGroup } from "../../io/tasks.ts";
 
-/**
- * A note pairs a revision with a time. These are the intervals for taking and saving notes, and their maximum count.
- */
+/** The interval between notes. A note pairs a revision with a time. */
 const REVISION_TIMES_NOTE_MS = 1000;
+/** The interval at which notes are saved to the file. */
 const REVISION_TIMES_SAVE_MS = 10_000;
+/** The maximum number of notes. */
 const REVISION_TIMES_MAX = 65_536;
 
 export interface RevisionTimesParts {
@@ -37,7 +37,7 @@ export interface RevisionsAround {
   readonly before: RevisionTime | undefined;
   /** The next note; undefined if nothing has changed since. Its time is 0 if unknown. */
   readonly after: RevisionTime | undefined;
-  /** This member had applied no revision after `before` at that time, and was running. */
+  /** Whether this member is known to have been running at the requested time, with `before` as its newest revision. */
   readonly isExact: boolean;
 }
 
@@ -116,9 +116,11 @@ export class RevisionTimes {
     if (before === undefined) return { before, after: this.#notes.find((note) => note.ms !== UNKNOWN), isExact: false };
     if (before.revision >= now.revision) return { before, after: undefined, isExact: true };
     const after = this.#notes.find((note) => note.revision > before.revision) ?? now;
-    // The changes of a note precede it by up to one interval, or two if the timer was late, and by more after thinning.
+    // The changes that a note covers happened up to one interval before its time, or two if the timer was late.
+    // Thinning widens that span with the note's age.
     const spreadMs = 2 * REVISION_TIMES_NOTE_MS + (now.ms - after.ms) * THINNING_DIVISOR / countMax;
-    // Before its start, the member may have been down while the cluster changed, and noted those changes late.
+    // A time before this process started is not exact: the member may have been down while the cluster changed, and
+    // have noted those changes late.
     return { before, after, isExact: started !== undefined && after.ms - spreadMs > ms };
   }
 

@@ -172,7 +172,10 @@ export class StateFacade {
     this.#reads.range(caller, call, request, settle);
   }
 
-  /** Like `range`, for one part of a longer response, whose reservation it uses. `request` must own its bytes. */
+  /**
+   * Like `range`, for one part of a longer response. The part's memory is counted in `options.held`. `request` must not
+   * refer to a buffer that will be reused.
+   */
   rangePart(
     caller: Caller,
     call: WaitingCall,
@@ -184,8 +187,8 @@ export class StateFacade {
   }
 
   /**
-   * Executes a transaction that only reads, all of it at one revision. `request` has to own its bytes, and `held` is
-   * for the result.
+   * Executes a read-only transaction, all of it at one revision. `request` must not refer to a buffer that will be
+   * reused. `held` is the reservation in the client's memory budget in which the result's memory is counted.
    */
   readTxn(caller: Caller, call: WaitingCall, request: TxnRequest, held: Reservation, settle: TxnSettle): void {
     this.#reads.txn(caller, call, request, held, settle);
@@ -193,8 +196,8 @@ export class StateFacade {
 
   /**
    * Replicates an operation (a RaftOperation and its request in wire form, which is copied) and settles with its
-   * outcome. `reservation` counts what a response with records holds: the caller ends it, also after an error, when the
-   * entry may be half applied.
+   * outcome. `reservation` counts the memory of the response's records in the client's budget. The caller must end it,
+   * even after an error, at which point the entry may still be half applied.
    */
   propose(
     caller: Caller,
@@ -212,9 +215,13 @@ export class StateFacade {
   }
 
   /**
-   * The requester for a new attempt at a write, after users or roles have changed since it was `admitted`. The write
-   * does not pass admission again, so it is refused if that could now decide otherwise: if its caller may have lost a
-   * permission, or has gained one while there are namespaces, whose limits do not count a write that lacks permission.
+   * Identifies the caller again, to repeat a write after users or roles have changed. `admitted` is the user and the
+   * auth revision with which the write passed admission.
+   *
+   * Admission is not repeated, so this returns an error if admission might now decide differently:
+   * - The caller may have lost a permission.
+   * - The caller has gained a permission, and there are namespaces. A write that lacked permission was not counted
+   *   against their limits, and would now bypass them.
    */
   identifyAgain(caller: Caller, operation: number, body: Uint8Array, admitted: Requester): Requester | AuthError {
     const requester = this.#identify(caller, operation, body), { auth } = this.#keyspace;
@@ -277,7 +284,10 @@ export class StateFacade {
     return this.#watchRights.check(stream, caller, request);
   }
 
-  /** Whether the stream may send what is queued; else its owner is called when it may. */
+  /**
+   * Returns true if the stream may send its queued responses. Returns false while its watchers' permissions are being
+   * checked again; `WatchOwner.drain` is then called when that check is done.
+   */
   authorizeOrHold(stream: WatchStream): boolean {
     return this.#watchRights.authorizeOrHold(stream);
   }
@@ -334,7 +344,10 @@ export class StateFacade {
     this.#parts.runJob(job, account);
   }
 
-  /** Charges a client for applying a write of this many operations and bytes. Returns the argument for `endWrite`. */
+  /**
+   * Charges a client's CPU time account for applying a write of this many operations and bytes. Returns the estimated
+   * milliseconds, which must be passed to `endWrite`.
+   */
   beginWrite({ budget: { time } }: WaitingCall, operationCount: number, size: number): number {
     const estimatedMs = estimateApplyMs(operationCount, size);
     if (time !== undefined) this.#scheduler.beginWrite(time, estimatedMs);

@@ -122,7 +122,10 @@ export class WatchRights {
     return denied(requester);
   }
 
-  /** Whether the stream may send what is queued. If not, its owner is called when it may. */
+  /**
+   * Returns true if the stream may send its queued responses. Returns false while its watchers' permissions are being
+   * reviewed; `WatchOwner.drain` is then called when the review is done.
+   */
   authorizeOrHold(stream: WatchStream): boolean {
     if (!this.#hasJob) return true;
     const open = this.#streams.get(stream);

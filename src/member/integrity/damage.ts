@@ -163,7 +163,8 @@ function rowOf(store: Store, main: number, sub: number): number | undefined {
 }
 
 /**
- * The rows that begin in [start, end), and the last one before. In a file that etcd wrote, positions are in no order.
+ * Returns the rows whose file position is in [start, end), and the last row before `start`. It scans all locations,
+ * because they are not ordered by position in a file that etcd wrote.
  */
 function rowsBetween(locations: ValueLocations, start: number, end: number): number[] {
   const rows: number[] = [];

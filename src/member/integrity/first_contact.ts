@@ -113,8 +113,9 @@ export class FirstContact {
     const hadJoined = hasJoined();
     const report = await ask.origin(id, invites);
     if (tasks.isStopped) return false;
-    // etcd and older releases report no origin. They are compared by their hashes later.
-    // Before either has joined, a member may still be restored again.
+    // A peer that runs etcd or an older release reports no origin. It is accepted, and its hashes are compared later.
+    // Incarnations are compared only once this member or the peer has joined the cluster. Until then, an operator may
+    // still restore either of them again.
     const isAlike = ({ origin, history, hasJoined }: OriginReport): boolean =>
       origin === lineage.record.origin &&
       (history === undefined || !(hadJoined || hasJoined) || isSameIncarnation(history, data.file.record.history));

@@ -38,8 +38,9 @@ const WAITING_MAX = 1024;
 const SILENT_RETRY_MS = 100;
 const FORKED_RETRY_MS = 1000;
 /**
- * After a peer has failed to respond, its messages skip the wait for this many election timeouts. After this many
- * failures in a row its appends are accepted unchecked, since it may be reachable in one direction only.
+ * This number has two uses. After a peer has failed to respond, its messages are delivered without waiting for a
+ * comparison, for this many election timeouts. And after this many failures in a row, its appends are accepted
+ * unchecked, since it may be reachable in one direction only.
  */
 const SILENT_TIMEOUTS = 10;
 

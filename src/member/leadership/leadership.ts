@@ -57,8 +57,8 @@ export class Leadership {
   }
 
   /**
-   * Whether a read at the applied state is linearizable without asking anyone. Learners may be ahead of that state, so
-   * where there are any, all that is committed has to be applied here first.
+   * Whether a read at the applied state is linearizable without asking a peer. If the cluster has learners, this member
+   * must also have applied all committed entries, because a learner may have applied them already.
    */
   get canReadAlone(): boolean {
     const { raft, replica } = this.#parts;

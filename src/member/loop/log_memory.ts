@@ -48,7 +48,8 @@ export class LogMemory {
     const indexMax = isHeld ? Math.min(hold.index, replica.appliedIndex) : replica.appliedIndex;
     if (indexMax <= log.offset) return;
     this.offerSnapshot();
-    // If entries are large, the newest half stays for members that are only a little behind.
+    // If the log exceeds its memory limit, cut it to half of that limit. The newest entries stay, for members that are
+    // only a little behind.
     const offset = isLarge ? this.#indexAtSize(sizeMax / 2, indexMax) : Math.min(index, indexMax);
     onCompacting(offset);
     log.compact(offset);

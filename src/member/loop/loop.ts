@@ -191,7 +191,7 @@ export class Loop {
     return hasUnsyncedWatchers || this.#queue.hasWork || raft.hasReady || !inbox.isEmpty;
   }
 
-  /** While there are jobs, entries take only half as long, so that the jobs get their steps often enough. */
+  /** While jobs have work, applying entries stops after half of a turn's time limit, so that they run often enough. */
   readonly #isApplyTimeUp = (): boolean => this.#turn.isPast(this.jobs.hasWork ? 1 / 2 : 1);
 
   #takeReady(): void {

@@ -87,7 +87,8 @@ export class Proposer {
   }
 
   /**
-   * A term has one leader. So a member that was sent a fenced proposal, and has a leader in that term, is that leader.
+   * Gives Raft a forwarded proposal. A fenced one is never forwarded again: it was sent to this member as the leader of
+   * the fence's term, and a term has no other leader.
    */
   readonly #proposeForwarded = (data: Uint8Array, fence: number): void => {
     this.#parts.raft.propose(data, EntryType.NORMAL, fence);

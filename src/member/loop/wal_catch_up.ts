@@ -156,7 +156,8 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
     const { snapshotSize, snapshotHold } = this.#parts;
     if (this.#isPaused) return Infinity;
     if (snapshotSize() >= CATCH_UP_SNAPSHOT_SIZE_MIN) return this.#firstIndex;
-    // The database may have shrunk since a snapshot was sent.
+    // With a small database, the WAL serves only the entries after a snapshot that a peer is catching up from. The
+    // database may have been larger when that snapshot was sent.
     return Math.max(this.#firstIndex, snapshotHold()?.index ?? Infinity);
   }
 

@@ -56,7 +56,10 @@ function historySizeOf({ replacedBytes, deletedBytes }: Load): number {
   return replacedBytes + deletedBytes;
 }
 
-/** Returns the part of a load that is written by its last put. Deletes come later, unless the puts need their space. */
+/**
+ * Returns the changes of a load that have been written by the time of its last put. These exclude the deletes, which
+ * run afterwards, unless the puts alone would exceed the tenant's limits.
+ */
 function upToLastPut(tenant: Tenant, load: Load): Load {
   const { addedBytes: size, creates: keyCount } = load;
   const growth = { ...NO_GROWTH, size, keyCount, grossSize: size, grossKeyCount: keyCount };

@@ -68,7 +68,7 @@ export class AdmittedWrite {
 /** The result of admitting a write. It is undefined if no namespace is involved. */
 export type WriteVerdict = AdmittedWrite | NamespaceRefusal | undefined;
 
-/** A put's growth may be overestimated while the tenant's free quota is this many times its writes in flight. */
+/** A tenant is far from a limit while this many times its writes in flight would still fit. See `#growthOf`. */
 const FAR_FACTOR = 64;
 const LEASE_GROWTH: Growth = { ...NO_GROWTH, cost: LEASE_COST };
 /** Time between two warnings that a tenant is refused for its share. */
@@ -290,8 +290,8 @@ export class NamespaceGate {
       : charged && directory.find(charged)?.obtain(charged);
     if (tenant === undefined) return undefined;
     if (!(tenant instanceof LeaseAccount)) assign(call, tenant);
-    // The key's present lease is revoked only after the put, and that can fail. So a grant that replaces a lease may
-    // use twice the limit.
+    // A grant that replaces the key's lease may bring the tenant to twice its limit on leases. The old lease still
+    // counts, because it is revoked only after the put, and that can fail.
     const isSuccessor = isForPut && leases.has(this.#keyspace.lessor.leaseOf(key));
     const limit = tenant.limits.leases * (isSuccessor ? 2 : 1), nowMs = this.#nowMs(call);
     const refusal = limit > 0 && tenant.leaseCount >= limit
@@ -326,7 +326,10 @@ export class NamespaceGate {
     this.#isUsed ||= directory.namespaces.length > 0;
   }
 
-  /** Far from every limit a put counts as a new key, which saves looking up the old one. */
+  /**
+   * Returns what a put adds to its tenant. If the tenant is far from all its limits, the put is assumed to create a
+   * key. That may overestimate the growth, but saves looking up the old value.
+   */
   #growthOf(put: PutRequest, tenant: Tenant, nowMs: number): Growth {
     const { liveSize, keyCount, pendingSize, pendingKeyCount, limits: { bytes, keys, historyBytes } } = tenant;
     const size = put.key.length + put.value.length;

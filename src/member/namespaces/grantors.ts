@@ -11,7 +11,7 @@ import type { Directory } from "./directory.ts";
 import type { Namespace } from "./namespace.ts";
 import { spanReachesInto } from "./ranges.ts";
 
-/** The tenants in which a caller's write permissions begin. */
+/** The tenants that a caller has permissions for. A permitted range counts for the tenant of its first key. */
 export class TenantSet {
   /** Each tenant's limit on leases, by its ID. */
   readonly limits: ReadonlyMap<string, number>;
@@ -66,9 +66,9 @@ export class Grantors {
   }
 
   /**
-   * Returns the lease limit of a user who may write no tenant, so that taking a role away does not lift a limit.
-   * `former` are the tenants for which some of its leases still count. A reader needs leases too, as for the session
-   * with which Go's client observes an election.
+   * Returns the lease limit of a user who may write to no tenant, so that taking a role away does not lift a limit.
+   * `former` are the prefixes of the tenants for which some of the user's leases still count. A user who may only read
+   * is allowed leases too, since Go's client needs one for the session with which it observes an election.
    */
   limitWithoutTenant(
     directory: Directory,

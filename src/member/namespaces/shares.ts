@@ -162,8 +162,8 @@ export class Shares {
   }
 
   /**
-   * Whether shares are enforced now, but a write of this cost passes if it adds only history: a compaction will free
-   * that.
+   * Whether a write of this cost is exempt from its tenant's share if it adds only history, because
+   * `--quota-auto-compaction` will free that history. False while shares are not enforced at all.
    */
   compactsFor(cost: number): boolean {
     return this.#compactsForSpace && this.#isPast(SHARE_START_RATIO, 0) && !this.#isPast(SHARE_END_RATIO, cost);
@@ -196,7 +196,7 @@ export class Shares {
   }
 }
 
-/** The sum of all tenants' limits on bytes and history. A namespace without children counts for its first one. */
+/** The sum of all tenants' limits on bytes and history. A namespace without children counts as one tenant. */
 export function committedSize(namespaces: readonly Namespace[]): number {
   let sum = 0;
   for (const namespace of namespaces) {

@@ -85,7 +85,10 @@ export class Tenant {
   #windowStartMs = 0;
   #windowCount = 0;
   #previousCount = 0;
-  /** The limit or, for a tenant that exceeds its limit, the lowest usage since the limit was set. */
+  /**
+   * The ceilings on bytes and keys that `exceededBy` applies to a write that frees as much as it adds. Each is the
+   * tenant's limit or, if the tenant already exceeds that, its lowest usage since the limit was set.
+   */
   #sizeCeiling = Infinity;
   #keyCeiling = Infinity;
 

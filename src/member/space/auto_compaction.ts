@@ -31,9 +31,9 @@ const HOUR_MS = 3_600_000;
 const NOTES_PER_INTERVAL = 10;
 
 /**
- * Keeps a period of history. The revision is noted ten times an interval, which is the period or an hour, whichever is
- * less; once an interval, the store is compacted to the revision of a period ago. Until the notes reach back that far,
- * the stored revision times tell it.
+ * Keeps the history of a retention period. Once per interval (the period, but at most an hour), it compacts the store
+ * to the revision of one period ago. To know that revision, it samples the store's revision ten times per interval.
+ * Until the samples cover a whole period, it asks `revisionBefore` instead.
  */
 class PeriodicCompaction implements AutoCompaction {
   readonly #parts: AutoCompactionParts;

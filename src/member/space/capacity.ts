@@ -2,13 +2,19 @@
  * The one owner of a member's capacity. It measures quota, disk and memory, has the model assess them, and acts: it
  * reclaims space, lets writes wait, and then refuses them. Only writes that add data are affected.
  *
- *     cause                                  this member's clients    forwarded puts    appends with puts
- *     the quota is full, with the flag       wait for a compaction    proceed           proceed
- *     this member is full, a quorum is not   proceed                  proceed           proceed
- *     no quorum has space                    wait, then refused       wait              proceed
- *     this member is exhausted               wait, then refused       wait              dropped
- *     ... and drops an append or a snapshot  UNAVAILABLE, reads too   -                 dropped
- *     the backlog in memory is full          wait, then refused       wait              dropped
+ * The table shows what happens to a put, by where it comes from: a client of this member, a follower that forwards it,
+ * or the leader's append. core/capacity_model.ts defines "full", "exhausted" and "backlog". The first row applies only
+ * with `--quota-auto-compaction`.
+ *
+ *     situation                              from a client            from a follower   from the leader
+ *     the quota is full                      waits for a compaction   proceeds          proceeds
+ *     this member is full, a quorum is not   proceeds                 proceeds          proceeds
+ *     no quorum has space                    waits, then is refused   waits             proceeds
+ *     this member is exhausted               waits, then is refused   waits             is dropped
+ *     the backlog in memory is full          waits, then is refused   waits             is dropped
+ *
+ * Once an exhausted member has dropped an append or a snapshot, it falls behind. Its clients then get UNAVAILABLE, for
+ * reads too.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -50,7 +56,10 @@ const BACKLOG_PATIENCE_MS = 2000;
 const HAND_OVER_PAUSE_MS_MAX = 60_000;
 /** Between two compactions, this many bytes of writes that enable a compaction are admitted despite any shortage. */
 const ALLOWANCE_SIZE = 256 * 1024;
-/** A member that is behind may catch up into this share of its preallocated WAL. The rest is for deletes. */
+/**
+ * An exhausted member may fill this share of its preallocated WAL space with entries that it has missed. The rest is
+ * kept for deletes.
+ */
 const CATCH_UP_SHARE = 3 / 4;
 /** If a refused snapshot is not resent within this time, the member assumes that it can catch up from entries. */
 const SNAPSHOT_PATIENCE_MS = 3 * SNAPSHOT_RETRY_MS;
@@ -102,7 +111,10 @@ export class Capacity {
   #progressMs = Infinity;
   #seen = { compactRevision: 0, storedSize: 0 };
   #allowanceSize = ALLOWANCE_SIZE;
-  /** Set to the newest revision if that is compacted, but its tombstones may keep a quorum full. */
+  /**
+   * The newest revision, if it is compacted but still has tombstones while no quorum has space. See
+   * `#finishCompaction`.
+   */
   #stuckRevision: number | undefined;
   /** The last log index when an append was dropped for lack of space. The member is behind until its log grows. */
   #droppedAtIndex = -1;
@@ -310,15 +322,16 @@ export class Capacity {
   }
 
   /**
-   * As in etcd, a compaction keeps the tombstones of its own revision. If that is the newest one and puts are refused,
-   * no later compaction could free them. So small writes pass until there is a new revision, and that one is compacted
-   * too, unless it is another delete: that may be a mistake, and the operator can compact it.
+   * Frees the tombstones that a compaction has left while no quorum has space. As in etcd, a compaction keeps the
+   * tombstones of its own revision. If that is the newest revision and puts are refused, no later compaction could free
+   * them. So small writes are admitted until there is a new revision, which is then compacted too. If the new revision
+   * is another delete, it may be a mistake, so compacting it is left to the operator.
    */
   #finishCompaction(): void {
     const { tasks, keyspace: { store } } = this.#parts, { revision, compactRevision } = store;
     const wasStuck = this.#stuckRevision === compactRevision, next = compactRevision + 1;
     this.#stuckRevision = undefined;
-    // Followers with a backlog would drop the put, and every delete behind it.
+    // Admit no such write while there is a backlog: followers would drop the put, and every delete behind it.
     if (this.peers.hasQuorumSpace || this.#hasBacklog) return;
     if (revision === compactRevision && hasTombstones(store, revision)) this.#stuckRevision = revision;
     if (!wasStuck || revision < next || hasTombstones(store, next)) return;

@@ -3,7 +3,7 @@ import type { Job, JobState } from "../../base/steps.ts";
 import { NO_ROW, RecordView, rowMemorySize, type Store } from "../../state/mvcc/mod.ts";
 
 const ROWS_PER_STEP = JOB_STEP_BUDGET / 4;
-/** The revision to compact is found to within this share of the rows, and of their size. */
+/** The distance between two candidate compactions (`marks`), as a fraction of the size of all rows. */
 const MARK_SHARE = 1 / 1024;
 
 /** Bytes of `Store.storedSize`, and of memory that cannot be evicted. */
@@ -23,7 +23,10 @@ export class HistorySurvey implements Job {
   readonly history: Sizes = { stored: 0, memory: 0 };
   /** How far the size of the live keys has fallen from its peak in the retained history. */
   readonly decline: Sizes = { stored: 0, memory: 0 };
-  /** The size of deleted keys' tombstones, less one for each key created later. It is added to the peak size. */
+  /**
+   * The size of the tombstones of deleted keys. Each key that is created later subtracts one average tombstone.
+   * `Reclaimer` adds this size to the peak size of the live keys.
+   */
   readonly tombstones: Sizes = { stored: 0, memory: 0 };
   /** The candidate compactions, by ascending revision. */
   readonly marks: CompactionPoint[] = [];

@@ -12,10 +12,11 @@ import type { PeerCapacity } from "./peer_capacity.ts";
 /** History younger than this is never compacted for the disk or memory of only a minority of members. */
 const PROTECTED_HISTORY_MS = 300_000;
 /**
- * A follower leaves a compaction to the leader for this long, and an attempt that freed nothing is not repeated sooner.
+ * A follower waits this long before it proposes a due compaction, so that the leader can do so first. This is also the
+ * minimum pause after an attempt that freed nothing.
  */
 const RECLAIM_PAUSE_MS = 500;
-/** Surveys that find nothing take at most this share of the time. */
+/** Surveys of the history that find nothing to compact are spaced out to take at most this share of elapsed time. */
 const SURVEY_TIME_SHARE = 1 / 20;
 
 export type Resource = "quota" | "disk" | "memory";

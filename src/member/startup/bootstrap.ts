@@ -262,9 +262,11 @@ async function restart(
 }
 
 /**
- * A crash can leave the record of a received snapshot without the hard state that commits it. Entries could commit it
- * later, and the next start would then need its database and its segment, which nothing keeps. Readers take the last
- * committed record, as etcd does, so the one that this start has used is written again.
+ * Writes the snapshot record `start` again if the WAL's last snapshot record is another one. Readers use the last
+ * committed record, as etcd does, so they then ignore the other one.
+ *
+ * A crash can leave the record of a received snapshot without the hard state that commits it. Later entries could
+ * commit that record. The next start would then need the snapshot's database and WAL segment, which are not kept.
  */
 async function supersedeUncommitted({ wal, snapshots }: OpenedWal, start: WalSnapshot): Promise<void> {
   if (snapshots.at(-1)!.index !== start.index) await wal.saveSnapshot(start);

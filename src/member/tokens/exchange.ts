@@ -24,8 +24,9 @@ const RESPONSE_FIELDS = ["startedMs", "position", "endPosition", "lastIndex"] as
 interface Peer {
   cursor: Cursor;
   fetching: Promise<void> | undefined;
-  /** When the last finished fetch began, and the last successful one. */
+  /** The start time of the last fetch that has ended, successfully or not. */
   askedMs: number;
+  /** The start time of the last successful fetch. */
   heardMs: number;
   /** The peer's last log index at `heardMs`; Infinity if it runs etcd or an earlier release. */
   lastIndex: number;

@@ -18,7 +18,10 @@ const PUBLICATIONS_PER_TTL = 10;
  * they would drop those at TOKENS_MAX.
  */
 const PUBLISH_INTERVAL_MS_MAX = 30_000;
-/** The number of logouts remembered. New rows that were read before a forgotten logout are rejected. */
+/**
+ * The number of logouts that are remembered. Once one is forgotten, new rows are accepted only from a peer or a file
+ * whose table had already applied that logout.
+ */
 const LOGOUTS_MAX = 16_384;
 /** Encoding or merging this many rows takes about a millisecond. */
 const ROWS_PER_READ = 2048;
@@ -84,10 +87,9 @@ export class TokenTable implements TokenListener {
   #firstPosition = 0;
   /** Rows whose expiry has risen since their last publication. */
   #renewed: Row[] = [];
-  /**
-   * The indexes of the latest logouts by the keys of their tokens, and the index of the last one that was dropped here.
-   */
+  /** The log indexes of the latest logouts, by the keys of their tokens. */
   readonly #logouts = new Map<string, number>();
+  /** The index of the last logout that was dropped from `#logouts`. */
   #forgottenLogoutIndex = 0;
 
   constructor(options: Pick<MemberOptions, "clock" | "crypto" | "tokenTtlMs">, keyspace: Keyspace) {
@@ -135,7 +137,10 @@ export class TokenTable implements TokenListener {
     this.onLogout(key, loginIndex);
   }
 
-  /** Returns the age of a wall-clock time. A future time shows that a clock is wrong, and counts as equally old. */
+  /**
+   * Returns the age of a wall-clock time. A future time shows that a clock is wrong, and counts as being as far in the
+   * past as it is ahead.
+   */
   ageOf(wallMs: number): number {
     return Math.abs(this.#clock.wallMs() - wallMs);
   }
@@ -163,7 +168,7 @@ export class TokenTable implements TokenListener {
     return this.#byToken.get(token)?.key;
   }
 
-  /** Takes rows that were read at `readMs` or later. The shorter of the two tables' TTLs applies. */
+  /** Merges rows that were read from another table at `readMs` or later. The shorter of the tables' TTLs applies. */
   merge({ rows, ttlMs, logoutIndex: stated }: Rows, readMs: number): void {
     const logoutIndex = stated ?? 0;
     const nowMs = this.#clock.monotonicMs(), baseMs = readMs - Math.max(0, ttlMs - this.ttlMs);

@@ -17,7 +17,8 @@ import type { TokenTable } from "./table.ts";
 /** The interval between fetches from each peer, and between appends to the file. A very short TTL shortens it. */
 const INTERVAL_MS = 1000;
 /**
- * The table is out of date after this long without the peers' changes. A start or a snapshot waits no longer for them.
+ * The table is out of date if the peers' changes have not been fetched for this long. This is also the longest that a
+ * start or a snapshot install waits for the peers' tables.
  */
 const CURRENT_MS = 3 * INTERVAL_MS;
 /** The fetch interval while calls wait. It is short, so that a client with a short deadline learns to log in again. */
@@ -190,8 +191,9 @@ export class SimpleTokens {
   }
 
   /**
-   * A forced cluster may have lost the entries that revoked a token, and its log still has the logins. Setting each
-   * password to its current hash revokes the tokens in that log, so also at members that join later.
+   * Revokes all tokens after `--force-new-cluster`, which may have lost the entry that revoked a token but kept its
+   * login. It sets each password to its current hash. That puts the revocation into the log, so it also applies on
+   * members that join later.
    */
   async #revokeAll(): Promise<void> {
     const { keyspace: { auth }, table, proposeAsRoot, log } = this.#parts, schema = AuthUserChangePasswordRequestSchema;

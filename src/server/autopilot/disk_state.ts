@@ -91,8 +91,8 @@ export class DiskState {
       const time = new Date(clock.wallMs()).toISOString().replace(/[-:]|\.\d+/g, "");
       const aside = `removed-${this.#record.disk}-${time}${isUnused ? UNUSED_SUFFIX : ""}`;
       const record: DiskRecord = { disk: this.#record.disk, stage: "removed", aside };
-      // The stored record finishes the moves after a crash. Unused data is judged again instead, because a start
-      // without the autopilot may have written to it by then.
+      // The record is saved so that a restart after a crash finishes the moves. For unused data it is not saved, and
+      // the restart decides again, because a start without the autopilot may have written to that data by then.
       if (isUnused) this.#record = record;
       else await this.save(record);
     }

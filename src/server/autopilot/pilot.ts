@@ -36,7 +36,7 @@ import { MemberControls } from "./member_controls.ts";
 import { Narrator } from "./narrator.ts";
 import { type Polled, ReportPoller } from "./report_poller.ts";
 
-/** The pause between rounds: short for a while after the decision has changed, since the next step is then near. */
+/** The pause between rounds for BUSY_MS after the decision has changed. It is short, since the next step is near. */
 const BUSY_PAUSE_MS = 150;
 const IDLE_PAUSE_MS = 1000;
 const BUSY_MS = 5000;

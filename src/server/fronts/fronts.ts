@@ -21,11 +21,9 @@ import { FrontSupervisor } from "./supervisor.ts";
 const SERVING_LOOK_MS = 10;
 /** How long after the deadline of a stop a thread may report that it has drained. */
 const DRAIN_GRACE_MS = 300;
-/**
- * How long a member waits for its threads to end, and how long the next member of the process waits for those that
- * remain.
- */
+/** How long a stopping member waits for its front threads to end. */
 const EXIT_MS = 500;
+/** How long a starting member waits for the threads that an earlier member of this process has left running. */
 const LEFTOVER_EXIT_MS = 10_000;
 
 /** Threads whose member has stopped, until they have ended. They may still listen on the client port. */

@@ -58,7 +58,7 @@ interface Frame {
   readonly data: Uint8Array;
 }
 
-/** A block is valid until BLOCKS_IN_FLIGHT_MAX further ones are requested. */
+/** Yields the database in blocks. A block's buffer is reused once BLOCKS_IN_FLIGHT_MAX further ones are requested. */
 async function* blocksOf(view: SnapshotView): AsyncGenerator<Uint8Array, void> {
   const buffers: Uint8Array[] = [];
   for (let position = 0, count = 0; position < view.size; count++) {

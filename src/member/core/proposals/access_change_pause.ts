@@ -9,7 +9,8 @@
 import { type Proposal, raisesAuthRevision } from "./proposal.ts";
 
 /**
- * Heartbeat intervals from a refused entry to the pause. A short series of changes ends before it, and is not delayed.
+ * Changes of users and roles pause this many heartbeat intervals after an entry was refused. A short series of changes
+ * has ended by then, and is not delayed.
  */
 const DELAY_TICKS = 5;
 /**
@@ -17,9 +18,7 @@ const DELAY_TICKS = 5;
  * leader. A heartbeat interval covers a round trip.
  */
 const PAUSE_TICKS = 2;
-/**
- * A write that was refused more often than this waits before each further attempt, for a part of a heartbeat interval.
- */
+/** A write that was refused more often than this waits BACKOFF_TICKS heartbeat intervals before each new attempt. */
 export const PROMPT_REPEATS_MAX = 2;
 const BACKOFF_TICKS = 1 / 4;
 

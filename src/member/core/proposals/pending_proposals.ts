@@ -48,8 +48,9 @@ import {
  */
 export const TRUSTED_TOKENS_MS = 2000;
 /**
- * When the member was last known to be current this long ago, a linearizable read confirms it again, so that steady
- * writes never wait. The token exchange usually does so sooner.
+ * If a write for a simple token arrives this long after the member was last known to be caught up, it starts a
+ * linearizable read to confirm that again. This is sooner than TRUSTED_TOKENS_MS, so steady writes never wait. The
+ * token exchange with the peers usually provides the confirmation earlier still.
  */
 const RENEWAL_AGE_MS = 1500;
 
@@ -301,8 +302,9 @@ export class PendingProposals {
   }
 
   /**
-   * A leader can drop a proposal without a report. If it confirms a read an election timeout later, and the attempts
-   * have still not been applied, the queue stops waiting for them.
+   * Limits how long the queue waits for earlier attempts, since a leader can drop a proposal silently. After an
+   * election timeout, this member makes a linearizable read. If the read succeeds and the attempts have still not been
+   * applied, the queue stops waiting for them.
    */
   #limitWait(nowMs: number): void {
     const { tickMs, electionTicks } = this.#parts.options,

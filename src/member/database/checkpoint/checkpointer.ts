@@ -109,8 +109,9 @@ export class Checkpointer {
   #retryAtMs = 0;
   #didRewriteFit = true;
   #measureAtMs = 0;
-  /** The count of checkpoints begun, excluding those that passed a rewrite, and the number of the last success. */
+  /** How many checkpoints have begun, not counting those that appended during a rewrite. This numbers them. */
   #startCount = 0;
+  /** The number of the last checkpoint that succeeded. */
   #doneNumber = 0;
   /** The last rewrite: its number, its state's index, and when it ended. */
   #rewritten = { number: 0, index: 0, atMs: 0 };
@@ -286,8 +287,8 @@ export class Checkpointer {
       onReleased();
     }
     if (cause === undefined && nowMs < this.#retryAtMs && (this.#didRewriteFit || !fitsRewrite(space.sizes))) {
-      // Checkpoints are failing, and the waiting compaction may free space. But letting it run forces a rewrite, for
-      // which a large file may lack the space.
+      // Checkpoints are failing, so stop holding back a compaction, which may free space. A large file is the
+      // exception: the compaction would force a rewrite, for which the disk may lack the space.
       if (!file.isCompactionHeld || file.isLarge) return;
       file.stopRetaining();
       return onReleased();
@@ -346,8 +347,8 @@ export class Checkpointer {
     if (this.#requests.length === 0) return;
     const { file, directory: { database }, replica: { keyspace: { quota } } } = this.#parts;
     this.#requests = this.#requests.filter(({ cause, index, startCount, resolve }) => {
-      // A snapshot above the quota would raise NOSPACE on etcd, so the next checkpoint gets the chance to shrink the
-      // file.
+      // If the file exceeds the quota, the request waits for one more checkpoint, which may shrink the file. A snapshot
+      // above the quota would raise NOSPACE on etcd.
       const isDone = cause === "defragmentation" ? this.#rewritten.number > startCount : database.state !== undefined &&
         file.state.index >= index && (database.size < quota.limit || this.#doneNumber > startCount);
       if (isDone) resolve();

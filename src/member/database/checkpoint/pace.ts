@@ -4,21 +4,33 @@ import { type Clock, sleep } from "../../../io/clock.ts";
 import type { WritePace } from "../../../storage/database.ts";
 import type { Replica } from "../../core/mod.ts";
 
-/** A long copy and the requests together get this share of the thread's time. An urgent copy gets as much alone. */
+/**
+ * A long copy is throttled so that it and the clients' requests together use this share of the thread's time. An urgent
+ * copy gets this share for itself, whatever the requests use.
+ */
 const LOAD_MAX = 0.5;
-/** The least share of a copy, which costs a saturated member less than a tenth of its throughput. */
+/**
+ * A copy gets at least this share of the thread's time. That costs a saturated member less than a tenth of its
+ * throughput.
+ */
 const SHARE_MIN = 0.07;
 /** The approximate CPU time of a request with a large value, including its watch events. */
 const REQUEST_MS = 0.3;
-/** A copy works this long unthrottled. It is also the shortest sample of the request rate, and the longest pause. */
+/**
+ * A copy is not throttled until it has worked this long. This is also the shortest period over which the request rate
+ * is measured, and the longest pause of a copy.
+ */
 export const THROTTLE_PERIOD_MS = 100;
-/** Work between two pauses, so that a pause is long enough for a timer. */
+/** A copy works at least this long between two pauses, so that each pause is long enough for a timer. */
 const BURST_MS = 2;
 /** A copy writes this many times faster than the WAL grows, so each checkpoint or catch-up round gets shorter. */
 const LEAD = 2;
 /** Client writes wait for a copy once the WAL has grown this many bytes more than the copy's progress allows. */
 export const BACK_PRESSURE_FREE_SIZE = 32 << 20;
-/** A copy that has written nothing for this long delays nothing: the WAL may be on another, working disk. */
+/**
+ * Client writes stop waiting for a copy that has written nothing for this long, since the WAL may be on another disk
+ * that still works.
+ */
 export const BACK_PRESSURE_STALL_MS = 1000;
 
 /** Limits the CPU time of a rewrite or a snapshot by the rate of requests. An idle member is not throttled. */

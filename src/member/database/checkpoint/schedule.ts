@@ -9,10 +9,14 @@
 import { backlogSizeMax, type MemberOptions, type Replica } from "../../core/mod.ts";
 import { type CheckpointFile, LEASE_SIZE } from "./file.ts";
 
-/** A checkpoint is due after `--snapshot-count` entries if the WAL has grown by this size or this time has passed. */
+/** After `--snapshot-count` entries, a checkpoint is due once the WAL has grown by this many bytes. */
 const LOG_SIZE = 16 << 20;
+/** After `--snapshot-count` entries, a checkpoint is also due once the previous one is this old. */
 export const CHECKPOINT_INTERVAL_MS = 30_000;
-/** After this much WAL a checkpoint is always due. That limits a restart's replay and the unevictable values. */
+/**
+ * After this much WAL growth, a checkpoint is due whatever the number of entries, unless `wholeSize` is larger still.
+ * That limits a restart's replay, and the values that cannot leave memory before a checkpoint.
+ */
 const LOG_SIZE_MAX = 2 * LOG_SIZE;
 /**
  * A checkpoint that a compaction waits for is delayed by this many times the previous checkpoint's duration. Refreshes
@@ -26,7 +30,7 @@ const LAG_MS = 10_000;
 const WHOLE_RATE = 64;
 /** WAL growth triggers a refresh only if the new bytes are this many times the bytes that every append repeats. */
 const GROWTH_FACTOR = 32;
-/** A file is cheap to rewrite up to this share of the WAL's growth between two checkpoints. */
+/** A file is cheap to rewrite if its size is at most this share of the WAL growth that triggers a checkpoint. */
 const CHEAP_REWRITE_SHARE = 1 / 4;
 /** A compaction is frequent if it follows the last checkpoint within this many times that checkpoint's duration. */
 const FREQUENT_FACTOR = 100;

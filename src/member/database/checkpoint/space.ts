@@ -36,13 +36,17 @@ export class DatabaseSpace {
     return { size, pendingSize, freshSize, usedSize: quota.grossSize, quotaSize: quota.limit, ...this.#measured };
   }
 
-  /** Call it while the database is not being written. A later call cancels an earlier one. Never rejects. */
+  /**
+   * Measures the disk. Call it while the database is not being written. If calls overlap, only the last one's result is
+   * kept. Never rejects.
+   */
   async measure(): Promise<void> {
     const { options: { disk, walsMax, walSegmentSize = SEGMENT_SIZE }, directory } = this.#parts;
     const count = ++this.#measureCount;
     const walSpace = await freeSpace(disk, directory.walPath);
     let space = await freeSpace(disk, directory.path);
-    // Two volumes of exactly the same size count as one. That only leaves space for the WAL where none is needed.
+    // The WAL is assumed to share the database's volume if both volumes have the same size. If that is wrong, space is
+    // needlessly set aside for the WAL's growth, and nothing worse happens.
     const isShared = walSpace.totalSize === space.totalSize;
     const measured = () => ({
       capacity: this.#capacity(space.freeSize),
@@ -75,8 +79,8 @@ export class DatabaseSpace {
   #capacity(freeSize: number): number {
     const { database, index } = this.#parts.directory;
     const capacity = freeSize + database.size + index.size;
-    // It is not known how much of a replaced file has been freed so far. The last measurement decides within that
-    // range.
+    // A replaced file counts as available space, but it is unknown how much of it `freeSize` already includes. So keep
+    // the last measured capacity, clamped between the results for all of it and for none of it.
     return Math.max(capacity, Math.min(this.#measured.capacity, capacity + database.replacedSize));
   }
 }

@@ -22,11 +22,14 @@ import { PROXY_METADATA } from "../../../transport/rpc/call/mod.ts";
 /** Milliseconds between two rounds of probes. */
 export const PROBE_ROUND_MS = 500;
 /**
- * Milliseconds for which a call that is free to move waits for a failing member. A renewal must move before its lease
- * expires.
+ * How long a call that can be retried at another member waits for a failing one. It is short, because a lease renewal
+ * must be retried before its lease expires.
  */
 export const CALL_PATIENCE_MS = 1000;
-/** After an election, a healthy member can miss one round by responding just after another. */
+/**
+ * The number of probe rounds that a member may miss without counting as failing. After an election, a healthy member
+ * can miss one round by responding just after another member.
+ */
 const MISSED_ROUNDS_MAX = 1;
 
 /** These versions of etcd respond to a progress request at once, even while a watcher of the stream is unsynced. */
@@ -194,13 +197,14 @@ export class UpstreamMember {
   }
 
   /**
-   * Only a comparison with the others tells a failed member from an election, or from a pause of the proxy itself.
-   * Returns true if the member has begun to fail in this round.
+   * Ends a round in which `servedCount` members passed their probes. Returns true if this member has begun to fail. A
+   * missed probe counts only if another member passed: otherwise the cause may be an election, or a pause of the proxy.
    */
   endRound(servedCount: number): boolean {
     if (this.hasServed) return false;
     this.#isServing = false;
-    // On a slow link, the response to a probe waits behind a large one.
+    // A member that is still sending data has not missed the round. On a slow link, the response to a probe waits
+    // behind a large response.
     const isSending = this.#isProbing && (this.transport.readCount ?? 0) > (this.#readCount ?? 0);
     if (servedCount === 0 || isSending) return false;
     this.#missedCount++;

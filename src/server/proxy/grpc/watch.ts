@@ -21,7 +21,7 @@ import {
 } from "./watch_group.ts";
 import { eventsFrom, idField, SharedResponse, type WatchMessage, withHeader } from "./watch_message.ts";
 
-/** The first two are etcd's texts. */
+/** The reasons for cancelling a watcher. COMPACTED and DUPLICATE_ID are etcd's texts. */
 const COMPACTED = "etcdserver: mvcc: required revision has been compacted";
 const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 const NO_ROOM = ownError("TOO_MANY_WATCHERS", { detail: "of this client; cancel some of them first" }).message;

@@ -93,8 +93,9 @@ export class WatchGroup {
   /** The shared feed that other feeds join, by range ID. */
   readonly #heads = new Map<string, Feed>();
   readonly #waiting = new Set<ProgressListener>();
-  /** Catch-up feeds that are synced and await a `target`, and those that have one. */
+  /** The catch-up feeds that are synced and await a `target`. */
   readonly #synced = new Set<Feed>();
+  /** The catch-up feeds that have a `target`. */
   readonly #joining = new Set<Feed>();
   /** Catch-up feeds whose `target` the member has refused or ended. They may never join a shared feed. */
   readonly #stranded = new Set<Feed>();
@@ -299,7 +300,8 @@ export class WatchGroup {
         this.#createTargets();
       },
       needsProgress: () => true,
-      // A member refuses a new stream during an election, which an established one outlasts.
+      // Let the shared stream decide when a missing leader ends the calls. A member refuses a new stream during any
+      // election, whereas an established stream outlasts a short one.
       leavesNoLeaderToOther: () => this.#shared.feeds.size > 0,
     });
     stream.seekProgressLater();
