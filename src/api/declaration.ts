@@ -81,8 +81,10 @@ export interface Declaration<Request, Response> {
   /** Every call requires a leader, as if it had the metadata `hasleader`. */
   readonly needsLeader?: true;
   /**
-   * An exception in the treatment of clients that require a leader (the metadata `hasleader`). By default, their calls
-   * are refused while there is no leader, and their streams end if no election succeeds in time.
+   * By default, a call that requires a leader (the metadata `hasleader`) is refused while there is none, and its stream
+   * ends if no election succeeds in time. This field relaxes one of the two rules:
+   * - "waits_for_election": a call is refused only once no election has succeeded in time.
+   * - "stream_continues": an open stream does not end.
    */
   readonly withoutLeader?: "waits_for_election" | "stream_continues";
 }

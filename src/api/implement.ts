@@ -142,8 +142,8 @@ function readerOf<Request>(
   decoder: (bytes: Uint8Array) => Request,
 ): (bytes: Uint8Array) => Request {
   const read = (bytes: Uint8Array): Request => {
-    // One step of the check covers as much as `decoder` decodes here. A long transaction is checked in full before the
-    // rest of it is decoded.
+    // Only the first step of the check runs here, since it covers as much of the request as `decoder` decodes. A long
+    // transaction gets the full check later, before the rest of it is decoded.
     if (bytes.length > UNCHECKED_SIZE_MAX) checkSurplusFields(rpc.input, bytes, decoding).next();
     return decoder(bytes);
   };

@@ -43,8 +43,8 @@ type ResponseOf<Result> = Result extends PendingResponse<infer Response> ? Respo
   : Result;
 
 /**
- * The names in `Given`, at any depth, that `Shape` lacks. A generated message has none, and an untyped shape allows
- * all.
+ * The field names in `Given`, at any depth, that `Shape` lacks. Nothing is reported if `Given` is a generated message,
+ * or if `Shape` declares no fields.
  */
 type UnknownFields<Given, Shape> = Given extends Uint8Array | { $typeName: string } ? never
   : [keyof NonNullable<Shape>] extends [never] ? never

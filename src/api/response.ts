@@ -43,7 +43,8 @@ export function encoderOf(
   const names = new Set(["$typeName", "$unknown", ...schema.members.map(({ localName }) => localName)]);
   const header = schema.fields.find(({ message }) => message === ResponseHeaderSchema);
   const encode = (response: ResponseInit): Uint8Array => {
-    // The compiler misses a field that a handler's declared return type hides, and a missing header, which is optional.
+    // These checks catch two mistakes that compile: an unknown field that a handler's declared return type hides, and a
+    // missing header, since `header` is optional in the generated types.
     for (const name in response) if (!names.has(name)) throw new Error(`${schema} has no field "${name}"`);
     if (headers === "from_handler" && header && !response.header) throw new Error(`the handler must return ${header}`);
     return toBinary(schema, create(schema, response));

@@ -5,9 +5,9 @@ import type { Steps } from "../base/steps.ts";
 import { WIRE_BYTES, WIRE_FIXED32, WIRE_FIXED64, WIRE_START_GROUP, WIRE_VARINT, WireReader } from "../base/varint.ts";
 import { ownError } from "../transport/rpc/call/mod.ts";
 
-/** A field is surplus if it is unknown, or if it repeats and is not in a list of messages. */
+/** The limit on unknown fields and repetitions of a field. For lists of messages, see `checkSurplusFields`. */
 const SURPLUS_FIELDS_MAX = 100_000;
-/** A request of this size needs no check, since a field takes two bytes. */
+/** A request up to this size cannot exceed the limit, since a field takes at least two bytes. */
 export const UNCHECKED_SIZE_MAX = 2 * SURPLUS_FIELDS_MAX;
 
 /**
@@ -32,7 +32,7 @@ export function* checkSurplusFields(
       else if (message === root) roots.push(reader.message());
       else walk(message, reader.message(), false);
       const isList = field?.fieldKind === "list";
-      // A group and a packed list of enums hold many fields under one tag, so their bytes count.
+      // A group or a packed list of enums holds many fields under one tag, so each of its bytes counts as a field.
       if ((tag & 7) === WIRE_START_GROUP || isList && field.enum) surplusCount += reader.position - start;
       // The library ignores wire types, so after a wrong one it may take any of the remaining bytes for a field.
       else if (field && (tag & 7) !== wireTypeOf(field) && !(isList && (tag & 7) === WIRE_BYTES)) {

@@ -57,7 +57,8 @@ async function buildCommonJs(folder: string): Promise<void> {
   });
   await writeFile(join(folder, "bundle.js"), withClassNames(bundle));
   for (const [index, module] of Object.values(ENTRIES).entries()) {
-    // Node.js finds the names for `import` in plain assignments, and `jest.spyOn` can replace them.
+    // Each export is a plain assignment, so that Node.js detects its name for `import`, and `jest.spyOn` can replace
+    // it.
     const lines = [
       `const entry = require("${pathFrom(module, "bundle.js")}").entry${index};`,
       'Object.defineProperty(exports, "__esModule", { value: true });',
@@ -93,7 +94,8 @@ async function buildDescriptors(commonJs: string): Promise<void> {
  */
 function conditionsOf(module: string): object {
   const esm = `./${module}.js`, cjs = `./cjs/${module}.js`;
-  // The descriptors are plain data, and follow their dependency, which has a build for each of `import` and `require`.
+  // The descriptors are plain data, so a program may load both builds. Their build is chosen by `import` or `require`,
+  // not by the runtime, to match the protobuf library on which they depend.
   const byRuntime = module === DESCRIPTORS ? {} : { bun: esm, deno: esm, module: esm, node: cjs };
   const types = { require: `./cjs/${module}.d.ts`, default: `./${module}.d.ts` };
   return { types, ...byRuntime, require: cjs, default: esm };

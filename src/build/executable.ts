@@ -63,7 +63,7 @@ export async function buildExecutable(
     "--compile",
     `--target=${target}`,
     ...CODE_OPTIONS,
-    // Each command loads only its own part: `keelson get` takes half of the CPU time.
+    // With splitting, each command loads only its own code, which halves the CPU time of `keelson get`.
     "--splitting",
     // Otherwise dependencies would have this checkout's path compiled in, which is useless to the executable.
     '--define=__dirname="/"',
@@ -78,7 +78,7 @@ export async function buildExecutable(
   await rm(sealed);
   await rm(console);
   if (code !== 0) throw new Error(`the build failed: ${command.join(" ")}`);
-  // The executable has its source maps inside.
+  // Remove the source map files, since the executable embeds them.
   const folder = dirname(output);
   for (const name of await readdir(folder)) if (name.endsWith(".map")) await rm(`${folder}/${name}`);
   return sizes;

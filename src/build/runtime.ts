@@ -22,9 +22,9 @@ const SEALED: readonly string[] = [
 ];
 
 /**
- * On macOS and Windows, Bun uploads crash reports unless DO_NOT_TRACK is set. A compiled program cannot set that: on
- * Windows the runtime reads a copy of the environment from its start. So it is made to ask for a variable that is set
- * already. BUN_ENABLE_CRASH_REPORTING still has precedence.
+ * On macOS and Windows, Bun uploads crash reports unless DO_NOT_TRACK is set. A compiled program cannot set it: on
+ * Windows the runtime reads a copy of the environment that it made at startup. So that name is overwritten in the
+ * binary with `variable`, which is set already. BUN_ENABLE_CRASH_REPORTING still has precedence.
  */
 const OPT_OUTS: readonly { readonly fileMagic: string; readonly variable: string }[] = [
   // On macOS, the runtime needs PATH anyway to find curl, with which it uploads.

@@ -40,7 +40,7 @@ export async function buildTypes(
       for (const output of outputs) {
         const target = join(output, `${placeOf(module)}.d.ts`);
         await mkdir(dirname(target), { recursive: true });
-        // `using` needs types that most programs do not ask for.
+        // Reference the types that `using` needs, since most programs do not list them in their `lib` setting.
         await writeFile(target, `/// <reference lib="esnext.disposable" />\n${types}`);
       }
     }

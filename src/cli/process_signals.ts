@@ -9,8 +9,9 @@ export function handleProcessSignals(): void {
   if (process.platform !== "win32") {
     for (const signal of ["SIGUSR1", "SIGUSR2"]) process.on(signal, () => {});
   }
-  // The kernel drops a signal for process 1, as in a container, unless it has a handler. These stand in for the default
-  // action. They run first, so a command's own handler is still counted even if it removes itself.
+  // The kernel drops a signal for process 1, as in a container, unless it has a handler. So the handlers below exit, as
+  // the default action would, unless the command has a handler of its own. They are registered first, so they see the
+  // command's handler even if it removes itself when it runs.
   if (process.pid !== 1) return;
   for (const [signal, number] of Object.entries(STOP_SIGNALS)) {
     process.on(signal, () => {

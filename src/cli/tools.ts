@@ -133,7 +133,7 @@ async function printVersion({ console }: Invocation): Promise<number> {
   return 0;
 }
 
-/** `keelson -v`. With a value, -v is a flag that etcd ignores, and so does a member. */
+/** `keelson -v` prints the version. With a value, -v is instead a server flag that both etcd and Keelson ignore. */
 const SHORT_VERSION: Command = {
   name: "keelson",
   summary: "Prints the version of keelson",

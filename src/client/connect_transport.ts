@@ -41,7 +41,8 @@ export class ConnectTransport implements Transport {
   readonly isInPage: boolean = !TELLS_REASONS;
   readonly #ownFetch: Fetch | undefined;
   /**
-   * The first transport of an endpoint uses the runtime's pool, so that short-lived clients share their connections.
+   * Whether this transport needs a connection pool of its own. The first transport of an endpoint uses the runtime's
+   * pool instead, so that short-lived clients share their connections.
    */
   #needsPool = false;
   #pool: FetchPool | undefined;
@@ -70,7 +71,8 @@ export class ConnectTransport implements Transport {
   another(): Transport {
     const other = new ConnectTransport(this.endpoint, this.#ownFetch);
     other.#hasResponded = this.#hasResponded;
-    // A pool of ours would lack the TLS settings of the program's own `fetch`.
+    // With the program's own `fetch`, no separate pool is used, since it would lack the TLS settings of that `fetch`.
+    // configuration.
     other.#needsPool = this.#ownFetch === undefined;
     return other;
   }

@@ -67,7 +67,7 @@ export const PUT: OptionSet = ON_KEY.with({ lease: ANY }, {
 });
 const PUT_IN_TXN = PUT.with({}, { ttl: "in a transaction, pass { lease: await client.lease(ttl) }" });
 
-/** An entry may be passed as the options, to keep its lease. */
+/** Validates the options of a put. An `Entry` is accepted unchecked: a program may pass one to keep its lease. */
 export function checkPut(set: OptionSet, options: PutOptions): void {
   if (!(options instanceof Entry)) set.check(options);
 }

@@ -77,7 +77,10 @@ export function derive(flags: FlagConfig, settings: Settings, defaultHost: strin
     advertiseClientUrls,
     initialAdvertisePeerUrls,
     advertisesPeerUrls: settings.isSet("initial-advertise-peer-urls"),
-    /** The source address of peer connections. The system chooses if it is undefined, or empty because none fits. */
+    /**
+     * The source address of peer connections. It is undefined without the gate SetMemberLocalAddr, and empty if no
+     * advertised peer URL has a suitable IP address. In both cases the system chooses one.
+     */
     peerLocalAddress: featureGates.get("SetMemberLocalAddr") ? ownAddress(initialAdvertisePeerUrls) : undefined,
     initialCluster: (name !== DEFAULT_NAME || secretFile !== "") && isInitialClusterDefault
       ? initialAdvertisePeerUrls.map((url) => `${name}=${url.text}`).join(",")

@@ -67,8 +67,8 @@ export async function placeMember(settings: Settings, machineOf: () => Machine =
 }
 
 /**
- * Whether the member keeps using default.etcd because it began there. A member that has a directory under its own name
- * ignores a default.etcd that a plain `keelson` has left.
+ * Whether the member uses the data directory default.etcd, because it was first started there. If NAME.etcd exists too,
+ * a default.etcd that a plain `keelson` has left is ignored. Throws if both may be this member's.
  */
 function keepsDefault(name: string): boolean {
   if (!existsSync(`${name}.etcd`)) return existsSync(DEFAULT_DATA_DIRECTORY);
@@ -86,7 +86,10 @@ function hasClientTls(settings: Settings): boolean {
   return ["secret-file", "cert-file", "auto-tls"].some((name) => settings.value(name));
 }
 
-/** A member that moves to `--cluster-peers` may keep its `--initial-advertise-peer-urls`. */
+/**
+ * Returns the address in `--initial-advertise-peer-urls`, if that is set. A member that switches to `--cluster-peers`
+ * may keep this flag. Throws if it names a Unix socket, or contradicts `--cluster-address`.
+ */
 function advertisedAddress(settings: Settings, { address }: AutopilotSettings): PeerAddress | undefined {
   const [url] = urlsIn(settings, "initial-advertise-peer-urls");
   if (url === undefined) return undefined;
@@ -129,7 +132,8 @@ async function findOwn(peers: readonly PeerAddress[], machine: Machine): Promise
 async function listenHost({ host }: PeerAddress, peers: readonly PeerAddress[], machine: Machine): Promise<string> {
   const [found] = await machine.resolve(host);
   if (found === undefined) return "0.0.0.0";
-  // Debian resolves the machine's own name to 127.0.1.1, which is not what its peers call.
+  // Debian resolves the machine's own name to 127.0.1.1, which peers cannot reach. In that case, listen on all
+  // addresses.
   if (isLoopbackHost(found)) {
     return host.split(".")[0] === machine.hostName.split(".")[0] && !isLoopbackHost(host) ? "0.0.0.0" : found;
   }

@@ -5,8 +5,8 @@ import { VALUE_CACHE_WARNING_RATIO } from "../base/thresholds.ts";
 import type { Logger } from "../io/log.ts";
 
 /**
- * The default is a quarter, because a member holds two caches while it installs a snapshot, and the rest is for keys,
- * client buffers and the page cache.
+ * The default cache size, as a fraction of the memory limit. A member holds two caches while it installs a snapshot,
+ * and the other half of its memory is for keys, client buffers and the page cache.
  */
 const DEFAULT_MEMORY_SHARE = 1 / 4;
 /** A smaller setting is probably a number of megabytes. */

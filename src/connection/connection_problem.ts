@@ -39,7 +39,8 @@ export function connectionProblem(error: EtcdError, endpoint: string, { tls }: C
       "does not offer gRPC: it may be an HTTP-only port (--listen-client-http-urls) or a member's peer port.";
     return { ...about(endpoint, detail), remedy: USE_CLIENT_PORT };
   }
-  // A request is sent only once the server has spoken HTTP/2, which proves that TLS is set up right.
+  // TLS can be the cause only if the request is unsent. It is sent once the server has spoken HTTP/2, which proves that
+  // TLS is set up right.
   const advice = error.status === "UNAVAILABLE" && error.isUnsent ? tlsAdvice(text, isSecure, tls?.secret) : undefined;
   if (advice !== undefined) return { text: `TLS with ${endpoint}: ${advice}.`, isGuess: !isSecure };
   if (/ENOTFOUND|EAI_AGAIN|getaddrinfo/.test(text)) {

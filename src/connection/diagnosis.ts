@@ -36,7 +36,10 @@ interface EndpointState extends Problem {
 
 const RECOVERY_ADVICE = `If they are lost for good, ${RECOVER}.`;
 
-/** Returns the state of each endpoint, in order. Only the healthiest keep their remedies, since those matter most. */
+/**
+ * Returns the state of each endpoint, in order. Remedies are given only for the endpoints in the best state found
+ * (serving, then leaderless, then unreachable), since those remedies matter most.
+ */
 export async function diagnose(settings: ClientSettings): Promise<EndpointState[]> {
   const states = await Promise.all(settings.endpoints.map((endpoint) => stateOf(endpoint, settings)));
   const best = ["serving", "leaderless", "unreachable"].find((wanted) => states.some(({ state }) => state === wanted));

@@ -64,11 +64,13 @@ export async function readEnvironment(flags: FlagValues, console: Console): Prom
       flags.set(flag, readFlagValue(flag, text));
     } catch (error) {
       if (!(error instanceof FlagError)) throw error;
-      // Ignoring a name or path could connect with other credentials, or to another cluster.
+      // An invalid name or path is an error. If it were ignored, the command could connect with other credentials, or
+      // to another cluster.
       if (flag.kind === "string" || flag.kind === "strings") {
         throw new CommandError(ExitCode.BAD_ARGUMENTS, `invalid value for ${name}: ${error.message}`);
       }
-      // The default would turn ETCDCTL_INSECURE_TRANSPORT=no into a connection without TLS.
+      // An invalid boolean counts as false. With the flag's default instead, ETCDCTL_INSECURE_TRANSPORT=no would
+      // connect without TLS.
       if (flag.kind === "bool") flags.set(flag, false);
       (await console.log()).warn("invalid environment variable", {
         "environment-variable": `${name}=${text}`,

@@ -21,11 +21,11 @@ export function firstLine(error: EtcdError): string {
   return `rpc error: code = ${goName(error.status)} desc = ${error.message}`;
 }
 
-/** The error itself, and then what is wrong with each endpoint, if that says more. */
+/** Returns the error as the first problem, followed by each endpoint's problem if the error alone says too little. */
 export async function problemsOf(error: EtcdError, settings: ClientSettings): Promise<Problem[]> {
   const { endpoints } = settings, text = firstLine(error), isTimeout = error.status === "DEADLINE_EXCEEDED";
   const diagnosed = async () => [{ text }, ...await diagnose(settings)];
-  // The client has tried the other endpoints too, and why they failed is what matters.
+  // After a learner's refusal the client has tried the other endpoints too, so report why those have failed.
   if (error.reason === "RPC_NOT_SUPPORTED_FOR_LEARNER" && endpoints.length > 1) return await diagnosed();
   // A timeout has a diagnosis below, which says more than its general remedy.
   const remedy = isTimeout && !isEtcdText(error.message) ? undefined : explanationOf(error)?.remedy;

@@ -40,7 +40,8 @@ export async function readPage(settings: ClientSettings, endpoint: string, path:
     ...tls,
     allowPartialTrustChain: true,
     servername: tls?.serverName,
-    // A client that offers HTTP/1.1 may get the member's public certificate instead of the one from the secret.
+    // With a cluster secret, offer no ALPN protocol. A client that offers HTTP/1.1 may get the member's public
+    // certificate instead of the one from the secret.
     ...tls?.secret && { ALPNProtocols: [] },
     socketPath: target.path,
     rejectUnauthorized: !skipsVerification,

@@ -52,7 +52,8 @@ export async function readSettings(flags: FlagValues, console: Console): Promise
     ? discovered
     : flags.strings("endpoints").map((endpoint) => endpoint.trim()).filter(Boolean);
   const given = readTls(flags);
-  // The flag --secret-file overrides a certificate from the environment; a certificate overrides the variable.
+  // If the secret is given by the flag --secret-file, it overrides a client certificate from the environment. If it is
+  // given by its variable, any client certificate takes precedence.
   const tls = secretFile === ""
     ? given
     : await secretTls(secretFile, isRoot ? { ca: given?.ca, serverName: given?.serverName } : given, (text, fields) => {

@@ -1,7 +1,7 @@
 /**
- * Unsaved edits. They outlive their editor, so that a click, a deleted key or an expired session loses nothing. The
- * tab's session storage carries them over a reload, except those of secrets; the browser asks before it leaves the
- * page.
+ * Unsaved edits. They outlive their editor, so that a click, a deleted key or an expired session loses nothing. Except
+ * for drafts of secret values, they also survive a reload, in the tab's session storage. While there are drafts, the
+ * browser asks for confirmation before it leaves the page.
  */
 
 import { computed, signal } from "@preact/signals";

@@ -85,7 +85,7 @@ export function processConsole(
     program,
     out: (text) => {
       try {
-        // A watch without a reader would run for ever.
+        // End the command once standard output has no reader. Otherwise `watch` would run forever.
         if (!output(text)) end("SIGPIPE");
       } catch (error) {
         const reason = (error as Error).message.replace(/^[A-Z]+: |, write$/g, "");

@@ -28,8 +28,9 @@ import { fromApply } from "../errors.ts";
 import { Wakeup } from "../message_streams.ts";
 import type { ClusterEvent, ClusterEvents } from "./events.ts";
 
-/** The interval between overviews, and between checks for a leader or membership change, which triggers one early. */
+/** The interval between overviews. */
 const OVERVIEW_INTERVAL_MS = 2000;
+/** The interval between checks for a leader or membership change. A change triggers an overview early. */
 const CHANGE_CHECK_MS = 250;
 
 const AUTOPILOT_EVENTS_MAX = 50;

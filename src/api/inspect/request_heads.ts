@@ -4,8 +4,9 @@ import { WIRE_BYTES, WireError, WireReader, wireTag } from "../../base/varint.ts
 import { KV, PutRequestSchema } from "../../gen/etcdserverpb/kv_pb.ts";
 import { pathOf } from "../../transport/rpc/call/mod.ts";
 
-/** How many leading bytes of a request are kept to report its keys if it is slow, and how many buffers are pooled. */
+/** How many leading bytes of a request are kept, so that its keys can be reported if the call is slow. */
 const REQUEST_HEAD_SIZE = 160;
+/** The maximum number of buffers in the pool. */
 const REQUEST_HEADS_MAX = 4096;
 
 /** The requests that name keys, by path. */
@@ -78,7 +79,7 @@ function keysOf(reader: WireReader, schema: DescMessage): NamedKeys | undefined 
     // A nested message that is truncated may still have its keys within the head.
     const found = inner && keysOf(new WireReader(reader.bytes, start, Math.min(start + size, reader.end)), inner);
     if (found !== undefined) return found;
-    // A range without its end would look like a single key.
+    // If `range_end` is truncated, report nothing, because a range without its end would look like a single key.
     if (!isWhole) return field?.name === "range_end" ? undefined : withKey(key, rangeEnd);
     if (field?.name === "key") key = reader.bytes.slice(start, start + size);
     else if (field?.name === "range_end") rangeEnd = reader.bytes.slice(start, start + size);

@@ -14,7 +14,8 @@ export const GRACE_STREAMS_MAX = 32, GRACE_MS = 500;
 const REOPEN = ownError("WATCH_CREDENTIALS_EXPIRED");
 
 /**
- * Applies the guests' limits to every unidentified caller. Renewals are not exempt for them, since they have no lease.
+ * Applies the guest limits to every unidentified caller. Lease renewals are normally exempt from limits, but not here,
+ * since such a caller has no lease.
  */
 export class GuestLimits {
   readonly #clock: Clock;
@@ -33,15 +34,16 @@ export class GuestLimits {
     const limit = share.admitGuestRequest(this.#clock.monotonicMs());
     if (limit === undefined) return undefined;
     const { kind, servesGuests, servesProxies, needsNoUser } = method;
-    // The console's login form and health checks must work on a busy member. Like a login, they then count against
-    // their address.
+    // The console's login form and health checks must work even when guests have reached their limit. Like a login,
+    // such a call then counts against the limits of its IP address instead.
     if (needsNoUser || (servesProxies && isNameless(caller))) return share.admitRequest(this.#clock);
     if (servesGuests && caller.proof === "guest") {
       if (typeof limit === "string") throw tryLater("GUEST_LIMIT_EXCEEDED", { detail: limit });
       return limit;
     }
     if (servesGuests && kind === "bidi_streaming") return this.#admitBriefly(call as StreamCall);
-    // Waiting would not help this call, and a client that has a password logs in when it gets this error.
+    // Report the authentication error instead of the limit. A retry would not help this call, whereas a client that has
+    // a password logs in when it gets this error.
     throw fromApply(caller.refusal!);
   }
 

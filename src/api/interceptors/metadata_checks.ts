@@ -32,7 +32,8 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
         const handled = caller instanceof Promise
           ? handleLater(method, call, request.slice(), caller)
           : method.handle(call, request, caller);
-        // Gets and puts, which return no promise, end within the request timeout, so their token use is not tracked.
+        // Keep the token valid while the call is open. Gets and puts, whose handlers return no promise, do not need
+        // this, because they end within the request timeout.
         if (handled !== undefined && caller !== ANONYMOUS) logins.addUse(call, { token: tokenOf(call) });
         return handled;
       };
@@ -104,7 +105,8 @@ class Streams {
 
 function checkServing(method: ServiceMethod, request: Uint8Array, member: Member): void {
   if (member.isInQuarantine && !method.inQuarantine) throw ApiError.IN_QUARANTINE;
-  // On such a member, requests would time out and watches would stay silent. Neither makes a client fail over.
+  // A member that is falling behind refuses calls. Otherwise requests would time out and watches would stay silent, and
+  // neither makes a client fail over.
   if (member.capacity.isFallingBehind && !method.whileBehind) throw ApiError.BEHIND;
   if (member.isLearner && method.onLearner !== true && !method.onLearner?.(request)) throw ApiError.LEARNER_UNSUPPORTED;
 }

@@ -52,7 +52,7 @@ export const authService = implement(Auth, ({ member: { facade } }: MemberHost) 
     access: "request",
     needsNoUser: true,
     effect: "read",
-    // A caller without a user must not cause an entry.
+    // An unauthenticated caller must not cause a WAL entry, so its request is served as a read, without a proposal.
     handle: (request, context) =>
       context.caller.refusal === "user_empty" || isNameless(context.caller)
         ? readStatus(context)
@@ -160,7 +160,7 @@ export const authService = implement(Auth, ({ member: { facade } }: MemberHost) 
     }),
     async handle(request, context) {
       const { name, perm } = request, { facade: { access }, call, caller } = context;
-      // Other callers get etcd's error, and learn nothing about the role.
+      // The grant is checked only for administrators. Other callers get etcd's error, and learn nothing about the role.
       if (perm !== undefined && access.checkAdmin(caller) === undefined) {
         const granted = { type: perm.permType, key: perm.key, rangeEnd: perm.rangeEnd };
         const problem = await access.checkGrant(name, granted, call);

@@ -323,8 +323,8 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
   }
 
   /**
-   * etcd responds to a progress request only if all watchers have caught up: that response is the heartbeat with a
-   * revision.
+   * Sends a heartbeat. `revision` comes from a progress response, which etcd's Watch sends only once all watchers of
+   * the stream have caught up. It is 0 if no such response has arrived in time.
    */
   #heartbeat(revision: number): boolean {
     return this.#noteSent(this.sendHeartbeat(revision));

@@ -1,6 +1,6 @@
 /**
- * All methods but Compact are `encoded`. Their responses are copied from the stored records, and their requests enter
- * the WAL as the client has sent them.
+ * etcd's KV service. All methods but Compact are `encoded`: they work on protobuf bytes instead of message objects.
+ * Their responses are copied from the stored records, and a write normally enters the WAL as the client has sent it.
  */
 import { PAGE_METADATA, PAGE_SIZE_MAX } from "../../base/range_request.ts";
 import { clampInt64 } from "../../base/varint.ts";

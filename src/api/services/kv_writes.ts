@@ -133,7 +133,10 @@ function* assessTxn(
   };
 }
 
-/** The request as etcd would write it into an entry. `hasEmptyEnd` says why that matters. */
+/**
+ * Encodes a request again without its empty fields, as etcd does for a WAL entry. In an entry, etcd 3.5 and 3.6 would
+ * read an empty `range_end` as "all keys from `key` on".
+ */
 function withoutEmptyFields(schema: DescMessage, bytes: Uint8Array): Uint8Array {
   return toBinary(schema, decode(decoderOf(schema), bytes));
 }

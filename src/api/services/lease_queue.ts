@@ -133,12 +133,13 @@ export class LeaseQueue {
         sortTarget: RangeRequest_SortTarget.CREATE,
         maxCreateRevision: createRevision - 1n,
         keysOnly: true,
-        // A member has applied this call's write. A proxy's serializable read may not include it.
+        // On a member a serializable read suffices, since the member has already applied this call's write. Through a
+        // proxy, such a read might not include that write.
         serializable: isMember,
       });
       if (kvs.length === 0) return;
-      // Starting at the next revision avoids reading history, but would block progress requests on a proxy's shared
-      // stream.
+      // A member watches from the next revision, which avoids reading history. A proxy watches from the current one,
+      // because a watcher at a future revision would block progress requests on its shared stream.
       await this.#waitForDeletion(kvs[0].key, header.revision + (isMember ? 1n : 0n));
     }
   }

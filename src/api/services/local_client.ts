@@ -106,7 +106,8 @@ export class LocalClient {
   ): AsyncGenerator<WithHeader<WatchResponse>, never> {
     const share = this.#call.budget;
     await this.#services.scheduler.wait(share.time);
-    // The watcher counts as part of the open call, so that a member full of watches still serves locks and elections.
+    // The watcher's memory is counted in the pool of open calls, so that locks and elections still work when watches
+    // have filled their own pool.
     const budget = { tryReserve: share.tryReserve.bind(share), release: share.release.bind(share), time: share.time };
     const stream = this.#open(Watch.method.watch, { requestUnion: { case: "createRequest", value } }, budget);
     try {
@@ -138,7 +139,8 @@ export class LocalClient {
 
   #options(budget: MemoryBudget): LocalCallOptions {
     const { metadata, peer, deadlineMs } = this.#call;
-    // A request that cleans up after a canceled call has no origin, so that it is proposed again after a failover.
+    // A request that cleans up after a canceled call gets no `origin`. If it were tied to that closed call, it would
+    // not be proposed again after a failover.
     return { metadata, peer, deadlineMs, budget, origin: this.#cancelCause === undefined ? this.#call : undefined };
   }
 }

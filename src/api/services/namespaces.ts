@@ -170,7 +170,7 @@ async function checkPlan(
   { prefix, parts, leases, largestPutBytes }: CheckPlanRequest,
   { facade, caller, call }: CallContext & { readonly facade: StateFacade },
 ): Promise<MessageInitShape<typeof CheckPlanResponseSchema>> {
-  // Every part gets its own copy of the prefix.
+  // The prefix size times the number of parts is limited too, because every part gets its own copy of the prefix.
   if (Math.max(parts.length, leases.length) > PLAN_PARTS_MAX || prefix.length * parts.length > PLAN_KEYS_SIZE_MAX) {
     throw ownError("INVALID_REQUEST", { detail: "the plan has too many parts or leases to be checked" });
   }
@@ -227,7 +227,10 @@ function childOf(tenant: Tenant, measures: Measures): MessageInitShape<typeof Na
   };
 }
 
-/** Sums the usage of `tenants`. The fields about the quota share and shared leases describe `sharer` alone. */
+/**
+ * Sums the usage of `tenants`. The fields about the quota share and shared leases are not sums: they describe the
+ * single tenant `sharer`, and are zero without one.
+ */
 function usageOf(
   tenants: readonly Tenant[],
   { nowMs, shareOf, isShareExceeded, sharedLeaseCountOf }: Measures,

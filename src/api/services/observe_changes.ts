@@ -115,7 +115,7 @@ function eventsOf(response: Uint8Array): Pick<WatchBody, "headSize" | "completeR
   return { headSize, completeRevision: reader.int64() };
 }
 
-/** Moves `reader` from the length of a message to the value of one of its fields. */
+/** `reader` must be at the length prefix of a nested message. Advances it to the value with the tag `wanted`. */
 function enterUpTo(wanted: number): void {
   reader.length();
   for (let tag = reader.nextTag(); tag !== wanted; tag = reader.nextTag()) reader.skip(tag);

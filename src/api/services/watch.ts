@@ -26,7 +26,8 @@ const RESPONSE_COST = 512;
 
 const OBSERVE_PATH = pathOf(BrowserWatch.method.observe);
 /**
- * Even as JSON, and whatever `--max-request-bytes` is, this stays below the 4 MiB that gRPC clients accept by default.
+ * The size at which Observe splits its events into several messages. Whatever `--max-request-bytes` is, this size stays
+ * below the 4 MiB that gRPC clients accept by default, even as JSON.
  */
 const OBSERVED_FRAGMENT_SIZE = 256 * 1024;
 

@@ -91,7 +91,10 @@ export class WatchChanges {
     return "done";
   }
 
-  /** The member that holds the stream checks the token itself. */
+  /**
+   * Identifies the caller of a Change request, or returns why it is refused. This runs on the member that holds the
+   * stream, which checks the token itself even if another member has relayed the request.
+   */
   async #callerOf(credentials: string, { stream, opener }: Changeable): Promise<Caller | WatchChangeOutcome> {
     if (this.#member === undefined) return opener;
     if (!credentials.startsWith(BY_TOKEN)) return credentials === credentialsOf(stream, opener) ? opener : "gone";
@@ -104,7 +107,9 @@ export class WatchChanges {
 }
 
 /**
- * A certificate cannot be shown to another member. So a caller without a token must be the user who opened the stream.
+ * Encodes a caller's credentials so that they can be relayed: its token, or else the user name from its certificate.
+ * The certificate itself cannot be presented to another member, so a caller without a token may change a stream only if
+ * it is the user who opened it.
  */
 function credentialsOf(call: Call, { proof, credential }: Caller): string {
   const token = shownToken(call);

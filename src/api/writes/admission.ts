@@ -62,7 +62,7 @@ export class Admission<OwnCall extends Call> {
     const { facade, caller } = this.#context, { bytes } = this.#demand, readmission = this.#readmission;
     this.#tenants?.end();
     facade.readTxn(caller, call, request, memory, (result) => {
-      // It has changed nothing, so it can run again with more memory.
+      // A read-only transaction has changed nothing, so it can run again once more memory is reserved for its result.
       if (result === "response_too_large") readmission.waitForMemory(bytes, memory);
       else if (typeof result === "string") refuse(call, fromRead(result), memory);
       else replyWithHeader(call, facade, result.revision, result.body, memory);
@@ -71,7 +71,7 @@ export class Admission<OwnCall extends Call> {
 }
 
 const respond: OnSettled<UnaryCall> = (result, call, facade, memory) => {
-  // After an error the entry may still be applied. It then finds the reservation ended, and holds nothing.
+  // After an error the entry may still be applied. `memory` has ended by then, so no memory is held for its result.
   if (result instanceof RpcError) refuse(call, result, memory);
   else replyWithHeader(call, facade, result.revision, result.body, memory);
 };

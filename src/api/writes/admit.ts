@@ -48,7 +48,7 @@ class PendingWrite<Request, Subject, Context extends WriteContext> {
   }
 
   #assessInSteps(steps: Steps<Demand<Subject>>, granted: Reservation | undefined): void {
-    // The steps have their own copy, and a view would keep the transport's buffer in memory.
+    // Drop the view of the request, which would keep the transport's buffer in memory. `steps` has its own copy.
     const { facade, call } = this.#context = { ...this.#context, bytes: EMPTY_BYTES };
     LongRequests.of(facade).run(call, steps, (assessed) => this.#admit(assessed, granted))
       .catch((reason) => this.#refuse(statusOfFault(reason), granted));
@@ -66,8 +66,8 @@ class PendingWrite<Request, Subject, Context extends WriteContext> {
       return granted?.end();
     }
 
-    // 2. Memory for the result, since an entry cannot wait for it while it is applied. A read uses its estimate at
-    //    once.
+    // 2. Memory for the result. A write reserves it in advance, since applying an entry cannot wait for memory. For a
+    //    read-only transaction, the estimated size counts as used at once.
     let result = granted;
     if (resultSize !== undefined) {
       result ??= new Reservation(call.budget, Use.RESULT);
@@ -75,7 +75,8 @@ class PendingWrite<Request, Subject, Context extends WriteContext> {
       if (!isReserved) return this.waitForMemory(demand.bytes, result);
     }
 
-    // 3. The tenants' limits. A tenant that exceeds its own quota must not raise the alarm that stops all others.
+    // 3. The tenants' limits. They precede the cluster's quota, because a tenant that exceeds its own quota must not
+    //    raise the NOSPACE alarm, which stops all other tenants.
     const tenants = this.#wasAdmitted ? undefined : this.#write.admitTenants(demand.subject, this.#context);
     if (tenants instanceof NamespaceRefusal) return this.#refuse(fromRefusal(tenants), result);
 
@@ -91,13 +92,16 @@ class PendingWrite<Request, Subject, Context extends WriteContext> {
     this.#listener.onAdmitted(new Admission(this.#context, demand, result, tenants, this));
   }
 
-  /** Ends `refused`, and admits the request again once more memory is reserved for it. */
+  /** Ends the reservation `refused`, which was too small, and admits the request again once it has a larger one. */
   waitForMemory(bytes: Uint8Array, refused: Reservation): void {
     const { facade, call } = this.#context;
     if (!retryWithRoom(call, refused, facade, this.#suspend(bytes))) this.#refuse(RESULT_TOO_LARGE, refused);
   }
 
-  /** Keeps a copy of the bytes, and not the decoded request, which may be many times larger. Returns how to resume. */
+  /**
+   * Prepares the request for a wait, and returns the function that resumes its admission. Only a copy of its bytes is
+   * kept, since the decoded request may be many times larger.
+   */
   #suspend(view: Uint8Array): (granted?: Reservation) => void {
     this.#context = { ...this.#context, bytes: view.slice() };
     return (granted) => this.assess(this.#write.decode(this.#context.bytes), granted);

@@ -4,10 +4,10 @@
  * It knows nothing of particular requests. A service describes each kind by a `Write`.
  *
  * Invariants
- * 1. A request that waits for admission holds only its bytes, which its transport counts.
+ * 1. A request that waits for admission holds only its bytes, which its transport counts in the memory budget.
  * 2. Nothing yields between admission and proposal, so the next admission sees this write as in flight.
- * 3. What an `Admission` holds is released once: the tenant's part when the proposal settles, the memory with the
- *    response.
+ * 3. What an `Admission` holds is released once: its claim on its tenants' limits when the proposal settles, and the
+ *    memory for its result with the response.
  *
  * Read: demand, admit (long_requests), admission, proposal.
  */

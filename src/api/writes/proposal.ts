@@ -13,7 +13,10 @@ import type { Demand, WriteContext } from "./demand.ts";
 /** Takes an outcome that has no error, or the error for the client. */
 export type OnResult = (result: Outcome | RpcError) => void;
 
-/** An `OnResult` that need not be a closure. Each closure adds about 1% to the CPU time of a put. */
+/**
+ * Like `OnResult`, but it gets its context as arguments, so that it need not be a closure. Each closure adds about 1%
+ * to the CPU time of a put.
+ */
 export type OnSettled<OwnCall> = (
   result: Outcome | RpcError,
   call: OwnCall,
@@ -21,7 +24,10 @@ export type OnSettled<OwnCall> = (
   memory?: Reservation,
 ) => void;
 
-/** Proposes a request, and charges its client for applying it. `memory` is for the records of the result. */
+/**
+ * Proposes a request, and charges its client for the CPU time of applying it. `memory` is the reservation in which the
+ * key-value records of the result are counted.
+ */
 export function propose<OwnCall extends Call>(
   { facade, call, caller }: WriteContext<OwnCall>,
   demand: Pick<Demand, "operation" | "bytes" | "operationCount" | "isMaintenance">,

@@ -28,7 +28,10 @@ const DEFAULT_ARGS = ["--listen-client-urls=http://0.0.0.0:2379", "--advertise-c
 const ETCD_DIRECTORY = "/var/lib/etcd";
 const PATH = "PATH=/usr/local/bin";
 
-/** The two images have the same files but different users: `runAsNonRoot` rejects root, and kubeadm's files need it. */
+/**
+ * The two images have the same files but different users: Kubernetes' `runAsNonRoot` rejects an image that runs as
+ * root, whereas access to kubeadm's files needs root.
+ */
 const VARIANTS = [
   {
     suffix: "",

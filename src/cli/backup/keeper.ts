@@ -6,11 +6,9 @@ import { formatDuration } from "../../base/text/duration.ts";
 import { BACKUP_LAST_ROUND_MS, BACKUP_POLL_MS, BACKUP_RETRY_MS, BACKUP_RETRY_MS_MAX } from "../../base/limits.ts";
 import type { Logger } from "../../io/log.ts";
 
-/**
- * The pause between attempts to upload the last entries, and the maximum number of failed attempts. The object store's
- * client also retries each request.
- */
+/** The pause between attempts to upload the last entries. */
 const FINISH_PAUSE_MS = 250;
+/** The maximum number of failed attempts. Within each, the object store's client also retries every request. */
 const FINISH_FAILURES_MAX = 8;
 
 export interface KeeperOptions {
@@ -72,7 +70,7 @@ export async function keepBackup(
       await pause(FINISH_PAUSE_MS, ended.signal)
     ) {
       try {
-        // A member that no longer responds may still be saving its database.
+        // If the member no longer responds, continue until the deadline, because it may still be saving its database.
         const hasResponded = await archiver.finish();
         if ((hasResponded && stored === archiver.storedIndex) || performance.now() >= untilMs) return true;
         stored = archiver.storedIndex;

@@ -22,7 +22,8 @@ export function memberSource(session: Pick<Session, "caller" | "deadline">): Bac
   const read = async (signal: AbortSignal): Promise<{ connection: string; members?: readonly Member[] }> => {
     const list = await caller.call(Cluster.memberList, { linearizable: true }, { signal });
     if (listsMembers(list)) return { connection: connectionOf(), members: list.members };
-    // A gRPC proxy has served MemberList without contacting the member. It always forwards a linearizable Range.
+    // A gRPC proxy has served MemberList without contacting the member. So send a linearizable Range, which a proxy
+    // always forwards.
     await caller.call(KV.range, { key: Uint8Array.of(0), range_end: Uint8Array.of(0, 0), count_only: true }, {
       signal,
     });

@@ -114,7 +114,7 @@ function readTarget(flags: FlagValues): Target {
     throw new CommandError(ExitCode.BAD_ARGUMENTS, "--to-revision and --to-time are mutually exclusive");
   }
   if (revision > 0n) return { kind: "revision", revision: Number(revision) };
-  // An empty value is an unset shell variable, not a request for the newest state.
+  // Only an absent --to-time selects the newest state. An empty value is probably an unset shell variable.
   if (!flags.isSet("to-time")) return { kind: "newest" };
   try {
     return { kind: "time", ms: parseMoment(flags.string("to-time"), Date.now()) };

@@ -9,9 +9,11 @@ import { leaseIdText } from "../../terminal/output/mod.ts";
 import type { Candidate, NameSource } from "./candidates.ts";
 import { openCaller, readSettings } from "../../connection/mod.ts";
 
-/** The maximum number of candidates, the number of keys per request, and the timeout of a completion. */
+/** The maximum number of candidates. */
 const COMPLETIONS_MAX = 200;
+/** The number of keys per request. */
 const COMPLETION_PAGE = 50;
+/** The timeout of a whole completion. */
 const COMPLETION_MS_MAX = 1000;
 
 const strictDecoder = new TextDecoder("utf-8", { fatal: true });

@@ -10,7 +10,8 @@ export function spawnProgram(program: string, args: readonly string[], options: 
   const file = resolve(globalThis.Bun?.which(program) ?? program);
   if (!/\.(bat|cmd)$/i.test(file)) return spawn(program, args, options);
   if (!existsSync(file)) throw Object.assign(new Error("no such file"), { code: "ENOENT" });
-  // Quotes do not protect `%`. But cmd.exe expands a line only once, so the text of a variable stays as it is.
+  // The command line is passed in a variable, because cmd.exe expands `%` even inside quotes. It expands a line only
+  // once, so a `%` in the variable's value stays as it is.
   return spawn(process.env.ComSpec ?? "cmd.exe", ["/d", "/v:off", "/s", "/c", '"%KEELSON_BATCH_LINE%"'], {
     ...options,
     env: { ...options.env ?? process.env, KEELSON_BATCH_LINE: batchLine([file, ...args]) },
@@ -19,7 +20,8 @@ export function spawnProgram(program: string, args: readonly string[], options: 
 }
 
 /**
- * Plain words get no quotes, since `%1` would include them. Backslashes are escaped for a program that is given `%*`.
+ * Joins words into a command line for cmd.exe. Plain words get no quotes, since the batch file's `%1` would include
+ * them. Backslashes before a quote are doubled, for a program to which the batch file passes its arguments with `%*`.
  */
 export function batchLine(words: readonly string[]): string {
   return words.map((word) => {

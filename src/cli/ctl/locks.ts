@@ -74,7 +74,7 @@ interface Held {
   readonly revision: bigint;
   /** Aborted when the lease may have expired, or the key is deleted. */
   readonly lost: AbortSignal;
-  /** Also notices a loss that `lost` has not reported yet. */
+  /** Checks whether the lock is still held. This also detects a loss that `lost` has not reported yet. */
   isHeld(): Promise<boolean>;
 }
 

@@ -12,7 +12,10 @@ import { metricOf } from "./measure.ts";
 
 /** With less data than this, the memory usage at a full quota cannot be extrapolated. */
 const PROJECTED_DATA_SIZE_MIN = 50e6;
-/** Front threads are suggested from this many connections on. One thread accepts fewer over TLS in about a second. */
+/**
+ * Front threads are suggested from this many connections on. Below it, a single thread accepts all of them over TLS in
+ * about a second.
+ */
 const FRONT_CONNECTIONS_MIN = 500;
 /** Bytes that a front thread takes under load. */
 const FRONT_MEMORY_SIZE = 50e6;
@@ -81,7 +84,7 @@ export function frontConditions(page: string, allPages: readonly string[]): Cond
 export function etcdQuotaConditions(page: string): Condition[] {
   const quota = metricOf(page, "etcd_server_quota_backend_bytes");
   const size = metricOf(page, "etcd_mvcc_db_total_size_in_bytes");
-  // Keelson 0.3.0 includes tombstones in the first metric.
+  // The tombstone metric may be missing: Keelson 0.3.0 includes tombstones in keelson_quota_used_bytes instead.
   const stored = metricOf(page, "keelson_quota_used_bytes") + (metricOf(page, "keelson_tombstone_bytes") || 0);
   const needed = Math.max(stored / QUOTA_COMPATIBLE_RATIO, size + 1);
   if (!(quota > 0 && needed > quota)) return [];

@@ -29,7 +29,8 @@ interface Verdict {
 
 export async function checkUpgrade(invocation: Invocation): Promise<number> {
   const { flags, console } = invocation;
-  // Argo CD also runs the hook before the first sync, when not even the secret exists.
+  // Succeed before reading the settings if there are no pods. Argo CD also runs this hook before the first sync, when
+  // not even the cluster secret exists.
   if (!(await Promise.all(flags.strings("endpoints").map(mayExist))).includes(true)) {
     console.out("The upgrade may begin: no member has a pod.\n");
     return ExitCode.SUCCESS;
@@ -68,7 +69,10 @@ async function awaitSpare(settings: ClientSettings, judge: () => Promise<Verdict
   }
 }
 
-/** Only a voter that has caught up is ready. Learners count as members, so a replacement must finish first. */
+/**
+ * Decides whether the cluster can spare a member. Only a voter that has caught up is ready. A learner counts as a
+ * member that is not ready, so the replacement of a member must finish first.
+ */
 async function judgeCluster(settings: ClientSettings): Promise<Verdict> {
   const problems: string[] = [], views = new Map<bigint, PeerView>();
   await Promise.all(settings.endpoints.map(async (endpoint) => {

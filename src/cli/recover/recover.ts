@@ -123,7 +123,8 @@ async function recoverFrom(
   const isJustRecovered = history.ancestors[0]?.isRecovery === true && !hasServed(stopped.last.term);
   // An archive that lacks this cluster counts as a wrong URL, unless the member is held or has just been recovered.
   const read = isHeld || isJustRecovered ? readRecordings : recordingsIn;
-  // Recovering a held member discards the conflicting history, so forked timelines only tell which revisions were used.
+  // Recovering a held member discards the history that conflicts with its WAL. So timelines that have forked from that
+  // WAL are not replayed. They only tell which revisions have been used.
   const selected = (opened === undefined ? [] : await read(opened, cluster))
     .filter((timeline) => !isHeld || !hasForked(timeline, stopped.log));
   const survivor = { walDirectory: walDirectory || join(dataDirectory, "member", "wal"), appliedMs: stopped.timed?.ms };
@@ -147,7 +148,8 @@ async function recoverFrom(
   if (!isOutdated || reachable.length > 0) refuseWithQuorum(self, others, reachable, isOutdated);
   const places = await placesOf(dataDirectory, walDirectory, timeText(Date.now()).replace(/[-:]/g, ""));
 
-  // The last entries of the WAL may change the membership, and the others may have committed them.
+  // Check the membership both without and with the last entries of the WAL. Those entries may change it, and the other
+  // members may have committed them.
   const isComplete = !isOutdated && [members, state.members].every((list) => isInEveryQuorum(self, list));
   const hasArchive = opened !== undefined;
   const newest = Math.max(state.revision, ends.revision);

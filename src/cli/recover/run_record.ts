@@ -28,8 +28,8 @@ export function writeRun({ places: { dataDirectory, layout }, ...facts }: Run): 
 }
 
 /**
- * Undefined unless a run was interrupted. The record holds no paths, since root may run this on another user's
- * directory.
+ * Reads the record of an interrupted run, if there is one. Paths are recomputed and never taken from the record, since
+ * root may run this on a directory that another user controls.
  */
 export async function readRun(dataDirectory: string, walDirectory: string): Promise<Run | undefined> {
   for (const isDataInside of [false, true]) {

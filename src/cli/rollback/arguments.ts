@@ -8,7 +8,10 @@ import { badArguments, type FlagValues, type Invocation } from "../../terminal/c
 
 const SECRET_FLAGS = ["password", "auth-jwt-token"];
 
-/** An empty `--prefix` is an unset shell variable, not a request for all keys. */
+/**
+ * Returns the selected prefix, which is empty for `--all`. An empty `--prefix` is refused, since it is probably an
+ * unset shell variable and not a request for all keys.
+ */
 export function readSelection(flags: FlagValues): Uint8Array {
   if (!flags.boolean("all")) return readPrefix(flags, "Select keys with --prefix, or all of them with --all.");
   if (flags.isSet("prefix")) throw badArguments("--prefix and --all are mutually exclusive");

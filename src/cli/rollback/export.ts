@@ -33,7 +33,7 @@ export async function exportPrefix(invocation: Invocation): Promise<number> {
 
 async function requireDestination(path: string): Promise<void> {
   if (path === "" || path === "-") throw badArguments("export writes a file: name one, such as keys.export");
-  // Renaming would replace a device or a pipe, such as /dev/stdout.
+  // The finished export is renamed to `path`, which would replace a device or a pipe such as /dev/stdout.
   if (path.endsWith("/") || (existsSync(path) && !statSync(path).isFile())) {
     throw badArguments(`${path} is not a regular file: name one, such as keys.export`);
   }

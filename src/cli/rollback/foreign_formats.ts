@@ -72,7 +72,7 @@ function isNull(node: Node): boolean {
 function parseEtcdctl(reader: TextReader): Foreign {
   const rule = 'the output of `etcdctl get -w json` has a "header" and a list "kvs", with "key" and "value" in base64';
   const { header, kvs, more, count } = reader.fields(reader.root, ["header", "kvs", "more", "count"], rule);
-  // Without the header, nothing shows that a word such as "blue" is base64.
+  // The header is required as proof that etcdctl wrote the file, since plain text such as "blue" is valid base64 too.
   if (header === undefined || (kvs !== undefined && !isSeq(kvs))) throw reader.error(reader.root, rule);
   const keys = reader.inOrder((isSeq<Node>(kvs) ? kvs.items : []).map((node): Entry => {
     const fields = reader.fields(node, KEY_VALUE_FIELDS, rule);

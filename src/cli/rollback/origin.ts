@@ -7,8 +7,9 @@ import { badArguments, type FlagValues, type Invocation } from "../../terminal/c
 import { ARCHIVE_FLAGS } from "../backup/mod.ts";
 import { backupOrigin, type Origin, snapshotOrigin } from "./offline_origin.ts";
 
-/** Defaults of the client's limits. A larger response is requested again in smaller pages; servers limit requests. */
+/** The client's default limit on responses. A larger response is requested again in smaller pages. */
 const RESPONSE_SIZE_MAX = 64 * 1024 * 1024;
+/** By default the client has practically no limit on requests, since servers enforce their own. */
 const REQUEST_SIZE_MAX = 2 ** 31 - 1;
 
 /** Throws a CommandError. */

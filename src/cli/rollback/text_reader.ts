@@ -26,7 +26,10 @@ const MISTAKES = [
   [/:\u00a0|^ *\u00a0/, "the line has a no-break space where a space belongs"],
 ] as const;
 
-/** YAML has more escapes than JSON and joins lines, so it would read other bytes from "C:\app" without an error. */
+/**
+ * Whether a scalar has no line break, and only escapes that JSON allows. The YAML parser joins lines and knows more
+ * escapes, so it would silently misread a JSON string such as "C:\app".
+ */
 function isJsonText(source: string): boolean {
   return !/[\\\n]/.test(source) || (source.startsWith('"') && !/[\\\n]/.test(source.replace(JSON_ESCAPES, "")));
 }
@@ -45,7 +48,7 @@ export class TextReader {
     this.#path = path;
     this.#format = format;
     this.#text = text;
-    // The parser's own search for duplicates takes quadratic time.
+    // `uniqueKeys` is off, because the parser's own search for duplicates takes quadratic time.
     const options = { schema: "failsafe", uniqueKeys: false, prettyErrors: false, resolveKnownTags: false } as const;
     this.#document = parseDocument(text, { ...options, lineCounter: this.#lines });
     this.root = this.#document.contents;

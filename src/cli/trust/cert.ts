@@ -39,7 +39,7 @@ export async function issueCertificate(invocation: Invocation): Promise<number> 
   const key = { path: `${stem}.key`, text: made.key, mode: 0o600 };
   try {
     if (!existsSync(directory)) mkdirSync(directory, { recursive: true, mode: 0o700 });
-    // Several users' certificates share a directory and its ca.crt.
+    // An existing ca.crt with the same CAs is kept, so that several users' certificates can share a directory.
     const files = hasSameCas(ca) ? [key, certificate] : [key, certificate, ca];
     const existing = files.filter(({ path }) => lstatSync(path, { throwIfNoEntry: false }) !== undefined);
     if (existing.length > 0 && !flags.boolean("force")) {

@@ -6,8 +6,8 @@ const STANDARD_OUTPUT = 1;
 
 export async function printNewSecret({ console }: Invocation): Promise<number> {
   try {
-    // The shell creates the file of `> secret` readable by all. A file with contents keeps the mode that its owner
-    // chose.
+    // With `> secret`, the shell creates a file that all users can read, so restrict it to its owner. A file that
+    // already has contents keeps the mode that its owner chose.
     const output = fstatSync(STANDARD_OUTPUT);
     if (output.isFile() && output.size === 0) fchmodSync(STANDARD_OUTPUT, 0o600);
   } catch {

@@ -60,8 +60,9 @@ export async function defragmentDirectory({ flags, console }: Invocation): Promi
 }
 
 /**
- * The newest revision of the database, or the oldest one that a transaction in the rest of the WAL reads: the next
- * start applies that transaction again, and would drop its writes if the read failed.
+ * Returns the highest revision at which the database can be compacted. That is its newest revision, unless a
+ * transaction that is only in the WAL reads an older one. The next start applies that transaction again, and would drop
+ * its writes if the read failed.
  */
 async function compactableRevision(database: BoltDatabase, walDirectory: string): Promise<bigint> {
   if (!await Wal.exists(systemDisk, walDirectory)) {

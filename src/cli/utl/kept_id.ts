@@ -12,9 +12,10 @@ export const KEPT_ID_WARNING: string =
   "For a new ID, restore every member again with a new --initial-cluster-token";
 
 /**
- * A cluster's ID is a hash of its founders' IDs, and a snapshot file records only the IDs of members. So this tells
- * whether `memberIds` are the founders of the cluster in `buckets`. A removed member leaves no URL from which to derive
- * its ID, so a removed founder that is not in `memberIds` goes unnoticed, and the result is then wrongly true.
+ * Whether `memberIds` are the founding members of the cluster in `buckets`. If so, the two clusters have the same ID,
+ * which is a hash of the founders' IDs. A snapshot file records only member IDs, so the cluster IDs cannot be compared
+ * directly. The result is wrongly true if a founder that is not in `memberIds` has been removed, because a removed
+ * member leaves no URL by which to recognize it as a founder.
  */
 export function hasSameFounders(buckets: Buckets, memberIds: readonly bigint[], token: string): boolean {
   const members = buckets.rows(Bucket.MEMBERS);

@@ -85,7 +85,7 @@ export class Buckets {
     const file = await systemDisk.open(path, { write: true, create: true, exclusive: true });
     try {
       const writer = BoltWriter.create(progress.watch(file), [...this.#sources.values()]);
-      // Reads block, and signals are handled only between iterations of the event loop.
+      // Yield between steps, because reads block, and signals are handled only between iterations of the event loop.
       await progress.reading("reading", this.#sourceSize, async () => {
         while (!writer.plan()) await setImmediate();
       });

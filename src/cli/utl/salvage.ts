@@ -109,8 +109,8 @@ async function damagedChunksOf({ file, size, compared }: BoltDatabase): Promise<
 }
 
 /**
- * The values of all leaves that overlap these chunks. They are identified by key and checksum, not by revision, because
- * a put in the WAL may copy one.
+ * Returns the values in all bbolt leaf pages that overlap the damaged `chunks` of the file. A value is identified by
+ * its key and checksum, because a put in the WAL may copy it to a new revision.
  */
 async function valuesIn(database: BoltDatabase, chunks: ReadonlySet<number>): Promise<Set<string>> {
   const values = new Set<string>();

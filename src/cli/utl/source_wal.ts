@@ -40,8 +40,9 @@ export interface WalChoice {
   readonly log: Pick<CommandLog, "info" | "warn">;
   /** What the command does with the file, for warnings: "restoring". */
   readonly verb: string;
-  /** `named` is `--source-wal-dir`; an unusable WAL there is an error. `skips` is `--skip-wal`. */
+  /** The directory of `--source-wal-dir`. An unusable WAL there is an error. */
   readonly named?: string;
+  /** `--skip-wal` */
   readonly skips?: boolean;
   /** Set if the new cluster has other members, which may be restored from copies of the file without this WAL. */
   readonly isOneOfSeveral?: boolean;
@@ -223,7 +224,10 @@ export async function readRemainder(database: BoltDatabase, directory: string): 
   return { memberId, entries, problem };
 }
 
-/** Members that were restored from a copy of the file alone would silently start from other data than this one. */
+/**
+ * The error for restoring one of several members from a database file whose WAL has further entries. If the others were
+ * restored from a copy of the file alone, the members would silently start from different data.
+ */
 function ambiguousSource(directory: string, entryCount: number): CommandError {
   return new CommandError(
     ExitCode.ERROR,

@@ -41,7 +41,10 @@ export class Connection implements Transport, Link {
   owedMs = Infinity;
   usedMs = -Infinity;
   checkedMs = -Infinity;
-  /** Counts the progress of slow calls that were sent before the pending probe, which may be queued behind them. */
+  /**
+   * Grows whenever a slow call that was sent before the pending probe makes progress. While it grows, the probe may be
+   * late only because it is queued behind such calls.
+   */
   aheadCount = 0;
   /**
    * This uses `performance.now()`, not the failover clock, because trust must also expire while the process is paused.
@@ -109,8 +112,9 @@ export class Connection implements Transport, Link {
       onEnd: (error) => {
         this.calls.delete(open);
         if (error?.status !== "UNAVAILABLE") this.#hear();
-        // A lost connection is replaced anyway. But UNAVAILABLE with a reason comes from a member over an open
-        // connection, so a successful response stays due, and its absence leads to a suspicion.
+        // UNAVAILABLE without a reason means that the connection is lost. It is replaced anyway, so no response is due.
+        // With a reason, the error comes from a member over an open connection. A successful response then stays due,
+        // and the connection is suspected if none arrives.
         else this.owedMs = error.reason === error.status ? Infinity : Math.min(this.owedMs, supervisor.now());
         listener.onEnd(error);
       },

@@ -67,7 +67,10 @@ export class Endpoints implements Supervisor {
     return this.#closing.signal;
   }
 
-  /** Monotonic time without the timer's delays. A busy process reads no responses, which is no fault of a member. */
+  /**
+   * A monotonic clock that stands still while the failover timer is overdue, which means that this process is busy. A
+   * busy process reads no responses, so that time must not count as a member's silence.
+   */
   now(): number {
     return Math.min(this.#stopMs, performance.now() - this.#lostMs);
   }

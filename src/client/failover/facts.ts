@@ -68,7 +68,10 @@ export interface Suspicion {
   /** The number of trial connections opened during this suspicion, and the time of the last one. */
   trialCount: number;
   trialMs: number;
-  /** Set once another connection, `rival`, has served `probe`. `readCount` is the suspect's count at that time. */
+  /**
+   * Set once another connection, `rival`, has served the probe `probe`. `readCount` is the suspected connection's
+   * `Link.readCount` at that time.
+   */
   challenge?: { readonly rival: Link; readonly probe: Probe; readonly sinceMs: number; readonly readCount: number };
 }
 

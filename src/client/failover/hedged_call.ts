@@ -8,7 +8,10 @@ import { isInterruption } from "../error.ts";
 import type { CallListener, TransportCall } from "../transport.ts";
 
 export interface HedgedCall extends TransportCall {
-  /** Sends a copy of the request, and cancels any earlier copy. The method is unset once a response has begun. */
+  /**
+   * Sends the request again while the original attempt continues, and cancels the previous copy, if any. This property
+   * becomes undefined once an attempt has begun to receive its response, since it is then too late to hedge.
+   */
   hedge?(): void;
 }
 

@@ -15,7 +15,7 @@ export interface Action<Own extends Link = Link> {
     | "leave"
     | "close";
   readonly link: Own;
-  /** The open calls that "keep" repeats, or that "leave" ends. */
+  /** The open calls to repeat if `kind` is "keep", or to end if it is "leave". */
   readonly calls?: readonly OpenCall[];
 }
 

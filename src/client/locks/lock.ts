@@ -22,7 +22,10 @@ import { type Condition, createRevision, modRevision } from "../txn.ts";
 import { anyOf, listen, pause, throwIfAborted, unlessAborted, unlisten } from "../waiting.ts";
 import { EVENT_DELETE, readWithRetries, waitForDelete, watcherOptions, watchResponses } from "../watch.ts";
 
-/** The delay before a holder watches its key, which saves the watch for a briefly held lock, and the retry delay. */
+/**
+ * A holder starts to watch its key only after GUARD_DELAY_MS, so that a briefly held lock needs no watch. A watch that
+ * fails is retried after GUARD_RETRY_MS.
+ */
 const GUARD_DELAY_MS = 100, GUARD_RETRY_MS = 1000;
 
 /** Builds the request that reads the oldest key under `name`, which is the holder's. */

@@ -121,8 +121,8 @@ class Execution {
         limits.clear();
       } catch (error) {
         const limit = tenantLimitOf(error);
-        // Retry the same limit only after progress or a conflict, since a conflicting delete has freed nothing.
-        // Otherwise more deletes would only empty the prefix.
+        // If the same limit refuses the puts again, retry only after progress or a conflict. A delete that conflicted
+        // has freed nothing, so another one may help. In any other case, more deletes would only empty the prefix.
         const hasChanged = writer.outcome.conflicts > conflicts || pending().length < puts.length;
         if (limit === undefined || (limits.has(limit) && !hasChanged)) throw error;
         limits.add(limit);

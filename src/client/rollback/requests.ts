@@ -113,7 +113,7 @@ export function isOverQuota(error: unknown): error is EtcdError {
     hasReason(error, "DISK_FULL", "MEMORY_FULL", "NO_QUORUM_SPACE");
 }
 
-/** The limits that a delete relieves at once. All others count the history too. */
+/** The tenant limits under which a delete frees space at once. The other limits count the MVCC history too. */
 export type TenantLimit = "bytes" | "keys";
 
 /** Returns the tenant limit, if any, that has caused an error of `Writer.write`. */

@@ -46,7 +46,10 @@ export class MemorySpool implements Spool {
   }
 }
 
-/** A subset of another spool, which also keeps the sent marks. Changes must be appended with their `index` there. */
+/**
+ * A view of some of the changes in the spool `all`. It stores only their indexes, so an appended change must have the
+ * `index` that it has in `all`. Whether a change was sent is read from `all`, and recorded there.
+ */
 export class Selection implements Spool {
   readonly #all: Spool;
   /** The indexes of the selected changes, in ascending order. */

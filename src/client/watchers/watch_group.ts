@@ -123,8 +123,8 @@ export class WatchGroup implements WatcherOwner {
 }
 
 /**
- * Whether the watch itself was refused. Members give a reason, and a proxy's bare status counts only if it is
- * UNAUTHENTICATED.
+ * Whether the watch itself was refused. A member's errors have a reason, and count as refusals. A proxy's errors have
+ * only a status, and count only if it is UNAUTHENTICATED.
  */
 function isRefusal({ status, reason }: EtcdError): boolean {
   return reason !== status || status === "UNAUTHENTICATED";

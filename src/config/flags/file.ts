@@ -27,7 +27,8 @@ const IGNORED_BY_ETCD = /^(?:v2-deprecation$|raft-|socket-reuse-|discovery-(?:di
 
 /** Puts the file's values into `settings`. Throws an Error that says which key is wrong and what it should be. */
 export function readFileSettings(text: string, settings: Settings): Note[] {
-  // YAML treats an invisible character as a letter, so its effect may show in another line, or only as an unknown key.
+  // Find and report an invisible character. YAML treats it as a letter, so it may otherwise show only as an error in
+  // another line, or as an unknown key.
   const invisible = text.replace(/^\ufeff/, "").split(/\r\n?|\n/)
     .map((line, at) => invisibleCharacterIn(`line ${at + 1}`, line.replace(/(?:^|[ \t])#.*/, ""))).find(Boolean);
   try {

@@ -64,8 +64,8 @@ export interface Flag {
   /** SIGHUP reloads this flag from the configuration file. */
   readonly isLive?: boolean;
   /**
-   * Validates the value and turns it into what `Config` holds. A message that begins with "must" follows the flag's
-   * name. Without a schema, only a negative number is refused.
+   * Validates the value and turns it into what `Config` holds. If the schema's error message begins with "must", the
+   * flag's name is put before it. Without a schema, only a negative number is refused.
    */
   readonly schema?: v.GenericSchema;
 }

@@ -69,7 +69,8 @@ export function parseArguments(args: readonly string[], settings: Settings): Par
     }
   }
   const rest = args.slice(index);
-  // A pasted invisible character can join two arguments, and leave a later one over. So all arguments are checked.
+  // If arguments are left over, the cause may be an invisible character that was pasted between two earlier ones and
+  // has joined them. So all arguments are checked.
   const cause = rest.length === 0 ? undefined : pastingMistakeInArguments(args);
   if (cause === undefined) return { kind: "parsed", rest };
   return { kind: "error", message: withCause(`${JSON.stringify(rest[0])} is not a valid flag`, cause) };

@@ -72,8 +72,8 @@ export class Availability {
     const request = context.env;
     const isKeys = request.path === KEYS_PATH, wantsLeader = request.headers.get("hasleader") === "true";
     const connection = this.#movable.get(request.budget) ?? this.#add(request.budget);
-    // Even a watch gets 503. An `EventSource` cannot send `hasleader`, so a proxy has added it, and will try another
-    // member.
+    // A /kv request with `hasleader` gets 503, even a watch. An `EventSource` cannot send that header, so a proxy has
+    // added it, and that proxy will try another member.
     if (this.#error !== undefined && isKeys && wantsLeader) {
       context.res = wholeResponse(request, problemContent(this.#error, request.method));
     } else await next();

@@ -24,8 +24,9 @@ const HEADER = Uint8Array.of(0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff);
 const FINAL_BLOCK = Uint8Array.of(3, 0);
 const STORED_HEAD_SIZE = 5, TRAILER_SIZE = 8;
 
-/** The block size of `gzipWithSize`, which must be below 64 KiB for stored blocks, and its limit on buffered output. */
+/** The block size of `gzipWithSize`. An uncompressed deflate block must be smaller than 64 KiB. */
 const SIZED_BLOCK_SIZE = 48 * 1024;
+/** The maximum number of compressed bytes that `gzipWithSize` buffers. */
 const HELD_SIZE_MAX = 1024 * 1024;
 /** This much compressed output needs no further memory, because the reservation for a response in pieces covers it. */
 const COVERED_SIZE = 96 * 1024;

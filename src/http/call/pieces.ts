@@ -14,7 +14,7 @@ export function whenReadable(body: MessageBody | undefined): Promise<void> {
   return body.whenReadable();
 }
 
-/** The bytes of a message in pieces, each of which belongs to the reader. */
+/** Yields the bytes of a message in pieces. No buffer is reused, so the consumer may keep each piece. */
 export function* messagePieces(body: LocalMessage, pieceSize: number): Generator<Piece> {
   if (body instanceof Uint8Array) {
     for (let at = 0; at < body.length; at += pieceSize) yield body.subarray(at, at + pieceSize);

@@ -18,7 +18,8 @@ const PIECED_RESPONSE_COST = 256 * 1024;
 const CONVERSION_COPIES = 4;
 
 /**
- * Holds `size` more bytes, and returns a promise if it has to wait for them. Fails with `error` if the wait is ended.
+ * Adds `size` bytes of memory to `reservation`, and returns a promise if it has to wait for them. Fails with `error` if
+ * the reservation ends first.
  */
 function hold(reservation: Reservation, size: number, error: RpcError): Promise<void> | undefined {
   const take = (): undefined => {
@@ -92,8 +93,9 @@ export class ConversionRoom extends Reservation {
   }
 
   /**
-   * Releases the reserved memory, so that no call waits for a paused client. Until the reservation ends, `size` bytes
-   * of `owner` are counted in the unsent pool instead.
+   * Releases the reserved memory, so that no other call waits for memory that a paused client holds. Instead, `size`
+   * bytes are counted in the pool for unsent output until the reservation ends. `owner` is the object that holds these
+   * bytes. `onStall` is called if that pool evicts the client.
    */
   exchange(owner: object, size: number, onStall: () => void): Holding | undefined {
     const unsent = this.#budget.holdUnsent?.(onStall);

@@ -40,9 +40,9 @@ import {
  */
 const STREAM_COST = 4 * 1024;
 /**
- * A large message holds memory in transit, which limits how many are converted at once. It releases that memory once a
- * write has been blocked for this long. The delay is needed because HTTP/2 briefly queues a piece even for a fast
- * client.
+ * A large message reserves memory for its conversion, which limits how many are converted at once. Once a write has
+ * been blocked for this long, the client counts as paused and that memory is released. The delay is needed because
+ * HTTP/2 briefly queues a piece even for a fast client.
  */
 const BLOCKED_MS = 5;
 /** A stream yields to the scheduler after sending this many bytes of messages. */
@@ -108,7 +108,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
   readonly #budget: MemoryBudget;
   readonly #clock: Clock;
   readonly #stopSignal: AbortSignal;
-  /** The stream's lasting memory. The stream is over once this reservation has ended. */
+  /** The memory that is reserved for the stream's whole lifetime. The stream is over once this reservation ends. */
   readonly #held: Reservation;
   /** As `HttpRequest.responseFields`. Undefined once the head is sent. */
   #addedFields: readonly HttpField[] | undefined;
@@ -162,8 +162,9 @@ export class HttpStream implements StreamReceiver, OutletListener {
   }
 
   /**
-   * Reserves memory until the stream ends, or throws if there is no space. Watches may fill the pool of lasting memory,
-   * so other streams, such as lease renewals, fall back to the pool of open calls.
+   * Reserves memory until the stream ends, or throws if there is none. It comes from the pool for long-lived memory
+   * (`Use.LASTING`). Watches may fill that pool, so other streams, such as lease renewals, fall back to the pool of
+   * open calls.
    */
   hold(size: number): void {
     if (this.#held.isOver) throw CANCELED;

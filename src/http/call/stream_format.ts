@@ -6,8 +6,9 @@ import type { LocalMessage, RpcError } from "../../transport/rpc/call/mod.ts";
 import type { Content, Piece } from "../exchange/mod.ts";
 
 /**
- * A message up to this size is encoded at once, and shared. A larger one is encoded while its client reads: a watch
- * gives it as a position in the history, which is all that a paused client then keeps of it.
+ * A message up to this size is encoded in one step, and streams share the encoding. A larger one is encoded while its
+ * client reads. A large watch response is only a position in the MVCC history, from which its bytes are read on demand,
+ * so a paused client does not keep the whole message in memory.
  */
 export const WHOLE_MESSAGE_SIZE_MAX = 257 * 1024;
 /** Smaller than the pieces of a unary response, since thousands of paused watchers may hold one each. */

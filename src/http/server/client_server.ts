@@ -117,7 +117,8 @@ export class ClientServer {
         return isTaken;
       },
       disconnect: (remoteAddress: string) => budget.disconnect(remoteAddress),
-      // Refused connections use file descriptors too, so they stay well within those that the member keeps for itself.
+      // A connection that is kept to be told of its refusal also uses a file descriptor. So their number stays well
+      // below the number of descriptors that the member reserves for itself.
       refusedMax: Math.min(Math.max(4, budget.connections.limit / 200), 256),
       handshakesOf: budget.handshakesOf.bind(budget),
     };

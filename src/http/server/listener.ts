@@ -93,7 +93,8 @@ export interface ConnectionCounter {
   /** A counted connection has completed its handshake, if it has one. */
   onStream?(stream: ByteStream): void;
   /**
-   * Returns the handshake source for a counted connection, or undefined to refuse it. Default: one source per listener.
+   * Returns the `HandshakeSource` under which the TLS handshake of an admitted connection is queued, or undefined to
+   * refuse the connection. Default: all connections of a listener share one.
    */
   handshakesOf?(remoteAddress: string, mayBeBrowser: () => boolean): HandshakeSource | undefined;
 }
@@ -115,11 +116,15 @@ const PROTOCOLS: Readonly<Record<Traffic, readonly string[]>> = {
   http: ["http/1.1"],
 };
 
-/** Limits the unsent bytes in the kernel, since watch events wait behind those of large responses: 2 ms at 1 Gbit/s. */
+/**
+ * Limits a gRPC connection's unsent bytes in the kernel, where a watch event would wait behind a large response.
+ * Sending this many takes 2 ms at 1 Gbit/s.
+ */
 const GRPC_UNSENT_SIZE_MAX = 256 * 1024;
 
 /**
- * A connection whose first read is larger skips the `ArrivalQueue`, because only an engine counts input in the budget.
+ * A connection whose first read is larger than this skips the `ArrivalQueue`, because its input counts in the memory
+ * budget only once an HTTP engine has taken it over.
  */
 const QUEUED_INPUT_SIZE_MAX = 8 * 1024;
 
@@ -194,7 +199,7 @@ export class Listener implements StreamAcceptor {
 
   /** Whether a connection beyond the limit is kept, to tell its client why. */
   #tryKeepRefused(remoteAddress: string): boolean {
-    // The clients of a Unix socket cannot be told apart.
+    // Kept connections are tracked by remote address. A Unix socket keeps none, since its clients cannot be told apart.
     const isTold = this.traffic !== "grpc" && this.url.path === "" && !this.#refused.has(remoteAddress) &&
       this.#refused.size < (this.#limit.refusedMax ?? 0);
     if (isTold) this.#refused.add(remoteAddress);

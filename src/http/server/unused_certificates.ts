@@ -22,8 +22,8 @@ const HINT = "because a client certificate is a login only over gRPC (a browser 
 
 export class UnusedCertificates {
   /**
-   * Each connection's certificate, keyed by its budget. The first call without a token replaces it by whether it names
-   * a user.
+   * Each connection's client certificate, keyed by the connection's budget. At the first call without a token, the
+   * certificate is replaced with a boolean that says whether it names a user.
    */
   readonly #shown = new WeakMap<MemoryBudget, Uint8Array | boolean>();
   readonly #namesUser: (certificate: Uint8Array) => boolean;

@@ -3,8 +3,8 @@
 import { base64 } from "../../base/bytes.ts";
 
 /**
- * `spaced` puts a space after colons and commas. Never throws: what has no JSON form becomes a text, and what contains
- * itself is cut at MAX_DEPTH.
+ * Encodes a value as JSON. `spaced` puts a space after colons and commas. Never throws: a value without a JSON form
+ * becomes a string, and a cyclic one is cut off at MAX_DEPTH.
  */
 export function encodeValue(value: unknown, spaced = false, depth = 0): string {
   switch (typeof value) {

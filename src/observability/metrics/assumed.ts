@@ -5,9 +5,9 @@ import type { Member } from "../../member/mod.ts";
 import { gauge, histogram, type Metric } from "../prometheus/mod.ts";
 
 /**
- * The difference of the two `commits_index` gauges is a member's lag. A member that is cut off cannot know its own, and
- * one that hangs is not scraped. So the leader also reports the pair for each follower, from the follower's
- * acknowledgements.
+ * A member's replication lag is the difference of the two `commits_index` gauges. A partitioned member cannot know its
+ * lag, and one that hangs is not scraped. So the leader also reports both gauges for each follower, from that
+ * follower's acknowledgements.
  */
 export function assumedMetrics(member: Member): Metric[] {
   const { commitIndex, appliedIndex } = member.raftStatus;

@@ -4,8 +4,8 @@ import type { Clock } from "../../io/clock.ts";
 import { type Metric, metricsPieces } from "../prometheus/mod.ts";
 
 /**
- * The page of /metrics, which may have tens of thousands of lines. Scrapes that arrive while it is being written share
- * it, so they also share one account of the scheduler.
+ * The page of /metrics, which may have tens of thousands of lines. Scrapes that arrive while it is being written get
+ * the same result. So its CPU time is charged to one scheduler account, and not to individual clients.
  */
 export class MetricsPage {
   readonly #scheduler: Scheduler;

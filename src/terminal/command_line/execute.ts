@@ -53,7 +53,7 @@ async function run({ path, args }: Found, console: Console): Promise<number> {
   const unknown = path.length === 1 && command.run === undefined ? args[firstPlain(args, flags)] : undefined;
   if (unknown !== undefined) throw unknownCommand(path, unknown);
   const plain = parseFlags(args, flags);
-  // etcd's tools print the group's help here and exit with 0, which a script takes for success.
+  // An unknown subcommand is an error. etcd's tools print help and exit with 0, which a script takes for success.
   if (command.run === undefined && plain.length > 0 && !flags.boolean("help")) throw unknownCommand(path, plain[0]);
   if (flags.boolean("help") || command.run === undefined) {
     console.out(await helpOf(path));

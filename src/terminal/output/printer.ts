@@ -61,7 +61,7 @@ const PRINTERS: ReadonlyMap<string, Printer> = new Map<string, Printer>([
     hashKv: (hash) => tableText(HASH_HEADER, [hashRow(hash)]),
   }],
   ["json", {
-    // Revisions may be beyond what JSON.stringify writes exactly.
+    // The JSON is written by hand, because a revision may be too large for JSON.stringify to write exactly.
     status: ({ hash, revision, totalKey, totalSize, version }) =>
       `{"hash":${hash},"revision":${revision},"totalKey":${totalKey},"totalSize":${totalSize},` +
       `"version":${JSON.stringify(version)}}\n`,

@@ -28,7 +28,7 @@ export interface Ending {
 
 const CODE_NAMES = Object.fromEntries(Object.entries(Code).map(([name, code]) => [code, name]));
 
-/** Status codes of reads that are not audited as refusals, such as a cancellation, a timeout or missing data. */
+/** A read that ends with one of these codes does not count as refused, and so is not audited. */
 const NO_REFUSALS: ReadonlySet<Code> = new Set([
   Code.OK,
   Code.CANCELED,
@@ -88,7 +88,7 @@ export class AuditRecord {
     if (this.#caller.refusal !== undefined) return "request";
     if (code === Code.OK) return undefined;
     if (this.#method.access === "open") return "login";
-    // A stream can outlive its token.
+    // Check the caller again, because a stream's token may have become invalid since the stream was opened.
     return this.#options.access.checkUser(this.#caller) === undefined ? undefined : "request";
   }
 }

@@ -13,7 +13,10 @@ export function readName(invocation: Invocation, command: string): Uint8Array {
   return readBytes(name);
 }
 
-/** The runtime replaces bytes of an argument that are not UTF-8, which would silently select another prefix. */
+/**
+ * Decodes the escapes in an argument. One that was not valid UTF-8 is refused: the runtime has replaced the invalid
+ * bytes, so it would silently select another prefix.
+ */
 export function readBytes(text: string): Uint8Array {
   if (text.includes("\ufffd")) throw badArguments("an argument is not valid UTF-8: write such bytes as \\xNN");
   return keyBytes(text);

@@ -18,8 +18,9 @@ export function roleName(name: Uint8Array): string {
 }
 
 /**
- * Whether the role exists with exactly this permission, as it does when a namespace is deleted and created again.
- * Throws a CommandError for any other role of that name, and for one that has users: they may be a former tenant's.
+ * Whether the role exists with read-write access to `prefix` as its only permission, as it does when a namespace is
+ * deleted and created again. Throws a CommandError if the role has other permissions, or if it has users, who may
+ * belong to a former tenant.
  */
 export async function hasRole(session: Session, role: string, prefix: Uint8Array): Promise<boolean> {
   if (!(await session.call(Auth.roleList, {})).roles.includes(role)) return false;

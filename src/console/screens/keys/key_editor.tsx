@@ -200,7 +200,8 @@ export function NewKey({ folder }: { readonly folder: string }) {
   const [problem, setProblem] = useState("");
   const editor = useRef<Editor | undefined>(undefined);
   const keep = (text: string) => text === "" ? dropDraft(findDraft()) : keepDraft({ name, text, format, ttl });
-  // An ordinary effect waits for the next frame, and never runs if the user leaves before that.
+  // A layout effect saves the draft at once. `useEffect` waits for the next frame, and never runs if the user leaves
+  // before that.
   useLayoutEffect(() => keep(editor.current?.text() ?? text), [name, format, ttl]);
   const save = () => confirmSave(format === "Text" ? undefined : editor.current?.problem(format), write);
   const write = async () => {

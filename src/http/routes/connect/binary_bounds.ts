@@ -6,8 +6,8 @@ import { wireTypeOf } from "../../../api/mod.ts";
 import { varintSize, WIRE_BYTES, WIRE_VARINT, WireError, WireReader } from "../../../base/varint.ts";
 
 /**
- * The limit on fields, each of which becomes an object for the duration of the call. A txn of 128 puts has half as
- * many.
+ * The maximum number of fields in a message that the library decodes. Each becomes an object for the duration of the
+ * call. For comparison, a transaction of 128 puts has about 512 fields.
  */
 export const DECODED_FIELDS_MAX = 1024;
 /** The library refuses more than 100 levels, but a valid transaction can have more. */

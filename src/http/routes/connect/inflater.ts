@@ -11,7 +11,8 @@ export class Inflater {
   #last: Promise<void> = Promise.resolve();
 
   /**
-   * `hold` counts the result. If it has to wait for memory, the result is dropped meanwhile, and made again afterwards.
+   * Decompresses a request, and calls `hold` to reserve memory for the result. If `hold` has to wait, the result is
+   * dropped, and the request is decompressed again after the wait.
    */
   async inflate(compressed: Uint8Array, sizeMax: number, hold: Hold): Promise<Uint8Array> {
     const { bytes, wait } = await this.#enqueue(compressed, sizeMax, (bytes) => {

@@ -8,10 +8,9 @@ import { ownError, type RpcError } from "../../../transport/rpc/call/mod.ts";
 const JSON_VALUES_MIN = 100_000;
 /** The JSON values allowed per unit of `--max-txn-ops`: a comparison and two operations with all their fields. */
 const JSON_VALUES_PER_OPERATION = 40;
-/**
- * A JSON body may always have this size. Larger limits allow JSON_VALUE_SIZE bytes per value for names and punctuation.
- */
+/** The size limit of a JSON body is never lower than this, whatever the flags are. */
 const JSON_SIZE_MIN = 16 * 1024 * 1024;
+/** The bytes that the size limit allows for the name and punctuation of each JSON value. */
 const JSON_VALUE_SIZE = 32;
 /** The longest string that a large Connect JSON request may give for a numeric field. */
 const JSON_NUMBER_SIZE_MAX = 100;

@@ -82,7 +82,7 @@ export class Calls {
     return this.#invoke(method, request);
   }
 
-  /** The next call grants a lease for a put of `key`. */
+  /** Marks the next call as the grant of a lease for a put of `key`. */
   setLeaseKey(key: Uint8Array): void {
     this.part = { isFollowUp: this.part !== undefined, leaseKey: key };
   }

@@ -88,7 +88,8 @@ const PAGE = { prefix: BYTES, after: v.optional(BYTES), limit: v.optional(LIMIT)
 const WATCH = { watch: FLAG, lastEventId: v.optional(v.string(), ""), stream: v.optional(v.string()) };
 
 /**
- * The parameters of each kind of request. A flag that chooses the kind may also be present, and false, in the others.
+ * The query parameters of each kind of request. A flag that selects a kind, such as `watch`, is also accepted in the
+ * other kinds if it is false.
  */
 const FORMS = {
   "a get": v.object({ key: KEY, ...READ }),

@@ -26,7 +26,8 @@ const NO_REVISION = -1n;
 export async function put(request: HttpRequest, query: Query, calls: Calls, valueSizeMax: number): Promise<Content> {
   const { key, ttl } = parametersOf("a put", query);
   allowConditions(request, "if-match", "if-none-match");
-  // The body would be stored as it is, and a later GET would not say that it is encoded, or only a part.
+  // These headers are refused. The body would be stored as it is, and a later GET would not say that the value is
+  // compressed or incomplete.
   const header = ["content-encoding", "content-range"].find((name) => request.headers.has(name));
   if (header !== undefined) throw badRequest(`a put does not support the header ${header}`);
   const tooLarge = () => ownError("VALUE_TOO_LARGE", { detail: valueSizeMax });

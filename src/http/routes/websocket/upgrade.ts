@@ -16,7 +16,8 @@ export function isWebSocket({ method, headers, upgradable }: HttpRequest): boole
 }
 
 /**
- * Completes the handshake of a request for which `isWebSocket` is true. It counts in the budget until `serve` is done.
+ * Completes the handshake of a request for which `isWebSocket` is true. The request counts in its client's memory
+ * budget until `serve` is done.
  */
 export function upgradeResponse(
   { headers, upgradable, budget, outlet }: HttpRequest,
