@@ -72,7 +72,6 @@ export class ConnectTransport implements Transport {
     const other = new ConnectTransport(this.endpoint, this.#ownFetch);
     other.#hasResponded = this.#hasResponded;
     // With the program's own `fetch`, no separate pool is used, since it would lack the TLS settings of that `fetch`.
-    // configuration.
     other.#needsPool = this.#ownFetch === undefined;
     return other;
   }
