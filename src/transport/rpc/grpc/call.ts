@@ -1,6 +1,5 @@
 import { type MemoryBudget, Reservation, Use } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { BufferPool } from "../../../base/memory/buffer_pool.ts";
 import { copyBytes } from "../../../base/memory/native_bytes.ts";
 import {
   type Call,
@@ -41,9 +40,6 @@ const IS_COMPRESSED = 1;
 /** The prefix being written; streams copy it before they return. */
 const prefix = new Uint8Array(PREFIX_SIZE);
 
-/** The buffers of messages that arrive in several frames. */
-const buffers = new BufferPool();
-
 function setPrefix(flags: number, size: number): void {
   prefix[0] = flags;
   prefix[1] = size >>> 24;
@@ -72,8 +68,6 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
   /** The beginning of a message that is not complete. */
   #partial: Uint8Array = EMPTY_BYTES;
   #partialSize = 0;
-  /** The pooled buffer of which `#partial` is a view, once the size of the message is known. */
-  #buffer: Uint8Array = EMPTY_BYTES;
   /**
    * The memory reservation for the message that is being received or handled. There is none if the memory that is
    * charged for the HTTP/2 stream covers the message.
@@ -239,18 +233,17 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
       if (size < 0) return end;
       if (!this.#admit(size)) return start;
       const prefix = this.#partial;
-      this.#buffer = buffers.take(PREFIX_SIZE + size);
-      this.#partial = this.#buffer.subarray(0, PREFIX_SIZE + size);
+      this.#partial = this.shared.buffers.take(PREFIX_SIZE + size);
       this.#partial.set(prefix);
       this.stream.isReceiving = true;
       if (size > HTTP2_STREAM_WINDOW_SIZE) this.stream.widen();
     }
     start = this.#fillPartial(source, start, end);
-    const framed = this.#partial, buffer = this.#buffer;
+    const framed = this.#partial;
     if (this.#partialSize < framed.length) return start;
     this.#dropPartial();
     this.#takeFramed(framed[0], framed.subarray(PREFIX_SIZE));
-    buffers.give(buffer);
+    this.shared.buffers.give(framed);
     return start;
   }
 
@@ -263,7 +256,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
 
   #dropPartial(): void {
     this.stream.isReceiving = false;
-    this.#partial = this.#buffer = EMPTY_BYTES;
+    this.#partial = EMPTY_BYTES;
     this.#partialSize = 0;
   }
 
@@ -388,7 +381,10 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
     this.isClosed = true;
     if (this.#begun >= 0) this.request.metrics.end(code, this.#begun);
     if (this.deadlineSlot >= 0) this.shared.deadlines.remove(this);
-    if (this.#partialSize > 0) this.#dropPartial();
+    if (this.#partialSize > 0) {
+      this.shared.buffers.give(this.#partial);
+      this.#dropPartial();
+    }
     this.#room?.end();
     if (this.#keptSize > 0) this.budget.release(this.#keptSize);
   }

@@ -9,7 +9,9 @@
  * 3. A message that is large or arrives in parts is taken only once there is space for all of it; its stream is paused
  *    until then. A unary request counts until its call has ended, as its handler may keep it.
  * 4. No call owns a timer: deadlines share one wheel.
+ * 5. The memory of a message is reused once its handler returns, so a handler copies the bytes that it keeps.
  *
- * Read: go_quote, timeout, status, gzip, request; deadlines, shared; call, unary_call, stream_call; router.
+ * Read: go_quote, timeout, status, gzip, request; deadlines, message_buffers, shared; call, unary_call, stream_call;
+ * router.
  */
 export { GrpcRouter, type GrpcRouterOptions } from "./router.ts";

@@ -1,5 +1,6 @@
 import type { Clock } from "../../../io/clock.ts";
 import { Deadlines } from "./deadlines.ts";
+import { MessageBuffers } from "./message_buffers.ts";
 
 const DEFAULT_RECEIVE_MESSAGE_SIZE_MAX = 4 * 1024 * 1024;
 
@@ -14,6 +15,7 @@ export interface GrpcOptions {
 /** Objects that all calls of a server share. */
 export class Shared {
   readonly deadlines: Deadlines;
+  readonly buffers: MessageBuffers = new MessageBuffers();
   readonly receiveMessageSizeMax: number;
   readonly stopMessage: string;
 
