@@ -32,30 +32,20 @@ export interface PiecedContent {
   readonly size?: number;
 }
 
-/** Inherits from `Response` without constructing its native object, which would add 2% to the CPU time of a get. */
-const BareResponse = class {} as typeof Response;
-Object.setPrototypeOf(BareResponse.prototype, Response.prototype);
-
-/**
- * A response that writes to the outlet itself. Nothing starts before `send`, so middleware may also drop it. It
- * implements only the members of `Response` that Hono reads. The others throw.
- */
-export class DirectResponse extends BareResponse {
-  override readonly status: number;
-  override readonly statusText = "";
-  override readonly bodyUsed = false;
+/** A response that writes to the outlet itself. Nothing starts before `send`, so middleware may also drop it. */
+export class DirectResponse extends Response {
   readonly send: (request: HttpRequest) => void | Promise<void>;
-  /** Exists only once middleware has accessed `headers`. */
-  addedHeaders: Headers | undefined = undefined;
+  /** Whether middleware has accessed `headers`. If not, sending skips them, because reading them allocates an object. */
+  hasHeaders = false;
 
   constructor(status: number, send: DirectResponse["send"]) {
-    super();
-    this.status = status;
+    super(null, { status });
     this.send = send;
   }
 
   override get headers(): Headers {
-    return this.addedHeaders ??= new Headers();
+    this.hasHeaders = true;
+    return super.headers;
   }
 
   /** Hono copies a response when middleware adds a header. This placeholder body maps the copy to its original. */
@@ -100,7 +90,7 @@ export function piecedResponse({ fields, pieces, size }: PiecedContent): Respons
 export function sendResponse(request: HttpRequest, response: Response): void | Promise<void> {
   const direct = response instanceof DirectResponse ? response : response.body && originals.get(response.body);
   if (!direct) return sendOrdinary(request, response);
-  if (direct.addedHeaders !== undefined || direct !== response) {
+  if (direct.hasHeaders || direct !== response) {
     request.responseFields = [...request.responseFields, ...response.headers];
   }
   return direct.send(request);
