@@ -93,7 +93,8 @@ function QuotaView() {
 
 async function disarm(): Promise<void> {
   try {
-    await etcd.call(Maintenance.alarm, { action: DEACTIVATE, alarm: NOSPACE });
+    const { alarms } = await etcd.call(Maintenance.alarm, { alarm: NOSPACE });
+    for (const alarm of alarms) await etcd.call(Maintenance.alarm, { ...alarm, action: DEACTIVATE });
     notify("The alarm is disarmed. Writes are accepted again.");
   } catch (error) {
     notify(explain(error));

@@ -1,7 +1,7 @@
 /** Each screen as somebody uses it, once with a mouse and once with keys alone. */
 
 import type { Page } from "playwright-core";
-import { Auth, Lease } from "../../../src/client/messages/mod.ts";
+import { Auth, Lease, Maintenance } from "../../../src/client/messages/mod.ts";
 import type { Client } from "../../../src/client/mod.ts";
 import { until } from "../../harness/until.ts";
 import { runShownCommands } from "./commands.ts";
@@ -213,12 +213,17 @@ export const SCREENS: readonly ScreenCase[] = [
   {
     name: "space",
     hash: "#/space",
-    async mouse({ page, sees }) {
+    async mouse({ page, etcd, sees, check }) {
       await page.getByRole("link", { name: "sessions/" }).click();
       await sees(/ in 3,000 keys$/);
       await button(page, "Compact history").click();
       await page.getByRole("dialog").getByRole("button", { name: "Compact the history" }).click();
       await sees(/^Compacted the history before revision/);
+      // This raises NOSPACE in the name of another member, which the button must name to disarm it.
+      await etcd.call(Maintenance.alarm, { action: 1, alarm: 1, memberID: 7n });
+      await button(page, "Disarm the alarm").click();
+      await sees(/^The alarm is disarmed/);
+      check((await etcd.call(Maintenance.alarm, {})).alarms.length === 0, "the alarm is still raised");
     },
     async keys({ page, sees }) {
       await press(page, "g", "s");
