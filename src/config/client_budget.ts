@@ -36,7 +36,7 @@ export function readBudget(settings: Settings): BudgetSettings {
   return {
     bytesMax,
     limits: {
-      // Space for the largest value with its copies, and for the longest transaction.
+      // Allow enough memory for the largest value with its copies, and for the results of the longest transaction.
       resultExcessMax: 4 * requestSizeMax + OPERATION_RESULT_SIZE * settings.number("max-txn-ops"),
       connectionsMax: limitOf("max-connections"),
       callsMax: limitOf("max-calls"),

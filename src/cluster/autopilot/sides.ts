@@ -23,7 +23,7 @@ export interface DataDisk extends DataReport, Pick<Report, "name" | "peerUrl" | 
 export interface Sides {
   readonly view: View;
   readonly own: DataDisk;
-  /** Held disks, which never count as evidence against another disk. */
+  /** Disks that are held (kept out of Raft and of service). They never count as evidence against another disk. */
   readonly held: readonly DataDisk[];
   /** Disks with this member's ID. */
   readonly copies: readonly DataDisk[];
@@ -88,7 +88,10 @@ export function hasAllWrites(other: DataDisk, own: DataDisk): boolean {
   return ancestor !== undefined && own.lastWrite.index <= sharedIndex(own.log.ranges, ancestor.ranges ?? []);
 }
 
-/** Returns this member's incarnation, extended by the marks and ancestors of the peers that it replicates with. */
+/**
+ * Returns this member's incarnation, extended by what the peers that it replicates with know of it: the random marks
+ * that identify the initial members, and the incarnations that it was made from.
+ */
 export function learnIncarnation(view: View): Incarnation {
   const { own, ownSide } = sidesOf(view);
   let { history } = own;

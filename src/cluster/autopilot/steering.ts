@@ -33,7 +33,7 @@ function steer(view: View): Decision[] {
 
 function followMoves({ seats }: Roster): Decision | undefined {
   const moves = seats.flatMap((seat) => {
-    // A member that is still opening its data may turn out to be a copy.
+    // Ignore the address of a member that is still opening its data, because its disk may turn out to be a clone.
     const peerUrl = seat.report?.cluster && seat.report.peerUrl;
     if (peerUrl === undefined || seat.peerUrls.includes(peerUrl)) return [];
     return { seat, peerUrl, occupant: seats.find(({ peerUrls }) => peerUrls.includes(peerUrl)) };
@@ -47,7 +47,7 @@ function followMoves({ seats }: Roster): Decision | undefined {
 function followPriority(roster: Roster): Decision | undefined {
   const { voters, learners, cluster, view: { own, leadingMs } } = roster;
   if (leadingMs < LEADER_SETTLING_MS) return undefined;
-  // A new leader would send the learner its snapshot from the beginning.
+  // Keep the leadership while a learner catches up, because a new leader would restart the snapshot transfer.
   if (!own.hasStalled && learners.some(({ report, isUp }) => report !== undefined && !isUp)) return undefined;
   const [best] = voters.filter((seat) =>
     seat.isUp && seat.connectedMs >= LEADER_SETTLING_MS && seat.report!.priority > own.priority &&

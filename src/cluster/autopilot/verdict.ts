@@ -17,8 +17,12 @@
  *   lacks entries that it had acknowledged to the leader            set aside, once the others can do without it
  *   does not serve, and the other side does or could                waits
  *
- * If no row matches, the member takes part in Raft, where the floor keeps a reverted quorum from electing itself. If
- * both sides serve, both continue, and report it (conflicts.ts).
+ * A held member keeps its data, but neither takes part in Raft nor serves clients. A member whose data is set aside
+ * starts again empty. "The other side" means the disks of a forked or competing cluster (sides.ts).
+ *
+ * If no row matches, the member takes part in Raft. The floor, which is the log position known to be committed
+ * (membership/floor.ts), then keeps a reverted quorum from electing itself. If both sides serve, both continue, and
+ * report it (conflicts.ts).
  */
 
 import { condition, fill } from "../../base/conditions/condition.ts";
@@ -218,7 +222,7 @@ function lostAcknowledged(sides: Sides): Decision | undefined {
  */
 function contested(sides: Sides): Decision | undefined {
   const { own, otherSide, isServing } = sides;
-  // A disk that yields is about to be held by another row of the table, or to wait because of this row.
+  // Whether `other` gives way to this disk. Its own verdict will then hold it, or make it wait under this rule.
   const yields = (other: DataDisk): boolean =>
     !isFreshRestore(other) && (isFreshRestore(own) || descentOf(own, other) !== undefined);
   // An only voter that has passed this table elects itself before it polls its peers again.

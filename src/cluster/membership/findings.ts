@@ -121,7 +121,7 @@ function ofResponding(member: MemberHealth, members: readonly MemberHealth[], is
   const { leader, appliedIndex, dataSize, quotaSize, tookMs } = member.response!;
   const { fsyncP99Ms, peerRoundTrips = [], clockOffsetMs = 0, certificateRemainingMs } = member.measured ?? {};
   const entryCount = Math.max(...members.map(({ response }) => response?.commitIndex ?? 0)) - appliedIndex;
-  // While no member has a leader, the summary says so for all.
+  // Leave out a missing leader here. If no member has one, the cluster's summary reports that once for all.
   const own = member.conditions.filter((one) =>
     one.severity !== "fine" && !isAlarm(one) && one.code !== "NO_LEADER" && (isServing || one.code !== "QUORUM_LOST")
   );

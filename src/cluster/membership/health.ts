@@ -168,7 +168,7 @@ function countMembers(members: readonly MemberHealth[]): Verdict {
     if (upCount >= neededCount) return ["no_leader", `${counts}, but they have not elected one`];
     return ["quorum_lost", fill(SHORTFALL, { upCount, voterCount, neededCount, missing })];
   }
-  // The others may be unreachable only from here, or the leader may be about to step down.
+  // The missing voters may be unreachable only from this observer, or the leader may be about to step down.
   if (upCount < neededCount) return ["unconfirmed", `a leader is reported, but only ${counts}`];
   const alarm = members.flatMap(judged).find(isAlarm);
   const causes = alarm

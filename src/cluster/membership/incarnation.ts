@@ -53,7 +53,7 @@ export interface Parent extends Pick<Ancestor, "isRecovery" | "backupEndMs" | "c
   readonly ranges: readonly TermRange[];
 }
 
-/** An incarnation as one of its members or timelines shows it. */
+/** An incarnation and its member list, as reported by a member or recorded in a backup timeline. */
 export interface KnownIncarnation {
   readonly history: Incarnation;
   readonly members: readonly { readonly id: string }[];

@@ -46,8 +46,8 @@ export function toleranceOf(serving: readonly LinkEnd[], voterCount: number): To
 }
 
 /**
- * Whether the voters that remain without `id` might elect no leader, and are further from a quorum than with it.
- * Unknown links count as working, since etcd does not report its own.
+ * Whether removing voter `id` endangers elections: the remaining voters would lack a connected quorum, and fall further
+ * short of one than they do now. Links of unknown state count as working, since etcd does not report its own.
  */
 export function isNeededForQuorum(voters: readonly LinkEnd[], id: bigint): boolean {
   const marginOf = (group: readonly LinkEnd[]): number => coreSizeOf(group, ["cut"]) - quorumOf(group.length);

@@ -61,7 +61,7 @@ export interface OpenedData {
   };
   readonly failover: {
     current(): FailoverLog;
-    /** Records the ranges of a peer whose snapshot may replace this member's log. */
+    /** Records the term ranges of a peer whose snapshot may replace this member's log. */
     expectSnapshot(ranges: readonly TermRange[]): void;
     /**
      * `save` writes the failover log to disk, and `saveNewTerm` does so only if a new term has begun. Neither rejects

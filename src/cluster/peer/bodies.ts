@@ -7,7 +7,7 @@ const PEER_BODIES_SIZE_MAX = 256 * 1024 * 1024;
 /** Why a request body is rejected. */
 export type BodyError = "too large" | "no room";
 
-/** Gathers bodies of requests, as many at a time as there is space for. */
+/** Buffers request bodies in memory, and limits the total size of those that are still arriving. */
 export class Bodies {
   /** Bytes of the bodies that are not complete yet. */
   #size = 0;

@@ -42,7 +42,7 @@ export class StreamWriter {
     this.#encoder = kind.encoder();
   }
 
-  /** Whether a stream is attached whose reader may get this message. */
+  /** Whether a stream is attached that can carry `message`. A fenced proposal needs the peer's support (fence.ts). */
   takes(message: Message): boolean {
     return this.#exchange !== undefined && (this.#honorsFences || !isFenced(message));
   }

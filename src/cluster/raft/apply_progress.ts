@@ -3,7 +3,10 @@ import { entrySize } from "./entry.ts";
 import type { RaftLog } from "./log.ts";
 import { type Entry, NO_ENTRIES } from "./types.ts";
 
-/** Tracks which committed entries were handed out to the driver, in pages, and which of them it has applied. */
+/**
+ * Tracks which committed entries were handed out to Raft's caller, and which of them it has applied. They are handed
+ * out in batches of limited size, called pages.
+ */
 export class ApplyProgress {
   readonly #sizeMax: number;
   /** The last entry executed. */

@@ -12,7 +12,7 @@ import { type Clock, sleep } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import { readInitialMembers } from "../mod.ts";
 
-/** The pause between attempts starts at 2 s, and doubles up to 2 to this power in seconds (etcd's value). */
+/** The pause between attempts starts at 2 s, and doubles up to 2^8 = 256 s, as in etcd. */
 const DISCOVERY_RETRY_EXPONENT_MAX = 8;
 
 export interface RegistryMember {

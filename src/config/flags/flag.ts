@@ -16,7 +16,7 @@ import {
   ValueError,
 } from "./values.ts";
 
-/** How a flag's text is read; the names of the kinds are what `--help` calls the value. */
+/** Determines how a flag's value is parsed. */
 export type FlagKind =
   | "string"
   | "bool"
@@ -97,7 +97,7 @@ export function defaultValue(flag: Flag): FlagValue {
   return isEmptyList ? [] : readValue(flag, flag.defaultText);
 }
 
-/** Throws an Error with Go's text, and a valid form, if the text is not a value of the flag. */
+/** Parses a flag's value. Throws a ValueError with Go's error message and a hint at the accepted format. */
 export function readValue(flag: Flag, text: string): FlagValue {
   try {
     return readKind(flag, text);

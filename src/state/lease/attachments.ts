@@ -49,7 +49,7 @@ export class Attachments {
     for (let i = 0; i < countMax && entries.length > 0; i++) this.#take(entries[entries.length - 1], lease);
   }
 
-  /** Whether an entry that was remembered earlier is a key of this lease now. */
+  /** Whether `entry`, a possibly stale index into `keys`, now refers to a key attached to `lease`. */
   isAttached(entry: number, lease: Lease): boolean {
     return this.keys.has(entry) && this.#slots[entry] === lease.slot;
   }

@@ -3,7 +3,8 @@ import type { Handles } from "../../base/handles.ts";
 import type { StoreState } from "./state.ts";
 import { NO_ROW, type RangeQuery, RECORD_FULL } from "./types.ts";
 
-// A new filter is not listed here, but in RANGE_FILTERS (base/range_request.ts).
+// This checks at compile time that every range option is handled. Add a new filter to RANGE_FILTERS
+// (base/range_request.ts), not to this list.
 true satisfies Handles<
   RangeOptions,
   "key" | "rangeEnd" | "revision" | "limit" | "sizeMax" | "sortOrder" | "sortTarget" | "keysOnly" | "countOnly"

@@ -416,7 +416,7 @@ export class KeyIndex {
     leaf.prefix = before.slice(0, skip);
     leaf.prefixSize = skip;
     if (skip + 4 <= before.length) {
-      // All keys share the bytes of their new heads.
+      // The new heads lie entirely within the old common prefix, so all keys get the same head.
       leaf.heads.fill(headOf(before, 0, before.length, skip), 0, leaf.count);
       return;
     }

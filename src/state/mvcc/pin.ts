@@ -76,8 +76,8 @@ export class Pins {
   }
 
   /**
-   * Invalidates the pins below `revision` that may lapse and were not used since the last call, or have been in the way
-   * for PIN_LOOKS_MAX calls.
+   * Invalidates pins that block a compaction at `revision`, if they have `mayLapse` set. Such a pin is invalidated when
+   * it was not used since the last call, or has blocked the compaction for PIN_LOOKS_MAX calls.
    */
   breakIdle(revision: number): void {
     for (let i = this.#pins.length - 1; i >= 0; i--) {

@@ -64,7 +64,10 @@ export class RowWalk {
     return this.#finish(left);
   }
 
-  /** Compaction removes the oldest rows of a key first, so the first missing row is the end. */
+  /**
+   * Visits one key's rows from `first` back to the oldest, and returns the remaining work budget. It stops at the first
+   * missing row, because compaction removes a key's oldest rows first.
+   */
   #visitFrom(first: number, budget: number, visit: (row: number) => void): number {
     const { history } = this.#state;
     let left = budget;

@@ -69,8 +69,8 @@ export class StoreState {
   }
 
   /**
-   * The live row of an index entry at a revision that may be older than the entry; NO_ROW if it was deleted or not yet
-   * there.
+   * Returns the row that a key had at `revision`, or NO_ROW if the key did not exist then. `entry` is the key's value
+   * in the index: its newest row, negated for a tombstone.
    */
   liveAt(entry: number, revision: number): number {
     const row = this.history.rowAtRevision(entry < 0 ? -entry : entry, revision);

@@ -457,7 +457,7 @@ export class Store {
 
   // --- values outside memory
 
-  /** False while every value is in memory: then nothing has to be loaded in this turn. */
+  /** False while every value is in memory. No read in this event-loop iteration then needs the disk. */
   get hasStubs(): boolean {
     return this.#state.hasStubs;
   }
@@ -467,7 +467,7 @@ export class Store {
     return this.#state.isInMemory(row);
   }
 
-  /** Bytes of the values that loads hold or are reading. */
+  /** Bytes of the values that unreleased `load` calls keep in memory or are reading from the disk. */
   get loadedSize(): number {
     return this.#state.history.loads.heldSize;
   }

@@ -56,7 +56,7 @@ export interface StoreSizes {
   readonly cached: number;
   /** Used bytes of the other slabs: stubs and records that are not evictable, dead ones included. */
   readonly unevictable: number;
-  /** Records that loads hold. */
+  /** Records that unreleased `Store.load` calls keep in memory. */
   readonly loaded: number;
   /** Records removed by compaction whose slabs are not yet freed. */
   readonly slabDead: number;

@@ -160,7 +160,7 @@ export class Batch extends EventSums {
   lastMain = 0;
   /** Whether the sizes of prev_kv are counted, so that the events can be sent with them. */
   readonly countsPrevious: boolean;
-  /** The work done for this batch so far, in encoded bytes. A copy adds the bytes that take as long to encode. */
+  /** The CPU cost of this batch so far, in encoded bytes. Copying counts as the bytes that take as long to encode. */
   encodedSize = 0;
   readonly #compactRevision: number;
   /** See row_runs.ts. */
@@ -204,7 +204,7 @@ export class Batch extends EventSums {
   /** Appends a row of revision `main`. Rows must be added in order. */
   add(history: WatchedStore, row: number, main: number): void {
     if (this.#revisionCount === 0) this.firstMain = main;
-    // Each revision begins a run, so that a watcher may begin there.
+    // A run of consecutive rows never spans revisions, so that a watcher can start reading at any revision.
     if (this.#revisionCount > 0 && main === this.lastMain) addRow(this.#rows, row, this.#lastRow);
     else {
       this.#rows.push(row);

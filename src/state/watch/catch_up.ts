@@ -3,7 +3,7 @@ import { Sweep } from "./sweep.ts";
 import type { Client, Watcher } from "./watcher.ts";
 
 /**
- * There is one sweep for each item, which takes the watchers that are at most that many rows behind the head. With one
+ * The maximum lag, in rows, of the watchers in each sweep (a pass over the history that many watchers share). With one
  * sweep for all, a watcher that is only slightly behind would wait while others go through hours of history.
  */
 const LEVEL_ROWS = [1 << 12, 1 << 16, 1 << 20, Infinity];

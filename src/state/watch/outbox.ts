@@ -40,7 +40,10 @@ export interface WatchOwner {
 
 export interface OutboxOptions {
   readonly owner: WatchOwner;
-  /** A guest's stream is served after those of users, and what it has queued does not limit them. Default: false. */
+  /**
+   * Whether the client is a guest, which is unauthenticated (`--auth-guest-role`). Its stream is served after those of
+   * users, and its queued bytes do not count against their limit. Default: false.
+   */
   readonly isGuest?: boolean;
   readonly header: HeaderWriter;
   /** A watcher that asked for fragments gets no larger message, unless it has only one event. */

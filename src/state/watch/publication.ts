@@ -99,7 +99,7 @@ export class Publication {
     let left = budget;
     let row = this.#row;
     if (this.#main === 0) {
-      // Only outboxes keep the events of earlier revisions.
+      // Once all outboxes are empty, nothing refers to the events of earlier revisions, so their buffer can be reused.
       if (this.#output.queuedSize === 0) this.#cache.recycle();
       this.#main = history.rowMain(row);
       this.#firstRow = row;

@@ -7,7 +7,10 @@ import { LargeResponse } from "./large_response.ts";
 import { SELECT_PREVIOUS } from "./selection.ts";
 import { type Watcher, WatcherState } from "./watcher.ts";
 
-/** While loads hold this many bytes, further events on disk are read only when their clients take them. */
+/**
+ * The memory limit for values loaded from the disk. Above it, an event's value is not read when its response is queued,
+ * but only when it is sent.
+ */
 const WATCH_LOADED_SIZE_MAX = 64 << 20;
 
 /** All watchers, counted and indexed by key, and the changes from one of their states to another. */
@@ -58,8 +61,8 @@ export class Registry {
   }
 
   /**
-   * Parks a watcher that is in no list, because its client's outbox is full. It is resumed once the client has taken
-   * half of that.
+   * Pauses a watcher whose client's outbox (its response queue) is full, until half of the outbox is free again. The
+   * watcher must not be in any WatcherList.
    */
   park(watcher: Watcher): void {
     watcher.state = WatcherState.PARKED;

@@ -30,7 +30,7 @@ export class Sweep {
   /** Watchers of this sweep that are not among its interests yet. The sweep visits rows once the list is empty. */
   readonly #joining = new WatcherList();
   readonly #interests: SweptInterest[] = [];
-  /** All revisions below this one have been visited. If `#floor` is greater, this one has been started too. */
+  /** All revisions below `#position` have been visited. If `#floor` is greater, the visit of `#position` has begun. */
   #position = 0;
   /** A watcher can join the running sweep if its `minRevision` is at least this. */
   #floor = 0;

@@ -12,7 +12,7 @@ export interface HistoryPin {
  * where they are until a later compaction.
  */
 export interface WatchedStore extends ValueSource {
-  /** Bytes of values that all loads hold or are reading. */
+  /** Bytes of the values that unreleased `load` calls keep in memory or are reading from the disk. */
   readonly loadedSize: number;
   /** Revision of the last committed transaction. */
   readonly revision: number;

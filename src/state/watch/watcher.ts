@@ -170,7 +170,7 @@ export class WatcherList {
 }
 
 export interface Suspension {
-  /** Monotonic milliseconds. */
+  /** When the watcher was suspended, in monotonic milliseconds. */
   readonly sinceMs: number;
   /** The first revision that was withheld; undefined: none so far. */
   missedFrom: number | undefined;

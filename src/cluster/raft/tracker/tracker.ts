@@ -169,7 +169,7 @@ export class ProgressTracker {
   }
 }
 
-/** Every id of the configuration, ascending. Staged learners are voters on the outgoing side still. */
+/** Returns all member IDs in ascending order. Those in `learnersNext` are covered by `votersOutgoing`. */
 function memberIds({ voters, votersOutgoing, learners }: ConfState): bigint[] {
   const ids = new Set([...voters, ...votersOutgoing, ...learners]);
   return [...ids].sort((a, b) => a < b ? -1 : 1);

@@ -16,7 +16,7 @@ import { RowSearch } from "./row_search.ts";
 /** "unreadable": a value by which the rows are sorted could not be read. */
 export type RangeState = "running" | "done" | "compacted" | "unreadable";
 
-/** The memory that a job's client may use. */
+/** Reserves and releases bytes in the memory budget of the client that requested the range. */
 export interface Allowance {
   tryHold(size: number): boolean;
   give(size: number): void;

@@ -24,7 +24,8 @@ import { NO_ROW, type RangeQuery, type RecordForm } from "../types.ts";
 import { RowSort } from "./row_sort.ts";
 import { ValueSort } from "./value_sort.ts";
 
-// A new filter is not listed here, but in RANGE_FILTERS (base/range_request.ts).
+// This checks at compile time that every range option is handled. Add a new filter to RANGE_FILTERS
+// (base/range_request.ts), not to this list.
 true satisfies Handles<
   RangeOptions,
   "key" | "rangeEnd" | "revision" | "limit" | "sizeMax" | "sortOrder" | "sortTarget" | "keysOnly" | "countOnly"

@@ -27,7 +27,7 @@ export class DeferredCopy {
   #load: Load | undefined = undefined;
   #loading: PromiseWithResolvers<void> | undefined = undefined;
 
-  /** `bytes` is written to for as long as there is a `wait`. */
+  /** `bytes` is the buffer for the message. Disk reads may write to it until `wait` is undefined. */
   constructor(source: ValueSource, bytes: Uint8Array) {
     this.#source = source;
     this.bytes = bytes;

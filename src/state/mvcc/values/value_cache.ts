@@ -75,7 +75,7 @@ export class ValueCache {
     return this.#entryCount * SEGMENT_ENTRY_SIZE;
   }
 
-  /** Whether eviction is near enough that point reads should mark their rows. */
+  /** Whether point reads should set the HOT flag of their rows. They do once the cache is more than half full. */
   get isTracking(): boolean {
     return 2 * (this.size + this.unwrittenSize) > this.sizeMax;
   }

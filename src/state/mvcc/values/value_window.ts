@@ -40,7 +40,7 @@ export class ValueWindow {
     return this.#error;
   }
 
-  /** Holds these rows instead of the former ones. */
+  /** Releases the previous rows, starts loading the values of `rows`, and keeps those in memory. */
   load(rows: ArrayLike<number>): void {
     this.close();
     this.#load = this.#source.load(rows, this.#kind, () => this.#onDone());
