@@ -18,7 +18,10 @@ export const FSYNC_WARNING_MS = 10;
  * installs a snapshot.
  */
 export const VALUE_CACHE_WARNING_RATIO = 0.5;
-/** Unevictable memory is close to its limit from this fraction on: a second state, from a snapshot, may not fit. */
+/**
+ * Unevictable memory is close to its limit from this fraction on: the second copy of the data that a member holds while
+ * it installs a snapshot may not fit.
+ */
 export const MEMORY_WARNING_RATIO = 0.75;
 
 const DAY_MS = 86_400_000;

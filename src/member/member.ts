@@ -245,7 +245,8 @@ export class Member implements MemberDatabase {
   }
 
   /**
-   * Calls `listener` each time that this member stops serving clients: it enters quarantine, or falls behind for space.
+   * Calls `listener` each time that this member stops serving clients: it enters quarantine, or falls behind the leader
+   * because it lacks disk space or memory.
    */
   onOutOfService(listener: () => void): void {
     this.#outOfServiceListeners.push(listener);

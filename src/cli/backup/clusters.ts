@@ -75,7 +75,10 @@ export async function backupEnds(archive: Archive | undefined): Promise<BackupEn
   };
 }
 
-/** The recordings of one cluster, or of all. Rejects with a CommandError if there are none of that cluster. */
+/**
+ * Returns the recordings (what can be restored from each timeline) of one cluster, or of all clusters. Rejects with a
+ * CommandError if there are none of that cluster.
+ */
 export async function recordingsIn(archive: Archive, cluster?: string): Promise<Recording[]> {
   const recordings = await readRecordings(archive, cluster);
   if (cluster === undefined || recordings.length > 0) return recordings;

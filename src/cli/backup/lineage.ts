@@ -23,7 +23,10 @@ export async function recordedIncarnation(dataDirectory: string, cluster: string
   return history && Object.keys(history.marks).length + history.ancestors.length > 0 ? history : undefined;
 }
 
-/** Reads the term ranges that the member has recorded. Returns none for etcd, or if the file is unreadable. */
+/**
+ * Reads the member's record of which log indexes each Raft term wrote. Returns none for etcd, or if the file is
+ * unreadable.
+ */
 export function rangesOf(dataDirectory: string, member: WalMetadata): Promise<readonly TermRange[]> {
   return FailoverFile.open(systemDisk, dataDirectory).then((file) => file.storedRanges(member), () => []);
 }

@@ -11,7 +11,7 @@ import { openSession } from "../../connection/mod.ts";
 
 export async function grantLease(invocation: Invocation): Promise<number> {
   const [ttl] = expectArguments(invocation, 1, "lease grant command needs TTL argument");
-  // etcdctl takes only seconds.
+  // Only `keelson` accepts a duration such as "5m". etcdctl takes only a number of seconds.
   const durationMs = invocation.console.program === "keelson" && /[a-z]$/.test(ttl) ? parseDuration(ttl) : undefined;
   const TTL = durationMs === undefined
     ? parseDecimal(ttl, (reason) => badArguments(`bad TTL (${reason})`))

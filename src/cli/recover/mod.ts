@@ -9,7 +9,8 @@
  * 3. The new cluster has another ID, so members of the old one cannot connect to it.
  *
  * Read in this order: stopped_member, others, wal_in_place, places, run_record, omitted, recover. resolve implements
- * `keelson resolve`, which keeps or discards the data of a held member without creating a new cluster.
+ * `keelson resolve`, which keeps or discards a member's data that conflicts with its cluster's, without creating a new
+ * cluster.
  */
 
 import { RECOVERY_REVISION_BUMP } from "../../cluster/membership/mod.ts";

@@ -121,7 +121,8 @@ async function recoverFrom(
   await warnOfOmitted(opened, history, console);
   const isHeld = supersededBy !== undefined;
   const isJustRecovered = history.ancestors[0]?.isRecovery === true && !hasServed(stopped.last.term);
-  // An archive that lacks this cluster counts as a wrong URL, unless the member is held or has just been recovered.
+  // An archive that lacks this cluster counts as a wrong URL, unless the member has just been recovered, or is held
+  // (kept out of service because its data conflicts with its cluster's).
   const read = isHeld || isJustRecovered ? readRecordings : recordingsIn;
   // Recovering a held member discards the history that conflicts with its WAL. So timelines that have forked from that
   // WAL are not replayed. They only tell which revisions have been used.

@@ -3,7 +3,7 @@
  *
  * Readers of a WAL start at the last segment whose first index is low enough. The new WAL is one segment that starts at
  * index 0, so once it has the highest sequence number it hides all old ones. That one rename is the switch; the old
- * segments have a second name by then, and what follows only tidies up.
+ * segments have been hard-linked into another directory by then, and what follows only tidies up.
  */
 
 import { join } from "node:path";

@@ -84,7 +84,7 @@ function doubtsOf(exported: Uint8Array, prefix: Uint8Array): string[] {
   return isUnset(wanted) && !isUnset(old) ? [`The prefix ${text} looks like that of an unset shell variable.`] : [];
 }
 
-/** Whether putting `prefix` before the keys gives names that the user is unlikely to want. */
+/** Returns a warning if putting `prefix` before the keys gives names that the user is unlikely to want. */
 function joinDoubts(prefix: Uint8Array, keys: readonly Stored[]): string[] {
   const endsInSlash = prefix.at(-1) === SLASH, endsInWord = /[a-z\d]$/i.test(latin1(prefix));
   // A key repeats /prod/app/ if it begins with prod/app/ or app/, with or without a leading slash.

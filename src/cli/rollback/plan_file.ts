@@ -88,7 +88,7 @@ export class PlanFile implements Spool {
         else count += frames.decode(WatchResponse, payload).events.length;
       }
       if (head === undefined) throw frames.damaged("is damaged: it has no header");
-      // The policy of an older release lacks `held`.
+      // In a plan file from an older release, the lease policy lacks the field `held`, so the default applies.
       const plan = new PlanFile(disk, file, { ...head, leases: { ...SKIP_LEASED, ...head.leases } });
       plan.#sentPosition = frames.position;
       plan.#sent = await frames.read(count, await file.size());

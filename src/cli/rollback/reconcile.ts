@@ -178,7 +178,7 @@ async function execute({ invocation, session, task, files, signal, line, say }: 
   // Save the plan file before printing a command that names it. The conflict report can print such a command too.
   if (plan.changeCount > 0 || (plan.summary.conflicts > 0 && task.overwriteWords === undefined)) await files.keep();
   if (plan.changeCount > 0) {
-    // The plan attaches keys to live leases, so by default an undo would skip them as held keys.
+    // The plan attaches keys to live leases, and by default an undo neither deletes such keys nor detaches them.
     const leases = plan.summary.leaseKept > 0 ? ["--held-keys", "remove"] : [];
     const undo = commandLine(invocation, ["rollback", "--undo", files.path, ...overrides, ...leases]);
     // Print these commands before the first write, because the process may be killed while it writes.

@@ -183,8 +183,8 @@ async function applyAll(
 }
 
 /**
- * Chooses a spill file on the new data directory's file system, since the temporary directory may be read-only or in
- * memory.
+ * Chooses the file for replayed values that do not fit in memory. It is on the new data directory's file system, since
+ * the temporary directory may be read-only or in memory.
  */
 export async function spillFor({ dataDirectory }: MemberPlan): Promise<{ disk: Disk; path: string }> {
   let directory = resolve(dataDirectory);

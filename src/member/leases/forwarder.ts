@@ -40,7 +40,9 @@ export class LeaseForwarder {
   readonly #batches: Readonly<Record<Kind, Lane>> = { renewal: new Lane(), query: new Lane() };
   readonly #singles: Readonly<Record<Kind, Lane>> = { renewal: new Lane(), query: new Lane() };
   readonly #lanes: readonly Lane[] = [...Object.values(this.#batches), ...Object.values(this.#singles)];
-  /** The term whose leader is being asked. A leader that was upgraded has a new one. */
+  /**
+   * The term whose leader is being asked. Each new term tries batches again, since the leader may have been upgraded.
+   */
   #term = 0;
   #takesBatches = true;
   #isSendDue = false;

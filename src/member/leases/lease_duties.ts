@@ -42,8 +42,8 @@ const BATCH_POLL_MS = 2;
 
 interface Renewal extends LeaseRequest {
   /**
-   * The state has held the lease, or passed a linearizable read, since the request arrived: "not found" is then
-   * reliable.
+   * Whether "lease not found" can be trusted. It can if, since the request arrived, this member has seen the lease in
+   * its state or has completed a linearizable read.
    */
   readonly isCurrent?: boolean;
 }

@@ -86,7 +86,8 @@ export class ApplyQueue {
     if (this.#parts.replica.phase === "installing") return false;
     if (this.#running !== undefined) return !this.#running.isLoading;
     if (this.#pages.size === 0 || this.isCommitAwaited) return false;
-    // Waiting for values before an entry begins keeps the state whole, so checkpoints and lease queries continue.
+    // Begin an entry only once its values have been read from disk. If it waited while half applied, it would block
+    // checkpoints and lease queries.
     return !this.#prefetch.isLoading(this.#pages.peek()![this.#position].index);
   }
 

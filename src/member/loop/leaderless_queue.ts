@@ -12,8 +12,9 @@ interface Held {
  * lost its leader, or lacks capacity. Raft would drop them silently, and their clients would wait until they time out,
  * as with etcd.
  *
- * Each is released at most once. A fenced proposal is then appended only if this member still leads in that term. Any
- * other comes from etcd or an earlier release, which do not propose it again, so it goes to the next leader.
+ * Each is released at most once. A proposal with a `fence` is then appended only if this member still leads in the
+ * fence's term. A proposal without one comes from etcd or an earlier release, which do not propose it again, so it goes
+ * to the next leader.
  */
 export class LeaderlessQueue {
   #held: Held[] = [];

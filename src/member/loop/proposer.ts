@@ -48,7 +48,8 @@ export class Proposer {
     const { raft, leadership, reconfiguration, capacity } = this.#parts;
     if (message.type !== MessageType.PROPOSAL) return false;
     const hasLeader = leadership.takesProposals;
-    // Raft forwards the proposal to the leader, or drops it if its fence is an earlier term.
+    // Raft forwards the proposal to the leader, or drops it if its fence (the only term in which it may be appended)
+    // has passed.
     if (hasLeader && raft.role !== "leader") return false;
     if (reconfiguration.take(message)) return true;
     if (hasLeader && !capacity.isLimited) {

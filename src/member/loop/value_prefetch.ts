@@ -13,7 +13,7 @@ const PREFETCHED_SIZE_MAX = 16 << 20;
 export class ValuePrefetch {
   readonly #replica: Replica;
   readonly #onLoaded: () => void;
-  /** The loads, keyed by log index. */
+  /** The disk reads of each entry's values, keyed by log index. */
   readonly #loads = new Map<number, Load>();
   #size = 0;
 

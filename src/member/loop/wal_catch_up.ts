@@ -24,7 +24,10 @@ const CATCH_UP_SIZE = 256 * 1024 * 1024;
 const CATCH_UP_IDLE_TICKS = 100;
 /** After a failed read, followers get snapshots for this long, and the entries after those snapshots stay in memory. */
 const CATCH_UP_PAUSE_MS = 600_000;
-/** Retaining segments for followers requires this much more free space than for the backup, so it stops first. */
+/**
+ * Retaining WAL segments for followers requires this much more free disk space than retaining them for the backup. So
+ * when the disk fills, the followers' segments are given up first.
+ */
 const EXTRA_RESERVE_SIZE = 4 * SEGMENT_SIZE;
 
 export interface WalCatchUpParts {
@@ -65,7 +68,10 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
     this.#unusableIndex = Math.max(index, 1);
   }
 
-  /** The part of the snapshot hold that must stay in memory, because the WAL cannot be relied on for it. */
+  /**
+   * The entries that must stay in memory for receivers of snapshots. Undefined if they need none, or if the WAL can be
+   * relied on to supply them.
+   */
   get memoryHold(): LogHold | undefined {
     const hold = this.#parts.snapshotHold();
     if (hold === undefined) return undefined;

@@ -278,7 +278,10 @@ export class Directory implements RowObserver {
     namespace.count(bytes, keyStart, keyEnd, 0, 0, -sizeOf(record), -this.store.chargedSizeOf(row));
   }
 
-  /** Returns the namespace that must count a new row now; undefined if its walk has yet to reach the row. */
+  /**
+   * Returns the namespace that must count a new row now; undefined if the key is in no namespace, or if the namespace's
+   * initial scan of existing rows has yet to reach the row.
+   */
   #written(bytes: Uint8Array, start: number, end: number, row: number): Namespace | undefined {
     const namespace = this.#table.find(bytes, start, end);
     if (namespace !== undefined) return namespace.hasCounted(bytes, start, end, row) ? namespace : undefined;

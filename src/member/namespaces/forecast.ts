@@ -1,6 +1,6 @@
 /**
- * Predicts whether NamespaceGate would admit a series of writes, of which only the totals are known. Nothing is counted
- * or held.
+ * Predicts whether NamespaceGate would admit a series of writes, of which only the totals are known. The prediction
+ * adds nothing to a tenant's usage, and reserves no quota.
  */
 import { startsWith } from "../../base/bytes.ts";
 import type { Directory } from "./directory.ts";
@@ -12,7 +12,7 @@ import { type Growth, NO_GROWTH, type Tenant } from "./tenant.ts";
 /** The approximate bytes that a row takes of the cluster's quota besides its key and value. */
 const ROW_OVERHEAD = 64;
 
-/** The totals of some changes to keys: see keelson.v1.PlanPart. */
+/** A load is the totals of some planned changes to keys (see keelson.v1.PlanPart). This is the empty load. */
 export const NO_LOAD = {
   creates: 0,
   updates: 0,
@@ -127,7 +127,7 @@ export class TenantForecast {
     });
   }
 
-  /** The tenants whose last put would be refused for their share. */
+  /** The tenants whose last put would be refused for exceeding their share of the cluster's quota. */
   shareRefusals(compactedSize: number | undefined): string[] {
     const loads = new Map([...this.#loads].map(([tenant, load]) => [tenant, upToLastPut(tenant, load)]));
     const outlook = this.#outlook(compactedSize, loads);

@@ -71,7 +71,7 @@ export type WriteVerdict = AdmittedWrite | NamespaceRefusal | undefined;
 /** A tenant is far from a limit while this many times its writes in flight would still fit. See `#growthOf`. */
 const FAR_FACTOR = 64;
 const LEASE_GROWTH: Growth = { ...NO_GROWTH, cost: LEASE_COST };
-/** Time between two warnings that a tenant is refused for its share. */
+/** Time between two warnings that a tenant's writes are refused for exceeding its share of the cluster's quota. */
 const SHARE_WARNING_MS = 60_000;
 
 /**
@@ -165,7 +165,7 @@ export class NamespaceGate {
     }
     assign(call, tenant);
     if (call.part?.isRenewal) return undefined;
-    // A follow-up range is not counted, because an earlier range of the same request was.
+    // A request that makes several range reads counts against the rate limit only for the first.
     if (call.part?.isFollowUp || this.permissions.isMaintenance(caller, call)) return undefined;
     const nowMs = this.#nowMs(call), refusal = checkRate(tenant, nowMs);
     if (refusal === undefined) tenant.countRequest(nowMs);

@@ -38,7 +38,10 @@ const NO_TENANTS = new TenantSet(new Map());
 
 export class Grantors {
   readonly #lowestLimits = new WeakMap<readonly Namespace[], number>();
-  /** Caches the tenants for a user's spans. A change of permissions or namespaces replaces the respective array. */
+  /**
+   * Caches the tenants for a user's permitted key ranges. A change of permissions or namespaces replaces the array of
+   * ranges or of namespaces, which invalidates the cached result.
+   */
   readonly #known = new WeakMap<readonly KeySpan[], { namespaces: readonly Namespace[]; tenants: TenantSet }>();
 
   /**

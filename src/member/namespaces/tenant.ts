@@ -180,7 +180,10 @@ export class Tenant {
     return this.exceededBy(growth, ahead) ?? (isHistoryFull ? "historyBytes" : undefined);
   }
 
-  /** A full history refuses every put: deletes always pass, so new keys would add to the history too. */
+  /**
+   * Whether the tenant's history reaches its limit with `addedSize` more bytes. Then even puts of new keys are refused,
+   * because deletes are always admitted and would turn those keys into more history.
+   */
   isHistoryFull(addedSize: number): boolean {
     const { historyBytes } = this.limits;
     return historyBytes > 0 && this.historySize + this.pendingHistorySize + addedSize >= historyBytes;

@@ -211,7 +211,7 @@ export class Capacity {
       { ...memory, unevictableSize: (memory.unevictableSize + added.memory) * keptShare },
       this.#view,
     );
-    // Whether the peers have that much space is not known.
+    // The peers' space cannot be predicted, so a current refusal for their lack of space is assumed to last.
     return isShort(state) ? causeOf(state) : refusal === "no_quorum_space" ? refusal : undefined;
   }
 
@@ -413,7 +413,10 @@ export class Capacity {
     return this.#valuesSize > this.#valuesSizeMax;
   }
 
-  /** Bytes of values that wait for a checkpoint. A broken state takes no further ones. */
+  /**
+   * Bytes of values that wait for a checkpoint. It is 0 if a damaged value has stopped entries from being applied,
+   * since no further values are added then.
+   */
   get #valuesSize(): number {
     const { options, replica, isRepairing } = this.#parts;
     return options.keepsOldValues || replica.isBroken || isRepairing() ? 0 : replica.keyspace.store.unwrittenSize;

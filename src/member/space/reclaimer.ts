@@ -94,7 +94,7 @@ export class Reclaimer {
     const peakSize = this.#peakSizes[need.resource] = liveSize + decline[unit] + tombstones[unit];
     const size = sizeToReclaim(need, liveSize, peakSize, need.isAwaited);
     if (size === 0) return undefined;
-    // The quota is exempt from the minority rule, since one member's NOSPACE alarm stops the whole cluster.
+    // PROTECTED_HISTORY_MS does not apply to the quota, since one member's NOSPACE alarm stops the whole cluster.
     const isMinority = need.resource !== "quota" && peers.isQuorumAtEase;
     const revisionMax = isMinority ? revisionBefore(PROTECTED_HISTORY_MS) : Infinity;
     const allowed = marks.filter(({ revision }) => revision <= revisionMax);

@@ -59,7 +59,10 @@ export class SpaceMonitor {
     return this.#warnings === 0 || keyspace.auth.isEnabled || options.confinesGuests ? [] : this.#largestPrefixes;
   }
 
-  /** Whether the usage is exact. If a running compaction inflates it, a job measures it. */
+  /**
+   * Returns whether the quota's usage is known exactly. If it still includes rows that a running compaction will
+   * remove, this starts a background job that measures the exact usage.
+   */
   #measure(): boolean {
     const { keyspace, runJob } = this.#parts;
     if (keyspace.quota.measure()) return true;

@@ -1,5 +1,6 @@
 /**
- * `member/failover`: the failover log of the committed entries, as one line of JSON. etcd ignores the file.
+ * `member/failover`: the failover log (the range of committed log indexes that each term wrote), as one line of JSON.
+ * etcd ignores the file.
  *
  *     {"owner":"<cluster>/<member>","ranges":[{"term":2,"first":4,"last":40,"digest":"9f3a"}],"lastWrite":{"term":2,"index":38}}
  *

@@ -14,7 +14,10 @@ const MARK_SIZE = 8;
 export interface OpenedDataParts extends Pick<Core, "clusterId" | "raft" | "keyspace" | "membership"> {
   readonly dataDirectory: string;
   readonly failover: FailoverFile;
-  /** Whether a WAL existed, even from an interrupted first start. Peers may then already know this member's mark. */
+  /**
+   * Whether a WAL existed, even from an interrupted first start. Peers may then already know this member's mark, the
+   * random value that identifies the bootstrap or restore of its data.
+   */
   readonly hadWal: boolean;
 }
 

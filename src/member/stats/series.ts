@@ -1,6 +1,6 @@
 import { SERIES_DAY_COUNT, SERIES_DAY_STEP_MS, SERIES_HOUR_COUNT, SERIES_HOUR_STEP_MS } from "./limits.ts";
 
-/** Values of all lines at equal distances in time; NaN where nothing was measured. */
+/** The samples of each metric (a line of a chart) at equal intervals; NaN where nothing was measured. */
 export interface SeriesView {
   readonly startMs: number;
   readonly stepMs: number;

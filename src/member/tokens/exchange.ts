@@ -12,7 +12,10 @@ import type { Core } from "../core/mod.ts";
 import { decodePage, encodePage } from "./page.ts";
 import type { TokenTable } from "./table.ts";
 
-/** Where to continue in a peer's table. Positions begin again in each process, which its start time identifies. */
+/**
+ * Where to continue in a peer's table. Positions are reset when the peer restarts, so `startedMs` identifies the
+ * process to which `position` applies.
+ */
 interface Cursor {
   readonly startedMs: number;
   readonly position: number;

@@ -3,7 +3,10 @@ import { loginIndexOf } from "./names.ts";
 /** Closed calls are pruned when this many calls are tracked, and later at twice the count that the last prune left. */
 const PRUNED_AT_MIN = 64;
 
-/** Whether a logout was applied here, or may only be among the entries that this member has skipped. */
+/**
+ * Whether a logout was applied on this member, or is only suspected because an installed snapshot included
+ * logouts.
+ */
 export type LogoutCertainty = "applied" | "possible";
 
 export interface TokenUse {

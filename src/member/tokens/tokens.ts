@@ -59,7 +59,10 @@ export class SimpleTokens {
    * wrong.
    */
   #lateLoginMs = -Infinity;
-  /** Open streams have been checked against the skipped logouts up to this index. */
+  /**
+   * Open streams have been checked, up to this log index, for logouts that this member never applied because they were
+   * part of a database that it loaded.
+   */
   #checkedLogoutIndex: number;
   /** See `currentMs`. It rises to `#barrier.ms` once `#barrier.index` is applied. */
   #currentMs = -Infinity;
@@ -237,7 +240,10 @@ export class SimpleTokens {
     for (const { token } of this.openCalls.all()) this.userOf(token);
   }
 
-  /** Whether this member would know a valid token whose login has this index. */
+  /**
+   * Whether an unknown token whose login has this log index can be rejected: if it were valid, this member would have
+   * learned of it by now.
+   */
   #isRuledOut(index: number, sinceMs: number): boolean {
     const lastIndex = this.#exchange.quorumLastIndex(sinceMs);
     if (lastIndex === undefined || !this.#exchange.hasAskedAll(sinceMs)) return false;
