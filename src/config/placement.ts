@@ -11,7 +11,10 @@ import { FLAGS, type Settings } from "./flags/mod.ts";
 
 const DEFAULT_DATA_DIRECTORY = "default.etcd";
 
-/** No peer is this machine. That may change, since DNS records often appear after the machine. */
+/**
+ * Thrown if no entry of `--cluster-peers` is this machine. That may change, since DNS records often appear after the
+ * machine.
+ */
 export class UnplacedError extends Error {
   constructor(message: string) {
     super(message);

@@ -38,7 +38,10 @@ export function publicNames(settings: Settings): string[] {
   return settings.list("public-cert-names").map((name) => name.trim().replace(/\b\.$/, "")).filter(Boolean);
 }
 
-/** Whether the member still serves the clients that it had before the secret: in cleartext, or by their own CA. */
+/**
+ * Whether the member has a cluster secret, but still serves clients that do not use it: over an http:// URL, or with
+ * certificates that `--trusted-ca-file` verifies.
+ */
 export function isAdoptingSecret(settings: Settings): boolean {
   if (settings.string("secret-file") === "") return false;
   const urls = LISTENERS.client.flatMap((name) => urlsOf(settings, name));

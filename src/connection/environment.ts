@@ -32,8 +32,9 @@ export function misspelledSecretVariables(environment: Console["environment"]): 
 }
 
 /**
- * Sets what the command line leaves open from ETCDCTL_ variables. As in etcdctl, a variable beside its flag is an
- * error, an invalid boolean is false, and an invalid number or duration is ignored. Throws a CommandError.
+ * Reads the flags that the command line does not set from ETCDCTL_ variables. As in etcdctl, setting both a flag and
+ * its variable is an error, an invalid boolean is false, and an invalid number or duration is ignored. Throws a
+ * CommandError.
  */
 export async function readEnvironment(flags: FlagValues, console: Console): Promise<void> {
   for (const name in console.environment) {

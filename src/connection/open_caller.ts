@@ -5,7 +5,7 @@ import { openTransports } from "../client/grpc/mod.ts";
 import { CommandError, ExitCode } from "../terminal/command_line/mod.ts";
 import type { ClientSettings } from "./settings.ts";
 
-/** etcdctl's value, a little above what servers take. */
+/** The default size limit of a request. It is etcdctl's, and a little above the default limit of servers. */
 const REQUEST_SIZE_MAX = 2 * 1024 * 1024;
 
 /** Throws a CommandError if there is no endpoint, or one is invalid. */

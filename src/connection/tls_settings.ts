@@ -48,7 +48,7 @@ export function tlsOf(
 
 /**
  * Throws a CommandError if an endpoint would be sent a client certificate that the runtime cannot load: the connection
- * would be retried in vain until the timeout. `prefix` begins the names of the flags.
+ * would be retried in vain until the timeout. `prefix` is put before the flag names in the error message.
  */
 export async function checkKeyPair(
   tls: TlsSettings | undefined,
@@ -85,9 +85,9 @@ function readPem(path: string): string {
  * Returns the TLS settings of a client that holds the cluster secret. It trusts the derived CAs, and is `root` by
  * certificate.
  *
- * `ca`, `cert` and `key` of the result follow renewals and changes of the file, so read them for each connection. The
- * CAs of `given` are trusted as well, and its certificate replaces root's. Throws a CommandError if the file cannot be
- * used.
+ * `ca`, `cert` and `key` of the result follow certificate renewals and changes of the file, so read them for each
+ * connection. The CAs of `given` are trusted as well, and its certificate replaces root's. Throws a CommandError if the
+ * file cannot be used.
  */
 export async function secretTls(
   file: string,

@@ -31,7 +31,7 @@ export const WRITE_BACK_SIZE = 8 * 1024 * 1024;
  */
 const GENTLE_WRITE_BACK_SIZE = 512 * 1024;
 
-/** A file was not written, or was given up midway, because it does not fit beside the reserve. */
+/** A file was not written, or was given up midway, because it would leave less free disk space than the reserve. */
 export class NoSpace extends DiskError {
   readonly missingSize: number;
 

@@ -52,7 +52,7 @@ interface IndexEnd {
   readonly crc: number;
 }
 
-/** Returns the next payload, undefined after the last. The bytes need to hold only until the next call. */
+/** Returns the next payload, undefined after the last. The bytes need to stay valid only until the next call. */
 export type PayloadSource = () => Promise<Uint8Array | undefined>;
 
 /** The index file does not hold what was written. */
@@ -92,8 +92,8 @@ export class IndexFile {
   }
 
   /**
-   * Visits the verified payloads in order, unless there is no file or `accept` declines its state. The bytes hold until
-   * `visit` returns. Rejects with IndexDamage or DiskError at the first part that cannot be used.
+   * Visits the verified payloads in order, unless there is no file or `accept` declines its state. The bytes are valid
+   * until `visit` returns. Rejects with IndexDamage or DiskError at the first part that cannot be used.
    */
   async read(accept: (state: IndexedState) => Promise<boolean>, visit: (payload: Uint8Array) => void): Promise<void> {
     this.#contents = undefined;

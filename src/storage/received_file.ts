@@ -36,7 +36,8 @@ export async function writeReceived(
       seal = Seal.begin(block);
       await requireSpace(disk, file.path, totalSize, receivedReserveMax(totalSize, replacedSize));
     }
-    // A short block is the last one, so the stream cannot fill the disk.
+    // Only full blocks are checked against the declared size. A short block ends the stream, so it cannot fill the
+    // disk.
     if (block.length === BLOCK_SIZE && size + block.length > totalSize) {
       throw new Error(`the database is larger than the ${totalSize} bytes that it declares`);
     }

@@ -129,8 +129,8 @@ export class SnapshotDirectory {
   }
 
   /**
-   * Opens the database that arrives for a repair while `request` runs, and returns both results. Closing the file frees
-   * its space. Rejects with the error of `request`, or with DiskError.
+   * Runs `request`, during which the database for a repair must arrive. Returns the result of `request` and the opened
+   * database file. Closing the file frees its space. Rejects with the error of `request`, or with DiskError.
    */
   async receiveRepair<Result>(request: () => Promise<Result>): Promise<[Result, File]> {
     this.#isRepairExpected = true;

@@ -2,8 +2,8 @@
 export const SIGNALS = { SIGHUP: 1, SIGINT: 2, SIGPIPE: 13, SIGTERM: 15 } as const;
 
 /**
- * Sends a signal to this process. On Windows `kill` would skip its handlers, and end it with the exit code of a
- * failure.
+ * Sends a signal to this process. On Windows the signal's handlers are called directly, because `kill` would skip them
+ * and end the process with the exit code of a failure.
  */
 export function raiseSignal(signal: "SIGINT" | "SIGTERM" | "SIGHUP"): void {
   if (process.platform !== "win32") process.kill(process.pid, signal);

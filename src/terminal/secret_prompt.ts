@@ -32,7 +32,7 @@ export class SecretLine {
   }
 }
 
-/** `write` shows the prompt. Never settles after Ctrl-C: the process is then told to end as by any other Ctrl-C. */
+/** `write` shows the prompt. Ctrl-C raises SIGINT in this process, and the promise then never settles. */
 export function askSecret(prompt: string, write: (text: string) => void): Promise<string> {
   const { stdin } = process;
   const isTerminal = stdin.isTTY === true;

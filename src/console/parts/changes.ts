@@ -100,7 +100,10 @@ async function restoreAll(source: Source): Promise<void> {
   throw new Error(`${keys} had a lease and stayed deleted.`);
 }
 
-/** Creates the keys page by page, to limit memory use. Resolves to the number of keys that `leases` has skipped. */
+/**
+ * Creates the keys page by page, to limit memory use. Resolves to the number of keys that were skipped because they had
+ * a lease.
+ */
 async function create(source: Source, leases: LeasePolicy): Promise<number> {
   let skippedCount = 0;
   for await (const page of source()) {

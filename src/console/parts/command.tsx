@@ -35,7 +35,10 @@ export function word(text: string): string {
   return isEscaped ? `$'${text.replaceAll("'", "\\'")}'` : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-/** The program with the flags that reach this cluster as this user. It prompts for the password. */
+/**
+ * Returns the start of a `keelson` command line, with the flags for this cluster and user. The command prompts for the
+ * password.
+ */
 export function keelson(): string {
   const { command_prefix: prefix, grpc_url: grpcUrl, user } = who.value ?? {};
   if (prefix) return prefix;

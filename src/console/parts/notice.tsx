@@ -7,7 +7,7 @@ import { Icon } from "./icons.tsx";
 interface Notice {
   readonly text: string;
   readonly undo?: () => Promise<unknown>;
-  /** The key or keys that `undo` changes: the notice outlives the screen that shows them. */
+  /** The key or keys that `undo` changes. The notice names them, because it outlives the screen that shows them. */
   readonly keys?: string;
 }
 

@@ -48,7 +48,7 @@ export function createRefusalApp(error: RpcError, access: AccessControl | undefi
     const refusal = request.method === "OPTIONS" ? { body: utf8("") } : content;
     return wholeResponse(request, { ...refusal, fields: [...own, ...REFUSAL_FIELDS] });
   };
-  // With one matching route, Hono responds synchronously.
+  // A single route serves all paths, because Hono responds synchronously if only one route matches.
   return createApp().all("*", ({ env }) => {
     if (env.path === KEYS_PATH) {
       const isWatch = accepts(env.headers.get("accept"), "text/event-stream");

@@ -4,7 +4,9 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { HttpRequest } from "../exchange/mod.ts";
 import type { RequestRoom } from "./room.ts";
 
-/** Gives `take` each chunk once `room` has space for it. Rejects with what `take` throws, or with an RpcError. */
+/**
+ * Gives `take` each chunk once `room` has reserved memory for it. Rejects with what `take` throws, or with an RpcError.
+ */
 export function readBody(request: HttpRequest, room: RequestRoom, take: (chunk: Uint8Array) => void): Promise<void> {
   return request.body.read((chunk) => room.add(chunk.length)?.then(() => take(chunk)) ?? take(chunk));
 }

@@ -49,7 +49,7 @@ export class RequestRoom extends Reservation {
     request.keep({ close: () => this.end() });
   }
 
-  /** Counts bytes of the request. Returns a promise if they have to wait for space. */
+  /** Makes sure that memory is reserved for `size` more bytes of the request. Returns a promise if it has to wait. */
   add(size: number): Promise<void> | undefined {
     const received = this.#receivedSize += size;
     if (received <= this.#grantedSize) return;
@@ -77,7 +77,7 @@ export class ConversionRoom extends Reservation {
     this.#sizeMax = budget instanceof BudgetShare && !WATCH_PATHS.has(path) ? budget.resultSizeMax : Infinity;
   }
 
-  /** Waits for space to convert `message` whole. Closes the message if it rejects. */
+  /** Waits for the memory to convert `message` whole. Closes the message if it rejects. */
   holdWhole(message: LocalMessage): Promise<void> {
     return this.#hold(message, CONVERSION_COPIES * sizeOf(message));
   }
@@ -87,7 +87,7 @@ export class ConversionRoom extends Reservation {
     return this.#hold(message, PIECED_RESPONSE_COST);
   }
 
-  /** Holds more memory for work that is optional, but only while other calls are far from needing it. */
+  /** Reserves memory for optional work. Returns false if the server or this client already uses much of its budget. */
   tryHoldSpare(size: number): boolean {
     return !this.#budget.isCrowded && !this.#budget.isTight && this.tryHold(size);
   }

@@ -75,7 +75,10 @@ function join(format: StreamFormat, digest: string, room: Reservation, countMin:
   return group;
 }
 
-/** Reads all of `body`, and rewinds it. Equal digests prove that a stream may see the bytes of another. */
+/**
+ * Returns the SHA-256 of `body`, and rewinds it. Streams with equal digests send the same message, so sharing its
+ * encoding reveals nothing to their clients.
+ */
 function* digestOf(body: MessageBody): Generator<Piece, string> {
   const hash = createHash("sha256");
   for (let left = body.size; left > 0;) {

@@ -299,7 +299,8 @@ export class HttpStream implements StreamReceiver, OutletListener {
     try {
       await room.holdWhole(message);
       const whole = await gatherMessage(message);
-      // Space is granted to many streams at once, and each conversion has to count as its own client's time.
+      // Many streams may be granted memory at once. Go through the scheduler, so that the CPU time of each conversion
+      // is charged to its own client.
       await Scheduler.of(this.#clock).pace(this.#budget.time);
       if (this.#held.isOver) throw CANCELED;
       const isFlowing = this.#write(sharedEncoding(this.#format, whole));

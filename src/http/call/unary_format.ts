@@ -24,6 +24,9 @@ export interface UnaryFormat {
 export interface Conversion {
   readonly request: HttpRequest;
   readonly room: ConversionRoom;
-  /** `room` has space for all pieces, so they may be made before the first is sent, to learn their size. */
+  /**
+   * True if `room` has reserved memory for all pieces, so they may be made before the first is sent, to learn their
+   * size.
+   */
   readonly isWhole: boolean;
 }

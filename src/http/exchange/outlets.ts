@@ -11,7 +11,10 @@ import { ExchangeBody, NO_BODY } from "./request_body.ts";
 
 /** The memory that each transport holds for one streamed response. */
 const HTTP1_STREAM_COST = 2 * 1024, HTTP2_STREAM_COST = 512;
-/** Added for a stream that has its HTTP/2 connection to itself, as a browser's has. A proxy's streams share one. */
+/**
+ * The additional memory counted for a stream that has its HTTP/2 connection to itself, as a browser's has. A proxy's
+ * streams share one.
+ */
 const HTTP2_CONNECTION_COST = 2560;
 
 export function requestOfHttp1(exchange: Http1Exchange, budget: MemoryBudget, clock: Clock): HttpRequest {

@@ -27,7 +27,7 @@ export interface RequestSource {
   readonly peer: string;
   /** Whether the connection is encrypted, whatever the request says. */
   readonly isSecure: boolean;
-  /** Memory held for the request counts here: the share of its connection. */
+  /** The connection's share of the memory budget, to which the request's memory is charged. */
   readonly budget: MemoryBudget;
   readonly clock: Clock;
   readonly body: RequestBody;
@@ -93,7 +93,7 @@ export class HttpRequest implements Lifetime, OutletListener, Pacing {
     this.#cost = Math.max(HTTP_REQUEST_COST, fieldsCost);
   }
 
-  /** Counts the request in the budget. False: there is no space for it. */
+  /** Reserves memory for the request in its connection's budget. Returns false if the memory is refused. */
   tryAdmit(): boolean {
     return this.#held.tryHold(this.#cost);
   }

@@ -40,7 +40,10 @@ export interface ClientUrls {
   readonly isGrpcApart?: boolean;
   /** The TLS configuration for `https` and `unixs` URLs. */
   readonly security?: ListenerSecurity;
-  /** Whether a client certificate looks like a login: see `UnusedCertificates`. Default: none does. */
+  /**
+   * Whether a client certificate names a user, so that its client may expect to be authenticated by it: see
+   * `UnusedCertificates`. Default: none does.
+   */
   readonly namesUser?: (certificate: Uint8Array) => boolean;
   /** The limits on clients, including their connections. Default: a budget that limits only memory. */
   readonly budget?: Budget;
@@ -117,8 +120,8 @@ export class ClientServer {
         return isTaken;
       },
       disconnect: (remoteAddress: string) => budget.disconnect(remoteAddress),
-      // A connection that is kept to be told of its refusal also uses a file descriptor. So their number stays well
-      // below the number of descriptors that the member reserves for itself.
+      // Refused connections use file descriptors while they are sent their error. So their number stays well below the
+      // number of descriptors that the member reserves for itself.
       refusedMax: Math.min(Math.max(4, budget.connections.limit / 200), 256),
       handshakesOf: budget.handshakesOf.bind(budget),
     };

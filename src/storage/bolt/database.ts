@@ -209,8 +209,8 @@ async function readChecksums(file: File, fileSize: number, page: MetaPage, meta:
 function damageOf(file: File, newest: MetaPage, other: MetaPage): BoltError | undefined {
   if (other.meta === undefined) return new BoltError(file.path, other.id, other.found);
   if (newest.mark === undefined) return undefined;
-  // In a file that only this program wrote, both metas have our mark and successive ids. Another program would have
-  // replaced the newest one.
+  // The newest meta page has Keelson's mark (see format.ts), so no other program has written a transaction since. The
+  // other meta page must then have the mark too, and the previous transaction id.
   if (other.mark === undefined || other.mark === "damaged" || other.meta.txid !== newest.meta!.txid - 1) {
     return new BoltError(file.path, other.id, "this meta page is not the one before the newest");
   }

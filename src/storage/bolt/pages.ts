@@ -180,7 +180,7 @@ export class PageReader {
     this.#run = run;
   }
 
-  /** Replaces the present run by one that holds `position`. */
+  /** Replaces `#run` by a buffered part of the file that contains `position`. */
   async #advance(position: number, aheadSize: number): Promise<void> {
     const source = this.#source, spare = this.#run.bytes, awaited = this.#ahead;
     const size = Math.ceil(Math.min(aheadSize, this.#runSizeMax) / CHUNK_SIZE) * CHUNK_SIZE;

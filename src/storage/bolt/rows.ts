@@ -24,7 +24,8 @@ export interface BucketSource {
   open(): RowCursor;
   /**
    * Called in the second pass to load the current row and those that begin in the next `size` bytes. Returns undefined
-   * if they can be copied in this turn without blocking. Otherwise the writer awaits the promise and calls it again.
+   * if they can be copied in this event-loop iteration without blocking. Otherwise the writer awaits the promise and
+   * calls it again.
    */
   prepare?(size: number): Promise<void> | undefined;
 }

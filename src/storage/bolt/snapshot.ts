@@ -1,7 +1,7 @@
 /**
  * Streams a state as a standalone database file, like bbolt's `Tx.WriteTo`: two meta pages, the second with the
- * previous transaction id, and then all pages unchanged. Our marks are left out, because they belong to the original
- * file.
+ * previous transaction id, and then all pages unchanged. Keelson's extension of each meta page (the mark in format.ts)
+ * is left out, because it belongs to the original file.
  */
 
 import { SNAPSHOT_BLOCK_SIZE } from "../../base/limits.ts";
@@ -18,7 +18,7 @@ export class BoltSnapshot {
     this.#metas = new Uint8Array(2 * meta.pageSize);
     this.#metas.set(encodeMeta(0, meta, undefined));
     this.#metas.set(encodeMeta(1, { ...meta, txid: Math.max(0, meta.txid - 1) }, undefined), meta.pageSize);
-    // Its reads are small, since many clients may begin at once.
+    // Use a small read size, since many clients may request a snapshot at once.
     this.#reader = new PageReader(source, SNAPSHOT_BLOCK_SIZE);
   }
 

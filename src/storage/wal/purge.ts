@@ -6,7 +6,7 @@ import { parseSegmentName } from "./segment.ts";
 export interface SegmentRetention {
   /** Returns the index of the first entry that must be kept, or Infinity if none must. Never rejects. */
   firstRetainedIndex(): Promise<number>;
-  /** Entries up to this one are about to be removed. */
+  /** Called before the entries up to and including `index` are removed. */
   onPurging(index: number): void;
 }
 

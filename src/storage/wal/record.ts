@@ -66,7 +66,7 @@ const RECORD_OVERHEAD_MAX = FRAME_SIZE + 2 + 6 + 6 + 7;
 /** The largest Entry without its data. */
 const ENTRY_HEADER_MAX = 2 + 9 + 9 + 9;
 
-/** The bits of fields 1, 2 and 3. */
+/** A bit set of the protobuf field numbers of a HardState: 1 (term), 2 (vote) and 3 (commit). */
 const ALL_STATE_FIELDS = 0b1110;
 
 /** Encodes records one after the other into one buffer that is used again; the bytes of an entry are copied once. */
@@ -84,8 +84,8 @@ export class RecordWriter {
   }
 
   /**
-   * Forgets what was encoded. A buffer larger than `retainedSize` is kept only while it is well used, so that a series of
-   * large appends does not allocate one each.
+   * Forgets what was encoded. A buffer larger than `retainedSize` is kept if at least an eighth of it was used, so that
+   * a series of large appends does not allocate one each.
    */
   reset(retainedSize: number): void {
     if (this.bytes.length > Math.max(retainedSize, 8 * this.length)) this.bytes = new Uint8Array(retainedSize);

@@ -178,7 +178,7 @@ function findLaterWrite(tail: Uint8Array, dataEnd: number, nextIndex: number): n
   while (at < dataEnd) {
     const header = parseHeader(tail, at);
     if (typeof header === "number" || !(isInStep || isLinked(tail, at, header) || isLastState(dataEnd, at, header))) {
-      // The length of the record at 0 may be there even though its header is lost.
+      // The first record's length word may be intact even though the rest of its header is lost.
       const total = at === 0 ? frameSize(tail, at) : NaN;
       isInStep = !Number.isNaN(total);
       at += isInStep ? total : FRAME_SIZE;

@@ -416,7 +416,7 @@ export class Wal {
     return this.#zeroedOffset - end;
   }
 
-  /** Makes the buffer durable at the end of the log, and cuts where the segment is full. */
+  /** Makes the buffer durable at the end of the log, and starts a new segment if the current one is full. */
   async #flush(zeroCount = 0): Promise<void> {
     const writer = this.#writer;
     if (writer.length === 0) return;

@@ -66,7 +66,10 @@ export interface Command {
   readonly argumentsUsage?: string;
   /** The shell completion for each positional argument. The last entry also applies to all later arguments. */
   readonly completes?: readonly Completed[];
-  /** From this index on, its arguments are keys or values, and need not be UTF-8. It reads them with `rawBytes`. */
+  /**
+   * From this index on, positional arguments are keys or values, and need not be UTF-8. The command reads them with
+   * `rawBytes`.
+   */
   readonly bytesFrom?: number;
   readonly summary: string;
   /** Command lines without the program's name: the first thing that its help shows. */

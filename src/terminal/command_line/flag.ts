@@ -39,7 +39,7 @@ export class FlagError extends Error {
 
 export const NOT_UTF8 = "it is not valid UTF-8; only keys and values may hold other bytes";
 
-/** Throws FlagError with the text of the Go function that refuses it. */
+/** Parses a flag's value. Throws a FlagError with Go's error message if the value is invalid. */
 export function readFlagValue(flag: Flag, text: string): FlagValue {
   const { kind, takesBytes } = flag;
   if (!takesBytes && hasRawBytes(text)) throw new FlagError(NOT_UTF8);

@@ -75,7 +75,7 @@ export interface MemoryBudget {
   admitGuestMemory?(size: number, nowMs: number): GuestLimit | undefined;
   /** Starts charging output that this client has not read to the unsent pool. See `SparePool.hold`. */
   holdUnsent?(onStall: () => void): Holding;
-  /** Counts and logs that the client was refused memory, or was evicted from it. */
+  /** Counts and logs that the client was refused memory, or that its buffered data was evicted. */
   noteRefusal?(): void;
   /** The client's account in the scheduler. Without one, its work runs as background work. */
   readonly time?: TimeAccount;
@@ -478,7 +478,7 @@ export class BudgetShare implements MemoryBudget {
   }
 
   admitGuestMemory(size: number, nowMs: number): GuestLimit | undefined {
-    // A user may call on this connection at any time, so the guests' calls must leave space in its share.
+    // A user may call on this connection at any time, so the guests' calls must leave some of its memory share free.
     const leavesRoom = this.#used <= this.#budget.allowanceSize || this.hasRoomFor(this.#used);
     if (!this.#isWithinClientLimit(size, GUEST_FRACTION * Fraction.LASTING)) {
       return this.#refuseGuest("bytes", "--max-client-buffered-bytes", nowMs);

@@ -30,7 +30,7 @@ export class ClientAccount {
   readonly lasting: Amount;
   /** The bytes of `shared` that are memory in transit. */
   readonly transit: Amount;
-  /** The part of `lasting` that is within `allowanceSize` on each connection: see `chargedOf`. */
+  /** The bytes of `lasting` that do not count against the client's memory share: see `chargedOf`. */
   readonly exemptLasting: Amount;
   /** The account's bytes in each `SparePool`. */
   readonly unsent: Amount;

@@ -20,7 +20,7 @@ export const GUEST_TENANT = "\0guests";
 /** Guests are admitted only while all clients together use at most this fraction of each of the server's limits. */
 export const GUEST_FRACTION = 1 / 2;
 /**
- * The memory in transit that a guest connection gets without waiting. Its next request may be a user's login or
+ * The memory in transit that a guest connection gets without waiting. Its next request may be a user's login or lease
  * renewal.
  */
 export const GUEST_ALLOWANCE_SIZE = 1024;

@@ -10,7 +10,8 @@ import { TimeAccount } from "./time_account.ts";
  */
 export const HANDSHAKES_PER_ITERATION = 4;
 /**
- * The limit on a lane's handshakes that have left the queue and wait for CPU time, since they might all begin at once.
+ * The limit, for each of LANES, on handshakes that have left the queue and wait for CPU time, since they might all
+ * begin at once.
  */
 export const HANDSHAKES_SCHEDULED_MAX = 64;
 /** A handshake is overdue this long after it began. gRPC's clients dial a second member after 250 ms. */

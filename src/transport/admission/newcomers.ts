@@ -13,7 +13,7 @@
  * - A service that has not called this member since its start may need several attempts during a burst. With a
  *   browser's hello, or without TLS, it competes with the pages until its first call.
  * - Accepting and resetting a connection takes CPU time that no share limits, so thousands of attempts a second can
- *   delay renewals.
+ *   delay lease renewals.
  * - Pages that share an address with a service, as behind a TCP proxy, compete with its new connections.
  */
 import { Amount, type Tally } from "../../base/tally.ts";

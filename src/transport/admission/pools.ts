@@ -318,7 +318,8 @@ export class Pools {
   }
 
   /**
-   * Returns the handshake source for a connection that `tryConnect` has counted, or undefined if it must be refused.
+   * Returns the `HandshakeSource` under which a connection's TLS handshake is queued, or undefined if the connection
+   * must be refused. `tryConnect` must have counted the connection.
    */
   handshakesOf(remoteAddress: string, mayBeBrowser?: () => boolean): HandshakeSource | undefined {
     const address = this.address(remoteAddress);

@@ -178,7 +178,7 @@ export class Scheduler {
     this.#enteredMs = nowMs;
   }
 
-  /** Returns the least credit on the path to the root. */
+  /** Records that `leaf` and its ancestors want CPU time, and returns the smallest CPU time credit among them. */
   #activate(leaf: TimeAccount, nowMs: number): number {
     // The running account may share a parent with this one.
     this.#chargeUntil(nowMs);

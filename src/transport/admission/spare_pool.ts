@@ -59,7 +59,7 @@ interface Holder {
   readonly onEvict: () => void;
   /** The pool's logical clock when the holder was created or last made progress. */
   step: number;
-  /** The pool's time at that step. */
+  /** The pool's `#nowMs` when the holder was created or last made progress. */
   movedMs: number;
 }
 

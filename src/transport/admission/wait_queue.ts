@@ -2,10 +2,11 @@ import { assert } from "../../base/assert.ts";
 import { Amount, type Tally } from "../../base/tally.ts";
 
 /**
- * A pass over the queue ends after this many consecutive connections without space. The next pass starts after them.
+ * A pass over the queue ends after this many consecutive connections whose first waiter cannot be granted memory. The
+ * next pass starts after them.
  */
 const MISSES_MAX = 32;
-/** The indexes at which the queues' fixed cells and counters begin in a `Tally`. */
+/** Each stage's queue has one cell and one counter in the cross-thread `Tally`. These are the first stage's indexes. */
 const FIRST_CELL = 5, FIRST_COUNTER = 5;
 
 /** A reservation that waits for memory. */
@@ -138,8 +139,8 @@ export class WaitQueue {
       else {
         this.#overdraw(connection);
         first.grantOverdraft();
-        // The connection's other requests may now borrow. Try them here, since the pass may end before it returns to
-        // them.
+        // The connection's other requests may now borrow memory (see `BudgetShare.mayBorrow`). Try them here, since the
+        // pass may end before it returns to them.
         for (const waiter of waiters) if (!waiter.tryGrant()) break;
       }
     }

@@ -14,7 +14,7 @@ const NEARLY_FULL = 0.9;
 export interface UsageProps {
   readonly usage: NamespaceUsage | undefined;
   readonly limits: NamespaceLimits | undefined;
-  /** The usage is a sum over children, each of which has the limits for itself. */
+  /** True if the usage is the total of a namespace's children, while the limits apply to each child separately. */
   readonly isSum: boolean;
 }
 

@@ -61,7 +61,10 @@ export class RpcRequest {
     return this.#checked(isRequestGzip ? await this.#options.inflater.inflate(bytes, this.#sizeMax, hold) : bytes);
   }
 
-  /** Reads a stream of requests. Each counts in `reservation` until it is taken. Rejects if memory runs out. */
+  /**
+   * Reads a stream of requests. The memory of each is charged to `reservation` until `take` has consumed it. Rejects if
+   * memory runs out.
+   */
   async readMessages(reservation: Reservation, take: (message: Uint8Array) => Promise<void>): Promise<void> {
     const envelopes = new EnvelopeReader(this.#sizeMax), text = this.protocol.isText ? new Base64Reader() : undefined;
     const hold = (size: number): undefined => {
@@ -129,7 +132,8 @@ export class RpcRequest {
   #checked(message: Uint8Array): Uint8Array | Promise<Uint8Array> {
     if (!this.protocol.isJson || message.length <= AT_ONCE_SIZE_MAX) return message;
     checkJsonBounds(this.descriptor.input, message, this.#options.jsonLimits.valuesMax);
-    // The check has parsed the message, and the library will parse it again. Other clients are served in between.
+    // `checkJsonBounds` has parsed the message, and the protobuf library will parse it again. Yield to other clients in
+    // between.
     return this.http.pace()?.then(() => message) ?? message;
   }
 }

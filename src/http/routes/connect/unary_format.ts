@@ -39,7 +39,10 @@ export class ConnectFormat implements UnaryFormat {
   readonly atOnceSizeMax: number;
   readonly isSentWhole: boolean;
   readonly #request: RpcRequest;
-  /** Thousands of pages may read the same keys, so the compression of a range is shared. */
+  /**
+   * Whether equal responses are compressed only once. Range does so, since thousands of browsers may read the same
+   * keys.
+   */
   readonly #sharesGzip: boolean;
 
   constructor(request: RpcRequest) {
@@ -89,7 +92,8 @@ export class ConnectFormat implements UnaryFormat {
   /** `bytes` is `message`, or its JSON. */
   #compressed(message: Uint8Array, bytes: Uint8Array): Uint8Array {
     if (!this.#sharesGzip) return gzipWhole(bytes);
-    // The leading header is not shared, since every write changes it. In JSON it ends at the first closing brace.
+    // The leading ResponseHeader is not shared, since every write changes its revision. In JSON it ends at the first
+    // closing brace.
     const { length } = splitRange(message).header;
     const size = bytes === message || length === 0 ? length : bytes.indexOf(CLOSING_BRACE);
     return gzipShared(bytes.subarray(0, size), bytes.subarray(size));

@@ -55,7 +55,8 @@ export class Sessions {
   }
 
   /**
-   * The browser loses the cookie even if the token cannot be ended, because its user may be leaving a shared computer.
+   * Logs out. The cookie is removed even if the token cannot be invalidated, because the user may be leaving a shared
+   * computer.
    */
   async #end(request: HttpRequest): Promise<Response> {
     const token = this.tokenOf(request), ended = token === undefined ? undefined : this.#central.logOut(token, request);

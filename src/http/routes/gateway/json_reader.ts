@@ -19,7 +19,10 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const QUOTED_SIZE_MAX = 2048;
 /** Up to this size, copying an ASCII string is faster than making a view of it and calling the decoder. */
 const SHORT_STRING_SIZE_MAX = 64;
-/** The encoder copies a message once per enclosing message, so beyond a small depth, depth times size is limited. */
+/**
+ * The encoder copies a message once per enclosing message, so in a request that is nested deeper than FREE_DEPTH_MAX,
+ * the depth times the request's size must not exceed MOVED_SIZE_MAX.
+ */
 const FREE_DEPTH_MAX = 16, MOVED_SIZE_MAX = 2 ** 30;
 
 /** Thrown for JSON that does not match the message type, with protojson's error message. */

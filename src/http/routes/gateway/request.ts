@@ -68,8 +68,8 @@ export async function forwardMessages(
       stop();
     }
   };
-  // After `stop` the rest is dropped. Left unread, it would hide the client's pings and its departure.
-  // If the client has left, its stream cancels the call.
+  // After `stop`, the rest of the body is read and dropped, or the client's pings and disconnect would go unnoticed. A
+  // failed read is ignored: if the client has left, the response stream cancels the call.
   await body.read((chunk) => values && take(values, chunk)).then(() => values && take(values), () => {});
 }
 

@@ -98,8 +98,8 @@ export class Calls {
     const bytes = toBinary(rpc.input, create(rpc.input, request));
     const attempt = (count: number): Promise<LocalMessage> => {
       const call = startUnary(method, bytes, this);
-      // Later calls count as admitted. That is safe, because the request makes no further call if a limit refuses this
-      // one.
+      // The later calls of this HTTP request skip admission control. That is safe, because the request makes no further
+      // call if a limit refuses this one.
       this.part = { ...this.part, isFollowUp: true };
       return awaitResponse(call, lifetime).catch((reason) => {
         if (count === ATTEMPTS_MAX || factsOf(statusOf(reason)).reason !== "REVISION_OF_AUTH_STORE_IS_OLD") {

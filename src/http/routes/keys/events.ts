@@ -44,7 +44,7 @@ export function positionEvent(name: "synced" | "progress", { revision, position 
   return `event: ${name}\ndata: {"revision":${revision}}\n${eventEnd(position)}`;
 }
 
-/** A page of the state, as any number of messages. Each lacks its `stateMessageEnd`. */
+/** Splits a page of the watched keys' state into SSE messages. The caller must append `stateMessageEnd` to each. */
 export function stateMessageStarts(entries: readonly KeyValue[]): string[] {
   const messages: string[][] = [];
   let freeSize = 0;
@@ -64,7 +64,10 @@ export function stateMessageEnd(revision: bigint): string {
   return `,"revision":${revision}}\n\n`;
 }
 
-/** Whether the same request may succeed later, or on another member. After a compaction it gets the state again. */
+/**
+ * Whether the same request may succeed later, or on another member. That includes a compacted revision, since the
+ * retried watch gets the whole state again.
+ */
 export function isTransient(error: RpcError): boolean {
   const { status } = problemOf(error);
   return status === 410 || status >= 429;

@@ -2,8 +2,8 @@
  * A message of Observe with large changes, converted piece by piece while the client reads, so that a paused client
  * holds one piece.
  *
- * The name of a field says whether its bytes are UTF-8, and an entry's revision decides what precedes it. Both are
- * known only after its bytes, so the response is read twice.
+ * The message is read twice, because the text before a key or value depends on later bytes. The JSON name (`value` or
+ * `valueBase64`) depends on whether all bytes are UTF-8, and the entry's revision decides whether a new event begins.
  */
 
 import { fromBinary } from "@bufbuild/protobuf";

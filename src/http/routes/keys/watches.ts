@@ -22,7 +22,7 @@ export async function watch(
   const target = parametersOf("prefix" in query ? "a watch of a prefix" : "a watch of a key", query);
   const keys = "prefix" in target ? { prefix: target.prefix } : { key: target.key };
   if (request.method === "HEAD") return await headOf(request, calls, keys.prefix ? prefixRange(keys.prefix) : keys);
-  // An `EventSource` keeps its URL when it reconnects, so the header is newer than the parameter.
+  // The Last-Event-ID header overrides the query parameter, because an `EventSource` reconnects with its original URL.
   const position = request.headers.get("last-event-id") || target.lastEventId;
   const observed = toBinary(ObserveRequestSchema, create(ObserveRequestSchema, { ...keys, position }));
   calls.metadata.set(SELF_CONTAINED_METADATA, "true");

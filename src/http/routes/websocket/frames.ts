@@ -143,7 +143,7 @@ export class FrameReader {
     return opcode <= Opcode.BINARY && (opcode === Opcode.CONTINUATION) === this.#isInMessage;
   }
 
-  /** Returns false if there was no space, and the connection is closed. */
+  /** Returns false if memory for the payload was refused, in which case the connection is closed. */
   #readPayload(bytes: Uint8Array, offset: number, size: number): boolean {
     let target: Uint8Array = this.#control;
     let start = this.#payloadRead;
@@ -165,7 +165,7 @@ export class FrameReader {
     return true;
   }
 
-  /** Returns false if the client's share has no space for the message. */
+  /** Grows the message buffer to at least `size` bytes. Returns false if the client's memory budget refuses that. */
   #makeRoom(size: number): boolean {
     const held = this.#message.length;
     if (size <= held) return true;

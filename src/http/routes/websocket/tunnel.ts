@@ -45,7 +45,8 @@ async function serve(app: HttpApp, handshake: HttpRequest, connection: WebSocket
   const message = fields && await receive(connection, handshake.clock);
   if (fields === undefined || message === undefined) return connection.close(CloseCode.PROTOCOL_ERROR);
   const outlet = new TunnelOutlet(connection);
-  // The message counts in the budget until the next one is read.
+  // Reading the next message releases the memory reserved for the body, so acknowledgments are read only after the body
+  // has been passed on.
   const body = {
     read: (take: ChunkReader) =>
       connection.pass(message, take, handshake).finally(() => void outlet.takeAcknowledgements()),
@@ -94,7 +95,10 @@ class TunnelOutlet extends WebSocketOutlet implements OutletListener {
     return this.#unacknowledgedSize < TUNNEL_WINDOW_SIZE;
   }
 
-  /** Reads acknowledgments even while the window is open, since pings and the close frame would otherwise go unseen. */
+  /**
+   * Reads acknowledgments even while the tunnel's flow-control window is open, since pings and the close frame would
+   * otherwise go unseen.
+   */
   async takeAcknowledgements(): Promise<void> {
     while (await this.connection.next() !== undefined) {
       if (this.#isWindowOpen) continue;
