@@ -9,8 +9,8 @@ export interface AuditLog {
   /** False if calls must be refused: the audit log cannot be written, and the operator prefers that to losing lines. */
   readonly takesCalls: boolean;
   /**
-   * Writes a line with the time and these fields: JSON without its braces. Neither waits nor throws. A `sampled` line
-   * may be only counted.
+   * Writes a line with the time and `fields`, which is a JSON object without its braces. It neither waits nor throws.
+   * If `sampled` is set, the line may be counted instead of written.
    */
   write(fields: string, sampled?: SampledKind): void;
 }

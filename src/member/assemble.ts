@@ -72,7 +72,7 @@ export function assemble(
   const walCatchUp: WalCatchUp = new WalCatchUp({
     ...core,
     walDirectory: directory.walPath,
-    // The file lacks what was written since the last checkpoint.
+    // The MVCC store may be larger than the database file, which lacks the writes since the last checkpoint.
     snapshotSize: () => Math.max(checkpointer.fileSize, keyspace.store.storedSize),
     snapshotHold: () => peers.logHold,
   });
@@ -173,7 +173,8 @@ export function assemble(
     ...core,
     table: tokenTable,
     history,
-    // Proposal fences and logouts came with the same release, so a peer that supports one supports both.
+    // Fenced proposals (cluster/peer/fence.ts) and logouts came with the same release, so a peer that supports one
+    // supports both.
     knowsLogouts: (id) => options.transport?.honorsFences(id),
     replicatesWith: (id) =>
       peers.isActiveSince(id, Infinity) && integrity.firstContact.admits(id) && !integrity.forkGuard.isForked(id),
@@ -221,7 +222,7 @@ export function assemble(
     snapshotCatchUpEntries: options.snapshotCatchUpEntries,
     send: (messages) => peers.send(messages),
     honorsFences: (id) => options.transport!.honorsFences(id) === true,
-    // A rebuild replays the log from wherever the fetched database ends.
+    // Keep the whole Raft log during a rebuild, which replays it from wherever the database fetched from a peer ends.
     logHold: () =>
       integrity.rebuild.isRunning ? { index: 0, snapshotSize: checkpointer.fileSize } : walCatchUp.memoryHold,
     saveSnapshot: database.saveSnapshot,

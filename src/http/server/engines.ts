@@ -1,4 +1,4 @@
-/** Connects an engine to the app that serves its requests. */
+/** Connects the HTTP/1.1 or HTTP/2 server to the app that serves its requests. */
 
 import type { Clock } from "../../io/clock.ts";
 import type { Budget } from "../../transport/admission/mod.ts";

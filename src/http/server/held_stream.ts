@@ -2,7 +2,10 @@ import type { BudgetShare } from "../../transport/admission/mod.ts";
 import type { ByteStream, ByteStreamListener, StreamSecurity } from "../../io/net.ts";
 import type { FrontClient, FrontRelay } from "../../transport/rpc/relay/mod.ts";
 
-/** Opens a relay lane that lasts as long as `stream`. Returns the stream to be served in its place. */
+/**
+ * Opens the connection's channel to the core thread (a relay lane), which lasts as long as `stream`. Returns the stream
+ * to be served in its place.
+ */
 export function withLane(relay: FrontRelay, stream: ByteStream, share: BudgetShare): ByteStream {
   const held: HeldStream = new HeldStream(stream, () => lane.close());
   const lane = relay.connect(held, share);

@@ -42,7 +42,7 @@ export interface Acceptor {
   /** The queue that paces new connections. Default: each is handed over at once. */
   readonly arrivals?: ArrivalQueue;
   serve(version: HttpVersion, stream: ByteStream, head: Uint8Array): void;
-  /** Tells a connection of HTTP/1.1 that it is beyond the limit. Default: it is closed. */
+  /** Tells an HTTP/1.1 client that the connection limit is reached. Default: the connection is just closed. */
   refuse?(stream: ByteStream, head: Uint8Array): void;
 }
 

@@ -2,8 +2,9 @@
  * A ClientServer on a front thread. `divide` cuts its options into plain data for the front and methods that stay on
  * the core thread; `frontOptions` puts them together again around a relay.
  *
- * `Central` crosses as four more methods. No transport knows of them, and they travel in the lane of the client that
- * causes them, so they are bounded and held back as that client's calls are.
+ * `Central` (member pages, idempotency keys, console login and logout) is relayed as four internal methods that no
+ * transport exposes. Their calls share the relay channel of the client that causes them, so that client's limits and
+ * backpressure apply to them.
  */
 import { Hono } from "hono";
 import { concatBytes, utf8, utf8Text } from "../../base/bytes.ts";

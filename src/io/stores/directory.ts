@@ -88,7 +88,8 @@ export class DirectoryObjects implements Objects {
     const found: StoredObject[] = [];
     let greatest = "";
     for (const name of candidates.sort()) {
-      // The contents of folder "a" sort after file "a-b", so enough names alone do not end the search.
+      // Having `countMax` objects is not enough to stop, since a later entry may sort before them: file "a-b" sorts
+      // before the contents of folder "a".
       if (found.length >= countMax && name > greatest) break;
       const stat = await this.#disk.stat(`${this.#root}/${name}`);
       if (stat === undefined || (!stat.isDirectory && name <= after)) continue;

@@ -28,7 +28,10 @@ export async function withAddress<T>(address: string, request: () => Promise<T>)
   }
 }
 
-/** The result of `Objects.list`, with names relative to `root`. Only pages that are in key order can end early. */
+/**
+ * The result of `Objects.list`, with names relative to `root`. If the pages are in key order (`isOrdered`), it stops
+ * reading them once it has `countMax` objects.
+ */
 export async function selectListed(
   pages: AsyncIterable<ListingPage>,
   root: string,

@@ -103,8 +103,8 @@ export class S3Objects implements Objects {
     if (this.#listsInKeyOrder !== undefined) return this.#listsInKeyOrder;
     const firstKey = async (query?: S3Request["query"]): Promise<string | undefined> =>
       (await this.#pages(folder, query, { "max-keys": "1" }).next()).value?.objects[0]?.name;
-    // The folder looks empty, perhaps only because of delete markers. Seeking is safe then: it may get past the
-    // markers, and cannot return fewer keys.
+    // The folder looks empty, perhaps only because of delete markers. Using start-after is safe then: it may get past
+    // the markers, and cannot return fewer keys.
     if (await firstKey() === undefined) return true;
     const end = `${this.#prefix}${folder}~`;
     const key = await firstKey({ "start-after": end });

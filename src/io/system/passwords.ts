@@ -6,7 +6,7 @@ import { Worker } from "node:worker_threads";
 import { PASSWORD_SIZE_MAX, type PasswordHasher } from "../passwords.ts";
 import { threadUrl } from "./threads.ts";
 
-/** The process's memory limit divided by this size limits the number of threads. Each uses about a tenth of it. */
+/** One thread is allowed per this many bytes of the process's memory limit. A thread uses about a tenth as much. */
 const MEMORY_PER_THREAD = 128 * 1024 * 1024;
 /** Milliseconds after which a thread that hashes passwords ends, if there was nothing to hash. */
 const PASSWORD_IDLE_MS = 60_000;

@@ -4,7 +4,8 @@
  *
  * It knows nothing of the peer protocol's bytes (peer).
  *
- * `Reconfiguration` checks the quorum again when it proposes, since the previous change may have used up the margin.
+ * `Reconfiguration` checks the quorum again when it proposes, since the previous change may have left too few healthy
+ * voters.
  *
  * A snapshot is sent from a checkpoint's file, never from a copy of the state; between Keelson members, as zstd frames.
  * The receiver computes checksums as bytes arrive, and syncs the file before Raft hears of it. It cannot scan the file

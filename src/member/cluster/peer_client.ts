@@ -58,7 +58,7 @@ const PEER_STATE_MS_MAX = 1000;
 const PEER_REPAIR_MS_MAX = 120_000;
 const PEER_DATABASE_MS_MAX = 3_600_000;
 
-/** The timeout for cheap requests, such as those for a position or an origin. */
+/** The timeout for cheap requests, such as those for a peer's `StatePosition` or `OriginReport`. */
 const REPORT_TIMEOUT_MS = 5000;
 
 const NO_BODY = { method: "GET", contentType: "", body: EMPTY_BYTES } as const;

@@ -284,7 +284,10 @@ export class PeerService {
     );
   }
 
-  /** Serves a request about the data, except in quarantine: the peer would count wrong data, or raise an alarm. */
+  /**
+   * Serves a request about this member's data, unless that data is known to be wrong (quarantine). The peer would
+   * otherwise rely on the wrong data, or raise an alarm.
+   */
   #serveData(respond: () => Promise<PeerResponse>): Promise<PeerResponse> {
     if (this.#parts.isInQuarantine()) return Promise.resolve(IN_QUARANTINE);
     return this.#limitLong(respond);

@@ -27,11 +27,12 @@ export const DAY_QUERY = "?day";
 export const ROWS_HASH_PATH = "/keelson/v1/hash";
 export const REPAIR_PATH = "/keelson/v1/repair";
 export const DATABASE_PATH = "/keelson/v1/database";
-/**
- * A member's Position, and its OriginReport. The body of the latter request is empty, or the id of a member to ask in
- * return.
- */
+/** The response is the member's `StatePosition`. */
 export const POSITION_PATH = "/keelson/v1/position";
+/**
+ * The response is the member's `OriginReport`. The request body is empty, or holds the sender's member ID, which asks
+ * the receiver to fetch the sender's report too.
+ */
 export const ORIGIN_PATH = "/keelson/v1/origin";
 
 export const PROTOBUF_TYPE = "application/protobuf";

@@ -180,7 +180,8 @@ export class Peers implements TransportHandler {
     // This member has lost entries that it acknowledged. Its vote could elect a leader that lacks them.
     if (this.#isBehindHeartbeats && isVoteRequest(message)) return;
     if (message.type !== MessageType.PROPOSAL) return this.#take(message);
-    // A long check takes several turns, in which the sender may be found to have forked.
+    // Validating a large proposal takes several event-loop iterations. Drop the proposal if the sender's history is
+    // meanwhile found to have diverged from this member's.
     this.#proposalChecks.check(message, (sound) => this.#parts.forkGuard.isForked(sound.from) || this.#take(sound));
   };
 

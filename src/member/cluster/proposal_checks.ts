@@ -4,7 +4,10 @@ import { idText } from "../../cluster/membership/mod.ts";
 import { type Entry, EntryType, type Message } from "../../cluster/raft/mod.ts";
 import type { Core } from "../core/mod.ts";
 
-/** Once this many bytes of forwarded proposals wait for a check in several steps, further such ones are dropped. */
+/**
+ * Forwarded proposals that cannot be validated in one step are queued. Once the queue holds this many bytes, further
+ * proposals that would have to be queued are dropped.
+ */
 export const LONG_PROPOSALS_SIZE_MAX = 128 * 1024 * 1024;
 /** Rejected proposals are logged at most once in this interval. */
 const PROPOSAL_COMPLAINT_MS = 60_000;

@@ -44,11 +44,11 @@ export interface ReconfigurationParts extends ReconfigurationChecksParts {
   readonly sha1: Sha1;
   readonly nextId: () => RequestId;
   readonly wallMs: () => number;
-  /** Settles once the state holds what is committed by now, or with false where that takes too long. */
+  /** Settles once all entries committed so far are applied, or with false after a timeout. */
   readonly whenCaughtUp: (settle: (isCaughtUp: boolean) => void) => void;
   /** Calls back once the state is as new as every write acknowledged before, or when that cannot be confirmed. */
   readonly linearizableRead: (done: () => void) => void;
-  /** Asks for a turn. */
+  /** Requests an iteration of the member's main loop. */
   readonly wake: () => void;
 }
 

@@ -15,7 +15,7 @@ import { contextOf, isRepair, REPAIR_CONTEXT } from "./snapshot_context.ts";
 const SNAPSHOT_SENDS_MAX = 16;
 /**
  * Raft requests the next snapshot within a heartbeat of a failure, and each one costs a checkpoint. So after this many
- * failures in a row (a receiver without disk space, for example), it is told only after a delay.
+ * failures in a row (a receiver without disk space, for example), the failure is reported to Raft only after a delay.
  */
 const IMMEDIATE_RETRIES_MAX = 3;
 
@@ -52,8 +52,9 @@ export class SnapshotSender {
     if (this.#tasks.isStopped || this.#sendCount >= SNAPSHOT_SENDS_MAX) return report(to, false);
     this.#sendCount++;
     this.#delayedReports.get(to)?.cancel();
-    // The file may be newer than the snapshot that raft names, but raft continues after its own index until the
-    // receiver has responded. If that entry were gone, it would send another snapshot as soon as this one has arrived.
+    // Keep the log entries after the index in Raft's message, even though the file may be newer. Until the receiver
+    // responds, Raft continues from that index. If those entries were gone, Raft would request another snapshot as soon
+    // as this one has arrived.
     const { index } = message.snapshot!;
     holds.hold(to, { index, snapshotSize: 0 });
     this.#send(message, ({ size }) => holds.hold(to, { index, snapshotSize: size })).then((sentIndex) => {
@@ -106,7 +107,8 @@ export class SnapshotSender {
       const fields = { "snapshot-index": index, "to": idText(message.to), "bytes": size, "size": formatSize(size) };
       log.info("sending database snapshot", fields);
       const snapshot = { index, term, confState, data: v2Store };
-      // The origin is read after the file is opened, so that its failover log covers all entries in the file.
+      // This member's `OriginReport` is read after the file is opened, so that its failover log covers all entries in
+      // the file.
       const context = isRepair(message) ? message.context : contextOf(origin());
       const progress = new ProgressLog(this.#parts, "still sending database snapshot", {
         "snapshot-index": index,

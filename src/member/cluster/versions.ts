@@ -45,7 +45,7 @@ export class Versions {
   #isChanging = false;
   /** The version that the database file still has to be brought to; empty if none. */
   #unsaved = "";
-  /** The cluster version that was in force before. */
+  /** The cluster version that `onApplied` saw last, to detect a change. */
   #known = "";
 
   constructor(parts: VersionsParts) {

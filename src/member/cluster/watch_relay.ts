@@ -11,7 +11,7 @@ const STATUSES = { done: 200, invalid_auth_token: 401, gone: 404, busy: 429 } as
 
 export type WatchChangeOutcome = keyof typeof STATUSES;
 
-/** Changes a stream of this member. Only the service that holds the streams can read the arguments. */
+/** Applies a change to a watch stream on this member. The relay passes both arguments on without decoding them. */
 type Apply = (change: Uint8Array, credentials: string) => Promise<WatchChangeOutcome>;
 
 export class WatchRelay {

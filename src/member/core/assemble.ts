@@ -34,7 +34,7 @@ export interface OpenedState {
 
 /** Calls into the loop and the facade, which are assembled last. No constructor may call them. */
 export interface LoopUpcalls extends Pick<PendingProposalsParts, "identifyAgain" | "currentMs"> {
-  /** Requests a turn of the loop. */
+  /** Requests an iteration of the member's main loop. */
   readonly wake: () => void;
   /** Runs a job in the background, one step at a time. */
   readonly runJob: (job: Job, account?: TimeAccount) => void;

@@ -306,8 +306,8 @@ export function rewriteBacklogSize(sizes: FileSizes): number {
 // --- tenants
 
 /**
- * Returns the bytes of the quota that tenants share. `outsideSize` is the usage outside all namespaces. Even if that
- * nearly fills the quota, tenants get half of what it leaves below SHARE_END_RATIO.
+ * Returns the bytes of the quota that tenants share. `outsideSize` is the usage outside all namespaces. Tenants always
+ * get at least half of the gap between `outsideSize` and SHARE_END_RATIO of the quota.
  */
 export function tenantsSpace(quotaSize: number, outsideSize: number): number {
   return Math.max(SHARE_START_RATIO * quotaSize - outsideSize, (SHARE_END_RATIO * quotaSize - outsideSize) / 2, 0);

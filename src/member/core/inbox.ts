@@ -2,8 +2,8 @@ import { RingBuffer } from "../../base/ring_buffer.ts";
 import { type Message, MessageType } from "../../cluster/raft/mod.ts";
 
 /**
- * Messages from other members, and their bytes, that wait for the next turn; more are dropped, as if they had been
- * lost.
+ * Limits on the number and total size of peer messages that wait for the next iteration (turn) of the member's main
+ * loop. Further messages are dropped, as if the network had lost them.
  */
 export const INBOX_MESSAGES_MAX = 4096;
 export const INBOX_SIZE_MAX = 64 * 1024 * 1024;

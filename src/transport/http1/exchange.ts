@@ -151,8 +151,8 @@ export class Http1Exchange implements HttpExchange {
   }
 
   /**
-   * Prepares for a response that may last for days: frees the request's head, and counts blocked output in the unsent
-   * pool.
+   * Prepares for a response that may last for days, and frees the request's head. From now on, output that the client
+   * has not read is charged to the memory budget's pool for unsent output.
    */
   beginStream(): void {
     this.authority = this.path = "";

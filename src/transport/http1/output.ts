@@ -82,7 +82,10 @@ export class OutputGroup {
 export class Output {
   /** Bytes that the stream has taken. */
   sentSize = 0;
-  /** If set, output that waits for a blocked client is counted in the `Holding` that this function returns. */
+  /**
+   * If set, output that waits for a blocked client is charged to the memory budget, through the `Holding` that this
+   * function returns.
+   */
   holdUnsent: (() => Holding) | undefined = undefined;
   readonly #stream: ByteStream;
   readonly #group: OutputGroup;
@@ -95,7 +98,7 @@ export class Output {
   #size = 0;
   /** The offset of the open chunk in the buffer, or -1 if no chunk is open. */
   #chunkStart = -1;
-  /** Complete segments in order. The stream may hold the first. */
+  /** Complete segments in order. The stream may still be writing the first one. */
   readonly #segments: Segment[] = [];
   #queuedSize = 0;
 

@@ -7,14 +7,20 @@ import type { Http1Rules } from "./rules.ts";
 import { type ConnectionServer, type Http1Handler, ServerConnection } from "./server_connection.ts";
 
 const SWEEP_MS = 1000;
-/** Idle connections are visited only once in this many sweeps, unless calls are waiting for memory. */
+/**
+ * A sweep is the periodic check of connections for timeouts and stalls. Idle connections are visited only once in this
+ * many sweeps, unless calls are waiting for memory.
+ */
 const FULL_SWEEP_COUNT = 15;
 
 export interface Http1ServerOptions {
   readonly clock: Clock;
   readonly rules: Http1Rules;
   readonly handler: Http1Handler;
-  /** The budget of which each connection gets a share. Default: memory and time are not counted, as for peers. */
+  /**
+   * The memory budget, of which each connection gets a share. Without it, as on the peer port, connections are not
+   * charged for memory or CPU time.
+   */
   readonly budget?: Budget;
 }
 

@@ -22,15 +22,16 @@ const SHORT_LINGER_MS = 1000;
  */
 const BODY_PIECE_SIZE_MAX = 64 * 1024, UPGRADED_PIECE_SIZE_MAX = 1024;
 /**
- * A request that awaits its body counts at least this much as unread input, which covers the state of its suspended
- * handler.
+ * While a request awaits its body, at least this many bytes are charged to the memory budget as unread input. They
+ * cover the state of its suspended handler.
  */
 const UNFINISHED_REQUEST_COST = 16 * 1024;
 const EVICTED = { status: 429, message: "too many unfinished requests (--max-buffered-bytes); retry later" };
 
 /**
  * Responds to one request. It sets the exchange's listeners before it returns, or pauses it. A response without a
- * "content-length" field is sent in chunks. `share` is the connection's, if the server has a budget.
+ * "content-length" field is sent in chunks. `share` is the connection's share of the memory budget, if the server has
+ * one.
  */
 export type Http1Handler = (exchange: Http1Exchange, share: BudgetShare | undefined) => void;
 
@@ -41,7 +42,7 @@ export interface ConnectionServer {
   readonly handler: Http1Handler;
   readonly outputs: OutputGroup;
   readonly scheduler: Scheduler;
-  /** The connection needs every sweep, until `tryRest` succeeds. */
+  /** Asks the server to include the connection in every periodic timeout check (`sweep`), until `tryRest` succeeds. */
   onActive(connection: ServerConnection): void;
   onClosed(connection: ServerConnection): void;
 }
@@ -157,7 +158,7 @@ export class ServerConnection
   /** Whether the request needs more input. A stream's client may be silent, even while the stream waits for memory. */
   get #awaitsInput(): boolean {
     if (this.#state !== "body" || this.#isPaused || !this.#input.isEmpty || this.#exchange === undefined) return false;
-    // An upgraded connection may be idle while it holds nothing that others wait for.
+    // An upgraded connection may be idle while it holds no memory that other calls wait for.
     return this.#response !== "stream" || this.#exchange.awaitsClient && this.share?.isInTransit === true;
   }
 

@@ -104,7 +104,10 @@ export class DerivedCa {
   }
 }
 
-/** Whether a certificate with this issuer is from a secret. A member renews such a certificate by itself. */
+/**
+ * Whether this is the name of a CA derived from a cluster secret. A member renews its certificates from such a CA by
+ * itself.
+ */
 export function isDerivedCaName(commonName: string): boolean {
   return /^Keelson (?:client|peer) CA [0-9a-f]{12}$/.test(commonName);
 }

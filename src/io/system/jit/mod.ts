@@ -1,7 +1,7 @@
 /**
- * Most code of a start runs only once, and compiling it to machine code would take a quarter of the start's CPU time.
- * Only Bun has this setting, and it applies to the calling thread. This module is separate so that it loads before the
- * others.
+ * Defers JIT compilation during startup. Most startup code runs only once, and compiling it to machine code would take
+ * a quarter of the start's CPU time. Only Bun has this setting, and it applies to the calling thread. This module is
+ * separate so that it loads before the others.
  */
 
 import process from "node:process";

@@ -72,7 +72,7 @@ class ServerHandshake implements SocketOwner {
   #hasBegun = false;
   /** The TLS socket that wraps `#socket`. */
   #secured: Socket | undefined;
-  /** The TLS 1.3 secret for an alert, kept until the client is accepted. */
+  /** The TLS 1.3 secret with which an alert would be encrypted, kept until the client is accepted. */
   #secret: Uint8Array | undefined;
   /** The connection has become a stream, or was refused. */
   #isOver = false;
@@ -89,7 +89,7 @@ class ServerHandshake implements SocketOwner {
   }
 
   receive(bytes: Uint8Array): void {
-    // Bun shows the encrypted bytes here as well.
+    // After TLS is set up, Bun still passes the encrypted input to this method.
     if (this.#hasBegun || this.#isOver) return this.#onRead?.();
     if (this.#head.length > 0) return this.#gather(bytes);
     this.#timer?.cancel();
@@ -265,8 +265,8 @@ class ServerHandshake implements SocketOwner {
 }
 
 /**
- * The runtime holds its last handshake messages back until the handshake callback returns, and `terminate` discards
- * them. Until then an alert can take their place.
+ * When a TLS alert is sent. The runtime holds its last handshake messages back until the handshake callback returns,
+ * and `terminate` discards them. Until then an alert can take their place.
  */
 type AlertTime = "in the handshake" | "after the handshake";
 

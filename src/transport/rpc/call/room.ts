@@ -10,7 +10,10 @@ export const NO_BUFFER_SPACE: RpcError = tryLater("BUFFER_LIMIT_EXCEEDED", { met
 /** Like NO_BUFFER_SPACE, for a call whose handler has run, so that its request may have been applied. */
 export const CALL_EVICTED: RpcError = tryLater("BUFFER_LIMIT_EXCEEDED");
 export const RESULT_TOO_LARGE: RpcError = ownError("RESPONSE_TOO_LARGE", { metadata: { applied: "no" } });
-/** The last resort, when unread responses fill the whole budget. The client must not repeat the request. */
+/**
+ * The error for a response that is dropped as a last resort, because unread responses fill the whole memory budget. The
+ * client must not repeat the request.
+ */
 export const RESPONSE_DROPPED: RpcError = ownError("RESPONSE_DROPPED");
 
 /** A unary response up to this size is not charged to the memory budget: the charge for its request covers it. */

@@ -260,7 +260,10 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
     this.#partialSize = 0;
   }
 
-  /** Releases the memory of a delivered message. The handler must itself count any part that it keeps. */
+  /**
+   * Ends the memory reservation of a delivered message. The handler must charge any bytes that it keeps to the memory
+   * budget itself.
+   */
   protected releaseMessage(): void {
     this.#room?.end();
     this.#room = undefined;
@@ -291,7 +294,10 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
     this.takeMessage(message);
   }
 
-  /** Counts memory that is kept until the call ends. Returns false if there is no space, and the call has ended. */
+  /**
+   * Charges `size` bytes to the memory budget until the call ends. If they do not fit, it cancels the call and returns
+   * false.
+   */
   protected keep(size: number): boolean {
     if (this.budget.tryReserve(size)) {
       this.#keptSize += size;

@@ -1,7 +1,10 @@
 import { Code, type MessageBody, type Method, NO_BUFFER_SPACE, type RpcError, type StreamCall } from "../call/mod.ts";
 import { GrpcCall } from "./call.ts";
 
-/** The bytes counted for the state of a streaming call's handler, in addition to the cost of its HTTP/2 stream. */
+/**
+ * The bytes charged to the memory budget for the state of a streaming call's handler, in addition to the cost of its
+ * HTTP/2 stream.
+ */
 export const GRPC_STREAM_COST = 1024;
 
 type StreamingMethod = Exclude<Method, { kind: "unary" }>;

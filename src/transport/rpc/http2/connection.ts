@@ -44,7 +44,7 @@ const FINISHING = 2;
 const ENDED = 3;
 
 export interface ConnectionOwner {
-  /** The connection needs every tick, until `tryRest` succeeds. */
+  /** Asks the server to call the connection's `tick` every second, until `tryRest` succeeds. */
   onActive(connection: Http2Connection): void;
   onClosed(connection: Http2Connection): void;
 }
@@ -189,7 +189,7 @@ export class Http2Connection implements ByteStreamListener {
     },
   };
 
-  /** Sends what is ready, as far as windows, the socket and the client's credit allow. */
+  /** Sends what is ready, as far as the flow-control windows, the socket and the client's share of CPU time allow. */
   #flush(): void {
     if (!this.#isConnected) return;
     // Acknowledge a bandwidth probe before sending queued data, or the client counts that data as bandwidth and widens
@@ -361,7 +361,7 @@ export class Http2Connection implements ByteStreamListener {
     this.#endOutput();
   }
 
-  /** Ends the connection, because there is no space for input that belongs to no single stream. */
+  /** Ends the connection, because the memory budget has no space for input that belongs to no single stream. */
   evict(): void {
     this.#fail(ErrorCode.ENHANCE_YOUR_CALM, "no buffer space left (--max-buffered-bytes)");
   }

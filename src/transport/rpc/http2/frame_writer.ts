@@ -47,7 +47,10 @@ export class FrameWriter {
   #inFlightSinceMs = 0;
   /** The bytes reserved in the budget for `#inFlight`, and for `#out` while the socket is blocked. */
   #cost = 0;
-  /** With `mayPause`, a blocked write is counted here, in the unsent pool, instead of in `#cost`. */
+  /**
+   * With `mayPause`, this charges a blocked write to the memory budget's pool for unsent output. The write is then not
+   * part of `#cost`.
+   */
   #unsent: Holding | undefined = undefined;
 
   /** `flush` is called at the end of an event that has written something. */

@@ -23,7 +23,8 @@ export const HTTP2_CONTROL_CREDIT_MAX = 10_000;
 export const HTTP2_CONTROL_CREDIT_PER_SECOND = 1000;
 export const HTTP2_CONTROL_CREDIT_PER_CALL = 4;
 /**
- * A smaller WINDOW_UPDATE costs credit. Larger ones are limited by the data we send, since a window cannot reach 2^31.
+ * A WINDOW_UPDATE with a smaller increment spends credit from the token bucket above. Larger increments are free: a
+ * window cannot reach 2^31, so the data that we send limits their number.
  */
 export const HTTP2_WINDOW_UPDATE_FREE_MIN = 1024;
 /** Small messages that wait on a stream, in either direction, share blocks of this size. */

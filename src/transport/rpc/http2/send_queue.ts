@@ -82,8 +82,8 @@ export abstract class SendQueue {
   abstract onBodyFailed(): void;
 
   /**
-   * Queues copies of `head` and `body`. Returns false, and queues nothing, if the budget has no space. With `isOwed`,
-   * they may exceed the client's share.
+   * Queues copies of `head` and `body`. Returns false, and queues nothing, if they do not fit into the memory budget.
+   * With `isOwed`, they may exceed the client's share of that budget.
    */
   protected enqueue(head: Uint8Array, body: Uint8Array, isOwed: boolean): boolean {
     const size = head.length + body.length;

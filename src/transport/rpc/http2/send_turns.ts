@@ -5,7 +5,7 @@ import type { FrameWriter } from "./frame_writer.ts";
 import { DEFAULT_WINDOW_SIZE } from "../common/mod.ts";
 import type { SendQueue } from "./send_queue.ts";
 
-/** Bytes written to one connection in one step. */
+/** One call of `SendTurns.take` stops once it has written this many bytes to the connection. */
 export const HTTP2_TURN_WRITE_MAX = 256 * 1024;
 /** The bytes that one stream may send before the next stream gets its turn. */
 const HTTP2_SLICE_SIZE = 16 * 1024;
@@ -94,7 +94,8 @@ export class SendTurns {
       stream.onBodyFailed();
       return 0;
     }
-    // A client that grants only a few bytes of window at a time causes needless work, so such frames earn it no credit.
+    // A client that grants only a few bytes of window at a time causes needless work, so such frames do not refill the
+    // connection's flood-protection token bucket.
     if (size < sizeMax || size >= HTTP2_WINDOW_UPDATE_FREE_MIN) this.#credit.regain(1);
     this.window -= size;
     this.sentSize += size;

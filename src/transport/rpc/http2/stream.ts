@@ -24,7 +24,10 @@ import { DEFAULT_FRAME_SIZE, ErrorCode, Setting } from "../common/mod.ts";
 import { SendQueue } from "./send_queue.ts";
 import type { SendTurns } from "./send_turns.ts";
 
-/** A message up to this size goes straight to an idle connection's output; larger ones take their turns. */
+/**
+ * A message up to this size goes straight to an idle connection's output. Larger ones are queued, and sent round robin
+ * with the data of other streams.
+ */
 const HTTP2_DIRECT_WRITE_MAX = 64 * 1024;
 /**
  * How many closed streams are remembered, to tell late frames from invalid ones. DATA for older ones counts as late.
@@ -71,7 +74,7 @@ export interface Application {
   accept(stream: Http2Stream): void;
 }
 
-/** Shared by all streams that hold nothing, which is nearly always all of them. Never changed. */
+/** The empty list shared by all streams without buffered input, which is nearly all of them. It is never changed. */
 const NOTHING_HELD: Block[] = [];
 
 /** One request and its response. */
@@ -366,8 +369,8 @@ export class Http2Stream extends SendQueue {
   }
 
   /**
-   * Charges the buffered input to the unread pool. While the stream is paused, the last bytes that the handler took are
-   * included, because it may still keep them.
+   * Charges the buffered input to the memory budget's pool for unread input. While the stream is paused, the last bytes
+   * that the handler took are included, because it may still keep them.
    */
   #countUnread(): void {
     const size = this.#held.reduce((sum, { bytes }) => sum + bytes.length, this.#isPaused ? this.#lastTakenSize : 0);

@@ -4,7 +4,8 @@ import { EMPTY_BYTES } from "../../../base/bytes.ts";
 const EMPTY_VIEW: DataView = new DataView(EMPTY_BYTES.buffer);
 
 /**
- * A FIFO of bytes, `bytes[start, end)`. Its buffer counts in the client's share, and is freed when the queue is empty.
+ * A FIFO of bytes, `bytes[start, end)`. Its buffer is charged to the client's share of the memory budget, and is freed
+ * when the queue is empty.
  */
 export class ByteQueue {
   bytes = EMPTY_BYTES;

@@ -24,7 +24,8 @@ import { Link, type LinkEnd } from "./link.ts";
 import { decodeStatus, encodeStatus, nextId, PartFlag, RECORD_HEAD_SIZE, ToCore, ToFront } from "./records.ts";
 
 /**
- * Bytes of a connection's responses that may wait for the ring. Beyond them the core thread takes none of its requests.
+ * Bytes of a connection's responses that may wait for space in the ring buffer to the front thread. Above this limit,
+ * the core thread stops handling the connection's requests.
  */
 const RELAY_RESPONSES_SIZE_MAX = 64 * 1024;
 
@@ -45,7 +46,7 @@ export class CoreRelay {
   readonly link: Link;
   readonly scheduler: Scheduler;
   callCount = 0;
-  /** Lanes with streams that wait for space. */
+  /** The lanes (one per client connection) with streams that wait for space in the ring buffer. */
   readonly waiting = new RingBuffer<CoreLane>();
   readonly #lanes = new IdMap<CoreLane>();
 
@@ -69,8 +70,8 @@ export class CoreRelay {
   }
 
   /**
-   * Resumes waiting lanes after a lane has sent all its records. The first one resumes even if the link is crowded,
-   * since other clients could otherwise starve it.
+   * Resumes waiting lanes after a lane has sent all its records. The first one resumes even if many lanes still wait
+   * for the ring buffer, since other clients could otherwise starve it.
    */
   readonly drain = (): void => {
     for (let left = this.waiting.size; left > 0; left--) {

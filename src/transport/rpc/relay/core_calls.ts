@@ -147,12 +147,15 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
   /** Messages that arrived while the handler had paused the call. They fill at most one window. */
   readonly #held: Uint8Array[] = [];
   #isHalfCloseHeld = false;
-  /** The cost of messages that the handler has taken, but that are not yet credited to the front thread. */
+  /**
+   * The flow-control window, in bytes, that handled requests have freed, and that is not yet returned to the front
+   * thread.
+   */
   #takenCost = 0;
 
   // To the client.
   #drainListener: (() => void) | undefined = undefined;
-  /** The cost of sent messages that the front thread has not credited yet. */
+  /** The flow-control window, in bytes, that responses have used, and that the front thread has not returned yet. */
   #sentCost = 0;
   #windowSize = RELAY_RESPONSE_WINDOW_SIZE;
   #needsDrain = false;
@@ -185,8 +188,8 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
   }
 
   /**
-   * The front returns credit only in batches of REPORTED_FRACTION of a window, so that much is assumed to have been
-   * sent.
+   * Estimates the bytes that still wait to be sent. The front thread acknowledges them only in batches of
+   * REPORTED_FRACTION of the flow-control window, so one batch is assumed to have been sent already.
    */
   get queuedSize(): number {
     return Math.max(0, this.#sentCost - this.#windowSize * REPORTED_FRACTION);

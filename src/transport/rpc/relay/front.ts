@@ -39,7 +39,7 @@ export class FrontRelay {
   readonly link: Link;
   readonly scheduler: Scheduler;
   readonly lanes = new IdMap<FrontLane>();
-  /** How often a client was held back. */
+  /** How many times the relay has stopped reading from a client. */
   holdCount = 0;
   /** A call finds its lane by its budget, whichever transport it has come through. */
   readonly #laneOfShare = new WeakMap<MemoryBudget, FrontLane>();

@@ -85,8 +85,8 @@ export class FrontBody implements MessageBody {
   }
 
   /**
-   * Requests the next piece. A response that has begun is never refused: if the client's share is full, the piece is
-   * tiny.
+   * Requests the next piece. A response that has begun is never refused: if the client's share of the memory budget is
+   * full, the piece is tiny.
    */
   #fetch(): void {
     const { share } = this.#lane;

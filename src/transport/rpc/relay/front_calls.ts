@@ -41,16 +41,17 @@ export class FrontUnary implements FrontCall {
 }
 
 /**
- * Each direction has a window, so a stream whose handler or client is slow holds up no other call of its connection.
+ * A streaming call that is relayed to the core thread. Each direction has its own flow-control window between the
+ * threads, so a stream whose handler or client is slow holds up no other call of its connection.
  */
 export class FrontStream implements FrontCall {
   readonly id: number;
   readonly call: StreamCall;
   readonly reservedSize = 0;
   readonly #lane: Lane;
-  /** The cost of sent requests that the core thread has not credited yet. */
+  /** The bytes of window that requests have used, and that the core thread has not returned yet. */
   #sentCost = 0;
-  /** The cost of responses that the transport has taken, but that are not yet credited to the core thread. */
+  /** The bytes of window to return to the core thread, for responses that the transport has taken. */
   #takenCost = 0;
   #isBlocked = false;
   /** True if the transport avoids queuing messages, as HTTP streams do. The stream then gets a narrow window. */
