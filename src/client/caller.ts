@@ -102,7 +102,7 @@ export class Caller {
 
   /**
    * Rejects with an EtcdError. `onUnknownOutcome` is called for each failed attempt that a server may yet execute. A
-   * write is sent after all earlier ones, unless it has reserved a `turn`.
+   * write is sent after all earlier ones. If it has already reserved a slot in the write queue, `turn` is that slot.
    */
   async call<Request, Response>(
     method: Method<Request, Response>,
@@ -235,8 +235,8 @@ export class Caller {
 
   /**
    * Resolves to whether the client is closed. If it is, this first waits for `close` to finish, because the program may
-   * exit as soon as a call or loop fails. Aborting `signal` ends that wait, unless `close` itself has aborted it, as it
-   * does a handle's `lost`.
+   * exit as soon as a call or loop fails. Aborting `signal` ends that wait. An abort that `close` itself has caused,
+   * such as that of a lease's `lost` signal, is ignored.
    */
   async untilEnded(signal?: AbortSignal): Promise<boolean> {
     if (this.#ended === undefined) return false;

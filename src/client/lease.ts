@@ -178,7 +178,10 @@ export class Lease implements AsyncDisposable {
     };
   }
 
-  /** @internal As `stepInLine`, for a task that uses the key of `name` without being a candidate. */
+  /**
+   * @internal Acquires the in-process mutex for this lease's key of the lock `name`, without counting as a candidate
+   * for the lock. Resolves to a function that releases the mutex.
+   */
   takeKey(name: string, signal: AbortSignal): Promise<() => void> {
     return this.#keyUsers.enter(name, signal);
   }

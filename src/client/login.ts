@@ -130,7 +130,8 @@ export class Login {
       if (this.token === shown) this.#isDue = true;
       return refusals < RENEWALS_MAX;
     }
-    // etcd and members up to 0.6.0 refuse a client that is known by its certificate while users are being changed.
+    // While users are being changed, etcd and Keelson up to 0.6.0 may refuse a client that authenticates by
+    // certificate. Such a client has no token to renew, and simply retries.
     if (!this.#hasPassword) return error.reason === OLD_REVISION && this.token === "";
     // Skip the login if another call has already replaced the token.
     if (this.token === shown) this.#isDue = true;

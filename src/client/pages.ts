@@ -55,7 +55,7 @@ export function scan(caller: Caller, range: KeyRange, options: ScanOptions): Sca
     for (let { key } = range, count = FIRST_PAGE_COUNT;;) {
       const kvs = await pages.read({ ...range, key, limit: BigInt(options.pageSize || count) });
       for (const kv of kvs) {
-        // `waitFor` rejects here with the same error as a canceled request.
+        // Stop in mid-page if the scan is aborted or the client closed, with the same error as a canceled request.
         if (signal?.aborted || caller.closed.aborted) await caller.waitFor(undefined, signal);
         yield new Entry(kv);
       }

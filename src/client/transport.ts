@@ -93,8 +93,8 @@ export interface Transport {
    */
   readonly trustMs?: number;
   /**
-   * This and the next three members exist only if the transport manages its own connections. `connect` rejects with an
-   * EtcdError.
+   * `isConnected`, `connectionCount`, `readCount` and `connect` exist only if the transport manages its own
+   * connections. `connect` rejects with an EtcdError.
    */
   readonly isConnected?: boolean;
   /** The number of connections opened so far. */

@@ -211,7 +211,8 @@ export class Txn {
     );
     const request = { compare, success, failure };
     const sent = caller.call(KV.txn, request, options, undefined, turn);
-    // Always release the place in the write order, because a request that is too large fails before it is sent.
+    // Release this transaction's slot in the client's write queue even if it was never sent, as when it is too large.
+    // Otherwise later writes would block.
     const { header, succeeded, responses } = await sent.finally(() => turn?.pass());
     return { succeeded, revision: Number(header?.revision ?? 0n), results: responses.map(resultOf) };
   }

@@ -93,8 +93,9 @@ export function readWithRetries(
 }
 
 /**
- * Returns options with which a watcher detects a replaced store, by reading `key`. If it continues from the read whose
- * header is `since`, it also waits out outages from the start.
+ * Returns options with which a watcher detects a replaced store, by reading `key`. `since` is the header of the read
+ * from which the watcher continues, if any. With it, the watcher waits out an outage even before a server has created
+ * it.
  */
 export function watcherOptions(
   caller: Caller,

@@ -48,8 +48,8 @@ export interface ProcessState extends QuorumWatchParts {
 
 export function processConditions(state: ProcessState): Condition[] {
   const { clock, member: { capacity, raftStatus }, isReady, backup } = state;
-  // A member that needs a snapshot gets no appends to drop, so `isFallingBehind` stays false. With a full disk it
-  // cannot store the snapshot, and falls behind all the same.
+  // `isFallingBehind` is set when a member drops the leader's log entries. A member that needs a snapshot is sent no
+  // entries, so the flag stays false. With a full disk it cannot store the snapshot, and falls behind all the same.
   const lacksSpace = !isReady && !capacity.isFallingBehind && capacity.disk >= Level.FULL && raftStatus.leader !== 0n;
   return [
     !isReady && conditionOf("STARTING"),

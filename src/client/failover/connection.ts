@@ -47,7 +47,8 @@ export class Connection implements Transport, Link {
    */
   aheadCount = 0;
   /**
-   * This uses `performance.now()`, not the failover clock, because trust must also expire while the process is paused.
+   * Until this time, the connection is trusted to work. It uses `performance.now()`, not the failover clock, because
+   * trust must also expire while the process is paused.
    */
   #trustedUntilMs = -Infinity;
 

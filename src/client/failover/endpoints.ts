@@ -14,7 +14,10 @@ import { type Action, isLate } from "./row.ts";
 /** Lower ranks are tried first. A refusing member still serves serializable reads, and a late one may be distant. */
 const RANKS = { serving: 0, refusing: 1, late: 2, unreachable: 3 } as const;
 
-/** Calls that began to wait within 1 ms, with the same need and timeout. Deciding for each call would slow a burst. */
+/**
+ * A group of calls that began to wait within 1 ms, with the same `Need` and timeout. They share their failover
+ * decisions, because deciding for each call would slow down a burst.
+ */
 interface Waiter extends WaitingCall {
   /** The time, by `performance.now()`, until which unreachable servers are tried again. */
   readonly untilMs: number;

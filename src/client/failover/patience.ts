@@ -55,7 +55,7 @@ export function strayCalls(link: Link, { nowMs, endpoints }: View): OpenCall[] {
     // Count only the silence before the suspicion: after an election, heartbeats resume about when the probe succeeds.
     if (open.hasResponded) return silentMs - (nowMs - link.suspicion!.sinceMs) >= silenceMsMax;
     // With several URLs, each is most likely a single member, so the call is merely slow and gets the long wait. So
-    // does a renewal, because `Lease` hedges those itself.
+    // does a lease keep-alive, because `Lease` itself sends another one if the response is late.
     if (endpoints.length > 1 || path.endsWith("KeepAlive")) return silentMs >= Math.max(longMs(open), patienceMs);
     // Each hedged copy waits longer than the previous one.
     return silentMs >= Math.max(ELECTION_MS + (sentMs - sinceMs) / 3, patienceMs, 2 * slowestLatencyMs(link, sentMs));

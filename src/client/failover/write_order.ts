@@ -1,6 +1,7 @@
 /**
- * The number of microtasks for which a reserved turn keeps later writes waiting. The reservation must end before any
- * I/O, since the program's code may itself await a later write. A timeout would never fire in a test with fake timers.
+ * The number of microtasks for which a reserved turn (a slot in the client's write queue) keeps later writes waiting.
+ * The reservation must end before any I/O, since the program's code may itself await a later write. A timeout would
+ * never fire in a test with fake timers.
  */
 const RESERVED_MICROTASKS_MAX = 1000;
 

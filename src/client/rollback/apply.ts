@@ -1,10 +1,10 @@
 /**
  * Executes a plan in an order that is safe whatever stops it: creates, then updates, then deletes. Until the updates
- * begin, every key of the present state is intact, and undoing only deletes, which no limit refuses.
+ * begin, every key of the present state is intact, and an undo only has to delete keys, which no limit refuses.
  *
- * A tenant's quota of bytes or keys may not hold both states. Once the server refuses a put for that reason, each of
- * that tenant's transactions also deletes as much as its puts add. A transaction that is refused for another reason has
- * deleted nothing.
+ * A tenant's quota of bytes or keys may be too small for the present and the restored keys together. Once the server
+ * refuses a put for that reason, each of that tenant's transactions also deletes as much as its puts add. A transaction
+ * that is refused for another reason has deleted nothing.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -110,7 +110,7 @@ class Execution {
     }
   }
 
-  /** Tries the puts alone, and adds deletes only for a limit that has just refused them. */
+  /** Writes the puts in `all`. If a tenant's quota refuses them, retries with enough `deletes` to offset them. */
   async #writeWith(all: readonly Change[], deletes: Reserve): Promise<void> {
     const writer = this.#writer, limits = new Set<TenantLimit>();
     const pending = (): Change[] => all.filter((put) => !writer.isSettled(put));

@@ -9,7 +9,10 @@ import { PrefixCheck } from "./prefix_check.ts";
 import { callPatiently, type Cluster, ifOffered, isTooLarge } from "./requests.ts";
 import { sizeOf } from "./source.ts";
 
-/** The maximum number of parts, and of leases, in one CheckPlanRequest. */
+/**
+ * The maximum number of parts (groups of keys with the same tenant and permission), and of leases, in one
+ * CheckPlanRequest.
+ */
 const PARTS_MAX = 20_000;
 
 const UNCHECKED =

@@ -86,7 +86,8 @@ export async function planRollback(cluster: Cluster, source: Source, options: Pl
 }
 
 /**
- * Plans the creation of `keys`, which must be sorted. A key that turns out to exist counts as a conflict or as done.
+ * Plans the creation of `keys`, which must be sorted. A key that turns out to exist counts as already done if it is in
+ * the wanted state, and otherwise as a conflict.
  */
 export function planCreation(cluster: Cluster, keys: readonly Stored[], leases: LeasePolicy): Promise<Plan> {
   return planOf(cluster, { prefix: new Uint8Array(0), baseRevision: 0, leases }, async function* () {

@@ -1,8 +1,8 @@
 /**
  * Writes batches of changes as transactions that compare each key's mod revision.
  *
- * A value within a few bytes of `--max-request-bytes` leaves no space for a comparison in the same request. It may
- * overwrite a concurrent write, which is then reported.
+ * A value within a few bytes of `--max-request-bytes` leaves no space for a comparison in the same request. It is
+ * written with a plain Put, and so may overwrite a concurrent write, which is then reported.
  */
 
 import { assert } from "../../base/assert.ts";

@@ -15,8 +15,9 @@ export class WatchRoutes {
   readonly #keepsToken: boolean;
 
   /**
-   * `onRejected` gets a watcher that needs another stream while others are running: the member is full, or the stream's
-   * token is old. `keepsToken` means that the stream cannot switch to a newer token.
+   * `onRejected` gets a watcher that needs another stream while others are running: the member has refused it with
+   * TOO_MANY_STREAMS, or no longer accepts the stream's auth token. `keepsToken` means that the stream cannot switch to
+   * a newer token.
    */
   constructor(onRejected: (watcher: Watcher) => void, keepsToken: boolean) {
     this.#onRejected = onRejected;

@@ -2,10 +2,11 @@
  * Draws conclusions from the timelines in the backup, which are the only evidence when every disk is reverted or empty.
  *
  * Several clusters may write to one backup, and one rule orders them: cluster B `follows` cluster A only if A had ended
- * before B began. A disk is held if a descendant of its cluster follows that cluster. Empty members restore the only
- * cluster that no relative follows, so they never restore one that would be held. A cluster that has never held a key
- * does not compete with one that has, unless both ran at the same time. Addresses do not select a cluster: some
- * containers get new ones at every start, and a copy may have the same addresses as its original.
+ * before B began. A member's disk is held (it keeps its data, but neither takes part in Raft nor serves clients) if a
+ * descendant of its cluster follows that cluster. Empty members restore the only cluster that no relative follows, so
+ * they never restore one that would be held. A cluster that has never held a key does not compete with one that has,
+ * unless both ran at the same time. Addresses do not select a cluster: some containers get new ones at every start, and
+ * a copy may have the same addresses as its original.
  *
  * The backup does not show that a cluster was replaced in these cases, so its disks and the new ones stop each other
  * only when they meet:
@@ -44,7 +45,8 @@ export function witnessesOf(view: View): Witness[] {
  */
 export function ownTimelineOf(own: DataDisk, archived: readonly ArchivedTimeline[]): ArchivedTimeline | undefined {
   const ids = Object.keys(own.history.marks);
-  // A timeline without marks may be from before a restore under the same cluster ID.
+  // Marks are random values that identify the cluster's initial members. If this disk has any, skip the timelines that
+  // have no mark for any of those members: they may be from before a restore under the same cluster ID.
   const timelines = archived.filter(({ history }) =>
     isSameIncarnation(history, own.history) && (ids.length === 0 || ids.some((id) => id in history.marks))
   );

@@ -18,7 +18,10 @@ import { type DataDisk, isFreshRestore, serves, type Sides } from "./sides.ts";
 type HoldCode = Extract<ConditionCode, `HELD_${string}`>;
 type Evidence<C extends ConditionCode> = Omit<FactsOf<C>, "name" | "peerUrl" | "ownRevision" | `${string}Command`>;
 
-/** Begins a hold. Its facts are saved to disk, so its message keeps the revisions of this moment. */
+/**
+ * Begins a hold: the member keeps its data, but neither takes part in Raft nor serves clients. The hold's facts are
+ * saved to disk, so its message keeps showing the revisions at which it began.
+ */
 export function hold<C extends HoldCode>(sides: Sides, code: C, evidence: Evidence<C>): Decision {
   const { own: { revision }, otherSide } = sides;
   // The other side may itself have been restored or recovered. Its clients have then seen revisions far above this

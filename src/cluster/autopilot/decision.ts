@@ -57,7 +57,10 @@ export interface ArchivedTimeline extends KnownIncarnation {
   readonly isKeyless?: boolean;
   /** The peer URLs of the cluster's members when the timeline was last written. Release 0.2.0 recorded none. */
   readonly peerUrls?: readonly string[] | undefined;
-  /** Empty for timelines of releases up to 0.3.0. `members` then lists only the members that have a mark. */
+  /**
+   * Empty for timelines of releases up to 0.3.0. `members` then lists only the members whose IDs are keys of
+   * `history.marks`.
+   */
   readonly memberIds: readonly string[];
   /** When the timeline began and ended, in Unix milliseconds by its archivers' clocks; 0 if it cannot be read. */
   readonly beganMs: number;
@@ -82,7 +85,7 @@ export type Action =
   | { readonly kind: "none" }
   /** Something is due, but cannot be done safely yet. */
   | { readonly kind: "wait" }
-  /** Draw a token, and promise the plan that consists of it and these fields. */
+  /** Build a founding plan from these fields and a new random cluster token, and promise to follow it. */
   | { readonly kind: "propose"; readonly founders: readonly Founder[]; readonly restores: boolean }
   | { readonly kind: "promise"; readonly plan: Plan }
   /** Forget the promised plan. */

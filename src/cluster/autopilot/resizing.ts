@@ -39,13 +39,15 @@ export function shrink(roster: Roster): Decision | undefined {
   if (departing.length === 0 && isToLeave(own) && voters.some(({ isUp }) => !isUp)) {
     return wait("SHRINK_BY_LEAVER", { voterCount, size, name: own.name });
   }
-  // Removing another member first would leave the data on machines that the operator is about to delete.
+  // Departing members are removed first. Removing any other member before them would leave the data on machines that
+  // the operator is about to delete.
   const candidates = departing.length > 0 ? [...departing.filter(({ isAway }) => isAway), ...departing] : [
     ...last.filter(({ awayMs }) => awayMs >= AWAY_REMOVAL_MS),
-    // While a member is down, it may be the one that the operator has retired.
+    // Remove a running voter only if all are up. One that is down may be the one that the operator has retired.
     ...(voters.every(({ isUp }) => isUp) ? [...last.filter(({ report }) => isToLeave(report!)), ...last] : []),
   ];
-  // A cut link only postpones the removal. It must not shift it to a member that the operator wants to keep.
+  // The choice ignores broken connections between voters. They may postpone the removal, but must not cause the removal
+  // of a member that the operator wants to keep.
   const chosen = candidates.find((seat) => hasQuorum(voters.filter((other) => other !== seat)));
   if (chosen !== undefined) {
     return removal(roster, chosen, `the cluster has ${voterCount} voters, and its size is ${size}`);

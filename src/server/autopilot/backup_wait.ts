@@ -18,7 +18,10 @@ export interface BackupWaitParts {
   readonly clock: Clock;
   readonly standing: Pick<Standing, "memberId" | "members">;
   readonly hasLeader: () => boolean;
-  /** Reads the backup and raises the floor. Resolves to true if the backup shows that the member must stop. */
+  /**
+   * Reads the backup and records in the member's `Floor` which log entries it proves to be committed. Resolves to true
+   * if the backup shows that the member must stop.
+   */
   readonly look: () => Promise<boolean>;
 }
 

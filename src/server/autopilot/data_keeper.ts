@@ -1,4 +1,8 @@
-/** Reports the state of a member's opened data to the autopilot, and records holds and marks in its IncarnationFile. */
+/**
+ * Reports the state of a member's opened data to the autopilot, and records holds and marks in its IncarnationFile. A
+ * hold keeps a member with conflicting data out of Raft. Marks are random values that identify a cluster's initial
+ * members.
+ */
 
 import { assert } from "../../base/assert.ts";
 import { type DataReport, type Decision, learnIncarnation, type View } from "../../cluster/autopilot/mod.ts";
@@ -53,7 +57,10 @@ export class DataKeeper {
     if (decision.lasts === "disk") await this.#setHold(decision);
   }
 
-  /** Returns what `keelson resolve` has asked for since the last call. "keep" lifts the hold, and forgets the floor. */
+  /**
+   * Returns what `keelson resolve` has asked for since the last call. "keep" lifts the hold, and forgets which log
+   * entries the peers and the backup have shown to be committed (the `Floor`).
+   */
   async takeResolution(): Promise<Resolution | undefined> {
     const resolution = await this.data.file.takeResolution();
     if (this.#held.supersededBy === undefined) return undefined;

@@ -33,7 +33,7 @@ export class MemberControls {
     this.#member = member;
     this.#transport = transport;
     this.#clock = clock;
-    // A member that never becomes ready fails its start elsewhere.
+    // Ignore a rejection here. The server's startup code reports a member that never becomes ready.
     member.whenReady.then(() => this.#isPublished = true, () => {});
   }
 
@@ -145,7 +145,8 @@ export class MemberControls {
       // If two copies of one disk report, the copy at the recorded peer URL counts.
       const isCopy = (other: Report) => other.cluster!.memberId === memberId && other.peerUrl !== peerUrl;
       if (!recorded.includes(peerUrl) && sameCluster.some(isCopy)) continue;
-      // The member sets the transport's URLs itself whenever the recorded ones change, so those are part of the key.
+      // The member sets the transport's URLs itself whenever the recorded ones change, which undoes an override. So
+      // `urlOverride` includes the recorded URLs, and the override is applied again after such a change.
       const urlOverride = recorded.includes(peerUrl) ? undefined : `${recorded} ${peerUrl}`;
       if (urlOverride === this.#urlOverrides.get(memberId)) continue;
       this.#transport.updatePeer(id, urlOverride === undefined ? recorded : [peerUrl]);

@@ -233,7 +233,10 @@ export class Pilot {
     return undefined;
   }
 
-  /** Updates the view with the latest local state and backup, and adds its witnesses to the `Floor`. */
+  /**
+   * Updates the view with the latest local state and backup, and records in the `Floor` which log entries the peers and
+   * the backup show to be committed.
+   */
   #withFloor(seen: View, { data: { floor } }: DataKeeper): View {
     const view = { ...seen, own: this.#report(""), archived: this.#backups.own.archived };
     for (const witness of witnessesOf(view)) floor.raise(witness);

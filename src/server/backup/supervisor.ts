@@ -33,7 +33,7 @@ export interface SupervisorParts {
   readonly log: Logger;
 }
 
-/** An archiver that has sent no statistics for this many rounds counts as unresponsive. */
+/** An archiver that has sent no statistics for this many times BACKUP_POLL_MS counts as unresponsive. */
 const OLD_ROUNDS = 5;
 /** An archiver that has not exited this long after it was asked to is killed. */
 const STOP_MS = BACKUP_LAST_ROUND_MS + 2000;

@@ -23,7 +23,7 @@ const setup = workerData as FrontSetup;
 const log = reportingLogger();
 const budget = new Budget(setup.budget.bytesMax, setup.budget.limits, setup.tally);
 const relay = new FrontRelay(setup.end, systemWaker, systemClock);
-// Not awaited here: Deno drops the orders that arrive before the listener is added.
+// This is not awaited here, because Deno drops worker messages that arrive before the listener is added.
 const opening = setup.security &&
   Security.open(setup.security, log, "client", (refused) => reportOrDrop({ kind: "handshake refused", refused }));
 let server: ClientServer | undefined;

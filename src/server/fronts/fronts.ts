@@ -17,7 +17,7 @@ import { frontMetrics } from "./metrics.ts";
 import { urlsAfterFirst } from "./ports.ts";
 import { FrontSupervisor } from "./supervisor.ts";
 
-/** How often the core thread looks whether a member that has sent its clients away serves again. */
+/** While the member refuses clients, the core thread checks at this interval whether it serves them again. */
 const SERVING_LOOK_MS = 10;
 /** How long after the deadline of a stop a thread may report that it has drained. */
 const DRAIN_GRACE_MS = 300;
@@ -157,7 +157,7 @@ export class Fronts {
 
 /** The core thread's handle on one front thread. */
 class Front {
-  /** The core thread's end of the rings. */
+  /** The core thread's end of the shared-memory ring buffers that carry calls between the two threads. */
   readonly end: LinkEnd;
   relay: CoreRelay | undefined;
   statistics: FrontMetrics | undefined;

@@ -44,8 +44,8 @@ export function checkAccess(keyspace: Keyspace, request: EntryRequest, requester
 }
 
 /**
- * Returns whether an operation passes the first step of its permission check. This partial check is enough to choose on
- * behalf of which of several users the entry is proposed.
+ * Returns whether an operation passes the first step of its permission check. An OIDC caller may map to several users,
+ * and this partial check is enough to choose the one on whose behalf the entry is proposed.
  */
 export function mayPropose(keyspace: Keyspace, operation: number, body: Uint8Array, requester: Requester): boolean {
   if (operation === RaftOperation.AUTH_ROLE_GET) {
@@ -143,7 +143,8 @@ export function* leaseAccess(
   kind: "read" | "write" = "write",
 ): Steps<Access> {
   if (auth.checkAdmin(requester) === undefined) return undefined;
-  // The cover caches a successful check. Without it, each put or renewal would check every key of the lease again.
+  // `cover` remembers that these permitted key ranges include all keys of the lease. Without it, each put or renewal
+  // would check every key of the lease again.
   const ranges = auth.permittedRanges(requester, kind), cover = ranges && lessor.beginCover(id, ranges);
   if (cover?.isComplete) return undefined;
   const { revision } = auth;

@@ -99,7 +99,8 @@ function readLogin(request: Uint8Array, decode: Decode): AuthOperation {
     const error = auth.checkLogin(username);
     if (error !== undefined) return error;
     const token = prefix && `${prefix}.${index - 1}`;
-    // A name that is not UTF-8 gets no session here: etcd 3.7 could not read the entries of its requests.
+    // The token is not registered if the user name is not UTF-8, because etcd 3.7 could not decode the log entries of
+    // that user's requests.
     if (token !== "" && username.isWellFormed()) {
       tokens?.addLogin({ ...fields, token, username, isReplay, isWaitedFor });
     }

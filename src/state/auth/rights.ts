@@ -21,9 +21,9 @@ export class RightsIndex {
   readonly #holders = new Map<string, Set<string>>();
   readonly #byUser = new Map<string, Rights>();
   readonly #byRole = new WeakMap<Role, UserRanges>();
-  /** The revision of each user's last loss, where that is later than `#allRevision`. */
+  /** The auth revision of each user's last loss of access, where that is later than `#allRevision`. */
   readonly #lossRevisions = new Map<string, number>();
-  /** The revision of each user's last gain or loss of access, where that is later than `#allRevision`. */
+  /** The auth revision of each user's last gain or loss of access, where that is later than `#allRevision`. */
   readonly #changeRevisions = new Map<string, number>();
   #allRevision = 0;
   #changes: Map<string, AccessChange> | "all" = new Map();

@@ -322,12 +322,12 @@ export class AuthStore {
     return rights?.isAdministrator === false ? rights[kind] : undefined;
   }
 
-  /** The last revision at which the user may have lost a permission; -1 if there is no such user. */
+  /** The last auth revision at which the user may have lost a permission; -1 if there is no such user. */
   lossRevisionOf(username: string): number {
     return this.#users.has(username) ? this.#rights.lossRevisionOf(username) : -1;
   }
 
-  /** The last revision at which the user gained or lost a permission; -1 if there is no such user. */
+  /** The last auth revision at which the user gained or lost a permission; -1 if there is no such user. */
   changeRevisionOf(username: string): number {
     return this.#users.has(username) ? this.#rights.changeRevisionOf(username) : -1;
   }

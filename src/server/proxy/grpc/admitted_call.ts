@@ -2,10 +2,11 @@
  * An upstream call whose response needs space in the client's memory budget. The response's size is known only when its
  * first bytes arrive.
  *
- * If there is no space, a range is cancelled, and made again once there is space: a member counts the proxy as one
+ * If there is no space, a Range call is cancelled, and retried once there is space: a member counts the proxy as one
  * client, so responses that are left unread there delay those of the proxy's other clients. Any other call may have
- * changed something, so its stream is paused instead. The two kinds wait at different stages of the budget (see `Use`),
- * since the member may hold a repeated range until paused responses are read.
+ * changed something, so its stream is paused instead. A retried Range reserves memory in an earlier budget stage
+ * (`Use.REPEAT`) than a paused response (`Use.RESULT`). Otherwise they could deadlock: the member may delay the Range
+ * until paused responses are read, while those wait for the memory that the Range has reserved.
  */
 
 import { EtcdError } from "../../../client/mod.ts";
@@ -62,7 +63,8 @@ export class AdmittedCall {
   #admitOnce(size: number): EtcdError | Promise<void> | undefined {
     if (size <= PROXY_CALL_COST) return undefined;
     const held = this.#replace(Use.RESULT);
-    // One HTTP/2 flow-control window of data arrives even if the stream is paused.
+    // One HTTP/2 flow-control window of data arrives even if the stream is paused. So that much memory is reserved at
+    // once, even beyond the client's share of the budget.
     held.isOwed = true;
     if (!held.tryExpect(Math.min(size, PROXY_WINDOW_SIZE))) {
       this.#budget.noteRefusal?.();

@@ -17,8 +17,9 @@ import { readWatchMessage, type WatchMessage } from "./watch_message.ts";
 /** The initial and the maximum interval between two progress requests. */
 const PROXY_PROGRESS_MS = 100, PROXY_PROGRESS_MS_MAX = 10_000;
 /**
- * Milliseconds for which an established stream waits for a failing member. It outlasts a pause or a defragmentation,
- * since a move ends the watchers whose position is compacted, or whose token has expired, as a lost connection does.
+ * Milliseconds for which an established stream waits for a failing member. The wait is long enough for a process pause
+ * or a defragmentation, because moving to another member has a cost. Like a lost connection, it ends the watchers whose
+ * next revision is compacted, or whose token has expired.
  */
 const WATCH_PATIENCE_MS = 15_000;
 
@@ -112,8 +113,8 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
   }
 
   /**
-   * Requests progress now, unless a request is due soon, and repeats that: a member ignores it until all feeds are
-   * synced.
+   * Sends a progress request now, unless one is due soon. The request is then repeated, because a member ignores it
+   * until all of the stream's feeds are synced.
    */
   seekProgress(delayMs: number = PROXY_PROGRESS_MS): void {
     if (this.#feeds.size === 0 || (this.#progress !== undefined && this.#progressDelayMs <= delayMs)) return;

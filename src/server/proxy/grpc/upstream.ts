@@ -14,7 +14,10 @@ import { CALL_PATIENCE_MS, Health, PROBE_ROUND_MS, UpstreamMember } from "./upst
 /** How often a call is retried per member while its response is older than an earlier one (etcd's value). */
 const PROXY_OLD_RESPONSES_MAX = 5;
 
-/** The methods that are safe to retry. They are the same as in Go's client, which logs in before each stream. */
+/**
+ * The methods that are safe to retry. They are those that Go's client retries, and include Authenticate, which that
+ * client calls before each stream.
+ */
 const REPEATABLE: ReadonlySet<string> = new Set(
   [Auth, Cluster, KV, Lease, Maintenance].flatMap((service) => Object.values(service))
     .filter((method) => method.isRepeatable || method === Auth.authenticate).map(({ path }) => path),

@@ -53,8 +53,9 @@ export interface ProxyWatcher {
   /** The cluster has refused or cancelled the watcher, and the group has removed it. */
   ended(message: WatchMessage): void;
   /**
-   * Delivers events or a progress notification. Returns false if the client has no space. The group then removes the
-   * watcher, which must be added again later. It must not refuse the later fragments of a response (`isRest`).
+   * Delivers events or a progress notification. Returns false if the client's stream or memory budget is full. The
+   * group then removes the watcher, which must be added again later. It must not refuse the later fragments of a
+   * response (`isRest`).
    */
   deliver(message: WatchMessage, response: SharedResponse, isRest: boolean): boolean;
   /** The upstream watch has failed permanently, and the group has removed the watcher. */
@@ -274,9 +275,9 @@ export class WatchGroup {
 
   /**
    * Returns the stream for a new catch-up feed. A progress response is the only sign that a quiet range has caught up.
-   * In etcd, the confirmation of a new feed can overtake a response that knows nothing of that feed, and trusting it
-   * would skip all the feed's old events. So a stream takes new feeds only until its first progress request. That
-   * request is delayed, so that a burst of watchers needs few streams.
+   * In etcd, the confirmation of a new feed can overtake a progress response that was generated before that feed
+   * existed. Trusting that response would skip all the feed's old events. So a stream takes new feeds only until its
+   * first progress request. That request is delayed, so that a burst of watchers needs few streams.
    */
   #openCatchUpStream(): FeedStream<Feed> {
     const newest = this.#catchUpStream;
@@ -284,7 +285,8 @@ export class WatchGroup {
     const stream: FeedStream<Feed> = new FeedStream<Feed>(this.#options, {
       request: ({ range, next }) => ({ ...range.request, start_revision: BigInt(next) }),
       created: (feed, { revision }) => {
-        // A resumed feed may start after the member's revision. It lacks nothing, but would get no progress response.
+        // A resumed feed may start after the member's revision. It has missed no events, but would get no progress
+        // response, so it is marked as synced here.
         if (feed.next <= revision || feed.target) return;
         this.#synced.add(feed);
         this.#createTargets();
@@ -329,7 +331,8 @@ export class WatchGroup {
 
   #ended(feed: Feed, message: WatchMessage): void {
     if (this.#retriesLater(feed, message)) return;
-    // The feed's position may be compacted while the later start of one of its watchers is not.
+    // The feed's next revision may be compacted while a watcher's later start revision is not. Such a watcher is added
+    // again instead of ended.
     const isAhead = ({ next }: ProxyWatcher) => message.compactRevision > 0 && next >= message.compactRevision;
     const { ended = [], ahead = [] } = Object.groupBy(
       this.#dissolve(feed),
@@ -350,7 +353,8 @@ export class WatchGroup {
     for (const watcher of feed.watchers) {
       if (watcher.deliver(message, response, isMidResponse)) continue;
       this.#forget(watcher);
-      // The feed's earlier position may be compacted, although the watcher has missed nothing before this message.
+      // Resume at this message's first event. The watcher has missed nothing before it, and an earlier revision may be
+      // compacted.
       watcher.next = Math.max(watcher.next, message.firstRevision);
     }
     this.#dropIfUnused(feed);
