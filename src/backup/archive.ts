@@ -81,8 +81,8 @@ export class Archive {
   }
 
   /**
-   * Reads the new pointers to timelines, and returns the last number. A short listing only makes the search begin
-   * earlier.
+   * Reads the new pointers to timelines, and returns the sequence number of the last pointer. If the object store's
+   * listing is incomplete, the search merely begins at an earlier pointer.
    */
   async #readPointers(): Promise<number> {
     const { objects } = this.parts;

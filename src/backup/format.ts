@@ -49,7 +49,7 @@ export type Break = Readonly<v.InferOutput<typeof BreakSchema>>;
 
 /** Fields against which members check their own data. Release 0.2.0 neither writes nor reads them. */
 const EVIDENCE = {
-  /** The end of the failover log, up to the object's last entry. */
+  /** The index ranges of the last Raft terms (the end of the failover log), up to the object's last entry. */
   ranges: v.optional(v.custom<readonly TermRange[]>(isRanges)),
   /** The peer URLs of all members when the object was written. */
   peerUrls: v.optional(v.pipe(v.array(v.string()), v.readonly())),

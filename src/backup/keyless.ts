@@ -1,4 +1,7 @@
-/** Proves that a timeline has never held a key. Its notes cannot: their revisions are only lower bounds. */
+/**
+ * Proves that a timeline has never held a key. The revisions that the archiver has recorded cannot prove that, since
+ * they are only lower bounds.
+ */
 
 import { EntryType } from "../cluster/raft/mod.ts";
 import { mayCreateKeys } from "../member/mod.ts";

@@ -30,7 +30,7 @@ export interface Span {
 /** The newest entry of a recording that can be read. */
 export interface End extends ChainPosition {
   readonly revision: number;
-  /** The end of its failover log; empty if none was recorded. */
+  /** The index ranges of the last Raft terms (the end of the failover log); empty if none were recorded. */
   readonly ranges: readonly TermRange[];
   /** The last time at which the cluster is known to have been at this entry. */
   readonly ms: number;
@@ -144,7 +144,7 @@ function splitRun({ bases, path, to, end, breaks }: Run, start: Span["after"]): 
     open = { after: kind, from: resumed, firstRevision: resumed[1] };
   }
   close(to, end.revision);
-  // An object counts for the last span that begins at or before it.
+  // Add each object's size to the last span that begins at or before that object.
   const spans = bounds.map((span) => ({ ...span, bases: [] as Manifest[], size: 0 }));
   for (const base of bases) {
     const span = spans.findLast(({ from }) => from[0] <= base.current[0] && from[2] <= base.ms) ?? spans[0];

@@ -1,6 +1,7 @@
 /**
- * The identity and the end of each timeline, at the cost of a few requests each. A member checks its own data against
- * them.
+ * Summarizes the identity and the end of each timeline, against which a member checks its own data. That usually takes
+ * a few requests per timeline. If a timeline seems never to have held a key, its archived WAL may also be read to prove
+ * it.
  */
 
 import type { ArchivedTimeline } from "../cluster/autopilot/mod.ts";
@@ -12,7 +13,10 @@ import { endOf, type Manifest } from "./format.ts";
 import { isProvenKeyless } from "./keyless.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** Summarizes the timelines, oldest first within each cluster, except those whose first base was never completed. */
+/**
+ * Summarizes the timelines, oldest first within each cluster. A timeline is skipped only if it has neither a base (not
+ * even a damaged one) nor WAL chunks.
+ */
 export async function summarizeTimelines(archive: Archive): Promise<ArchivedTimeline[]> {
   const summaries: Omit<ArchivedTimeline, "isKeyless">[] = [];
   /** The clusters that have held a key, or may have. */
@@ -41,7 +45,7 @@ export async function summarizeTimelines(archive: Archive): Promise<ArchivedTime
       log: { ranges, commit: Math.max(base?.index ?? 0, chunk?.last ?? 0) },
       peerUrls: head?.peerUrls ?? base?.peerUrls,
       memberIds,
-      // The keys of `marks` add the IDs of the cluster's initial members.
+      // Include the cluster's initial members, whose IDs are the keys of `history.marks`.
       members: [...memberIds, ...Object.keys(history.marks)].map((id) => ({ id })),
       revision,
       beganMs: base?.origin.ms ?? 0,

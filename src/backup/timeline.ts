@@ -47,7 +47,7 @@ export interface LogListing {
   readonly chunks: ChunkName[];
   /** The heartbeats, oldest first. */
   readonly heartbeats: HeartbeatName[];
-  /** The greatest name; empty if there is none. */
+  /** The name of the log object that sorts last; empty if there is none. */
   readonly lastName: string;
 }
 
@@ -76,7 +76,7 @@ export class Timeline {
     return this.name.number === 0;
   }
 
-  /** All objects in one of its folders, or in all of them. */
+  /** Lists the objects in one subfolder of the timeline, or in all subfolders if `part` is empty. */
   list(part: "base/" | "log/" | "entries/" | "verified/" | ""): Promise<StoredObject[]> {
     return this.parts.objects.list(`${this.name.folder}/${part}`);
   }

@@ -89,7 +89,7 @@ function agrees(base: Manifest, digest: StateDigest, replayed: StateDigest, repo
   return differing.length === 0;
 }
 
-/** Returns false if the store does not accept the record. */
+/** Records in the archive that `base` has been verified. Returns false if the write to the object store fails. */
 async function record(
   { timeline }: Recording,
   base: Manifest,

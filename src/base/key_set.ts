@@ -29,7 +29,7 @@ interface Chunk {
   readonly view: DataView;
   /** Where the next key goes. */
   used: number;
-  /** Bytes of removed keys, heads included. */
+  /** Bytes of removed keys, their headers included. */
   dead: number;
 }
 
@@ -154,7 +154,7 @@ export class KeySet {
     return sizeA - sizeB;
   }
 
-  /** FNV-1a, and a last mix because parts are chosen by the high bits and slots by the low ones. */
+  /** FNV-1a, with a final mixing step because the high bits select a part of the hash table and the low bits a slot. */
   #hash(bytes: Uint8Array, start: number, end: number): number {
     let hash = 0x811c9dc5 ^ this.#seed;
     for (let i = start; i < end; i++) hash = Math.imul(hash ^ bytes[i], 0x01000193);

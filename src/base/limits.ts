@@ -4,8 +4,8 @@
  */
 
 /**
- * Work done in one step of a resumable job, in the store's units (about 0.2 us each, so a step takes about a
- * millisecond): then ticks, appends and other requests get their turn.
+ * Work done in one step of a resumable job, in the MVCC store's units of work (about 0.2 us each, so a step takes about
+ * a millisecond). Raft ticks, appends and other requests run between steps.
  */
 export const JOB_STEP_BUDGET = 4096;
 /** The largest `--max-request-bytes`: a Keelson or etcd member reads at most 512 MiB in one message from a peer. */

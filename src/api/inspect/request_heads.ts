@@ -11,7 +11,7 @@ const REQUEST_HEADS_MAX = 4096;
 
 /** The requests that name keys, by path. */
 const SCHEMAS: ReadonlyMap<string, DescMessage> = new Map(KV.methods.map((rpc) => [pathOf(rpc), rpc.input]));
-/** The byte after this tag is the size of a put's key, if that is below 128. */
+/** The protobuf tag of a put's key. For a key shorter than 128 bytes, the byte after the tag is the key's size. */
 const KEY_TAG = wireTag(PutRequestSchema.field.key.number, WIRE_BYTES);
 
 export type HeadKeeper = (request: Uint8Array) => Uint8Array;

@@ -56,8 +56,8 @@ export function withClientLimits(methods: readonly ServiceMethod[], clock: Clock
 }
 
 /**
- * Throws an RpcError if the client exceeds a limit. Returns the budget share against which the call's bytes must be
- * counted, or undefined if they are not counted.
+ * Throws an RpcError if the client exceeds a limit. Returns the client's `BudgetShare` if the call's bytes count
+ * against its rate limit, or undefined if they are not counted.
  */
 function admit(
   method: ServiceMethod,
@@ -82,7 +82,8 @@ function admit(
     budget.credential = credential;
     budget.setUser(clientNameOf(caller) || undefined);
   }
-  // A renewal is never refused, so it is not counted either. Otherwise it could use up the rate that all clients share.
+  // The calls that renew a key's TTL over `/kv` are never refused, so they are not counted either. Otherwise they could
+  // use up the request rate that all clients share.
   if (part?.isRenewal) return undefined;
   // A request that consists of several calls is admitted only once. Otherwise its first call would take the allowance
   // that its second needs, and under load no such request would complete.

@@ -70,8 +70,8 @@ function restating(restate: (refusal: RpcError) => RpcError, handle: StreamHandl
 
 /** Rejects with an RpcError if the call's token cannot be checked. */
 function callerOf({ access, servesGuests }: ServiceMethod, call: Call, member: Member): Caller | Promise<Caller> {
-  // Renewals are exempt from limits, so they get no guest access. A guest could otherwise use them to read without
-  // limit.
+  // The calls that renew a key's TTL over `/kv` are exempt from limits, so they get no guest access. A guest could
+  // otherwise use them to read without limit.
   const use = servesGuests && !call.part?.isRenewal ? "reader" : "other";
   const caller = access === "open" ? ANONYMOUS : member.facade.callerOf(call, use);
   if (!(caller instanceof Promise)) return caller;

@@ -69,7 +69,9 @@ export const DELETE_RANGE: Write<DeleteRangeRequest> = {
   },
 };
 
-/** As much of a transaction as one step decodes, which is nearly always all of it. */
+/**
+ * The part of a transaction that is decoded before yielding to other work. It is nearly always the whole transaction.
+ */
 export interface TxnBeginning {
   readonly txn: TxnRequest;
   readonly isWhole: boolean;

@@ -33,7 +33,10 @@ import type { CallContext } from "../implementation.ts";
 /** The maximum number of child namespaces in one response. */
 const CHILDREN_PAGE_MAX = 1000;
 
-/** The limit on parts, and on leases, in a CheckPlan request: twice the number of children that a namespace tracks. */
+/**
+ * The limit on parts (groups of planned writes), and on leases, in a CheckPlan request. It is twice the number of child
+ * namespaces that a namespace tracks.
+ */
 const PLAN_PARTS_MAX = 20_000;
 const PLAN_KEYS_SIZE_MAX = 16 * 1024 * 1024;
 

@@ -1,4 +1,7 @@
-/** The second phase of an Observe call: it forwards one watcher's encoded events, with a position in front of them. */
+/**
+ * The second phase of an Observe call: it forwards one watcher's encoded events, with a position (the client's resume
+ * token) in front of them.
+ */
 import { create, toBinary } from "@bufbuild/protobuf";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Handles } from "../../base/handles.ts";

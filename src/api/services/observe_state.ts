@@ -1,4 +1,7 @@
-/** The first phase of an Observe call: it confirms the client's position, or else sends the state in pages. */
+/**
+ * The first phase of an Observe call: it confirms the client's position (its resume token), or else sends the current
+ * keys and values in pages.
+ */
 import { EMPTY_BYTES, successor } from "../../base/bytes.ts";
 import { PAGE_SIZE_MAX } from "../../base/range_request.ts";
 import { WireWriter } from "../../base/varint.ts";

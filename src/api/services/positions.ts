@@ -1,11 +1,12 @@
 /**
- * The positions of Observe, which are also the event IDs of `/kv?watch` (frozen: clients keep them):
- * `CLUSTER-MARKS-REVISION`.
+ * A position is the token with which a client resumes an Observe call. Positions are also the event IDs of `/kv?watch`
+ * (frozen: clients keep them): `CLUSTER-MARKS-REVISION`.
  *
- * A cluster that is wiped or restored reuses its ID and its revisions, but its initial members get new marks
- * (cluster/membership/incarnation.ts). MARKS has, for each member, four digits of its ID and eight of its mark. A
- * member may know only some of the marks, so only two different marks for the same member prove that the clusters
- * differ. An older copy of a data directory has the same marks, so it accepts the positions of the newer copy.
+ * A cluster that is wiped or restored reuses its ID and its revisions, but its initial members draw new random
+ * identifiers, called marks (cluster/membership/incarnation.ts). MARKS has, for each member, four digits of its ID and
+ * eight of its mark. A member may know only some of the marks, so only two different marks for the same member prove
+ * that the clusters differ. An older copy of a data directory has the same marks, so it accepts the positions of the
+ * newer copy.
  */
 import { utf8 } from "../../base/bytes.ts";
 import { parseNatural } from "../../base/text/scalars.ts";

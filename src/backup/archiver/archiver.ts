@@ -5,7 +5,7 @@
  * committed entries, so they need no lock. If the leader has no archiver, another one takes over after a while.
  *
  * An archiver remembers nothing outside the archive. It continues the newest timeline if the member's WAL is provably
- * the same log, and the timeline is intact. In every other case it begins a new timeline, with a base of its own.
+ * the same log, and the timeline is intact. In every other case it begins a new timeline, with a base (database copy).
  */
 
 import { hex } from "../../base/bytes.ts";
@@ -50,7 +50,7 @@ const TIMELINES_MAX = 5;
 const LATE_MS_MAX = 30_000;
 /** How often one round may run into a discontinuity before it gives up. */
 const ATTEMPTS_MAX = 3;
-/** How long the last round waits for the member to confirm that it is current. Its cluster may be stopping too. */
+/** How long the last round waits for a quorum to confirm the member's state. The cluster may be stopping too. */
 const LAST_CONFIRM_MS = 200;
 
 export interface ArchiverOptions extends ArchiveParts, ObserverParts, Pick<BaseParts, "rangesOf"> {

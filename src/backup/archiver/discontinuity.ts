@@ -6,7 +6,7 @@ import type { Origin } from "../format.ts";
  * - "shared": another archiver has written too, so the end of the timeline must be found and checked again.
  * - "stuck": like "shared", but that archiver's chunks make no later time restorable, so this one must not yield to it.
  * - "late": the WAL does not show entries that the member has applied.
- * - "behind": the timeline is further than a member that cannot confirm that it is current.
+ * - "behind": the timeline is ahead of the member, and the member cannot confirm with a quorum that it is up to date.
  * - Any other kind is a reason to begin a new timeline.
  */
 export class Discontinuity extends Error {

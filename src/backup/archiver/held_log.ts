@@ -104,7 +104,7 @@ export class HeldLog {
     this.#isRelinked = true;
   }
 
-  /** Logs when holding stops. `problem` is empty while it works. */
+  /** Warns once when WAL segments can no longer be held. `problem` is the reason, or empty while they are held. */
   #warn(problem: string): void {
     if (problem !== "" && this.#warning === "") {
       this.#parts.log.warn("not holding WAL segments for the backup; it will have a gap if the store is unreachable", {

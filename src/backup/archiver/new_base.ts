@@ -14,11 +14,17 @@ import { appliedOf, openCursor, type WalParts } from "./resume.ts";
 import { baseReserve } from "./space.ts";
 import type { Timeline } from "../timeline.ts";
 
-/** How long the member may take to confirm that it is current, where a decision depends on it. */
+/**
+ * How long the member may take to confirm with a quorum that it is up to date, when the archiver needs that for a
+ * decision.
+ */
 export const DECISION_MS = 10_000;
 
 export interface BaseParts extends ObserverParts, WalParts {
-  /** The failover log that the member's data directory records. Default: none is known. */
+  /**
+   * Returns the failover log (the index range of each Raft term) that the member's data directory records. Default:
+   * none is known.
+   */
   readonly rangesOf?: (member: WalMetadata) => Promise<readonly TermRange[]>;
 }
 
@@ -114,7 +120,10 @@ async function requireSpace({ spaceOf, workDirectory }: BaseParts, databaseSize:
   );
 }
 
-/** Returns the link of a WAL entry, or NO_LINK if the WAL lacks the entry, as after a received snapshot. */
+/**
+ * Returns the link of a WAL entry (the digest that identifies the log up to it), or NO_LINK if the WAL lacks the entry,
+ * as after a received snapshot.
+ */
 async function linkAt(parts: BaseParts, poll: Poll, index: number, term: number): Promise<string> {
   const cursor = await openCursor(parts, poll, index);
   try {

@@ -11,7 +11,7 @@ import { HeldLog, type HeldLogParts } from "./held_log.ts";
 import { Notes, type Vouched } from "./notes.ts";
 import type { BackupSource, MemberStatus } from "./source.ts";
 
-/** How long a routine poll waits for the member to confirm that it is current. */
+/** How long a routine poll waits for the member to confirm with a quorum that it is up to date. */
 const CONFIRM_MS = 1000;
 /** A status that takes longer than this does not count as current: the cluster may have advanced meanwhile. */
 const RESPONSE_MS_MAX = 1500;
@@ -29,7 +29,7 @@ export interface MemberRun {
   readonly cluster: string;
   readonly notes: Notes;
   readonly held: HeldLog;
-  /** The WAL after this entry is held. */
+  /** The WAL segments with entries after this index are hard-linked, so that they outlive the member's purge. */
   holdIndex: number;
   /** The cluster's members when they were last listed. */
   members?: MemberStatus["members"];

@@ -45,7 +45,8 @@ export class Standby {
       this.#stillMs = Math.min(this.#stillMs, nowMs);
       if (status.appliedIndex > this.#end.restorableIndex) this.#behindMs = Math.min(this.#behindMs, nowMs);
       run.holdIndex = this.#end.index;
-      // Keep the notes if the timeline is ahead of the member, since it may then belong to another log.
+      // Forget when the archived entries were applied, unless the timeline is ahead of the member. The timeline may
+      // then belong to another log.
       if (this.#end.index <= status.appliedIndex) run.notes.dropTo(this.#end.index);
     }
     return this.#lookedMs - TAKEOVER_MS >= Math.min(this.#behindMs + intervalMs, this.#stillMs + heartbeatMs);

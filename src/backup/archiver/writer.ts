@@ -25,7 +25,10 @@ import type { Timeline } from "../timeline.ts";
 
 /** Bytes of a WAL record besides the entry's data, approximately. */
 const RECORD_OVERHEAD = 40;
-/** Maximum breaks in a heartbeat. Further ones are merged into the last. */
+/**
+ * The maximum number of breaks (periods that cannot be restored by time) in a heartbeat. Further ones are merged into
+ * the last.
+ */
 const IDLE_BREAKS_MAX = 50;
 
 /** The end of a timeline. */
@@ -35,7 +38,7 @@ export interface TimelineEnd {
   /** Bytes of the chunks after `base`. */
   readonly logSize: number;
   readonly position: ChainPosition;
-  /** The end of the failover log, up to `position`. */
+  /** The index ranges of the last Raft terms (the end of the failover log), up to `position`. */
   readonly ranges: readonly TermRange[];
   /** A revision that the cluster had reached at `position`. */
   readonly revision: number;
@@ -236,7 +239,10 @@ export class Writer {
     if (superseded !== undefined) await timeline.parts.objects.remove(superseded.name).catch(() => {});
   }
 
-  /** Rejects if another writer has stored chunks. Only their links tell a peer's archiver from a cloned cluster's. */
+  /**
+   * Rejects if another writer has stored chunks. That writer may belong to a peer or to a clone of the cluster. Only
+   * the chunks' links (digests that identify a Raft log) can tell which.
+   */
   async #requireNoOtherChunks(): Promise<void> {
     const { timeline, position } = this.#end;
     const { chunks } = await timeline.logAfter(`${timeline.name.folder}/log/${indexText(this.#checkedIndex + 1)}`);

@@ -2,6 +2,9 @@
 export interface LeaseTime {
   /** The time that is left. Where there is no such lease, it is 0 for a renewal and negative for a query. */
   readonly ttl: number;
-  /** Absent where there is no such lease. In a batch, 0 means that the lease has to be asked for singly. */
+  /**
+   * Absent where there is no such lease. In the leader's response to a batch of leases, 0 means that this lease needs a
+   * request of its own.
+   */
   readonly grantedTtl?: number;
 }

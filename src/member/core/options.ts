@@ -19,7 +19,7 @@ export type CompactionRetention =
 export interface CorruptionOptions {
   /** Whether the member compares its hash with its peers' before it serves clients. */
   readonly checksAtStart: boolean;
-  /** Milliseconds between comparisons of everything; 0: never. */
+  /** Milliseconds between comparisons of the members' hashes of all their revisions; 0: never. */
   readonly intervalMs: number;
   /** Milliseconds between comparisons of compaction hashes; 0: never. */
   readonly compactionIntervalMs: number;
@@ -120,9 +120,9 @@ export interface MemberOptions extends AccessOptions {
   readonly snapshotCount: number;
   /** The WAL growth, in bytes, at which `snapshotCount` entries trigger a checkpoint. Default: 16 MiB. */
   readonly checkpointLogSize?: number;
-  /** Bytes of revisions from which the database has an index file. Default: INDEXED_SIZE_MIN. */
+  /** The database gets an index file only if its revisions take at least this many bytes. Default: INDEXED_SIZE_MIN. */
   readonly indexedSizeMin?: number;
-  /** Bytes of memory that the store takes at a time. Default: SLAB_SIZE. */
+  /** Bytes of memory that the MVCC store allocates at a time. Default: SLAB_SIZE. */
   readonly slabSize?: number;
   /** How many WAL segments and snapshot files are kept; 0 keeps all. */
   readonly walsMax: number;

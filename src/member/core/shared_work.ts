@@ -12,7 +12,8 @@ export type Begin<Settle> = (done: Settle, isCancelled: () => boolean) => void;
 /**
  * Runs work that any client may request and whose cost grows with all stored data. One job runs at a time, and callers
  * that request the same job before it begins share it. A client may send thousands of requests per second. Run
- * concurrently, each would hold a buffer and a pin, none would finish, and they would long outlive their client.
+ * concurrently, each would hold a buffer and block compaction, none would finish, and they would long outlive their
+ * client.
  */
 export class SharedWork<Settle extends AnySettle> {
   readonly #waiting = new Map<number, { begin: Begin<Settle>; askers: Asker<Settle>[] }>();

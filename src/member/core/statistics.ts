@@ -102,7 +102,9 @@ export class Statistics implements WalObserver {
   leasesRevokedCount = 0;
   leasesRenewedCount = 0;
   leasesExpiredCount = 0;
-  /** Renewals of this member's clients. See RenewalRecord. */
+  /**
+   * Counts of the lease renewals by this member's clients that failed, and of those that were late. See RenewalRecord.
+   */
   failedRenewalCount = 0;
   lateRenewalCount = 0;
   /** Seconds for which leases were granted. */

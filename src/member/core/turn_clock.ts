@@ -1,7 +1,9 @@
 import { exponentialBounds, Histogram } from "../../base/histogram.ts";
 import type { Clock } from "../../io/clock.ts";
 
-/** Milliseconds after which a turn of the member's loop stops taking up more work and lets others run. */
+/**
+ * Milliseconds after which a turn (one iteration) of the member's loop stops taking up more work and lets others run.
+ */
 export const TURN_MS_MAX = 3;
 
 /** Measures the current turn of the loop against its time limit. */

@@ -71,7 +71,8 @@ export class Eviction {
   readonly #replaced: { readonly tryToClose: () => boolean; readonly lookMs: number }[] = [];
   #isRunning = false;
   /**
-   * The store's revision at the last tick and at the one before. Synced watchers have had the events up to the latter.
+   * The store's revision at the last tick and at the one before. Synced watchers have received all events up to the
+   * older of the two revisions.
    */
   #tickRevision = 0;
   #deliveredRevision = 0;

@@ -12,7 +12,7 @@ const VALUE_SIZE_MAX = 33;
 export class LeaseRows {
   readonly #snapshot: LeaseSnapshot;
   readonly #leases: LeaseRecord[] = [];
-  /** Ids as uint64, which is how their keys compare, in two words each. */
+  /** The high and low 32 bits of each lease ID. They are unsigned, because the bucket's keys sort as uint64. */
   readonly #high: Uint32Array;
   readonly #low: Uint32Array;
   readonly #order: Int32Array;

@@ -18,7 +18,7 @@ export interface SnapshotInstallParts extends Core {
 
 /**
  * Installs a received snapshot: first replaces the database file, then the state in memory. While the new state loads,
- * the old one keeps serving reads at the revisions that it has. The switch takes one turn.
+ * the old one keeps serving reads at the revisions that it has. The switch is one synchronous step.
  */
 export class SnapshotInstall {
   readonly #parts: SnapshotInstallParts;

@@ -1,7 +1,7 @@
 /**
  * Predicts whether the quota, the tenants' shares of it, the memory and the disk would take a series of writes.
- * PlanCheck leaves all questions of capacity to this file. It has no thresholds: it asks the gate and the capacity
- * model.
+ * PlanCheck leaves all questions of capacity to this file. This file has no thresholds of its own: it asks
+ * `NamespaceGate` and the capacity model.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { formatSize } from "../../base/text/size.ts";
@@ -78,7 +78,7 @@ function judge(parts: CapacityParts, { loads, isMaintenance }: Demand, historySi
     };
   }
   const compacts = historySize !== undefined, compactedSize = compacts ? historySize + total.replacedBytes : 0;
-  // A compaction also removes the tombstones, which frees only the disk.
+  // A compaction also removes the tombstones. They take disk space but no quota, so subtract them.
   const freedSize = compacts ? Math.max(0, compactedSize - (quota.grossSize - quota.used)) : undefined;
   const tenants = gate.forecast(loads), others = tenants.othersRefused(freedSize);
   const obstacles: string[] = [], warnings = warningsOf(tenants.ownRefused(freedSize), others === "some");

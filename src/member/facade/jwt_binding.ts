@@ -3,8 +3,8 @@
  * users and passwords. So our tokens also name the incarnation of the cluster and the password for which they were
  * issued.
  *
- * Limit: members that etcd founded, or that joined by `member add`, know no marks. They detect a restore only by the
- * cluster ID.
+ * Limit: members that etcd founded, or that joined by `member add`, know none of the random marks that identify an
+ * incarnation (cluster/membership/incarnation.ts). They detect a restore only by the cluster ID.
  */
 import { base64, EMPTY_BYTES } from "../../base/bytes.ts";
 import { type Incarnation, isIncarnation, isSameIncarnation } from "../../cluster/membership/mod.ts";

@@ -118,7 +118,7 @@ export class Logins {
     const { clock, log, replica, tokens } = this.#parts, beganMs = clock.monotonicMs();
     const unreadable = await this.#whenReadable();
     if (unreadable !== undefined) return unreadable;
-    // The token's first write then needs no read of its own.
+    // Record that this member has caught up, so that the first write with the new token needs no linearizable read.
     tokens.onCurrent(beganMs);
     for (;;) {
       // Even a cached password waits in the queue. Otherwise a client could recognize a wrong guess by its wait, and

@@ -91,8 +91,8 @@ export class StateAccess {
   }
 
   /**
-   * Like `checkAdmin`, for a change whose entry names no user. For a simple token it catches up first, so that it sees
-   * every completed logout.
+   * Like `checkAdmin`, for a change whose entry names no user. For a simple token it first makes a linearizable read,
+   * so that it sees every completed logout.
    */
   async confirmAdmin(caller: Caller, call: Patience): Promise<AuthError | MemberError | undefined> {
     return (caller.proof === "simple token" ? await this.#catchUp(call) : undefined) ?? this.checkAdmin(caller);

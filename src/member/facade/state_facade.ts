@@ -320,7 +320,7 @@ export class StateFacade {
     return usageOf(this.#keyspace, this.#parts.tokens.count);
   }
 
-  /** Hashes everything stored. The promise never settles if the caller `isGone` before its turn. */
+  /** Hashes everything stored. The promise never settles if `isGone` returns true while the request is queued. */
   hash(isGone: () => boolean): Promise<{ readonly hash: number; readonly revision: number } | "unreadable"> {
     const begin: Begin<HashSettle> = (done) => this.#parts.hash(done);
     return new Promise((resolve) => {

@@ -36,7 +36,10 @@ export interface StateReadsParts extends Pick<Core, "clock" | "statistics" | "re
   readonly timeline: () => EntryTimeline;
 }
 
-/** "response_too_large" means that the result lacks memory. A range waits, so it fails only if it can never fit. */
+/**
+ * "response_too_large" means that no memory could be reserved for the result. A range read waits for memory, so it
+ * fails only if its result can never fit.
+ */
 export type ReadError = ApplyError | MemberError;
 
 /**

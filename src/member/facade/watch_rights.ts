@@ -50,9 +50,9 @@ interface Open {
 }
 
 /**
- * Checks the permission to watch: when a watcher is created, and again after a change that concerns its user. Until
- * then its stream sends nothing, because events from after the change may already be queued. Other streams, and writes,
- * do not wait.
+ * Checks the permission to watch: when a watcher is created, and again after a change that concerns its user. Between
+ * such a change and the new check, the watcher's stream sends nothing, because events from after the change may already
+ * be queued. Other streams, and writes, do not wait.
  *
  * - A watcher without permission is suspended. It resumes without a gap if the permission comes back in time, and is
  *   cancelled otherwise.

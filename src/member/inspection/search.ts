@@ -83,7 +83,7 @@ export function* search(
   }
 }
 
-/** The first rows, whose values one step searches. */
+/** Returns the leading rows that one step searches: up to the one that takes their size past SEARCH_SIZE_PER_STEP. */
 function portionOf(store: Store, rows: readonly number[]): number[] {
   let count = 0;
   for (let size = 0; count < rows.length && size <= SEARCH_SIZE_PER_STEP; count++) {

@@ -78,7 +78,7 @@ export function decide(facts: Facts, finding?: Finding): Action {
   assert(facts.state !== "serving", "only a member in quarantine is repaired");
   const hold = holdOf(facts);
   if (finding === undefined) {
-    // A hold does not end the verification of lost values: a compaction may remove them.
+    // Lost values are verified even while a `Hold` forbids the repair, because a compaction may remove them.
     if (facts.record.lost !== undefined) return { kind: "verify" };
     if (hold === "repeated" || (hold !== undefined && facts.state === "confirmed")) return { kind: "stay", hold };
     return hold === undefined && !facts.canKeepCopy ? { kind: "retry", reason: TOO_MANY_COPIES } : { kind: "verify" };

@@ -2,9 +2,9 @@
  * Protects Raft from disks that have gone back in time, with or without `--cluster-peers`.
  *
  * **Forks.** Raft would join two forked logs wherever their indexes and terms happen to match. So a peer's failover log
- * is fetched and compared before Raft sees its first message of a connection, of a term, or of an election. Meanwhile
- * its messages wait. A peer that has no failover log (etcd, release 0.2.0), or that does not respond in time, is left
- * to Raft.
+ * (a summary of its Raft log, by term) is fetched and compared before Raft sees the peer's first message of a
+ * connection, of a term, or of an election. Meanwhile its messages wait. A peer that has no failover log (etcd, release
+ * 0.2.0), or that does not respond in time, is left to Raft.
  *
  * A candidate that is merely behind forks only when it leads, which is after that comparison. Its first append then
  * begins below this member's commit index, and Raft would acknowledge that index unchecked. So such an append is
@@ -13,9 +13,10 @@
  * A snapshot replaces all data, so it brings its sender's failover log along, and is refused if that has forked. A
  * sender without one may be on either side of a fork, so its snapshot is refused while any peer has forked.
  *
- * **The floor** (membership/floor.ts) is what peers, its witnesses, are known to have committed. Each comparison raises
- * it, and requests for votes that are below it are dropped in both directions. A member that merely lags is below the
- * floor too, so only a whole quorum below it is reported.
+ * **The floor** (membership/floor.ts) consists of the entries that peers are known to have committed. Those peers are
+ * called witnesses. Each comparison raises the floor. A vote request, incoming or outgoing, is dropped if the
+ * candidate's log is below the floor. A member that merely lags is below the floor too, so only a whole quorum below it
+ * is reported.
  */
 import { type Condition, condition, sentenceOf } from "../../base/conditions/condition.ts";
 import {

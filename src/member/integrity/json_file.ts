@@ -40,7 +40,7 @@ export class RecordFile<Fields extends object> {
     return written;
   }
 
-  /** Resolves when no write is in progress. */
+  /** Resolves when all updates requested so far have been written or have failed. */
   settled(): Promise<void> {
     return this.#writing;
   }

@@ -20,7 +20,10 @@ export type Judgement =
 
 type MajorityParts = Pick<IntegrityParts, "tasks" | "peerIds" | "hash" | "ask">;
 
-/** The positions seen in all attempts of a comparison. Under load, a contradiction may show only across attempts. */
+/**
+ * The members' positions (applied index and revisions) seen in all attempts of a comparison. Under load, a
+ * contradiction may show only across attempts.
+ */
 interface Sightings {
   readonly store: Store;
   readonly own: StatePosition[];

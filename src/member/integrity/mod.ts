@@ -22,13 +22,14 @@
  *   serving    a value is lost (`Damage`), or the last run ended in quarantine    suspected
  *   suspected  the data matches a quorum's, or the lost values are back or gone   serving
  *   confirmed  the data matches a quorum's                                        serving
- *   any other  a peer's database, with the WAL replayed, matches its reference    rebuilt
+ *   any other  a peer's database, with the WAL replayed, matches the quorum's     rebuilt
+ *              state, or this member's checksums if only values were lost
  *   rebuilt    the database is rewritten                                          serving
  *   any other  a `Hold` forbids the repair, or an attempt fails                   unchanged
  *
- * Comparisons begin at the start, at compactions and at differing positions (corruption.ts), and once for each data
- * directory (agreement.ts). The scrub and any failed read report to `Damage`, which rewrites the file unless a value is
- * lost.
+ * Comparisons run at startup, at compactions, and when members' revisions are inconsistent with their applied indexes
+ * (corruption.ts). They also run once for each data directory (agreement.ts). The scrub and any failed read report to
+ * `Damage`, which rewrites the file unless a value is lost.
  *
  * Differences from etcd:
  * - A compaction's hash equals etcd's, but is computed from stored checksums, without reading the values. Damage on the

@@ -57,7 +57,7 @@ export class Quarantine {
     this.#begin("suspected");
   }
 
-  /** Resolves when no write is in progress. */
+  /** Resolves when the writes of the quarantine record that were requested so far have ended. */
   settled(): Promise<void> {
     return this.#file.settled();
   }

@@ -26,8 +26,9 @@ interface Built extends LoadedState {
   index: number;
 }
 
-/** The rebuilt state differs from its reference. */
+/** The rebuilt state differs from this member's own checksums. */
 export class OwnMismatchError extends Error {}
+/** The rebuilt state differs from the state on which a quorum of peers agrees. */
 export class MajorityMismatchError extends Error {}
 
 /**

@@ -81,8 +81,8 @@ export class AuditRecord {
   }
 
   /**
-   * Returns the category in which a line without a user is sampled. Returns undefined if the call may have changed
-   * something, so that the line is always written.
+   * The audit log keeps only a sample of the calls that have no user. Returns the category in which this call is
+   * sampled. Returns undefined if the call may have changed something, so that the line is always written.
    */
   #sampledKind(code: Code): SampledKind | undefined {
     if (this.#caller.refusal !== undefined) return "request";

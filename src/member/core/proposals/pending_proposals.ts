@@ -201,8 +201,8 @@ export class PendingProposals {
     if (proposal === undefined) return;
     const { keyspace, statistics, timeoutMs } = this.#parts;
     if (isRefused && isOutdated(proposal, keyspace.auth.revision)) {
-      // A write that keeps losing against changes gets this definite error, before a timeout would leave its outcome
-      // unknown.
+      // A write that is repeatedly overtaken by changes of users or roles gets this definite error, before a timeout
+      // would leave its outcome unknown.
       const isStarved = ++proposal.refusalCount > PROMPT_REPEATS_MAX && nowMs - proposal.sinceMs > timeoutMs / 2;
       if (!isStarved) return this.#repeat(proposal);
     }
@@ -316,7 +316,7 @@ export class PendingProposals {
     });
   }
 
-  /** Makes one linearizable read at a time. After a failure, the next turn tries again. */
+  /** Makes one linearizable read at a time. After a failure, the next iteration of the member's loop tries again. */
   #read(onSuccess: () => void): void {
     const beganMs = this.#parts.nowMs();
     this.#isReading = true;

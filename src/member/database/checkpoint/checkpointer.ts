@@ -71,7 +71,10 @@ export interface CheckpointerParts extends CheckpointWriterParts {
   readonly statistics: Statistics;
   /** Writes the file that records the position of a snapshot; durable once it resolves. */
   readonly saveSnapshot: (snapshot: Snapshot) => Promise<void>;
-  /** Saves what a start would otherwise derive from the entries that the checkpoint holds. Never rejects. */
+  /**
+   * Saves state that is kept outside the database (the simple tokens). A restart cannot rebuild it from entries that
+   * the checkpoint covers, since they are not replayed. Never rejects.
+   */
   readonly beforeCheckpoint: () => Promise<void>;
   /** Pins were released, so jobs that waited for them may continue. */
   readonly onReleased: () => void;
@@ -89,7 +92,7 @@ interface Request {
   readonly index: number;
   /** The number of checkpoints that had begun before this request. */
   readonly startCount: number;
-  /** Called in a turn in which the file is not being written. */
+  /** Called at a moment when the database file is not being written. */
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
 }
@@ -105,7 +108,10 @@ export class Checkpointer {
   #passing: Promise<void> | undefined;
   /** The earliest time at which another checkpoint may pass the running one; Infinity if none may. */
   #passAtMs = Infinity;
-  /** The end of the pause after a failure. It ends early once a rewrite fits on the disk: a full member needs one. */
+  /**
+   * The end of the pause after a failure. If a rewrite did not fit on the disk then, the pause ends as soon as one
+   * does, because a member with a full disk needs the rewrite to free space.
+   */
   #retryAtMs = 0;
   #didRewriteFit = true;
   #measureAtMs = 0;
@@ -306,7 +312,7 @@ export class Checkpointer {
     this.#resolveRequests();
     const isRequested = this.#requests.some(({ index }) => index > this.#parts.file.state.index);
     if (!isRequested && nowMs < this.#retryAtMs) return;
-    // The rewrite holds back compactions, so no checkpoint would help them.
+    // A waiting compaction is no reason for a checkpoint here, since the running rewrite would still block it.
     const cause = isRequested ? "snapshot" : this.#schedule.dueCause(nowMs, false);
     if (cause === undefined) return;
     this.#passing = this.#guard(cause, this.#save(cause, (capture) => this.#writer.append(capture)), () => {

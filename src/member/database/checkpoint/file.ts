@@ -87,7 +87,7 @@ export class CheckpointFile {
     return this.#parts.database.isAppendable && this.#retained?.isValid === true;
   }
 
-  /** Whether it can be appended to after `Database.seal`. */
+  /** Whether the file can be appended to once `Database.seal` has added Keelson's checksums to it. */
   get canSeal(): boolean {
     return this.#parts.database.isSealable && this.#retained?.isValid === true;
   }

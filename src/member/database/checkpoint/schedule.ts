@@ -73,7 +73,7 @@ export interface ScheduleParts {
   readonly file: CheckpointFile;
 }
 
-/** When the file was written, the size of the WAL at its state, and how long that took. */
+/** When the file was written, the WAL's size when the written state was captured, and how long the write took. */
 interface LastWrite {
   readonly atMs: number;
   readonly logSize: number;
@@ -82,7 +82,7 @@ interface LastWrite {
 
 /** Decides when a checkpoint or a refresh is due. All times are monotonic milliseconds. */
 export class Schedule {
-  /** A client waits for a compaction, so no checkpoint pauses. */
+  /** Set while a client waits for a compaction. The checkpoint that it needs then begins without the usual delay. */
   isHurried = false;
   readonly #parts: ScheduleParts;
   #checkpoint: LastWrite;

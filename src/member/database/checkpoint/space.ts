@@ -1,6 +1,7 @@
 /**
- * The space that the database has on its disk. The member's own writes do not change that capacity, so it is measured
- * only between checkpoints, and the capacity model has it at every moment in between.
+ * Tracks the database's capacity: the disk space that it already uses plus the space that it can still grow into. The
+ * member's own writes do not change that capacity, so it is measured only between checkpoints, and the capacity model
+ * uses the last measurement until the next one.
  */
 
 import { freeSpace } from "../../../storage/free_space.ts";
@@ -61,7 +62,10 @@ export class DatabaseSpace {
     if (count === this.#measureCount) this.#measured = measured();
   }
 
-  /** Removes the index file, which is only a cache, if free space is below `size` bytes or below the reserve. */
+  /**
+   * Removes the index file, which is only a cache, if free space is below `size` bytes or below the amount that the
+   * member keeps free on the disk.
+   */
   async makeSpace(size: number): Promise<void> {
     const { database, index } = this.#parts.directory;
     const { capacity, reserveSize } = this.#measured;

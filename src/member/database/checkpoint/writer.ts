@@ -1,4 +1,7 @@
-/** Chooses how a checkpoint gets into the database file: appended, appended after sealing, or by a rewrite. */
+/**
+ * Chooses how a checkpoint gets into the database file: appended, appended after sealing (adding Keelson's checksums to
+ * the file), or by a rewrite.
+ */
 
 import { formatDuration } from "../../../base/text/duration.ts";
 import { WriteGivenUp, type WritePace, type Written } from "../../../storage/database.ts";
@@ -95,7 +98,8 @@ export class CheckpointWriter {
     return copies.run(pace, () => "blocking", async (copy) => {
       copy.begin(capture.logSize);
       const written = await file.append(capture, copy);
-      // With small values the index is a third of the work. Reporting progress keeps the backpressure on writes.
+      // With small values, updating the index file is a third of a checkpoint's work. Keep reporting progress
+      // meanwhile, or the checkpoint would look stalled and stop applying backpressure to client writes.
       await this.#updateIndex(capture, {
         ...pace,
         turn: () => (copy.onProgress(written.size, written.size), pace.turn()),

@@ -49,7 +49,7 @@ export class OfflineValueFile implements ValueFile {
     if (file.readNow(target, position - start) < target.length) throw new Error("the file ends too early");
   }
 
-  /** Nothing else waits for this thread, so every load is done at once. */
+  /** Reads synchronously even if the bytes are not cached, since no other work waits for this thread. */
   readCached(target: Uint8Array, position: number): boolean {
     try {
       this.read(target, position);
