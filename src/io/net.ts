@@ -197,7 +197,8 @@ export type ListenAddress =
   | { readonly path: string };
 
 /**
- * Begins a TLS handshake, calls `onRead` for each read after the hello, and `onEnd` once it has succeeded or failed.
+ * Starts the server side of a TLS handshake. Calls `onRead` whenever more client bytes arrive after the ClientHello,
+ * and `onEnd` on success or failure.
  */
 export type Handshake = (onEnd: () => void, onRead?: () => void) => void;
 

@@ -157,8 +157,8 @@ export class Database {
       writer = await BoltWriter.append(this.#state!, growing, others);
       await this.#run(writer, file, pace);
     } catch (error) {
-      // If the disk was full or the writing was given up, the old state is intact. After any other failure the contents
-      // of the disk are unknown.
+      // If the disk filled or the write was aborted before the commit began, the old state is intact. After any other
+      // failure the file's contents are unknown.
       const isUnchanged = writer?.isCommitting !== true && (isDiskFull(error) || error instanceof WriteGivenUp);
       if (!isUnchanged) this.#needsRewrite = true;
       else await file.truncate(this.#size).catch(() => void (this.#needsRewrite = true));

@@ -61,7 +61,7 @@ export const leaseService = implement(Lease, setUp, {
     audit: aboutLease,
     handle: (_, context) => replicate(context, RaftOperation.LEASE_REVOKE, context.bytes, LeaseRevokeResponseSchema),
   },
-  // Renewals are the most frequent request of a fleet, and a stream has many of them under way at once.
+  // This method is `encoded` because renewals are the most frequent request, and a stream has many in flight.
   leaseKeepAlive: encoded(decodeKeepAlive, {
     access: "request",
     effect: "renewal",

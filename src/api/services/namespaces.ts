@@ -192,7 +192,7 @@ async function checkPlan(
   return { ...layout, obstacles: [...obstacles], warnings: [...warnings] };
 }
 
-/** The limits that the request sets: each is the only field of a oneof. */
+/** Returns only the limits that the request sets. Each has its own oneof, so that an unset limit differs from 0. */
 function updatedLimits(request: NamespaceUpdateRequest): Partial<Limits> {
   const oneofs = Object.values(request) as { readonly case?: string; readonly value?: bigint | boolean }[];
   return limitsFrom(({ name }) => oneofs.find((oneof) => oneof?.case === name)?.value);
@@ -231,8 +231,8 @@ function childOf(tenant: Tenant, measures: Measures): MessageInitShape<typeof Na
 }
 
 /**
- * Sums the usage of `tenants`. The fields about the quota share and shared leases are not sums: they describe the
- * single tenant `sharer`, and are zero without one.
+ * Sums the usage of `tenants`. The quota share and shared leases cannot be summed, so they are reported only for a
+ * single tenant, passed as `sharer`.
  */
 function usageOf(
   tenants: readonly Tenant[],

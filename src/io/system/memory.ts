@@ -26,7 +26,7 @@ export async function dropStartupCode(): Promise<void> {
   const libc = await loadLibc();
   if (libc?.dropPages === undefined) return;
   const mappings = await readFile("/proc/self/smaps", "utf8").catch(() => "");
-  // Errors, as with locked memory, are ignored: the pages then stay mapped.
+  // Errors (for example, if memory is locked) are ignored: the pages then stay mapped.
   for (const { address, size } of unchangedMappings(mappings, process.execPath)) libc.dropPages(address, size);
 }
 

@@ -61,8 +61,9 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
     const { log } = parts.raft;
     this.#parts = parts;
     this.#spans = new LogSpans(log.offset, log.term(log.offset));
-    // --force-new-cluster replaces uncommitted entries with membership changes of the same term, which index and term
-    // cannot tell apart. And a new member, whose log is empty, always begins with a snapshot.
+    // Never serve entries from the WAL up to the last membership change found at startup: --force-new-cluster may have
+    // written it over an entry with the same index and term. The minimum of 1 makes an empty member start from a
+    // snapshot.
     let index = log.lastIndex;
     while (index > log.offset && log.entry(index).type === EntryType.NORMAL) index--;
     this.#unusableIndex = Math.max(index, 1);
@@ -180,7 +181,10 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
     return index;
   }
 
-  /** Returns the spans, after resetting them if a received snapshot has replaced the log. */
+  /**
+   * Returns the terms and sizes of the entries that are only in the WAL. They are reset first if a received snapshot
+   * has replaced the Raft log.
+   */
   #currentSpans(): LogSpans {
     const { log } = this.#parts.raft;
     if (this.#spans.lastIndex !== log.offset) this.#spans.reset(log.offset, log.term(log.offset));
@@ -210,7 +214,8 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
 
   #onRead(id: bigint, index: number, error: Error | undefined): void {
     const { options: { clock, log }, raft, wake } = this.#parts;
-    // If the entries were purged or forgotten meanwhile, the cursor may have skipped some, and a failure is no damage.
+    // If the entries were purged or dropped from `#spans` during the read, the result may have gaps and is discarded.
+    // An error then does not mean that the WAL is corrupt.
     const isGone = index < this.#firstIndex;
     if (isGone || error !== undefined) this.#closeFeed(id);
     if (error instanceof WalError || error instanceof DiskError) {

@@ -42,7 +42,7 @@ export function reuseWarnings(namespace: Namespace, keyspace: Keyspace): string[
   const hasHistory = namespace.isCounting || [...namespace.tenants()].some(({ historySize }) => historySize > 0);
   const history = `users of ${prefix} can read its deleted and replaced values with --rev. If those are a former ` +
     `tenant's, discard the whole cluster's history: keelson compaction ${keyspace.store.revision}`;
-  // With `each`, roles within the prefix are expected, since every tenant has one.
+  // An `each` namespace has one tenant per child prefix, each with its own role, so roles cause no warning there.
   return [...hasHistory ? [history] : [], ...namespace.definition.isEach ? [] : roleWarnings(namespace, keyspace)];
 }
 

@@ -58,8 +58,8 @@ export class DataKeeper {
   }
 
   /**
-   * Returns what `keelson resolve` has asked for since the last call. "keep" lifts the hold, and forgets which log
-   * entries the peers and the backup have shown to be committed (the `Floor`).
+   * Consumes the pending `keelson resolve` request, and returns it only if the member has a persistent hold. "keep"
+   * lifts the hold, and forgets which log entries the peers and the backup have shown to be committed (the `Floor`).
    */
   async takeResolution(): Promise<Resolution | undefined> {
     const resolution = await this.data.file.takeResolution();

@@ -178,8 +178,8 @@ export class WatchStream {
   }
 
   /**
-   * Responds with the published revision, under watch id -1, if all watchers are synced and none is suspended.
-   * Otherwise there is no response.
+   * Queues a progress response under watch ID -1. The request is dropped if there are no watchers; if one is behind,
+   * suspended or not yet started; if the outbox is full; or while the hub publishes or restarts.
    */
   requestProgress(): void {
     const { watchers, behindCount, outbox, suspended } = this.#client;

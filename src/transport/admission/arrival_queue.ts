@@ -54,8 +54,8 @@ export class ArrivalQueue implements Job {
   }
 
   /**
-   * Counts a connection as beginning until the scheduler has run its account, on the core thread too if this is a front
-   * thread.
+   * Counts a connection against BEGINNING_CONNECTIONS_MAX until its client has had a scheduler turn. On a front thread,
+   * it also waits for a turn on the core thread.
    */
   noteBegun(account: TimeAccount, afterCoreTurn: (onDone: () => void) => void = (onDone) => onDone()): void {
     this.#beginningCount++;

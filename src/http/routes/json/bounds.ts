@@ -16,7 +16,8 @@ const JSON_VALUE_SIZE = 32;
 const JSON_NUMBER_SIZE_MAX = 100;
 
 /**
- * The size limit for a streamed JSON request, which only names keys and leases. A larger one half-closes the stream.
+ * The size limit for a streamed JSON request, which only names keys and leases. A larger one closes a WebSocket, or
+ * half-closes an HTTP stream.
  */
 export const STREAMED_JSON_SIZE_MAX = 16 * 1024 * 1024;
 

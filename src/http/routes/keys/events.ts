@@ -83,7 +83,7 @@ export class Revisions {
   /** The revision of the event that is being written, or 0 if there is none. */
   #revision = 0n;
 
-  /** `position` comes from the Observe message that contains the changes. */
+  /** `position` is the Observe response's resume token. Each event's ID is that token with the event's own revision. */
   constructor(position: string) {
     this.#position = position;
   }

@@ -1,7 +1,8 @@
 /**
  * A short message with records in it, some of which are on disk. It is encoded at once, with holes for those, and the
  * holes are filled when the reads complete. So its producer does not wait and pins nothing: the store may change
- * meanwhile, and the reads of many messages overlap. It releases its load by itself.
+ * meanwhile, and the reads of many messages overlap. The read buffers are released when the reads end, so `close` is
+ * needed only to cancel.
  */
 
 import { assert } from "../../../base/assert.ts";
